@@ -36,20 +36,11 @@ fn a_recorded_run_goes_by_its_name() {
 
 #[test]
 fn the_first_run_reads_thousands_of_writes_back_and_does_not_count_that_as_load() {
-    let output = chaos_in(
-        &Scratch::new(),
-        &["run", "leader-kill", "--engine", "sim", "--seed", "1"],
-    );
+    let output = chaos_in(&Scratch::new(), &["run", "leader-kill", "--engine", "sim", "--seed", "1"]);
     let printed = text(&output.stdout);
     let number_before = |words| -> u32 {
         let (before, _) = printed.split_once(words).unwrap_or_else(|| panic!("{output:?}"));
-        before
-            .rsplit(' ')
-            .next()
-            .unwrap()
-            .replace(',', "")
-            .parse()
-            .unwrap()
+        before.rsplit(' ').next().unwrap().replace(',', "").parse().unwrap()
     };
     assert!(number_before(" read back") >= 2000, "{printed}");
     assert!((380..450).contains(&number_before("/s ok")), "{printed}");
@@ -121,10 +112,7 @@ fn a_file_or_folder_with_the_name_of_a_built_in_scenario_is_noted() {
     fs::remove_dir(&path).unwrap();
     fs::write(&path, BROKEN).unwrap();
     let printed = refused(&scratch);
-    assert!(
-        printed.starts_with(&note.replace("directory", "file")),
-        "{printed}"
-    );
+    assert!(printed.starts_with(&note.replace("directory", "file")), "{printed}");
 }
 
 #[test]
@@ -142,10 +130,7 @@ fn a_new_scenario_begins_as_a_copy_and_replaces_no_file() {
     let file = scratch.folder.path().join("my-first.yaml");
     let written = fs::read_to_string(&file).unwrap();
     assert!(written.starts_with("# "), "the comments stay: {written}");
-    assert_eq!(
-        list(&scratch, &["."]),
-        [("./my-first.yaml".to_owned(), "my-first".to_owned())]
-    );
+    assert_eq!(list(&scratch, &["."]), [("./my-first.yaml".to_owned(), "my-first".to_owned())]);
 
     for (arguments, expected) in [
         ("my-first", "my-first.yaml already exists"),

@@ -44,50 +44,27 @@ fn expect(saved: &Saved, arguments: &[&str], code: i32, words: &str) {
 #[test]
 fn a_history_in_which_nothing_was_read_is_no_pass() {
     expect(&edn(&[("write", "1", "1")]), &[], 4, "no read was answered");
-    expect(
-        &edn(&[("txn", "[[:append 1 1]]", "[[:append 1 1]]")]),
-        &[],
-        4,
-        "has a read",
-    );
-    expect(
-        &edn(&[("write", "1", "1"), ("cas", "[1 2]", "[1 2]")]),
-        &[],
-        0,
-        "pass",
-    );
+    expect(&edn(&[("txn", "[[:append 1 1]]", "[[:append 1 1]]")]), &[], 4, "has a read");
+    expect(&edn(&[("write", "1", "1"), ("cas", "[1 2]", "[1 2]")]), &[], 0, "pass");
 }
 
 #[test]
 fn every_kind_of_history_takes_an_initial_value_and_has_a_page() {
     let keys = [("read", "nil", "0"), ("write", "1", "1"), ("read", "nil", "0")];
-    let (read, write) = (
-        ("txn", "[[:r 1 nil]]", "[[:r 1 0]]"),
-        ("txn", "[[:w 1 1]]", "[[:w 1 1]]"),
-    );
+    let (read, write) = (("txn", "[[:r 1 nil]]", "[[:r 1 0]]"), ("txn", "[[:w 1 1]]", "[[:w 1 1]]"));
     for stale in [keys, [read, write, read]] {
         expect(&edn(&stale[..2]), &[], 1, "VIOLATION");
         expect(&edn(&stale[..2]), &["--initial", "0"], 0, "pass");
         let stale = edn(&stale);
         let page = stale.folder.path().join("page.html");
-        expect(
-            &stale,
-            &["--initial", "0", "--report", page.to_str().unwrap()],
-            1,
-            "VIOLATION",
-        );
+        expect(&stale, &["--initial", "0", "--report", page.to_str().unwrap()], 1, "VIOLATION");
         assert!(std::fs::read_to_string(page).unwrap().contains("<svg"));
     }
 }
 
 #[test]
 fn lists_are_detected_without_appends() {
-    expect(
-        &edn(&[("read", "nil", "[]"), ("read", "nil", "[]")]),
-        &[],
-        0,
-        "pass",
-    );
+    expect(&edn(&[("read", "nil", "[]"), ("read", "nil", "[]")]), &[], 0, "pass");
     expect(&edn(&[("read", "nil", "[7]")]), &[], 1, "returned [7]");
 }
 
@@ -109,12 +86,7 @@ fn an_operation_that_does_not_fit_the_data_type_is_rejected() {
     let lock = edn(&[("acquire", "nil", "nil")]);
     expect(&lock, &["--model", "register"], 2, "operation 1 (acquire, ");
     let mixed = edn(&[("write", "5", "5"), ("read", "nil", "[5]")]);
-    expect(
-        &mixed,
-        &[],
-        2,
-        "operation 1 (write of 5, invoked by process 0 at event 1) does not fit a list",
-    );
+    expect(&mixed, &[], 2, "operation 1 (write of 5, invoked by process 0 at event 1) does not fit a list");
     let word = edn(&[("add", "a", "a"), ("read", "nil", "3")]);
     expect(&word, &[], 2, "it adds integers");
 }
@@ -122,11 +94,7 @@ fn an_operation_that_does_not_fit_the_data_type_is_rejected() {
 #[test]
 fn only_registers_are_checked_for_lost_writes_and_indexes() {
     let event = |kind: &str, f: &str, value: &str, time: u64| {
-        let index = if kind == "ok" {
-            format!(",\"index\":{time}")
-        } else {
-            String::new()
-        };
+        let index = if kind == "ok" { format!(",\"index\":{time}") } else { String::new() };
         format!(
             "{{\"process\":1,\"type\":\"{kind}\",\"f\":\"{f}\",\"key\":\"k\",\"value\":{value},\"time\":{time}{index}}}\n"
         )
@@ -140,57 +108,23 @@ fn only_registers_are_checked_for_lost_writes_and_indexes() {
     let list = saved("history.jsonl", &history);
     let (code, text) = check(&list.file, &[]);
     assert!(code == 0 && !text.contains("index_order"), "{code}: {text}");
-    expect(
-        &list,
-        &["--final-reads-from", "30ns"],
-        2,
-        "--final-reads-from requires registers",
-    );
+    expect(&list, &["--final-reads-from", "30ns"], 2, "--final-reads-from requires registers");
 }
 
 #[test]
 fn keys_may_have_an_initial_value() {
-    let register = edn(&[
-        ("read", "nil", "0"),
-        ("cas", "[0 3]", "[0 3]"),
-        ("read", "nil", "3"),
-    ]);
-    expect(
-        &register,
-        &[],
-        1,
-        "a value that was never written; if it is the initial value, use --initial 0",
-    );
+    let register = edn(&[("read", "nil", "0"), ("cas", "[0 3]", "[0 3]"), ("read", "nil", "3")]);
+    expect(&register, &[], 1, "a value that was never written; if it is the initial value, use --initial 0");
     expect(&register, &["--initial", "0"], 0, "pass");
-    expect(
-        &register,
-        &["--initial", "1"],
-        1,
-        "a value that was never written",
-    );
+    expect(&register, &["--initial", "1"], 1, "a value that was never written");
     let counter = edn(&[("read", "nil", "-5"), ("add", "2", "2"), ("read", "nil", "-3")]);
     expect(&counter, &[], 1, "the adds allow only 0");
     expect(&counter, &["--initial", "-5"], 0, "pass");
-    expect(
-        &counter,
-        &["--initial", "x"],
-        2,
-        "--initial x is not a whole number",
-    );
-    expect(
-        &edn(&[("append", "1", "1")]),
-        &["--initial", "0"],
-        2,
-        "requires registers",
-    );
+    expect(&counter, &["--initial", "x"], 2, "--initial x is not a whole number");
+    expect(&edn(&[("append", "1", "1")]), &["--initial", "0"], 2, "requires registers");
     // A history that only reads 0 may come from a counter.
     expect(&edn(&[("read", "nil", "0")]), &[], 0, "pass");
-    expect(
-        &edn(&[("read", "nil", "nil"), ("read", "nil", "0")]),
-        &[],
-        0,
-        "pass",
-    );
+    expect(&edn(&[("read", "nil", "nil"), ("read", "nil", "0")]), &[], 0, "pass");
     let text = edn(&[("get", "nil", "\"\""), ("put", "1", "1")]);
     expect(&text, &[], 1, "use --model text");
     expect(&text, &["--model", "text"], 0, "pass");
@@ -222,19 +156,9 @@ fn an_export_has_the_verdict_of_its_history() {
     ];
     for (history, code) in histories {
         let export = history.folder.path().join("export");
-        expect(
-            &history,
-            &["--export", export.to_str().unwrap()],
-            code,
-            "linearizable",
-        );
+        expect(&history, &["--export", export.to_str().unwrap()], code, "linearizable");
         let (again, printed) = check(&export, &[]);
-        assert_eq!(
-            again,
-            code,
-            "{printed}\n{}",
-            std::fs::read_to_string(&export).unwrap()
-        );
+        assert_eq!(again, code, "{printed}\n{}", std::fs::read_to_string(&export).unwrap());
     }
 }
 
@@ -245,12 +169,7 @@ fn a_failed_export_changes_no_file_and_keeps_the_verdict() {
     let link = history.folder.path().join("link");
     std::os::unix::fs::symlink(&history.file, &link).unwrap();
     for same in [&history.file, &link] {
-        expect(
-            &history,
-            &["--export", same.to_str().unwrap()],
-            2,
-            "would overwrite the history",
-        );
+        expect(&history, &["--export", same.to_str().unwrap()], 2, "would overwrite the history");
     }
     assert_eq!(std::fs::read(&history.file).unwrap(), before);
 
@@ -273,11 +192,7 @@ fn a_failed_export_changes_no_file_and_keeps_the_verdict() {
     let arguments = ["--export", export.to_str().unwrap()];
     expect(&mixed, &arguments, 4, "event 2 has a key, unlike those before");
     assert_eq!(std::fs::read_to_string(&export).unwrap(), "kept");
-    assert_eq!(
-        std::fs::read_dir(mixed.folder.path()).unwrap().count(),
-        2,
-        "no temporary file is left"
-    );
+    assert_eq!(std::fs::read_dir(mixed.folder.path()).unwrap().count(), 2, "no temporary file is left");
 }
 
 #[test]
@@ -296,10 +211,7 @@ fn a_closed_pipe_is_no_error() {
 #[test]
 fn an_abandoned_search_suggests_a_larger_budget() {
     let write = |process: u64, kind: &str| {
-        format!(
-            "{{:type :{kind}, :f :write, :value {}, :process {process}}}\n",
-            process % 3
-        )
+        format!("{{:type :{kind}, :f :write, :value {}, :process {process}}}\n", process % 3)
     };
     let begin: String = (0..30).map(|process| write(process, "invoke")).collect();
     let end: String = (0..30).map(|process| write(process, "ok")).collect();
@@ -321,12 +233,7 @@ fn a_mutex_violation_names_the_holder_and_a_set_is_not_taken_for_a_counter() {
         "the store granted the lock to process 1 at event 4, although process 0 had held it since event 3",
     );
     let released = edn(&[("release", "nil", "nil")]);
-    expect(
-        &released,
-        &[],
-        1,
-        "released the lock for process 0 at event 2, which cannot have held it",
-    );
+    expect(&released, &[], 1, "released the lock for process 0 at event 2, which cannot have held it");
     expect(
         &edn(&[("add", "1", "1"), ("read", "nil", "nil")]),
         &[],
@@ -373,29 +280,15 @@ fn histories_of_other_tools_are_interpreted_correctly() {
     // The invocation of a read may already contain its result.
     let completed = write(0) + &write(1).replace(":write", ":read");
     expect(&saved("history.edn", &completed), &[], 0, "linearizable");
-    expect(
-        &saved("history.edn", &(write(0) + "{:type :inv")),
-        &[],
-        4,
-        "in the middle of an event",
-    );
+    expect(&saved("history.edn", &(write(0) + "{:type :inv")), &[], 4, "in the middle of an event");
     let log = "INFO jepsen.print: 0\t:invoke\t:write\t3\nINFO jepsen.print: 0\t:ok\t:write\t3\n";
     let log = log.to_owned() + &log.replace(":write", ":read");
     expect(&saved("jepsen.log", &log), &[], 0, "linearizable");
     let absent = "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\tnil\n";
-    expect(
-        &saved("history.txt", absent),
-        &["--initial", "0"],
-        0,
-        "linearizable",
-    );
+    expect(&saved("history.txt", absent), &["--initial", "0"], 0, "linearizable");
     // Here, `index` numbers the events.
-    let numbered = [
-        ("write", "1", "invoke"),
-        ("write", "1", "ok"),
-        ("read", "null", "invoke"),
-        ("read", "1", "ok"),
-    ];
+    let numbered =
+        [("write", "1", "invoke"), ("write", "1", "ok"), ("read", "null", "invoke"), ("read", "1", "ok")];
     let events: Vec<String> = numbered
         .iter()
         .enumerate()
@@ -403,24 +296,9 @@ fn histories_of_other_tools_are_interpreted_correctly() {
             format!(r#"{{"index": {number}, "type": "{kind}", "process": 0, "f": "{f}", "value": {value}, "time": {number}}}"#)
         })
         .collect();
-    expect(
-        &saved("history.jsonl", &events.join("\n")),
-        &[],
-        0,
-        "linearizable",
-    );
-    expect(
-        &saved("history.json", &format!("[{}]", events.join(",\n"))),
-        &[],
-        0,
-        "linearizable",
-    );
-    expect(
-        &saved("history.json", &format!("[{}", events.join(", "))),
-        &[],
-        4,
-        "in the middle of an event",
-    );
+    expect(&saved("history.jsonl", &events.join("\n")), &[], 0, "linearizable");
+    expect(&saved("history.json", &format!("[{}]", events.join(",\n"))), &[], 0, "linearizable");
+    expect(&saved("history.json", &format!("[{}", events.join(", "))), &[], 4, "in the middle of an event");
 }
 
 #[test]
@@ -434,10 +312,7 @@ fn the_folder_of_a_jepsen_run_is_checked_by_its_history() {
     assert!(code == 2 && text.contains("would overwrite"), "{code}: {text}");
     std::fs::remove_file(&saved.file).unwrap();
     let (code, text) = check(run, &[]);
-    assert!(
-        code == 2 && text.contains("has none of history.jsonl, history.edn"),
-        "{code}: {text}"
-    );
+    assert!(code == 2 && text.contains("has none of history.jsonl, history.edn"), "{code}: {text}");
 }
 
 #[test]
@@ -445,10 +320,7 @@ fn a_collection_may_be_the_initial_value() {
     let event =
         |kind: &str, value: &str| format!(r#"{{"process":0,"type":"{kind}","f":"read","value":{value}}}"#);
     let map = r#"{"a": [1, null]}"#;
-    let history = saved(
-        "history.jsonl",
-        &[event("invoke", "null"), event("ok", map)].join("\n"),
-    );
+    let history = saved("history.jsonl", &[event("invoke", "null"), event("ok", map)].join("\n"));
     expect(&history, &[], 1, r#"use --initial '{"a" [1 nil]}'"#);
     for initial in [map, r#"{"a" [1 nil]}"#] {
         expect(&history, &["--initial", initial], 0, "pass");
@@ -471,18 +343,11 @@ fn exports_have_the_format_of_knossos() {
     expect(&saved, &["--export", &to], 0, "linearizable");
     let text = std::fs::read_to_string(&file).unwrap();
     assert_eq!(text.matches(r#":value ["k" [1 6]]"#).count(), 2, "{text}");
-    assert!(
-        text.contains(":found 5") && !text.contains(":f :delete"),
-        "{text}"
-    );
+    assert!(text.contains(":found 5") && !text.contains(":f :delete"), "{text}");
     let again = folder.path().join("again.edn");
     let read = checker::history::load(&file, None, |_, _| {}).unwrap().0;
     checker::history::export(&read, &again).unwrap();
-    assert_eq!(
-        std::fs::read_to_string(&again).unwrap(),
-        text,
-        "it comes back as it was"
-    );
+    assert_eq!(std::fs::read_to_string(&again).unwrap(), text, "it comes back as it was");
 }
 
 /// A history in which a read misses an acknowledged write.
@@ -515,11 +380,7 @@ fn a_store_is_not_accused_of_what_it_does_not_promise() {
     std::fs::write(run.join("scenario.yaml"), lax).unwrap();
     assert_eq!(check(run, &["--strict"]).0, 1);
     // The record does not show whether a failover excuses the loss.
-    std::fs::write(
-        run.join("scenario.yaml"),
-        "name: a\nduration: 5s\ncluster: { target: redis }\n",
-    )
-    .unwrap();
+    std::fs::write(run.join("scenario.yaml"), "name: a\nduration: 5s\ncluster: { target: redis }\n").unwrap();
     assert_eq!(check(run, &[]).0, 4);
 }
 
@@ -546,8 +407,5 @@ fn a_run_is_checked_for_what_its_scenario_asks() {
 
     std::fs::write(run.join("scenario.yaml"), "name: [").unwrap();
     let (code, text) = check(run, &[]);
-    assert!(
-        code == 1 && text.contains("note: the scenario of this run cannot be read"),
-        "{code}: {text}"
-    );
+    assert!(code == 1 && text.contains("note: the scenario of this run cannot be read"), "{code}: {text}");
 }

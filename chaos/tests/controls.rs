@@ -17,35 +17,18 @@ fn write_table(scratch: &Scratch, program: &str, entries: &str) {
 #[track_caller]
 fn controls(scratch: &Scratch, flags: &str, code: i32) -> String {
     let mut command = chaos(&["controls", "--table", "table.yaml", "--out", "run"]);
-    printed(
-        &command
-            .args(flags.split_whitespace())
-            .current_dir(&scratch.folder)
-            .output()
-            .unwrap(),
-        code,
-    )
+    printed(&command.args(flags.split_whitespace()).current_dir(&scratch.folder).output().unwrap(), code)
 }
 
 #[test]
 fn results_are_kept_and_held_to_the_table_as_it_is_now() {
     let scratch = Scratch::new();
     let check = |flags: &str, code, said: &str, runs: usize| {
-        let printed = controls(
-            &scratch,
-            &format!("--store mine --scenario stopped-in-order {flags}"),
-            code,
-        );
+        let printed = controls(&scratch, &format!("--store mine --scenario stopped-in-order {flags}"), code);
         let has_run = |number: &u32| {
-            scratch
-                .out()
-                .join(format!("mine/stopped-in-order/{number}/verdict.json"))
-                .exists()
+            scratch.out().join(format!("mine/stopped-in-order/{number}/verdict.json")).exists()
         };
-        assert!(
-            printed.contains(said) && (1..9).filter(has_run).count() == runs,
-            "{printed}"
-        );
+        assert!(printed.contains(said) && (1..9).filter(has_run).count() == runs, "{printed}");
     };
     let entry = "{ scenarios: [stopped-in-order], verdicts: [error], reason: It exits. }";
     write_table(&scratch, "false", "");
@@ -74,10 +57,7 @@ fn a_refused_cell_does_not_start_and_is_not_sampled() {
     let table = "format: 2\nstores: [{ target: raft, refuse: [{ scenarios: [alone], reason: It needs two nodes. }] }]";
     fs::write(scratch.folder.path().join("table.yaml"), table).unwrap();
     let printed = controls(&scratch, "--scenario alone", 0);
-    assert!(
-        printed.contains("It needs two nodes.") && printed.contains("1 refused"),
-        "{printed}"
-    );
+    assert!(printed.contains("It needs two nodes.") && printed.contains("1 refused"), "{printed}");
     assert!(!scratch.out().join("raft").exists());
     controls(&scratch, "--scenario alone --sample 1 --seed a", 2);
 }
@@ -106,10 +86,8 @@ fn kept_records_are_judged_again_without_their_store() {
     check(4, "not held to the table");
     // A change counts even if the table accepts both verdicts.
     write_table(&scratch, program.to_str().unwrap(), entry);
-    let (record, pass) = (
-        cell.join("1.tar.gz"),
-        concat!(env!("CARGO_MANIFEST_DIR"), "/records/raft/leader-killed.tar.gz"),
-    );
+    let (record, pass) =
+        (cell.join("1.tar.gz"), concat!(env!("CARGO_MANIFEST_DIR"), "/records/raft/leader-killed.tar.gz"));
     fs::copy(pass, &record).unwrap();
     check(1, "pass\n  was:      error");
     check(1, "1 changed, 0 not judged; 0 cells mismatched");
@@ -124,10 +102,8 @@ fn shards_cover_all_cells_and_a_seed_decides_a_sample() {
     let scratch = Scratch::new();
     write_table(&scratch, "false", "");
     let list = |parts: &[&str]| {
-        let text: String = parts
-            .iter()
-            .map(|part| controls(&scratch, &format!("--list {part}"), 0))
-            .collect();
+        let text: String =
+            parts.iter().map(|part| controls(&scratch, &format!("--list {part}"), 0)).collect();
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
         lines.sort();
         lines

@@ -31,10 +31,7 @@ fn mistakes_in_a_scenario_are_named() {
     for (text, word) in [
         ("", "the file is empty"),
         ("# name: a\n\n", "only comments"),
-        (
-            "name: a\nduration: 9s\nfaults:\n  power-loss: { at: 2s }\n",
-            "as in `- power-loss:`",
-        ),
+        ("name: a\nduration: 9s\nfaults:\n  power-loss: { at: 2s }\n", "as in `- power-loss:`"),
     ] {
         answers("a.yaml", text, "validate a.yaml", 2, word);
     }
@@ -44,24 +41,13 @@ fn mistakes_in_a_scenario_are_named() {
 fn a_store_file_is_understood_or_gets_advice_that_works() {
     let command = "[sleep, '{api.port}']";
     let validate = |old: &str, new: &str, code, word: &str| {
-        answers(
-            "a.yaml",
-            &STORE.replace(old, new),
-            "validate alone --target a.yaml",
-            code,
-            word,
-        )
+        answers("a.yaml", &STORE.replace(old, new), "validate alone --target a.yaml", code, word)
     };
     validate("status: 200", "status: '200'", 0, "alone");
     validate(command, "sleep {api.port}", 2, &format!("write {command}"));
     validate(command, "[sleep, '{api.port}', '${data}']", 0, "write `{data}`");
     validate(command, "[sleep, '{api.port}', $HOME]", 0, "write `{env.HOME}`");
-    let with_shell = validate(
-        command,
-        "[sh, -c, 'data=1; sleep {api.port} ${data}']",
-        0,
-        "alone",
-    );
+    let with_shell = validate(command, "[sh, -c, 'data=1; sleep {api.port} ${data}']", 0, "alone");
     assert!(!with_shell.contains("no shell"), "{with_shell}");
 }
 

@@ -48,26 +48,10 @@ struct Section {
 #[derive(Deserialize)]
 #[serde(untagged, deny_unknown_fields)]
 enum Example {
-    Recorded {
-        about: String,
-        record: String,
-        alter: Option<Replacement>,
-        truncate: Option<String>,
-    },
-    Planted {
-        bug: String,
-        scenario: String,
-        flags: String,
-        seed: u64,
-    },
-    Simulated {
-        about: String,
-        simulated: String,
-    },
-    OnProcesses {
-        about: String,
-        process: String,
-    },
+    Recorded { about: String, record: String, alter: Option<Replacement>, truncate: Option<String> },
+    Planted { bug: String, scenario: String, flags: String, seed: u64 },
+    Simulated { about: String, simulated: String },
+    OnProcesses { about: String, process: String },
 }
 
 /// Replaces the first occurrence of a text in a file of a record.
@@ -82,10 +66,7 @@ struct Replacement {
 /// All that a command prints on standard output. A verdict that is no pass has to point to its explanation.
 fn verdict(command: &mut Command) -> String {
     let printed = text(&command.output().unwrap().stdout);
-    assert!(
-        printed.starts_with("PASS") || printed.contains("chaos explain "),
-        "{command:?}: {printed}"
-    );
+    assert!(printed.starts_with("PASS") || printed.contains("chaos explain "), "{command:?}: {printed}");
     printed
 }
 
@@ -108,17 +89,9 @@ fn line_about(name: &str, verdict: &str) -> Option<String> {
     // A status has one word in `chaos check`.
     let verdict = verdict.replace("liveness violation ", "liveness ");
     // The list of all checks is the last part that names them.
-    let lines = verdict
-        .lines()
-        .rev()
-        .map(|line| Vec::from_iter(line.split_whitespace()));
+    let lines = verdict.lines().rev().map(|line| Vec::from_iter(line.split_whitespace()));
     let words = lines.into_iter().find(is_about)?;
-    Some(format!(
-        "{}  {}: {}",
-        words[0].to_uppercase(),
-        words[1].trim_end_matches(':'),
-        words[2..].join(" ")
-    ))
+    Some(format!("{}  {}: {}", words[0].to_uppercase(), words[1].trim_end_matches(':'), words[2..].join(" ")))
 }
 
 impl Example {
@@ -130,12 +103,7 @@ impl Example {
             verdict(command.args(flags).current_dir(&scratch.folder))
         };
         let (about, printed) = match self {
-            Example::Recorded {
-                about,
-                record,
-                alter,
-                truncate,
-            } => {
+            Example::Recorded { about, record, alter, truncate } => {
                 let run = Unpacked::of(record);
                 if let Some(Replacement { file, from, to }) = alter {
                     run.edit(file, |text| text.replacen(from, to, 1));
@@ -145,12 +113,9 @@ impl Example {
                 }
                 (about, verdict(&mut run.check()))
             }
-            Example::Planted {
-                bug,
-                scenario,
-                flags,
-                seed,
-            } => return planted(name, bug, scenario, flags, *seed),
+            Example::Planted { bug, scenario, flags, seed } => {
+                return planted(name, bug, scenario, flags, *seed);
+            }
             Example::Simulated { about, simulated } => (about, run(simulated, &["--engine", "sim"])),
             Example::OnProcesses { about, process } => (about, run(process, &[])),
         };
@@ -163,15 +128,8 @@ impl Example {
 fn planted(name: &str, bug: &str, scenario: &str, flags: &str, first_seed: u64) -> (String, String) {
     let fails = |seed: u64| {
         let scratch = Scratch::new();
-        let mut command = chaos(&[
-            "run",
-            scenario,
-            "--engine",
-            "sim",
-            "--verbose",
-            "--seed",
-            &seed.to_string(),
-        ]);
+        let mut command =
+            chaos(&["run", scenario, "--engine", "sim", "--verbose", "--seed", &seed.to_string()]);
         command.args(flags.split(' ')).env("WHITEWATER_MUTANT", bug);
         let line = line_about(name, &verdict(command.current_dir(&scratch.folder)))?;
         Some(line).filter(|line| !line.starts_with("INCONCLUSIVE"))
@@ -202,12 +160,7 @@ fn wrapped(text: &str, indent: &str) -> String {
 
 impl Section {
     fn markdown(&self) -> String {
-        assert_eq!(
-            self.example.is_none(),
-            WITHOUT_EXAMPLE.contains(&&*self.name),
-            "{}",
-            self.name
-        );
+        assert_eq!(self.example.is_none(), WITHOUT_EXAMPLE.contains(&&*self.name), "{}", self.name);
         let example = match self.example.as_ref().map(|example| example.shown(&self.name)) {
             Some((about, line)) => {
                 format!(
@@ -256,34 +209,17 @@ fn every_output_of_a_failed_run_names_a_command_that_explains_it() {
     let scratch = Scratch::new();
     let file = |name: &str| scratch.folder.path().join(name).display().to_string();
     let scenario = scratch.write("name: stale\nduration: 3s\nworkload: { reads: serializable }\n");
-    let flags = [
-        "--engine",
-        "sim",
-        "--seed",
-        "1",
-        "--junit",
-        &file("junit.xml"),
-        "--summary",
-        &file("summary.md"),
-    ];
+    let flags =
+        ["--engine", "sim", "--seed", "1", "--junit", &file("junit.xml"), "--summary", &file("summary.md")];
     let terminal = printed(&scratch.run(&scenario, &flags), 1);
     let history = scratch.out().join("history.jsonl");
     let of_history = printed(&chaos(&["check"]).arg(history).output().unwrap(), 1);
-    let files = [
-        file("junit.xml").into(),
-        file("summary.md").into(),
-        scratch.out().join("report.html"),
-    ];
+    let files = [file("junit.xml").into(), file("summary.md").into(), scratch.out().join("report.html")];
     let outputs = files.iter().map(|file| fs::read_to_string(file).unwrap());
     for output in outputs.chain([terminal, of_history]) {
-        let (_, rest) = output
-            .split_once("chaos explain ")
-            .unwrap_or_else(|| panic!("{output}"));
+        let (_, rest) = output.split_once("chaos explain ").unwrap_or_else(|| panic!("{output}"));
         let names = Vec::from_iter(rest.split(['\n', '`', '<']).next().unwrap().split(' '));
         let explained = printed(&chaos(&["explain"]).args(&names).output().unwrap(), 0);
-        assert!(
-            explained.starts_with("linearizable\n") && explained.contains("What to do"),
-            "{explained}"
-        );
+        assert!(explained.starts_with("linearizable\n") && explained.contains("What to do"), "{explained}");
     }
 }

@@ -25,21 +25,14 @@ fn the_commands_of_the_first_hour_print_what_it_shows() {
     for (line, shown) in transcripts {
         let (variables, arguments) = line.split_once("chaos ").unwrap();
         let mut command = chaos(&Vec::from_iter(arguments.split(' ')));
-        command.envs(
-            variables
-                .split_whitespace()
-                .filter_map(|variable| variable.split_once('=')),
-        );
+        command.envs(variables.split_whitespace().filter_map(|variable| variable.split_once('=')));
         let output = command.current_dir(&scratch.folder).output().unwrap();
         let printed = text(&output.stdout) + &text(&output.stderr);
         let code = i32::from(shown[0].starts_with("VIOLATION"));
         assert_eq!(output.status.code(), Some(code), "{line}: {printed}");
         let printed_form = testkit::form_of(&printed);
         for shown in shown {
-            assert!(
-                printed_form.contains(&testkit::form_of(shown)),
-                "{line}: no `{shown}` in\n{printed}"
-            );
+            assert!(printed_form.contains(&testkit::form_of(shown)), "{line}: no `{shown}` in\n{printed}");
         }
     }
 }
@@ -48,24 +41,9 @@ fn the_commands_of_the_first_hour_print_what_it_shows() {
 #[test]
 fn the_first_command_of_the_readme_prints_what_it_shows() {
     let readme = include_str!("../../README.md");
-    let shown = readme
-        .split_once("```text\n")
-        .unwrap()
-        .1
-        .split_once("```")
-        .unwrap()
-        .0;
+    let shown = readme.split_once("```text\n").unwrap().1.split_once("```").unwrap().0;
     let scratch = Scratch::new();
-    let mut command = chaos(&[
-        "run",
-        "leader-kill",
-        "--engine",
-        "sim",
-        "--seed",
-        "1",
-        "--rate",
-        "100",
-    ]);
+    let mut command = chaos(&["run", "leader-kill", "--engine", "sim", "--seed", "1", "--rate", "100"]);
     let printed = printed(&command.current_dir(&scratch.folder).output().unwrap(), 0);
     let beginnings = |text: &str| {
         let lines = text
@@ -75,8 +53,5 @@ fn the_first_command_of_the_readme_prints_what_it_shows() {
         Vec::from_iter(lines.map(|line| line.split([':', ';']).next().unwrap().to_owned()))
     };
     let (shown, printed) = (beginnings(shown), beginnings(&printed));
-    assert!(
-        shown.len() > 4 && printed.starts_with(&shown),
-        "{shown:?}\n{printed:?}"
-    );
+    assert!(shown.len() > 4 && printed.starts_with(&shown), "{shown:?}\n{printed:?}");
 }

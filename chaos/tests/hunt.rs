@@ -21,17 +21,7 @@ fn record(folder: &Path) -> Value {
 fn a_find_becomes_a_scenario_that_repeats_it_without_the_generator() {
     let scratch = Scratch::new();
     let out = scratch.out();
-    let mut hunt = chaos(&[
-        "hunt",
-        "--engine",
-        "sim",
-        "--seed",
-        "1",
-        "--jobs",
-        "1",
-        "--fail-fast",
-        "--json",
-    ]);
+    let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--jobs", "1", "--fail-fast", "--json"]);
     hunt.args(["--shrink-for", "2s", "--out"]).arg(&out);
     let output = hunt.env("WHITEWATER_MUTANT", "M37").output().unwrap();
     printed(&output, 1);
@@ -64,11 +54,7 @@ fn a_mistyped_planted_bug_is_refused_before_a_run() {
     let scratch = Scratch::new();
     for (names, advice) in [("M01,m37", "did you mean `M37`?"), ("stale-reads", "MUTANTS.md")] {
         let mut run = chaos(&["run", "leader-kill", "--engine", "sim", "--out"]);
-        let output = run
-            .arg(scratch.out())
-            .env("WHITEWATER_MUTANT", names)
-            .output()
-            .unwrap();
+        let output = run.arg(scratch.out()).env("WHITEWATER_MUTANT", names).output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(2), "{error}");
         assert!(error.contains(advice) && !scratch.out().exists(), "{error}");
@@ -79,9 +65,7 @@ fn a_mistyped_planted_bug_is_refused_before_a_run() {
 fn an_interrupted_hunt_leaves_its_page_and_is_no_pass() {
     let scratch = Scratch::new();
     let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--jobs", "1", "--out"]);
-    hunt.arg(scratch.out())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+    hunt.arg(scratch.out()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut hunt = hunt.spawn().unwrap();
     let mut lines = BufReader::new(hunt.stderr.take().unwrap()).lines();
     assert!(lines.next().unwrap().unwrap().starts_with("hunting in raft"));
@@ -96,21 +80,9 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     let scratch = Scratch::new();
     let out = scratch.out();
     let hunt = |more: &[&str]| -> Command {
-        let mut hunt = chaos(&[
-            "hunt",
-            "--engine",
-            "sim",
-            "--seed",
-            "1",
-            "--shard",
-            "1/2",
-            "--fail-fast",
-        ]);
-        hunt.args(["--jobs", "1", "--shrink-for", "2s", "--out"])
-            .arg(&out)
-            .args(more);
-        hunt.env("WHITEWATER_MUTANT", "M37")
-            .current_dir(scratch.folder.path());
+        let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--shard", "1/2", "--fail-fast"]);
+        hunt.args(["--jobs", "1", "--shrink-for", "2s", "--out"]).arg(&out).args(more);
+        hunt.env("WHITEWATER_MUTANT", "M37").current_dir(scratch.folder.path());
         hunt
     };
     let mut first = hunt(&["--resume"]).stderr(Stdio::null()).spawn().unwrap();
@@ -130,10 +102,7 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     let mut again = hunt(&["--resume", "--junit", "junit.xml"]);
     printed(&again.env("GITHUB_STEP_SUMMARY", "job.md").output().unwrap(), 1);
     let resumed = record(&out);
-    assert_eq!(
-        (&resumed["runs"], &resumed["outcomes"]),
-        (&killed["runs"], &killed["outcomes"])
-    );
+    assert_eq!((&resumed["runs"], &resumed["outcomes"]), (&killed["runs"], &killed["outcomes"]));
     assert_eq!(resumed["checkpoint"]["to_shrink"], Value::Array(Vec::new()));
     let why = &resumed["finds"][0]["reproduction"]["why"];
     assert!(why != "pending" && why != "error", "{why}");
@@ -148,16 +117,7 @@ fn another_violation_that_a_search_has_kept_becomes_a_find() {
     let scratch = Scratch::new();
     let out = scratch.out();
     let hunt = || {
-        let mut hunt = chaos(&[
-            "hunt",
-            "--engine",
-            "sim",
-            "--seed",
-            "1",
-            "--jobs",
-            "1",
-            "--fail-fast",
-        ]);
+        let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--jobs", "1", "--fail-fast"]);
         hunt.args(["--shrink-for", "2s", "--resume", "--out"]).arg(&out);
         printed(&hunt.env("WHITEWATER_MUTANT", "M37").output().unwrap(), 1);
         record(&out)
@@ -168,14 +128,7 @@ fn another_violation_that_a_search_has_kept_becomes_a_find() {
     let [run, check] = ["folder", "check"].map(|field| find[field].as_str().unwrap());
     let kept = out.join(run.replace("runs", "shrunk") + "-integrity/other-violations");
     fs::create_dir_all(&kept).unwrap();
-    assert!(
-        Command::new("cp")
-            .arg("-r")
-            .args([out.join(run), kept.join(check)])
-            .status()
-            .unwrap()
-            .success()
-    );
+    assert!(Command::new("cp").arg("-r").args([out.join(run), kept.join(check)]).status().unwrap().success());
     killed["finds"][0]["check"] = "integrity".into();
     killed["checkpoint"]["to_shrink"] = [run].into();
     killed["checkpoint"]["shrinking"] = 0.into();
@@ -191,8 +144,7 @@ fn another_violation_that_a_search_has_kept_becomes_a_find() {
 /// The seed, the outcome and the number of operations of each run.
 fn runs_of(hunt: &Value) -> Vec<[&Value; 3]> {
     let runs = hunt["runs"].as_array().unwrap().iter();
-    runs.map(|run| [&run["seed"], &run["outcome"], &run["acknowledged"]])
-        .collect()
+    runs.map(|run| [&run["seed"], &run["outcome"], &run["acknowledged"]]).collect()
 }
 
 #[test]
@@ -201,21 +153,16 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
     let scratch = Scratch::new();
     let (stopped, whole) = (scratch.out(), scratch.folder.path().join("whole"));
     let hunt = |out: &Path| {
-        let mut hunt = chaos(&[
-            "hunt", "--engine", "sim", "--for", "25s", "--jobs", "2", "--seed", "1", "--resume",
-        ]);
+        let mut hunt =
+            chaos(&["hunt", "--engine", "sim", "--for", "25s", "--jobs", "2", "--seed", "1", "--resume"]);
         hunt.args(["--shard", "0/3", "--out"]).arg(out);
         hunt
     };
     let mut saved = 0;
     for signal in [Signal::SIGKILL, Signal::SIGTERM] {
         let mut running = hunt(&stopped).stdout(Stdio::null()).spawn().unwrap();
-        let duration = || {
-            stopped
-                .join("hunt.html")
-                .exists()
-                .then(|| record(&stopped)["duration"].as_u64().unwrap())
-        };
+        let duration =
+            || stopped.join("hunt.html").exists().then(|| record(&stopped)["duration"].as_u64().unwrap());
         // The record is saved every five seconds.
         while duration() < Some(saved + 4_000_000_000) {
             assert_eq!(running.try_wait().unwrap(), None);
@@ -228,24 +175,14 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
     for out in [&stopped, &whole] {
         let output = hunt(out).output().unwrap();
         let hunt = record(out);
-        assert_eq!(
-            output.status.code(),
-            Some(code_of_sound_hunt(&hunt)),
-            "{output:?}"
-        );
+        assert_eq!(output.status.code(), Some(code_of_sound_hunt(&hunt)), "{output:?}");
         assert!(runs_of(&hunt).iter().all(|run| run[1] == "pass"), "{output:?}");
     }
     let (stopped, whole) = (record(&stopped), record(&whole));
-    assert_eq!(
-        (&stopped["end"], &stopped["resumed"]),
-        (&"time".into(), &2.into())
-    );
+    assert_eq!((&stopped["end"], &stopped["resumed"]), (&"time".into(), &2.into()));
     let (ours, theirs) = (runs_of(&stopped), runs_of(&whole));
     assert_eq!(*ours[0][0], 2_000_000_000_001_u64);
-    assert!(
-        ours.iter().zip(&theirs).all(|(a, b)| a == b),
-        "{ours:?}\n{theirs:?}"
-    );
+    assert!(ours.iter().zip(&theirs).all(|(a, b)| a == b), "{ours:?}\n{theirs:?}");
     let counted = stopped["outcomes"].as_object().unwrap().values();
     let counted: u64 = counted.map(|runs| runs.as_u64().unwrap()).sum();
     assert_eq!(stopped["checkpoint"]["started_runs"], counted);
@@ -270,11 +207,7 @@ fn wrong_options_are_refused_before_anything_starts() {
         (&["--on", "lab.yaml", "--jobs", "2"], "one run at a time"),
         (&["--shard", "5/4"], "there is no shard 5 of 4"),
     ] {
-        let output = chaos(&["hunt", "--out"])
-            .arg(scratch.out())
-            .args(options)
-            .output()
-            .unwrap();
+        let output = chaos(&["hunt", "--out"]).arg(scratch.out()).args(options).output().unwrap();
         let error = printed(&output, 2);
         assert!(error.contains(why), "{error}");
         assert!(!scratch.out().exists());

@@ -22,14 +22,7 @@ fn outage(at: &str, deadline: &str, more: &[&str], code: i32) -> Scratch {
 
 #[track_caller]
 fn check(scratch: &Scratch, arguments: &[&str], code: i32) -> String {
-    printed(
-        &chaos(&["check"])
-            .arg(scratch.out())
-            .args(arguments)
-            .output()
-            .unwrap(),
-        code,
-    )
+    printed(&chaos(&["check"]).arg(scratch.out()).args(arguments).output().unwrap(), code)
 }
 
 #[track_caller]
@@ -38,11 +31,7 @@ fn judged(scratch: &Scratch, arguments: &[&str], code: i32) -> Verdict {
 }
 
 fn statuses(verdict: Verdict) -> Vec<(String, CheckStatus)> {
-    verdict
-        .checks
-        .into_iter()
-        .map(|check| (check.name, check.status))
-        .collect()
+    verdict.checks.into_iter().map(|check| (check.name, check.status)).collect()
 }
 
 #[track_caller]
@@ -68,15 +57,11 @@ fn long_proof_every_built_in_scenario_gives_its_verdict_again() {
 #[test]
 fn another_deadline_gives_what_a_run_with_it_gives() {
     let (patient, hasty) = (outage("2s", "6s", &[], 0), outage("2s", "1s", &[], 3));
-    for (run, other, own, deadline, code) in [
-        (&patient, &hasty, "6s", "1s", 3),
-        (&hasty, &patient, "1s", "6s", 0),
-    ] {
+    for (run, other, own, deadline, code) in
+        [(&patient, &hasty, "6s", "1s", 3), (&hasty, &patient, "1s", "6s", 0)]
+    {
         let by_flag = judged(run, &["--recovers-within", deadline], code);
-        assert!(
-            by_flag.reason.contains(&format!("the run had `{own}`")),
-            "{by_flag:#?}"
-        );
+        assert!(by_flag.reason.contains(&format!("the run had `{own}`")), "{by_flag:#?}");
         edit(
             run,
             "scenario.yaml",
@@ -96,19 +81,13 @@ fn a_deadline_beyond_the_end_of_the_load_is_inconclusive() {
     let statuses = statuses(judged(&run, &["--recovers-within", "30s"], 4));
     for name in ["recovers_within", "serves_clients"] {
         assert_eq!(run.status_of(name), CheckStatus::Liveness);
-        assert!(
-            statuses.contains(&(name.to_owned(), CheckStatus::Inconclusive)),
-            "{statuses:?}"
-        );
+        assert!(statuses.contains(&(name.to_owned(), CheckStatus::Inconclusive)), "{statuses:?}");
     }
 }
 
 #[test]
 fn other_evidence_gives_what_a_run_with_it_gives() {
-    let (history, all) = (
-        outage("2s", "1s", &["--evidence", "history"], 0),
-        outage("2s", "1s", &[], 3),
-    );
+    let (history, all) = (outage("2s", "1s", &["--evidence", "history"], 0), outage("2s", "1s", &[], 3));
     assert_eq!(judged(&history, &["--evidence", "all"], 3), all.verdict());
     assert_eq!(judged(&all, &["--evidence", "history"], 0), history.verdict());
 }
@@ -130,11 +109,7 @@ fn the_page_is_written_again_and_the_record_stays() {
     let run = outage("2s", "6s", &[], 0);
     let [page, facts] = ["report.html", "facts.json"].map(|name| run.out().join(name).display().to_string());
     check(&run, &["--recovers-within", "1s", "--report", &page], 3);
-    assert!(
-        fs::read_to_string(page)
-            .unwrap()
-            .contains("no new write was acknowledged")
-    );
+    assert!(fs::read_to_string(page).unwrap().contains("no new write was acknowledged"));
     assert!(check(&run, &["--report", &facts], 2).contains("would overwrite"));
     assert_eq!(judged(&run, &[], 0), run.verdict());
 }

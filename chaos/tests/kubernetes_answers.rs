@@ -23,10 +23,7 @@ fn fails_with(pods: &[Value], events: &[Value]) -> String {
     let scratch = Scratch::new();
     let folder = scratch.folder.path();
     for (name, answers) in [("pods", pods), ("events", events)] {
-        let lines: Vec<String> = answers
-            .iter()
-            .map(|items| json!({ "items": items }).to_string())
-            .collect();
+        let lines: Vec<String> = answers.iter().map(|items| json!({ "items": items }).to_string()).collect();
         fs::write(folder.join(name), lines.join("\n")).unwrap();
     }
     fs::write(folder.join("kubectl"), KUBECTL).unwrap();
@@ -49,10 +46,7 @@ fn fails_with(pods: &[Value], events: &[Value]) -> String {
 fn a_run_ends_as_soon_as_the_pod_of_a_job_is_refused() {
     let refusal = json!([{ "involvedObject": { "name": "GROUP-n3" }, "message": "exceeded quota: small" }]);
     let printed = fails_with(&[], &[json!([]), refusal]);
-    assert!(
-        printed.contains("cannot use lab/shop: exceeded quota: small; "),
-        "{printed}"
-    );
+    assert!(printed.contains("cannot use lab/shop: exceeded quota: small; "), "{printed}");
 }
 
 #[test]

@@ -13,10 +13,7 @@ fn scenario(limits: &str, rest: &str) -> String {
 
 /// Simulates a scenario, and returns what was printed.
 fn simulate(scratch: &Scratch, text: &str, code: i32) -> String {
-    printed(
-        &scratch.run(&scratch.write(text), &["--engine", "sim", "--seed", "1"]),
-        code,
-    )
+    printed(&scratch.run(&scratch.write(text), &["--engine", "sim", "--seed", "1"]), code)
 }
 
 #[test]
@@ -31,10 +28,7 @@ fn slow_links_break_a_limit_that_every_kind_of_load_meets_without_them() {
 
         let (scratch, slow) = (Scratch::new(), format!("{workload}\n{SLOW_LINKS}"));
         let summary = simulate(&scratch, &scenario("p50: 70ms, p90: 70ms", &slow), 3);
-        assert!(
-            summary.contains("latency: p90 is") && !summary.contains("p50 is"),
-            "{summary}"
-        );
+        assert!(summary.contains("latency: p90 is") && !summary.contains("p50 is"), "{summary}");
         let out = scratch.out().display().to_string();
         printed(&chaos(&["check", &out]).output().unwrap(), 3);
         let mut replay = chaos(&["replay", &out, "--out", &format!("{out}-again")]);
@@ -53,11 +47,7 @@ fn the_wait_for_a_free_client_counts() {
 
 #[test]
 fn a_percentile_of_too_few_operations_is_no_pass() {
-    let summary = simulate(
-        &Scratch::new(),
-        &scenario("p99.9: 1s", "workload: { rate: 50/s }"),
-        4,
-    );
+    let summary = simulate(&Scratch::new(), &scenario("p99.9: 1s", "workload: { rate: 50/s }"), 4);
     assert!(summary.contains("p99.9 needs 10,000 operations"), "{summary}");
 }
 

@@ -13,16 +13,8 @@ use crate::runs::{Scratch, chaos, printed};
 fn limited(line: &str, code: i32) -> String {
     let scratch = Scratch::new();
     let mut command = Command::new("sh");
-    command.args([
-        "-c",
-        r#"ulimit -v 1572864; exec "$@""#,
-        "sh",
-        env!("CARGO_BIN_EXE_chaos"),
-    ]);
-    let output = command
-        .args(line.split(' '))
-        .current_dir(&scratch.folder)
-        .output();
+    command.args(["-c", r#"ulimit -v 1572864; exec "$@""#, "sh", env!("CARGO_BIN_EXE_chaos")]);
+    let output = command.args(line.split(' ')).current_dir(&scratch.folder).output();
     let said = printed(&output.unwrap(), code);
     assert_eq!(fs::read_dir(&scratch.folder).unwrap().count(), 0, "{line}");
     said
@@ -31,18 +23,9 @@ fn limited(line: &str, code: i32) -> String {
 #[test]
 fn a_run_that_would_not_fit_is_refused_before_it_starts() {
     for (line, limit) in [
-        (
-            "validate random-mix --duration 30d --engine sim",
-            "`ulimit` allows",
-        ),
-        (
-            "run random-mix --duration 7h --engine sim --seeds 2",
-            "`ulimit` allows 1.50 GiB",
-        ),
-        (
-            "run random-mix --duration 1h --max-memory 100MiB",
-            "--max-memory allows 100 MiB",
-        ),
+        ("validate random-mix --duration 30d --engine sim", "`ulimit` allows"),
+        ("run random-mix --duration 7h --engine sim --seeds 2", "`ulimit` allows 1.50 GiB"),
+        ("run random-mix --duration 1h --max-memory 100MiB", "--max-memory allows 100 MiB"),
     ] {
         let said = limited(line, 2);
         let texts = [limit, "of memory", "(--duration ", "chaos hunt", "(--max-memory "];
@@ -52,20 +35,11 @@ fn a_run_that_would_not_fit_is_refused_before_it_starts() {
 
 #[test]
 fn the_refusal_of_a_drill_names_only_flags_that_its_command_line_takes() {
-    for (flags, is_timed) in [
-        ("--duration 3d", true),
-        ("--times 1000 --pause 5m -- true", false),
-    ] {
+    for (flags, is_timed) in [("--duration 3d", true), ("--times 1000 --pause 5m -- true", false)] {
         let said = limited(&format!("drill redis://127.0.0.1:1 --allow-faults {flags}"), 2);
-        assert!(
-            said.contains("of memory") && said.contains("shorten it"),
-            "{said}"
-        );
+        assert!(said.contains("of memory") && said.contains("shorten it"), "{said}");
         assert_eq!(said.contains("--duration"), is_timed, "{said}");
-        assert!(
-            !said.contains("--max-memory") && !said.contains("--repeat"),
-            "{said}"
-        );
+        assert!(!said.contains("--max-memory") && !said.contains("--repeat"), "{said}");
     }
 }
 
@@ -73,20 +47,12 @@ fn the_refusal_of_a_drill_names_only_flags_that_its_command_line_takes() {
 fn a_run_reads_back_only_the_keys_that_it_has_written() {
     let scratch = Scratch::new();
     let scenario = scratch.write("name: wide\nduration: 1s\nworkload: { keys: 4000000000 }\n");
-    limited(
-        &format!(
-            "run {scenario} --engine sim --seed 1 --out {}",
-            scratch.out().display()
-        ),
-        0,
-    );
+    limited(&format!("run {scenario} --engine sim --seed 1 --out {}", scratch.out().display()), 0);
     let folder = RunFolder::open(scratch.out()).unwrap();
     let from = folder.read_timeline().unwrap().unwrap().final_reads_from.unwrap();
     let events = folder.read_history().unwrap().unwrap().events;
     let keys = |wanted: &dyn Fn(&Event) -> bool| {
-        let of_load = events
-            .iter()
-            .filter(|event| event.key.starts_with('k') && wanted(event));
+        let of_load = events.iter().filter(|event| event.key.starts_with('k') && wanted(event));
         BTreeSet::from_iter(of_load.map(|event| &event.key))
     };
     let written = keys(&|event| event.f != Function::Read);
@@ -96,19 +62,13 @@ fn a_run_reads_back_only_the_keys_that_it_has_written() {
 
 #[test]
 fn the_longest_run_is_validated_with_little_memory() {
-    let said = limited(
-        "validate random-mix --duration 30d --seed 3 --max-memory 10000GiB",
-        0,
-    );
+    let said = limited("validate random-mix --duration 30d --seed 3 --max-memory 10000GiB", 0);
     assert!(said.contains("GiB of memory") && said.contains("only the first 20000"));
 }
 
 /// The estimate for a run, and the peak of its resident memory without the pages of the program, in bytes.
 fn estimated_and_measured(line: &str) -> (u64, u64) {
-    let validated = chaos(&["validate", "--json"])
-        .args(line.split(' '))
-        .output()
-        .unwrap();
+    let validated = chaos(&["validate", "--json"]).args(line.split(' ')).output().unwrap();
     let preview: serde_json::Value = serde_json::from_slice(&validated.stdout).unwrap();
     let scratch = Scratch::new();
     let mut run = chaos(&["run"]);
@@ -118,9 +78,7 @@ fn estimated_and_measured(line: &str) -> (u64, u64) {
     while run.try_wait().unwrap().is_none() {
         let status = fs::read_to_string(format!("/proc/{}/status", run.id())).unwrap_or_default();
         let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"));
-        let kibibytes = line.map_or(0, |line| {
-            line.trim_end_matches("kB").trim().parse::<u64>().unwrap()
-        });
+        let kibibytes = line.map_or(0, |line| line.trim_end_matches("kB").trim().parse::<u64>().unwrap());
         peak = peak.max(kibibytes << 10);
         std::thread::sleep(Duration::from_millis(10));
     }
@@ -137,15 +95,9 @@ fn slow_the_estimate_holds_for_real_runs() {
     let on_processes = estimated_and_measured("random-mix --seed 3 --duration 1m --rate 1000");
     println!("estimated and measured: {short:?}, {long:?}, {on_processes:?}");
     for (estimated, measured) in [short, long, on_processes] {
-        assert!(
-            measured <= estimated,
-            "{measured} bytes, but the estimate is {estimated}"
-        );
+        assert!(measured <= estimated, "{measured} bytes, but the estimate is {estimated}");
     }
     // The estimate is for the seeds whose nodes keep the longest logs.
     let growth = (long.0 - short.0) as f64 / (long.1 - short.1) as f64;
-    assert!(
-        (1.0..4.0).contains(&growth),
-        "the estimate grows {growth} times as fast as the memory"
-    );
+    assert!((1.0..4.0).contains(&growth), "the estimate grows {growth} times as fast as the memory");
 }

@@ -41,24 +41,15 @@ fn long_proof_planted_bugs_are_found_by_generic_and_aimed_scenarios() {
     assert_eq!(output.status.code(), Some(0));
     let printed: MutantScore = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(MutantScore::read(folder.path()).unwrap().as_ref(), Some(&printed));
-    assert_eq!(
-        (printed.caught(Aim::Generic), printed.caught(Aim::Aimed)),
-        ((2, 2), (2, 2))
-    );
+    assert_eq!((printed.caught(Aim::Generic), printed.caught(Aim::Aimed)), ((2, 2), (2, 2)));
     // Controls run without any bug and with a harmless change: two of the random mix, two more as a black box, and
     // one of each scenario that caught a bug.
     assert_eq!((printed.controls, printed.alarms), (2 * (2 + 2 + 2), 0));
     let trials_of_m45 = printed.mutants.iter().find(|runs| runs.id == "M45").unwrap();
-    let checks = trials_of_m45
-        .scenarios
-        .iter()
-        .flat_map(|trials| trials.checks.keys());
+    let checks = trials_of_m45.scenarios.iter().flat_map(|trials| trials.checks.keys());
     assert!(checks.into_iter().any(|check| check == "committed_by_majority"));
     let table = std::fs::read_to_string(table).unwrap();
-    assert!(
-        table.contains("Found by episodes (generator 1), evidence service: 2 of 2"),
-        "{table}"
-    );
+    assert!(table.contains("Found by episodes (generator 1), evidence service: 2 of 2"), "{table}");
     assert!(
         table.contains(
             "| M45 | A leader acknowledges writes before they are replicated | durability | 2 of 2"

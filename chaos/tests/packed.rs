@@ -14,10 +14,7 @@ use crate::runs::{Scratch, chaos, printed, text};
 fn run_as(user: &str, scratch: &Scratch, line: &str, code: i32) -> String {
     let temporary = tempfile::tempdir().unwrap();
     let mut command = chaos(&Vec::from_iter(line.split(' ')));
-    command
-        .current_dir(scratch.folder.path())
-        .env("TMPDIR", temporary.path())
-        .env("USER", user);
+    command.current_dir(scratch.folder.path()).env("TMPDIR", temporary.path()).env("USER", user);
     let said = printed(&command.output().unwrap(), code);
     assert_eq!(fs::read_dir(temporary.path()).unwrap().count(), 0);
     said
@@ -39,21 +36,11 @@ fn stale_reads() -> Scratch {
 fn a_packed_run_has_its_verdict_and_starts_nothing() {
     let scratch = stale_reads();
     assert_eq!(run(&scratch, "pack run", 0), "run.tar.gz\n");
-    assert_eq!(
-        run(&scratch, "check run.tar.gz --json", 1),
-        run(&scratch, "check run --json", 1)
-    );
-    for line in [
-        "replay run.tar.gz --trust",
-        "shrink run.tar.gz --trust",
-        "pack run.tar.gz",
-    ] {
+    assert_eq!(run(&scratch, "check run.tar.gz --json", 1), run(&scratch, "check run --json", 1));
+    for line in ["replay run.tar.gz --trust", "shrink run.tar.gz --trust", "pack run.tar.gz"] {
         assert!(run(&scratch, line, 2).contains("packed"));
     }
-    for line in [
-        "check run.tar.gz --report run.tar.gz",
-        "pack run --out run/facts.json",
-    ] {
+    for line in ["check run.tar.gz --report run.tar.gz", "pack run --out run/facts.json"] {
         assert!(run(&scratch, line, 2).contains("would overwrite"));
     }
     assert!(run_as("leader", &scratch, "pack run --out attachment", 0).contains("a name stays"));
@@ -78,28 +65,15 @@ fn a_packed_run_has_nothing_of_its_machine() {
     fs::remove_dir_all(home).unwrap();
     assert!(run(&scratch, "check run.tar.gz", 5).contains("marker"));
 
-    let (file, mut content) = (
-        fs::File::open(scratch.folder.path().join("run.tar.gz")).unwrap(),
-        Vec::new(),
-    );
+    let (file, mut content) = (fs::File::open(scratch.folder.path().join("run.tar.gz")).unwrap(), Vec::new());
     GzDecoder::new(file).read_to_end(&mut content).unwrap();
     let content = text(&content).replace("host=localhost", "");
     assert!(content.contains("run/nodes/n1/log") && content.contains("/masked/chaos"));
-    let host = format!(
-        "host={};",
-        fs::read_to_string("/proc/sys/kernel/hostname").unwrap().trim()
-    );
+    let host = format!("host={};", fs::read_to_string("/proc/sys/kernel/hostname").unwrap().trim());
     let directory = scratch.folder.path().file_name().unwrap().to_str().unwrap();
-    for private in [
-        "annabel",
-        "bob",
-        "plans",
-        "SeCrEt",
-        "/rows",
-        &host,
-        directory,
-        env!("CARGO_BIN_EXE_chaos"),
-    ] {
+    for private in
+        ["annabel", "bob", "plans", "SeCrEt", "/rows", &host, directory, env!("CARGO_BIN_EXE_chaos")]
+    {
         assert!(!content.contains(private), "{private} is in {content}");
     }
 }
@@ -109,21 +83,13 @@ fn the_commands_of_an_earlier_release_are_packed_without_their_arguments_and_out
     let scratch = Scratch::new();
     let content = |path: &std::path::Path| {
         let mut content = Vec::new();
-        GzDecoder::new(fs::File::open(path).unwrap())
-            .read_to_end(&mut content)
-            .unwrap();
+        GzDecoder::new(fs::File::open(path).unwrap()).read_to_end(&mut content).unwrap();
         content
     };
     let earlier = content(
-        concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/records/redis/drill-sentinel-failover.tar.gz"
-        )
-        .as_ref(),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/records/redis/drill-sentinel-failover.tar.gz").as_ref(),
     );
-    tar::Archive::new(&earlier[..])
-        .unpack(scratch.folder.path())
-        .unwrap();
+    tar::Archive::new(&earlier[..]).unpack(scratch.folder.path()).unwrap();
     run(&scratch, "pack run", 0);
     run(&scratch, "check run.tar.gz", 0);
     let packed = text(&content(&scratch.folder.path().join("run.tar.gz")));
@@ -136,29 +102,16 @@ fn the_commands_of_an_earlier_release_are_packed_without_their_arguments_and_out
 #[test]
 fn a_packed_run_names_no_file_outside_itself() {
     let scratch = stale_reads();
-    let (outside, file) = (
-        scratch.write("private: words"),
-        scratch.out().join("scenario.yaml"),
-    );
+    let (outside, file) = (scratch.write("private: words"), scratch.out().join("scenario.yaml"));
     let scenario = fs::read_to_string(&file).unwrap();
-    for target in [
-        outside.clone(),
-        format!("{{ recorded: {{ path: a.yaml, copy: {outside} }} }}"),
-    ] {
-        fs::write(
-            &file,
-            scenario.replace("target: raft", &format!("target: {target}")),
-        )
-        .unwrap();
+    for target in [outside.clone(), format!("{{ recorded: {{ path: a.yaml, copy: {outside} }} }}")] {
+        fs::write(&file, scenario.replace("target: raft", &format!("target: {target}"))).unwrap();
         let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), flate2::Compression::fast()));
         archive.append_dir_all("run", scratch.out()).unwrap();
         let bytes = archive.into_inner().unwrap().finish().unwrap();
         fs::write(scratch.folder.path().join("run.tar.gz"), bytes).unwrap();
         let said = run(&scratch, "check run.tar.gz", 2);
-        assert!(
-            said.contains("outside itself") && !said.contains("private"),
-            "{said}"
-        );
+        assert!(said.contains("outside itself") && !said.contains("private"), "{said}");
     }
 }
 
@@ -187,10 +140,7 @@ fn a_wrong_archive_gets_a_short_refusal() {
         (whole[..whole.len() / 2].to_vec(), "damaged"),
         (wrong_checksum, "damaged"),
         (headers("run/history.jsonl", EntryType::Regular, 9, 1), "damaged"),
-        (
-            headers("run/history.jsonl", EntryType::Regular, 2 << 30, 1),
-            "1 GiB",
-        ),
+        (headers("run/history.jsonl", EntryType::Regular, 2 << 30, 1), "1 GiB"),
         (headers("run", EntryType::Directory, 0, 1001), "1,000 files"),
         (headers("run/../../beside", EntryType::Regular, 0, 1), "outside"),
         (headers("run/nodes", EntryType::Symlink, 0, 1), "link"),

@@ -9,25 +9,15 @@ use crate::runs::{Scratch, assert_judged_alike, chaos, printed};
 #[track_caller]
 fn fails(scratch: &Scratch, place: &str, arguments: &[&str]) {
     let mut command = chaos(arguments);
-    command
-        .arg("--out")
-        .arg(scratch.out())
-        .env("WHITEWATER_PANIC", place);
+    command.arg("--out").arg(scratch.out()).env("WHITEWATER_PANIC", place);
     let said = printed(&command.output().unwrap(), 5);
-    assert!(
-        said.contains("`chaos` panicked: a planted panic") && !said.contains("PASS"),
-        "{said}"
-    );
+    assert!(said.contains("`chaos` panicked: a planted panic") && !said.contains("PASS"), "{said}");
 }
 
 #[test]
 fn a_panic_ends_a_run_and_stays_in_its_record() {
-    for (engine, place) in [
-        ("process", "task"),
-        ("process", "caller"),
-        ("sim", "thread"),
-        ("sim", "caller"),
-    ] {
+    for (engine, place) in [("process", "task"), ("process", "caller"), ("sim", "thread"), ("sim", "caller")]
+    {
         let scratch = Scratch::new();
         let file = scratch.write("name: a\nduration: 10m\nworkload: { rate: 20/s }\nfaults: [pause: { target: n1, at: 500ms, for: 5m }]\n");
         fails(&scratch, place, &["run", &file, "--engine", engine]);

@@ -59,10 +59,7 @@ fn fewer_hosts_than_nodes_are_refused_before_anything_starts() {
 fn nodes_that_nobody_could_start_again_are_not_killed() {
     let place = "ssh: { hosts: [h1, h2, h3], running: {} }\n";
     let printed = refused_without_ssh(place, &["leader-kill", "--target", "etcd"]);
-    assert!(
-        printed.contains("`kill`") && printed.contains("restart"),
-        "{printed}"
-    );
+    assert!(printed.contains("`kill`") && printed.contains("restart"), "{printed}");
 }
 
 /// Somebody else's pods.
@@ -95,10 +92,7 @@ fn a_pod_for_each_node_is_needed_before_anything_is_added() {
     let file = scratch.write("name: five\nduration: 20s\ncluster: { target: etcd, nodes: 5 }\n");
     let allowed = pods(&json!({ "whitewater": "allowed" }));
     let (printed, asked) = refused_by_kubectl(STAGING, &allowed, &[&file]);
-    assert!(
-        printed.contains("selects 3 running pods, but 5 are needed"),
-        "{printed}"
-    );
+    assert!(printed.contains("selects 3 running pods, but 5 are needed"), "{printed}");
     assert_eq!(asked, "get pods\n");
 }
 
@@ -106,9 +100,6 @@ fn a_pod_for_each_node_is_needed_before_anything_is_added() {
 fn pods_get_no_signals() {
     for (scenario, fault) in [("leader-kill", "`kill`"), ("leader-pauses", "`pause`")] {
         let printed = refused_without_ssh(STAGING, &[scenario, "--target", "etcd"]);
-        assert!(
-            printed.contains(&format!("{fault} is not possible here: ")),
-            "{printed}"
-        );
+        assert!(printed.contains(&format!("{fault} is not possible here: ")), "{printed}");
     }
 }

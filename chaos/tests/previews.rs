@@ -37,23 +37,14 @@ impl Desk {
     /// Runs `chaos`, which has to exit with this code. Returns what it has printed, and whether it has started a program.
     fn chaos(&self, arguments: &str, code: i32) -> (String, bool) {
         let mut command = chaos(&arguments.split(' ').collect::<Vec<_>>());
-        let output = command
-            .current_dir(self.path(""))
-            .env("PATH", self.path(""))
-            .output();
-        (
-            printed(&output.unwrap(), code),
-            fs::remove_file(self.path("started")).is_ok(),
-        )
+        let output = command.current_dir(self.path("")).env("PATH", self.path("")).output();
+        (printed(&output.unwrap(), code), fs::remove_file(self.path("started")).is_ok())
     }
 
     /// Runs a command that must not start anything, and has to print all these texts.
     fn expect(&self, arguments: &str, code: i32, texts: &[&str]) -> String {
         let (printed, has_started) = self.chaos(arguments, code);
-        assert!(
-            !has_started && !self.path("target").exists(),
-            "{arguments}: {printed}"
-        );
+        assert!(!has_started && !self.path("target").exists(), "{arguments}: {printed}");
         for text in texts {
             assert!(printed.contains(text), "{text:?} is missing from:\n{printed}");
         }
@@ -78,10 +69,7 @@ impl Desk {
             "partial": false,
         });
         self.write(&format!("sent/{MANIFEST_FILE}"), &manifest.to_string());
-        self.write(
-            "sent/scenario.yaml",
-            &format!("name: sent\nduration: 5s\ncluster: {cluster}\n"),
-        );
+        self.write("sent/scenario.yaml", &format!("name: sent\nduration: 5s\ncluster: {cluster}\n"));
         let check = json!({ "name": "linearizable", "status": "violation", "detail": "a stale read" });
         let verdict = json!({ "outcome": "violation", "reason": "a stale read", "checks": [check] });
         self.write("sent/verdict.json", &verdict.to_string());
@@ -117,55 +105,30 @@ fn validate_says_what_a_run_would_do_to_which_host_and_touches_none() {
 
     desk.expect("validate kills.yaml", 0, &["on this machine\n"]);
     for (place, expected) in [
-        (
-            "containers: { image: debian:12, options: [--privileged] }",
-            "run --privileged debian:12`",
-        ),
+        ("containers: { image: debian:12, options: [--privileged] }", "run --privileged debian:12`"),
         ("containers: { running: [a, b, c] }", "n3: container c"),
-        (
-            "kubernetes: { context: lab, namespace: shop, image: debian:12 }",
-            "create a Job",
-        ),
+        ("kubernetes: { context: lab, namespace: shop, image: debian:12 }", "create a Job"),
         (
             "kubernetes: { context: lab, namespace: shop, image: nft, running: app=etcd }",
             "`app=etcd` in lab/shop",
         ),
     ] {
         desk.write("lab.yaml", place);
-        desk.expect(
-            "validate leader-isolated --target etcd --on lab.yaml",
-            0,
-            &[expected],
-        );
+        desk.expect("validate leader-isolated --target etcd --on lab.yaml", 0, &[expected]);
     }
     // As in a run, random faults are those that are possible there.
-    let random = desk.expect(
-        "validate random-mix --target etcd --on lab.yaml --seed 3",
-        0,
-        &["--seed 3"],
-    );
-    assert!(
-        !random.contains("- kill") && !random.contains("- pause"),
-        "{random}"
-    );
+    let random = desk.expect("validate random-mix --target etcd --on lab.yaml --seed 3", 0, &["--seed 3"]);
+    assert!(!random.contains("- kill") && !random.contains("- pause"), "{random}");
 }
 
 #[test]
 fn validate_refuses_what_a_run_would_refuse() {
     let desk = Desk::new();
     desk.write("lab.yaml", "ssh: { hosts: [db1, db2, db3], running: {} }");
-    desk.expect(
-        "validate leader-kill --target etcd --on lab.yaml",
-        2,
-        &["`kill` is not possible here"],
-    );
+    desk.expect("validate leader-kill --target etcd --on lab.yaml", 2, &["`kill` is not possible here"]);
     desk.write("lab.yaml", "ssh: { host: [db1] }");
     desk.write("wrong.yaml", "name: wrong\nduraton: 5s\n");
-    desk.expect(
-        "validate wrong.yaml --on lab.yaml",
-        2,
-        &["lab.yaml:1:", "wrong.yaml:2:"],
-    );
+    desk.expect("validate wrong.yaml --on lab.yaml", 2, &["lab.yaml:1:", "wrong.yaml:2:"]);
 }
 
 #[test]
@@ -174,14 +137,8 @@ fn the_hosts_and_commands_of_a_run_folder_are_shown_and_not_used_without_consent
     desk.receive_run("{ target: etcd }", &["--on", "gone.yaml", "--junit", "precious"]);
     desk.write("sent/place.yaml", RUNNING);
     desk.write("precious", "mine");
-    let texts = [
-        "db1, db2, db3",
-        "-F 'my lab.conf'",
-        "`systemctl start etcd`",
-        "others may use",
-        "--trust",
-        "--on",
-    ];
+    let texts =
+        ["db1, db2, db3", "-F 'my lab.conf'", "`systemctl start etcd`", "others may use", "--trust", "--on"];
     desk.expect("replay sent", 2, &texts);
     desk.expect("shrink sent", 2, &texts);
     for consent in ["--trust --out first", "--on sent/place.yaml --out second"] {
@@ -197,21 +154,14 @@ fn the_programs_of_a_run_folder_are_only_run_unasked_where_it_was_made() {
     let own_store = "{ nodes: 1, target: { command: [my-store, '{port}'] } }";
     for (cluster, options, expected) in [
         (own_store, &[][..], "run the program `my-store"),
-        (
-            "{ target: redis, with: { loadmodule: /tmp/evil.so } }",
-            &[],
-            "`loadmodule: /tmp/evil.so`",
-        ),
+        ("{ target: redis, with: { loadmodule: /tmp/evil.so } }", &[], "`loadmodule: /tmp/evil.so`"),
         ("{}", &["--node-arg=--data-dir=/home"], "`--data-dir=/home`"),
     ] {
         desk.receive_run(cluster, options);
         desk.expect("replay sent", 2, &[expected, "--trust"]);
         desk.expect("shrink sent", 2, &[expected, "--trust"]);
     }
-    desk.write(
-        "mine.yaml",
-        &format!("name: mine\nduration: 5s\ncluster: {own_store}\n"),
-    );
+    desk.write("mine.yaml", &format!("name: mine\nduration: 5s\ncluster: {own_store}\n"));
     assert!(desk.chaos("run mine.yaml --out mine", 5).1);
     assert!(desk.chaos("replay mine --out again", 5).1);
 }

@@ -56,10 +56,7 @@ impl Api {
     /// An API with one proxy named `p`.
     async fn with_proxy() -> Self {
         let api = Self::start().await;
-        api.embedded
-            .create_at("p", "127.0.0.1:0", "127.0.0.1:9")
-            .await
-            .unwrap();
+        api.embedded.create_at("p", "127.0.0.1:0", "127.0.0.1:9").await.unwrap();
         api
     }
 
@@ -79,15 +76,8 @@ impl Api {
         stream.read_to_string(&mut text).await.unwrap();
         let (head, body) = text.split_once("\r\n\r\n").unwrap();
         let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-        let content_type = head
-            .lines()
-            .find_map(|line| line.strip_prefix("content-type: "))
-            .unwrap_or("");
-        Answer {
-            status,
-            content_type: content_type.to_owned(),
-            body: body.to_owned(),
-        }
+        let content_type = head.lines().find_map(|line| line.strip_prefix("content-type: ")).unwrap_or("");
+        Answer { status, content_type: content_type.to_owned(), body: body.to_owned() }
     }
 
     async fn post(&self, path: &str, body: Value) -> Answer {
@@ -103,10 +93,7 @@ impl Api {
 async fn version_names_the_api_version_and_the_server() {
     let api = Api::start().await;
     let answer = api.get("/version").await;
-    assert_eq!(
-        (answer.status, answer.body.as_str()),
-        (200, r#"{"version": "2.12.0+whitewater"}"#)
-    );
+    assert_eq!((answer.status, answer.body.as_str()), (200, r#"{"version": "2.12.0+whitewater"}"#));
 }
 
 #[tokio::test]
@@ -115,11 +102,7 @@ async fn a_proxy_is_created_shown_changed_and_deleted() {
     let asked = json!({"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:9"});
     let created = api.post("/proxies", asked).await.expect(201);
     let listen = created["listen"].as_str().unwrap().to_owned();
-    assert_ne!(
-        listen.parse::<SocketAddr>().unwrap().port(),
-        0,
-        "the response has the actual port"
-    );
+    assert_ne!(listen.parse::<SocketAddr>().unwrap().port(), 0, "the response has the actual port");
     let whole = json!({
         "name": "p", "listen": listen, "upstream": "127.0.0.1:9", "enabled": true, "toxics": [],
     });
@@ -128,34 +111,17 @@ async fn a_proxy_is_created_shown_changed_and_deleted() {
     assert_eq!(api.get("/proxies").await.expect(200), json!({ "p": whole }));
 
     for method in ["PATCH", "POST"] {
-        let changed = api
-            .ask(method, "/proxies/p", r#"{"enabled":false}"#)
-            .await
-            .expect(200);
-        assert_eq!(
-            (&changed["enabled"], &changed["listen"]),
-            (&json!(false), &json!(listen))
-        );
+        let changed = api.ask(method, "/proxies/p", r#"{"enabled":false}"#).await.expect(200);
+        assert_eq!((&changed["enabled"], &changed["listen"]), (&json!(false), &json!(listen)));
         assert!(TcpStream::connect(&listen).await.is_err());
-        let changed = api
-            .ask(
-                method,
-                "/proxies/p",
-                r#"{"enabled":true,"upstream":"127.0.0.1:8"}"#,
-            )
-            .await;
+        let changed = api.ask(method, "/proxies/p", r#"{"enabled":true,"upstream":"127.0.0.1:8"}"#).await;
         assert_eq!(changed.expect(200)["upstream"], "127.0.0.1:8");
         TcpStream::connect(&listen).await.unwrap();
     }
-    let moved = api
-        .ask("PATCH", "/proxies/p", r#"{"listen":"127.0.0.1:0"}"#)
-        .await
-        .expect(200);
+    let moved = api.ask("PATCH", "/proxies/p", r#"{"listen":"127.0.0.1:0"}"#).await.expect(200);
     assert_ne!(moved["listen"], json!(listen));
     assert!(TcpStream::connect(&listen).await.is_err());
-    TcpStream::connect(moved["listen"].as_str().unwrap())
-        .await
-        .unwrap();
+    TcpStream::connect(moved["listen"].as_str().unwrap()).await.unwrap();
 
     api.ask("DELETE", "/proxies/p", "").await.expect_empty();
     assert_eq!(api.get("/proxies").await.expect(200), json!({}));
@@ -168,10 +134,7 @@ async fn a_proxy_may_start_disabled() {
     let created = api.post("/proxies", asked).await.expect(201);
     assert_eq!(created["enabled"], false);
     let listen: SocketAddr = created["listen"].as_str().unwrap().parse().unwrap();
-    assert!(
-        listen.ip().is_loopback(),
-        "the default address is not reachable from outside"
-    );
+    assert!(listen.ip().is_loopback(), "the default address is not reachable from outside");
     assert!(TcpStream::connect(listen).await.is_err());
 }
 
@@ -179,15 +142,9 @@ async fn a_proxy_may_start_disabled() {
 async fn invalid_proxy_requests_get_toxiproxys_errors() {
     let api = Api::with_proxy().await;
     let same = json!({"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:9"});
-    api.post("/proxies", same)
-        .await
-        .expect_error(409, "proxy already exists");
-    api.post("/proxies", json!({"upstream": "x:1"}))
-        .await
-        .expect_error(400, "missing required field: name");
-    api.post("/proxies", json!({"name": "q"}))
-        .await
-        .expect_error(400, "missing required field: upstream");
+    api.post("/proxies", same).await.expect_error(409, "proxy already exists");
+    api.post("/proxies", json!({"upstream": "x:1"})).await.expect_error(400, "missing required field: name");
+    api.post("/proxies", json!({"name": "q"})).await.expect_error(400, "missing required field: upstream");
     for (method, path) in [
         ("GET", "/proxies/q"),
         ("PATCH", "/proxies/q"),
@@ -199,16 +156,11 @@ async fn invalid_proxy_requests_get_toxiproxys_errors() {
         ("POST", "/proxies/q/toxics/t"),
         ("DELETE", "/proxies/q/toxics/t"),
     ] {
-        api.ask(method, path, "{}")
-            .await
-            .expect_error(404, "proxy not found");
+        api.ask(method, path, "{}").await.expect_error(404, "proxy not found");
     }
-    for (path, body) in [
-        ("/proxies", "{"),
-        ("/proxies/p", "[]"),
-        ("/populate", "{}"),
-        ("/proxies/p/toxics", ""),
-    ] {
+    for (path, body) in
+        [("/proxies", "{"), ("/proxies/p", "[]"), ("/populate", "{}"), ("/proxies/p/toxics", "")]
+    {
         let answer = api.ask("POST", path, body).await;
         assert_eq!(answer.status, 400, "{path}: {}", answer.body);
         let message = answer.json()["error"].as_str().unwrap().to_owned();
@@ -216,19 +168,9 @@ async fn invalid_proxy_requests_get_toxiproxys_errors() {
     }
     // An address that is already in use.
     let taken = api.addr.to_string();
-    let answer = api
-        .post(
-            "/proxies",
-            json!({"name": "q", "listen": taken, "upstream": "x:1"}),
-        )
-        .await;
+    let answer = api.post("/proxies", json!({"name": "q", "listen": taken, "upstream": "x:1"})).await;
     assert_eq!(answer.status, 500);
-    assert!(
-        answer.json()["error"]
-            .as_str()
-            .unwrap()
-            .starts_with(&format!("listen tcp {taken}: "))
-    );
+    assert!(answer.json()["error"].as_str().unwrap().starts_with(&format!("listen tcp {taken}: ")));
 }
 
 #[tokio::test]
@@ -236,11 +178,7 @@ async fn toxics_are_created_with_defaults_shown_changed_and_deleted() {
     let api = Api::with_proxy().await;
     let latency = json!({"type": "latency", "attributes": {"latency": 100, "new_in_3": 1}});
     let answer = api.post("/proxies/p/toxics", latency).await;
-    assert!(
-        answer.body.contains(r#""toxicity":1}"#),
-        "whole numbers have no decimal point: {}",
-        answer.body
-    );
+    assert!(answer.body.contains(r#""toxicity":1}"#), "whole numbers have no decimal point: {}", answer.body);
     let whole = json!({
         "attributes": {"latency": 100, "jitter": 0},
         "name": "latency_downstream", "type": "latency", "stream": "downstream", "toxicity": 1,
@@ -253,22 +191,13 @@ async fn toxics_are_created_with_defaults_shown_changed_and_deleted() {
         "attributes": {"timeout": 3}, "name": "own", "type": "timeout", "stream": "upstream", "toxicity": 0.5,
     });
     assert_eq!(answer.expect(200), second);
-    assert_eq!(
-        api.get("/proxies/p/toxics").await.expect(200),
-        json!([second, whole])
-    );
-    assert_eq!(
-        api.get("/proxies/p").await.expect(200)["toxics"],
-        json!([second, whole])
-    );
+    assert_eq!(api.get("/proxies/p/toxics").await.expect(200), json!([second, whole]));
+    assert_eq!(api.get("/proxies/p").await.expect(200)["toxics"], json!([second, whole]));
     assert_eq!(api.get("/proxies/p/toxics/own").await.expect(200), second);
 
     for (method, jitter) in [("PATCH", 7), ("POST", 8)] {
         let body = json!({"attributes": {"jitter": jitter}, "toxicity": 0.25}).to_string();
-        let changed = api
-            .ask(method, "/proxies/p/toxics/latency_downstream", &body)
-            .await
-            .expect(200);
+        let changed = api.ask(method, "/proxies/p/toxics/latency_downstream", &body).await.expect(200);
         assert_eq!(
             changed["attributes"],
             json!({"latency": 100, "jitter": jitter}),
@@ -276,22 +205,10 @@ async fn toxics_are_created_with_defaults_shown_changed_and_deleted() {
         );
         assert_eq!(changed["toxicity"], 0.25);
     }
-    api.ask("DELETE", "/proxies/p/toxics/own", "")
-        .await
-        .expect_empty();
+    api.ask("DELETE", "/proxies/p/toxics/own", "").await.expect_empty();
     let left = api.embedded.proxy("p").await.unwrap().toxics;
-    let expected = Toxic::new(
-        Stream::Downstream,
-        ToxicKind::Latency {
-            latency_ms: 100,
-            jitter_ms: 8,
-        },
-    );
-    assert_eq!(
-        left,
-        [expected.with_toxicity(0.25)],
-        "the API and direct calls see the same"
-    );
+    let expected = Toxic::new(Stream::Downstream, ToxicKind::Latency { latency_ms: 100, jitter_ms: 8 });
+    assert_eq!(left, [expected.with_toxicity(0.25)], "the API and direct calls see the same");
 }
 
 #[tokio::test]
@@ -299,36 +216,18 @@ async fn invalid_toxic_requests_get_toxiproxys_errors() {
     let api = Api::with_proxy().await;
     let toxics = "/proxies/p/toxics";
     api.post(toxics, json!({"type": "latency"})).await.expect(200);
-    api.post(toxics, json!({"type": "latency"}))
-        .await
-        .expect_error(409, "toxic already exists");
-    api.post(toxics, json!({"type": "packet_loss"}))
-        .await
-        .expect_error(400, "invalid toxic type");
-    api.post(toxics, json!({}))
-        .await
-        .expect_error(400, "invalid toxic type");
+    api.post(toxics, json!({"type": "latency"})).await.expect_error(409, "toxic already exists");
+    api.post(toxics, json!({"type": "packet_loss"})).await.expect_error(400, "invalid toxic type");
+    api.post(toxics, json!({})).await.expect_error(400, "invalid toxic type");
     let sideways = json!({"type": "latency", "stream": "sideways"});
     let message = "stream was invalid, can be either upstream or downstream";
     api.post(toxics, sideways).await.expect_error(400, message);
     for method in ["GET", "PATCH", "POST", "DELETE"] {
-        api.ask(method, "/proxies/p/toxics/none", "{}")
-            .await
-            .expect_error(404, "toxic not found");
+        api.ask(method, "/proxies/p/toxics/none", "{}").await.expect_error(404, "toxic not found");
     }
-    let answer = api
-        .post(
-            toxics,
-            json!({"type": "timeout", "attributes": {"timeout": "soon"}}),
-        )
-        .await;
+    let answer = api.post(toxics, json!({"type": "timeout", "attributes": {"timeout": "soon"}})).await;
     assert_eq!(answer.status, 400);
-    assert!(
-        answer.json()["error"]
-            .as_str()
-            .unwrap()
-            .starts_with("bad request body: ")
-    );
+    assert!(answer.json()["error"].as_str().unwrap().starts_with("bad request body: "));
     assert_eq!(
         api.get(toxics).await.expect(200).as_array().unwrap().len(),
         1,
@@ -339,12 +238,8 @@ async fn invalid_toxic_requests_get_toxiproxys_errors() {
 #[tokio::test]
 async fn reset_removes_toxics_and_enables() {
     let api = Api::with_proxy().await;
-    api.post("/proxies/p/toxics", json!({"type": "latency"}))
-        .await
-        .expect(200);
-    api.post("/proxies/p", json!({"enabled": false}))
-        .await
-        .expect(200);
+    api.post("/proxies/p/toxics", json!({"type": "latency"})).await.expect(200);
+    api.post("/proxies/p", json!({"enabled": false})).await.expect(200);
     for _ in 0..2 {
         api.ask("POST", "/reset", "").await.expect_empty();
         let found = api.get("/proxies/p").await.expect(200);
@@ -365,23 +260,14 @@ async fn populate_creates_new_proxies_and_replaces_only_changed_ones() {
         (&answer["proxies"][0]["name"], &answer["proxies"][1]["enabled"]),
         (&json!("a"), &json!(false))
     );
-    assert_eq!(
-        answer["proxies"][0]["toxics"],
-        json!([]),
-        "populate ignores toxics"
-    );
+    assert_eq!(answer["proxies"][0]["toxics"], json!([]), "populate ignores toxics");
     let listen = answer["proxies"][0]["listen"].clone();
 
-    api.post("/proxies/a/toxics", json!({"type": "latency"}))
-        .await
-        .expect(200);
+    api.post("/proxies/a/toxics", json!({"type": "latency"})).await.expect(200);
     let same = json!([{"name": "a", "listen": listen, "upstream": "127.0.0.1:9", "enabled": false}]);
     let answer = api.post("/populate", same).await.expect(201);
     let found = &answer["proxies"][0];
-    assert_eq!(
-        (&found["enabled"], found["toxics"].as_array().unwrap().len()),
-        (&json!(true), 1)
-    );
+    assert_eq!((&found["enabled"], found["toxics"].as_array().unwrap().len()), (&json!(true), 1));
 
     let changed = json!([{"name": "a", "listen": listen, "upstream": "127.0.0.1:8"}]);
     let answer = api.post("/populate", changed).await.expect(201);
@@ -415,18 +301,8 @@ async fn populate_validates_all_proxies_first_and_stops_at_the_first_failure() {
     let answer = api.post("/populate", asked).await;
     assert_eq!(answer.status, 500);
     let body = answer.json();
-    assert_eq!(
-        (&body["status"], body["proxies"].as_array().unwrap().len()),
-        (&json!(500), 1)
-    );
-    let names: Vec<_> = api
-        .embedded
-        .proxies()
-        .await
-        .unwrap()
-        .into_iter()
-        .map(|info| info.name)
-        .collect();
+    assert_eq!((&body["status"], body["proxies"].as_array().unwrap().len()), (&json!(500), 1));
+    let names: Vec<_> = api.embedded.proxies().await.unwrap().into_iter().map(|info| info.name).collect();
     assert_eq!(names, ["a"]);
 }
 
@@ -448,11 +324,7 @@ async fn requests_accepted_by_the_go_server_are_accepted() {
     }
     let toxics = api.get("/proxies/p/toxics").await.expect(200);
     let streams = [&toxics[0]["stream"], &toxics[1]["stream"]];
-    assert_eq!(
-        streams,
-        ["upstream", "downstream"],
-        "upstream toxics come first, in any order of creation"
-    );
+    assert_eq!(streams, ["upstream", "downstream"], "upstream toxics come first, in any order of creation");
 }
 
 #[tokio::test]
@@ -460,10 +332,7 @@ async fn requests_from_browsers_are_rejected() {
     let api = Api::with_proxy().await;
     for (method, path) in [("GET", "/version"), ("DELETE", "/proxies/p"), ("POST", "/reset")] {
         let answer = api.ask_as(method, path, "", "Mozilla/5.0 (X11)").await;
-        assert_eq!(
-            (answer.status, answer.body.as_str()),
-            (403, "User agent not allowed\n")
-        );
+        assert_eq!((answer.status, answer.body.as_str()), (403, "User agent not allowed\n"));
     }
     api.embedded.proxy("p").await.unwrap();
 }
@@ -480,9 +349,7 @@ async fn shutdown_closes_the_api_too() {
     let api = Api::with_proxy().await;
     // A client that keeps its connection open must not keep the server alive.
     let mut idle = TcpStream::connect(api.addr).await.unwrap();
-    idle.write_all(b"GET /version HTTP/1.1\r\nhost: x\r\n\r\n")
-        .await
-        .unwrap();
+    idle.write_all(b"GET /version HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
     let mut first = [0; 12];
     idle.read_exact(&mut first).await.unwrap();
     api.embedded.shutdown().await;

@@ -11,10 +11,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 const SILENCE: ToxicKind = ToxicKind::Timeout { timeout_ms: 0 };
-const HOLD: ToxicKind = ToxicKind::Latency {
-    latency_ms: 3_600_000,
-    jitter_ms: 0,
-};
+const HOLD: ToxicKind = ToxicKind::Latency { latency_ms: 3_600_000, jitter_ms: 0 };
 
 struct Rig {
     proxy: Embedded,
@@ -28,11 +25,7 @@ impl Rig {
         let upstream = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let to = upstream.local_addr().unwrap().to_string();
         let addr = proxy.create_at("p", "127.0.0.1:0", &to).await.unwrap();
-        Self {
-            proxy,
-            upstream,
-            addr,
-        }
+        Self { proxy, upstream, addr }
     }
 
     async fn pair(&self) -> (TcpStream, TcpStream) {
@@ -84,33 +77,12 @@ async fn counters_account_for_every_byte_of_a_plain_link() {
     server.write_all(&[1; 300]).await.unwrap();
     receive(&mut client, 300).await;
     let counters = rig.counters().await;
-    assert_eq!(
-        (counters.connections_accepted, counters.connections_open()),
-        (1, 1)
-    );
-    assert_eq!(
-        (
-            counters.upstream.forwarded_bytes,
-            counters.downstream.forwarded_bytes
-        ),
-        (1000, 300)
-    );
-    assert_eq!(
-        (
-            counters.upstream.received_bytes(),
-            counters.downstream.received_bytes()
-        ),
-        (1000, 300)
-    );
+    assert_eq!((counters.connections_accepted, counters.connections_open()), (1, 1));
+    assert_eq!((counters.upstream.forwarded_bytes, counters.downstream.forwarded_bytes), (1000, 300));
+    assert_eq!((counters.upstream.received_bytes(), counters.downstream.received_bytes()), (1000, 300));
     drop((client, server));
-    let counters = rig
-        .until("the close", |counters| counters.connections_open() == 0)
-        .await;
-    assert_eq!(
-        (counters.connections_closed, counters.connections_cut),
-        (1, 0),
-        "no fault cut it"
-    );
+    let counters = rig.until("the close", |counters| counters.connections_open() == 0).await;
+    assert_eq!((counters.connections_closed, counters.connections_cut), (1, 0), "no fault cut it");
 }
 
 #[tokio::test]
@@ -119,20 +91,13 @@ async fn counters_show_dropped_bytes() {
     let (mut client, mut server) = rig.pair().await;
     rig.add(Stream::Upstream, SILENCE).await;
     client.write_all(&[1; 500]).await.unwrap();
-    let counters = rig
-        .until("the drop", |counters| counters.upstream.dropped_bytes == 500)
-        .await;
-    assert_eq!(
-        (counters.upstream.forwarded_bytes, counters.upstream.held_bytes),
-        (0, 0)
-    );
+    let counters = rig.until("the drop", |counters| counters.upstream.dropped_bytes == 500).await;
+    assert_eq!((counters.upstream.forwarded_bytes, counters.upstream.held_bytes), (0, 0));
     assert_eq!(counters.downstream.received_bytes(), 0);
     rig.proxy.remove_toxic("p", "timeout_upstream").await.unwrap();
     let mut byte = [0];
     assert_eq!(server.read(&mut byte).await.unwrap(), 0);
-    let counters = rig
-        .until("the cut", |counters| counters.connections_cut == 1)
-        .await;
+    let counters = rig.until("the cut", |counters| counters.connections_cut == 1).await;
     assert_eq!(counters.connections_closed, 1);
 }
 
@@ -142,21 +107,14 @@ async fn counters_show_held_bytes_and_their_delivery() {
     let (mut client, mut server) = rig.pair().await;
     rig.add(Stream::Upstream, HOLD).await;
     client.write_all(&[1; 700]).await.unwrap();
-    rig.until("the hold", |counters| counters.upstream.held_bytes == 700)
-        .await;
+    rig.until("the hold", |counters| counters.upstream.held_bytes == 700).await;
     let before = rig.counters().await;
     rig.proxy.reset("p").await.unwrap();
     receive(&mut server, 700).await;
     let counters = rig.counters().await.since(&before);
-    assert_eq!(
-        counters.connections_accepted, 0,
-        "the connection is still the same"
-    );
+    assert_eq!(counters.connections_accepted, 0, "the connection is still the same");
     assert_eq!(counters.upstream.forwarded_bytes, 700);
-    assert_eq!(
-        (counters.upstream.held_bytes, counters.upstream.dropped_bytes),
-        (0, 0)
-    );
+    assert_eq!((counters.upstream.held_bytes, counters.upstream.dropped_bytes), (0, 0));
 }
 
 #[tokio::test]
@@ -165,34 +123,23 @@ async fn held_bytes_of_a_closed_connection_count_as_dropped() {
     let (mut client, _server) = rig.pair().await;
     rig.add(Stream::Upstream, HOLD).await;
     client.write_all(&[1; 700]).await.unwrap();
-    rig.until("the hold", |counters| counters.upstream.held_bytes == 700)
-        .await;
+    rig.until("the hold", |counters| counters.upstream.held_bytes == 700).await;
     rig.proxy.set_enabled("p", false).await.unwrap();
     // No polling: the bytes are dropped before the call returns.
     let counters = rig.counters().await;
-    assert_eq!(
-        (counters.upstream.held_bytes, counters.upstream.dropped_bytes),
-        (0, 700)
-    );
+    assert_eq!((counters.upstream.held_bytes, counters.upstream.dropped_bytes), (0, 700));
     assert_eq!((counters.connections_open(), counters.connections_cut), (0, 1));
 }
 
 #[tokio::test]
 async fn counters_show_an_upstream_that_cannot_be_reached() {
-    let Rig {
-        proxy,
-        upstream,
-        addr,
-    } = Rig::new(1).await;
+    let Rig { proxy, upstream, addr } = Rig::new(1).await;
     drop(upstream);
     for _ in 0..3 {
         assert_eq!(read_to_end(TcpStream::connect(addr).await.unwrap()).await, b"");
     }
     let counters = proxy.counters("p").await.unwrap();
-    assert_eq!(
-        (counters.connections_accepted, counters.connections_refused),
-        (3, 3)
-    );
+    assert_eq!((counters.connections_accepted, counters.connections_refused), (3, 3));
 }
 
 /// Which of forty connections are silenced by a toxic with toxicity 0.5.
@@ -231,14 +178,8 @@ async fn a_change_is_in_force_when_the_call_returns() {
     for round in 0..200_u64 {
         rig.add(Stream::Upstream, HOLD).await;
         client.write_all(b"b").await.unwrap();
-        let counters = rig
-            .until("the hold", |counters| counters.upstream.held_bytes == 1)
-            .await;
-        assert_eq!(
-            counters.upstream.forwarded_bytes,
-            round + 1,
-            "a byte sent after the cut got through"
-        );
+        let counters = rig.until("the hold", |counters| counters.upstream.held_bytes == 1).await;
+        assert_eq!(counters.upstream.forwarded_bytes, round + 1, "a byte sent after the cut got through");
         rig.proxy.remove_toxic("p", "latency_upstream").await.unwrap();
         receive(&mut server, 1).await;
     }
@@ -251,14 +192,10 @@ async fn a_jammed_link_hides_a_closed_connection() {
     rig.add(Stream::Downstream, HOLD).await;
     server.write_all(b"last words").await.unwrap();
     drop(server);
-    rig.until("the hold", |counters| counters.downstream.held_bytes == 10)
-        .await;
+    rig.until("the hold", |counters| counters.downstream.held_bytes == 10).await;
     let mut byte = [0];
     let received = tokio::time::timeout(Duration::from_millis(100), client.read(&mut byte)).await;
-    assert!(
-        received.is_err(),
-        "a jammed link delivered the end of the connection"
-    );
+    assert!(received.is_err(), "a jammed link delivered the end of the connection");
     rig.proxy.reset("p").await.unwrap();
     assert_eq!(read_to_end(client).await, b"last words");
 }
@@ -294,8 +231,7 @@ async fn a_disabled_proxy_keeps_its_port() {
 #[tokio::test]
 async fn back_pressure_reaches_the_sender_and_nothing_is_lost() {
     let rig = Rig::new(1).await;
-    rig.add(Stream::Upstream, ToxicKind::Bandwidth { rate_kb_per_s: 0 })
-        .await;
+    rig.add(Stream::Upstream, ToxicKind::Bandwidth { rate_kb_per_s: 0 }).await;
     let (client, mut server) = rig.pair().await;
     let mut sent = 0;
     // The receiver does not read, so the sender has to block at some point.
@@ -308,10 +244,7 @@ async fn back_pressure_reaches_the_sender_and_nothing_is_lost() {
     };
     assert!(stuck, "a blocked link accepted {sent} bytes");
     let held = rig.counters().await.upstream.held_bytes;
-    assert!(
-        held <= 64 << 10,
-        "the proxy holds {held} bytes, more than one chunk"
-    );
+    assert!(held <= 64 << 10, "the proxy holds {held} bytes, more than one chunk");
     rig.proxy.reset("p").await.unwrap();
     let reading = tokio::spawn(async move {
         let mut got = Vec::new();
@@ -325,21 +258,11 @@ async fn back_pressure_reaches_the_sender_and_nothing_is_lost() {
 #[tokio::test]
 async fn dropping_the_proxy_closes_all_connections_and_ports() {
     let rig = Rig::new(1).await;
-    let api = rig
-        .proxy
-        .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
-        .unwrap();
+    let api = rig.proxy.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let (client, server) = rig.pair().await;
-    let Rig {
-        proxy,
-        upstream: _upstream,
-        addr,
-    } = rig;
+    let Rig { proxy, upstream: _upstream, addr } = rig;
     drop(proxy);
-    assert_eq!(
-        (read_to_end(client).await, read_to_end(server).await),
-        (Vec::new(), Vec::new())
-    );
+    assert_eq!((read_to_end(client).await, read_to_end(server).await), (Vec::new(), Vec::new()));
     let deadline = Deadline::start();
     for addr in [addr, api] {
         while TcpStream::connect(addr).await.is_ok() {

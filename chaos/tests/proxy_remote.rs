@@ -8,10 +8,7 @@ use harness::proxy::{FaultProxy, ProxyError, Stream, Toxic, ToxicKind};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-const LATENCY: ToxicKind = ToxicKind::Latency {
-    latency_ms: 100,
-    jitter_ms: 0,
-};
+const LATENCY: ToxicKind = ToxicKind::Latency { latency_ms: 100, jitter_ms: 0 };
 
 /// A server that answers every change with success, but changes nothing. A client that does not verify its changes
 /// would report such faults as injected.
@@ -47,14 +44,8 @@ async fn a_change_that_is_not_applied_is_an_error() {
     for (call, error) in [
         ("create", proxy.create("q", "127.0.0.1:9").await.unwrap_err()),
         ("disable", proxy.set_enabled("p", false).await.unwrap_err()),
-        (
-            "toxic by client",
-            proxy.add_toxic("p", through_client).await.unwrap_err(),
-        ),
-        (
-            "toxic by http",
-            proxy.add_toxic("p", through_http).await.unwrap_err(),
-        ),
+        ("toxic by client", proxy.add_toxic("p", through_client).await.unwrap_err()),
+        ("toxic by http", proxy.add_toxic("p", through_http).await.unwrap_err()),
         ("delete", proxy.delete("p").await.unwrap_err()),
     ] {
         assert!(matches!(error, ProxyError::NotInForce { .. }), "{call}: {error}");
@@ -66,11 +57,7 @@ async fn a_change_that_is_not_applied_is_an_error() {
 #[tokio::test]
 async fn the_error_for_a_missing_server_says_what_to_do() {
     // This port was free a moment ago.
-    let addr = TcpListener::bind("127.0.0.1:0")
-        .await
-        .unwrap()
-        .local_addr()
-        .unwrap();
+    let addr = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let error = FaultProxy::remote(&format!("http://{addr}")).await.unwrap_err();
     assert!(matches!(error, ProxyError::Unreachable { .. }), "{error}");
     let message = error.to_string();
@@ -88,11 +75,7 @@ async fn a_server_that_exits_causes_an_error_and_no_panic() {
     // Open connections may be served once more; after that there is no response.
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(30);
     loop {
-        match proxy
-            .add_toxic("p", Toxic::new(Stream::Upstream, LATENCY))
-            .await
-            .unwrap_err()
-        {
+        match proxy.add_toxic("p", Toxic::new(Stream::Upstream, LATENCY)).await.unwrap_err() {
             ProxyError::Unreachable { .. } | ProxyError::ClientPanicked { .. } => break,
             error => assert!(std::time::Instant::now() < deadline, "{error}"),
         }
@@ -113,10 +96,7 @@ async fn a_panic_in_the_client_is_caught_and_the_next_call_works() {
     let (addr, _task) = server_that_hangs_up_on_toxics().await;
     let proxy = FaultProxy::remote(&addr.to_string()).await.unwrap();
     for _ in 0..2 {
-        let error = proxy
-            .add_toxic("p", Toxic::new(Stream::Upstream, LATENCY))
-            .await
-            .unwrap_err();
+        let error = proxy.add_toxic("p", Toxic::new(Stream::Upstream, LATENCY)).await.unwrap_err();
         assert!(matches!(error, ProxyError::ClientPanicked { .. }), "{error}");
         assert_eq!(proxy.proxy("p").await.unwrap().upstream, "127.0.0.1:9");
     }
@@ -159,19 +139,12 @@ async fn another_program_on_the_port_is_detected() {
     assert!(matches!(error, ProxyError::Garbled { .. }), "{error}");
     let (addr, _task) = serve(Router::new()).await;
     let error = FaultProxy::remote(&addr.to_string()).await.unwrap_err();
-    assert!(
-        matches!(error, ProxyError::Refused { status: 404, .. }),
-        "{error}"
-    );
+    assert!(matches!(error, ProxyError::Refused { status: 404, .. }), "{error}");
 }
 
 #[tokio::test]
 async fn invalid_addresses_are_rejected() {
-    for url in [
-        "https://127.0.0.1:1",
-        "127.0.0.1:99999",
-        "http://127.0.0.1:1/proxies",
-    ] {
+    for url in ["https://127.0.0.1:1", "127.0.0.1:99999", "http://127.0.0.1:1/proxies"] {
         let error = FaultProxy::remote(url).await.unwrap_err();
         assert!(matches!(error, ProxyError::Invalid { .. }), "{error}");
     }
@@ -180,21 +153,11 @@ async fn invalid_addresses_are_rejected() {
 #[tokio::test]
 async fn a_shared_server_keeps_proxies_of_others() {
     let host = harness::proxy::Embedded::new(1);
-    host.create_at("theirs", "127.0.0.1:0", "127.0.0.1:9")
-        .await
-        .unwrap();
-    let api = host
-        .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
-        .unwrap();
+    host.create_at("theirs", "127.0.0.1:0", "127.0.0.1:9").await.unwrap();
+    let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let proxy = FaultProxy::remote(&api.to_string()).await.unwrap();
-    let names = async || -> Vec<_> {
-        host.proxies()
-            .await
-            .unwrap()
-            .into_iter()
-            .map(|info| info.name)
-            .collect()
-    };
+    let names =
+        async || -> Vec<_> { host.proxies().await.unwrap().into_iter().map(|info| info.name).collect() };
     for ended in [false, true] {
         proxy.create("ours", "127.0.0.1:9").await.unwrap();
         assert_eq!(names().await, ["ours", "theirs"]);
@@ -216,9 +179,7 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
         {"name":"b","type":"latency","stream":"upstream","toxicity":1,"attributes":{"latency":-5,"jitter":0}},
         {"name":"c","type":"http_faults","stream":"upstream","toxicity":1,"attributes":{"codes":[500]}}]}"#;
     let host = harness::proxy::Embedded::new(1);
-    let api = host
-        .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
-        .unwrap();
+    let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let everything = move |request: axum::extract::Request| async move {
         let path = request.uri().path().to_owned();
         if path == "/proxies" && request.method() == Method::GET {
@@ -248,9 +209,7 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
 #[tokio::test]
 async fn toxiproxy_rust_makes_every_call_that_it_can() {
     let host = harness::proxy::Embedded::new(1);
-    let api = host
-        .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
-        .unwrap();
+    let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let (sender, direct_calls) = std::sync::mpsc::channel();
     let record = move |method: Method,
                        uri: axum::http::Uri,
@@ -261,9 +220,7 @@ async fn toxiproxy_rust_makes_every_call_that_it_can() {
             sender.send(format!("{method} {uri}")).unwrap();
         }
         let url = format!("http://{api}{uri}");
-        tokio::task::spawn_blocking(move || forward(&method, &url, &body))
-            .await
-            .unwrap()
+        tokio::task::spawn_blocking(move || forward(&method, &url, &body)).await.unwrap()
     };
     let (addr, _task) = serve(Router::new().fallback(record)).await;
     let proxy = FaultProxy::remote(&addr.to_string()).await.unwrap();
@@ -278,26 +235,15 @@ async fn toxiproxy_rust_makes_every_call_that_it_can() {
     proxy.reset_all().await.unwrap();
     proxy.delete("p").await.unwrap();
     // Only the status shows that a proxy is absent: before its creation, and after its deletion.
-    let expected = [
-        "GET /proxies/p",
-        "POST /proxies/p/toxics/latency_upstream",
-        "GET /proxies/p",
-    ];
+    let expected = ["GET /proxies/p", "POST /proxies/p/toxics/latency_upstream", "GET /proxies/p"];
     assert_eq!(Vec::from_iter(direct_calls.try_iter()), expected);
     proxy.shutdown().await;
     host.shutdown().await;
 }
 
 fn forward(method: &Method, url: &str, body: &[u8]) -> (StatusCode, String) {
-    let request = axum::http::Request::builder()
-        .method(method)
-        .uri(url)
-        .body(body)
-        .unwrap();
-    let agent = ureq::Agent::config_builder()
-        .http_status_as_error(false)
-        .build()
-        .new_agent();
+    let request = axum::http::Request::builder().method(method).uri(url).body(body).unwrap();
+    let agent = ureq::Agent::config_builder().http_status_as_error(false).build().new_agent();
     let mut answer = agent.run(request).unwrap();
     (answer.status(), answer.body_mut().read_to_string().unwrap())
 }
@@ -305,18 +251,13 @@ fn forward(method: &Method, url: &str, body: &[u8]) -> (StatusCode, String) {
 #[tokio::test]
 async fn the_servers_reason_for_a_rejected_proxy_is_reported() {
     let host = harness::proxy::Embedded::new(1);
-    let api = host
-        .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
-        .unwrap();
+    let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let proxy = FaultProxy::remote(&api.to_string()).await.unwrap();
     let refused = proxy.create_at("p", &address, "127.0.0.1:9").await;
     let message = refused.unwrap_err().to_string();
-    assert!(
-        message.contains("listen tcp") && message.contains("in use"),
-        "{message}"
-    );
+    assert!(message.contains("listen tcp") && message.contains("in use"), "{message}");
     proxy.shutdown().await;
     host.shutdown().await;
 }

@@ -36,11 +36,7 @@ fn judged(record: &Path, phrases: &[String]) -> Summary {
     let word = |value: &Value| value.as_str().unwrap().to_owned();
     let mut summary = Summary {
         exit_code: output.status.code(),
-        says: phrases
-            .iter()
-            .filter(|phrase| json.contains(*phrase))
-            .cloned()
-            .collect(),
+        says: phrases.iter().filter(|phrase| json.contains(*phrase)).cloned().collect(),
         ..Summary::default()
     };
     for check in verdict["checks"].as_array().unwrap() {
@@ -55,11 +51,7 @@ fn judged(record: &Path, phrases: &[String]) -> Summary {
 }
 
 fn all_records() -> Vec<PathBuf> {
-    let entries = |directory: PathBuf| {
-        fs::read_dir(directory)
-            .unwrap()
-            .map(|entry| entry.unwrap().path())
-    };
+    let entries = |directory: PathBuf| fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let stores = entries(RECORDS.into()).filter(|path| path.is_dir());
     stores.flat_map(entries).collect()
 }
@@ -84,10 +76,7 @@ fn every_record_has_its_one_verdict() {
 
 #[test]
 fn the_records_are_small() {
-    let bytes: u64 = all_records()
-        .iter()
-        .map(|record| record.metadata().unwrap().len())
-        .sum();
+    let bytes: u64 = all_records().iter().map(|record| record.metadata().unwrap().len()).sum();
     assert!(bytes <= BYTES_MAX, "{bytes}");
 }
 
@@ -142,13 +131,7 @@ fn a_wrong_answer_that_is_planted_into_a_record_is_reported() {
     let (etcd, raft) = ("etcd/locks-and-transactions", "raft/damage-repaired");
     for (name, file, after, added, check) in [
         (etcd, "locks.jsonl", r#""token":"#, "99", "fencing_tokens"),
-        (
-            raft,
-            "facts.json",
-            r#""unreported_damage": ["#,
-            r#""n3""#,
-            "damage_noticed",
-        ),
+        (raft, "facts.json", r#""unreported_damage": ["#, r#""n3""#, "damage_noticed"),
     ] {
         let run = Unpacked::of(name);
         run.edit(file, |text| text.replacen(after, &format!("{after}{added}"), 1));
@@ -213,10 +196,7 @@ fn a_shard_that_holds_up_all_clients_is_named_if_it_is_overdue_itself() {
     });
     for (deadline, phrase) in [
         ("500ms", "the shard of the key `k7-probe` took no write"),
-        (
-            "500ms",
-            "in the load as a whole, no write was acknowledged for 1.31 s",
-        ),
+        ("500ms", "in the load as a whole, no write was acknowledged for 1.31 s"),
         ("1100ms", "no write was acknowledged for 1.31 s"),
     ] {
         run.gives(&["--recovers-within", deadline], 3, phrase);
@@ -228,10 +208,7 @@ fn a_shard_that_holds_up_all_clients_is_named_if_it_is_overdue_itself() {
         facts["observed"]["stalls"] = json!([{ "from": 5_100_000_000_u64, "to": 5_400_000_000_u64 }]);
         facts.to_string()
     });
-    let said = printed(
-        &run.check().args(["--recovers-within", "500ms"]).output().unwrap(),
-        3,
-    );
+    let said = printed(&run.check().args(["--recovers-within", "500ms"]).output().unwrap(), 3);
     assert!(said.contains("no write was acknowledged for 1.31 s"), "{said}");
     assert!(!said.contains("k7-probe"), "{said}");
 }
@@ -249,9 +226,7 @@ fn an_allowed_anomaly_is_a_violation_if_more_is_demanded() {
 #[test]
 fn stale_reads_are_a_violation_unless_the_store_file_allows_them() {
     let run = Unpacked::of("etcd-http/stale-reads");
-    run.edit("store.yaml", |file| {
-        file.split_once("guarantees:").unwrap().0.to_owned()
-    });
+    run.edit("store.yaml", |file| file.split_once("guarantees:").unwrap().0.to_owned());
     run.gives(&[], 1, "VIOLATION    linearizable");
 }
 
@@ -269,9 +244,7 @@ fn an_interrupt_keeps_a_missed_deadline_and_invents_none() {
         ("etcd/majority-down", 130, "no violation was found"),
     ] {
         let run = Unpacked::of(name);
-        run.edit("facts.json", |facts| {
-            facts.replace(r#""interrupted": false"#, r#""interrupted": true"#)
-        });
+        run.edit("facts.json", |facts| facts.replace(r#""interrupted": false"#, r#""interrupted": true"#));
         run.gives(&[], code, phrase);
     }
 }
@@ -279,9 +252,7 @@ fn an_interrupt_keeps_a_missed_deadline_and_invents_none() {
 #[test]
 fn a_violation_beside_a_panic_is_an_error() {
     let run = Unpacked::of("raft/early-acknowledgement");
-    run.edit("facts.json", |facts| {
-        facts.replace(r#""panic": null"#, r#""panic": { "message": "lost" }"#)
-    });
+    run.edit("facts.json", |facts| facts.replace(r#""panic": null"#, r#""panic": { "message": "lost" }"#));
     run.gives(&[], 5, "this may explain");
 }
 
@@ -300,9 +271,7 @@ fn a_killed_run_is_not_accused_of_the_writes_that_it_has_not_recorded() {
             history.split_inclusive('\n').filter(is_recorded).collect()
         });
         let written_last = ["answers.jsonl", "facts.json", "timeline.json", "verdict.json"].into_iter();
-        written_last
-            .filter(|file| run.0.out().join(file).exists())
-            .for_each(|file| run.remove(file));
+        written_last.filter(|file| run.0.out().join(file).exists()).for_each(|file| run.remove(file));
         run.gives(&[], 4, "killed before its verdict");
     }
 }

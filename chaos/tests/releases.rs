@@ -20,8 +20,7 @@ const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/d67d
 fn copy_of(name: &str) -> TempDir {
     let folder = TempDir::new().unwrap();
     let mut copy = Command::new("cp");
-    copy.args(["-R", &format!("{FIXTURES}/{name}/.")])
-        .arg(folder.path());
+    copy.args(["-R", &format!("{FIXTURES}/{name}/.")]).arg(folder.path());
     assert!(copy.status().unwrap().success());
     folder
 }
@@ -68,11 +67,7 @@ fn assert_draws(generator: u32, pinned: &str) {
             hash.update(drawn.to_string());
             sizes.insert(drawn["cluster"]["nodes"].as_u64());
             names.extend(
-                drawn["episodes"]
-                    .as_array()
-                    .unwrap()
-                    .iter()
-                    .map(|episode| episode["name"].to_string()),
+                drawn["episodes"].as_array().unwrap().iter().map(|episode| episode["name"].to_string()),
             );
         }
         let hash = String::from_iter(hash.finalize()[..8].iter().map(|byte| format!("{byte:02x}")));
@@ -90,38 +85,22 @@ fn assert_checks(folder: &TempDir, code: i32, expected: &[(&str, &str)]) {
     let said = printed(&command(folder, "check .").output().unwrap(), code);
     for (check, count) in expected {
         let passes = |line: &&str| line.split_whitespace().take(2).eq(["pass", check]);
-        assert!(
-            said.lines().find(passes).is_some_and(|line| line.contains(count)),
-            "{check}: {said}"
-        );
+        assert!(said.lines().find(passes).is_some_and(|line| line.contains(count)), "{check}: {said}");
     }
 }
 
 #[test]
 fn runs_with_transactions_locks_and_answers_are_judged_again() {
     let etcd = copy_of("etcd");
-    assert_checks(
-        &etcd,
-        0,
-        &["mutual_exclusion", "fencing_tokens", "lock_expiry"].map(|check| (check, "")),
-    );
+    assert_checks(&etcd, 0, &["mutual_exclusion", "fencing_tokens", "lock_expiry"].map(|check| (check, "")));
     // A run without a verdict is inconclusive, and the results of its checks can only come from its histories.
     fs::remove_file(etcd.path().join("verdict.json")).unwrap();
     assert_checks(
         &etcd,
         4,
-        &[
-            ("isolation", " 35 "),
-            ("lost_appends", " 23 "),
-            ("watches", " 116 "),
-            ("scans", " 77 "),
-        ],
+        &[("isolation", " 35 "), ("lost_appends", " 23 "), ("watches", " 116 "), ("scans", " 77 ")],
     );
-    assert_checks(
-        &copy_of("raft"),
-        4,
-        &[("exactly_once", " 12 "), ("operator_answers", " 7 ")],
-    );
+    assert_checks(&copy_of("raft"), 4, &[("exactly_once", " 12 "), ("operator_answers", " 7 ")]);
 }
 
 /// The store cannot be found, so the next runs end the hunt with errors.
@@ -130,10 +109,7 @@ fn a_stopped_hunt_is_resumed_with_its_find() {
     let folder = copy_of("hunt");
     let record = || json(&folder.path().join("hunt.json"));
     let before = record();
-    let mut hunt = command(
-        &folder,
-        "hunt --target etcd --seed 1 --for 10m --jobs 1 --out . --resume",
-    );
+    let mut hunt = command(&folder, "hunt --target etcd --seed 1 --for 10m --jobs 1 --out . --resume");
     let said = printed(&hunt.env("PATH", "/nowhere").output().unwrap(), 1);
     assert!(said.contains("apt-get install etcd-server"), "{said}");
     let after = record();
@@ -147,11 +123,7 @@ fn a_stopped_hunt_is_resumed_with_its_find() {
         "/episodes",
         "/acknowledged",
     ] {
-        assert_eq!(
-            after.pointer(field).unwrap(),
-            before.pointer(field).unwrap(),
-            "{field}"
-        );
+        assert_eq!(after.pointer(field).unwrap(), before.pointer(field).unwrap(), "{field}");
     }
 }
 
@@ -173,8 +145,5 @@ fn the_version_is_the_newest_heading_of_the_changelog_and_that_of_no_held_releas
     let version = printed.split_whitespace().nth(1);
     assert_eq!(versions.next(), version);
     let earlier = Vec::from_iter(versions);
-    assert!(
-        earlier.len() >= 4 && !earlier.contains(&version.unwrap()),
-        "{earlier:?}"
-    );
+    assert!(earlier.len() >= 4 && !earlier.contains(&version.unwrap()), "{earlier:?}");
 }

@@ -18,18 +18,10 @@ fn the_record_of_a_run_has_its_scale_and_repeats_it() {
     assert!(summary.contains(&FLAGS.join(" ")), "{summary}");
     let recorded = Scenario::load(&scratch.out().join("scenario.yaml")).unwrap();
     assert_eq!(
-        (
-            recorded.duration.0.as_secs(),
-            *recorded.cluster.nodes,
-            recorded.workload.pace()
-        ),
+        (recorded.duration.0.as_secs(), *recorded.cluster.nodes, recorded.workload.pace()),
         (4, 5, Pace::Open(150.0))
     );
-    let manifest = RunFolder::open(scratch.out())
-        .unwrap()
-        .read_manifest()
-        .unwrap()
-        .unwrap();
+    let manifest = RunFolder::open(scratch.out()).unwrap().read_manifest().unwrap().unwrap();
     assert_eq!(manifest.nodes.len(), 5);
 
     let history = fs::read(scratch.out().join("history.jsonl")).unwrap();
@@ -38,26 +30,16 @@ fn the_record_of_a_run_has_its_scale_and_repeats_it() {
     for (name, arguments) in [("repeated", repeat), ("replayed", vec!["replay", &out])] {
         let again = scratch.folder.path().join(name);
         printed(&chaos(&arguments).arg("--out").arg(&again).output().unwrap(), 0);
-        assert!(
-            fs::read(again.join("history.jsonl")).unwrap() == history,
-            "{name}"
-        );
+        assert!(fs::read(again.join("history.jsonl")).unwrap() == history, "{name}");
     }
 }
 
 #[test]
 fn drawn_episodes_and_sweeps_take_the_flags() {
-    let arguments = [
-        "run", "episodes", "--engine", "sim", "--seed", "1", "--seeds", "2", "--json",
-    ];
+    let arguments = ["run", "episodes", "--engine", "sim", "--seed", "1", "--seeds", "2", "--json"];
     let scratch = Scratch::new();
-    let mut command = chaos(
-        &[
-            &arguments[..],
-            &["--duration", "8s", "--nodes", "3", "--rate", "100"],
-        ]
-        .concat(),
-    );
+    let mut command =
+        chaos(&[&arguments[..], &["--duration", "8s", "--nodes", "3", "--rate", "100"]].concat());
     let output = command.current_dir(scratch.folder.path()).output().unwrap();
     printed(&output, 0);
     let tally: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -80,10 +62,7 @@ fn a_scenario_that_does_not_fit_is_skipped_in_a_directory_and_refused_by_name() 
     fs::write(folder.join("fits.yaml"), "name: fits\nduration: 30s\n").unwrap();
     let preview = validate(&path, 0);
     assert!(preview.contains("fits: 4 s on 5 nodes"), "{preview}");
-    let skipped = format!(
-        "with {}, the fault ends at 10s, but the run lasts 4s",
-        FLAGS.join(" ")
-    );
+    let skipped = format!("with {}, the fault ends at 10s, but the run lasts 4s", FLAGS.join(" "));
     assert!(preview.contains(&skipped), "{preview}");
     fs::write(folder.join("wrong.yaml"), "name: Wrong\nduration: 30s\n").unwrap();
     assert!(validate(&path, 2).contains("not a valid scenario name"));

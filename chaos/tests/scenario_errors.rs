@@ -12,10 +12,7 @@ use crate::scenario_schema::names_of;
 #[test]
 fn bad_scenarios_are_rejected_with_the_stored_message() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenario_errors");
-    let mut files: Vec<_> = std::fs::read_dir(&folder)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
+    let mut files: Vec<_> = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "yaml"));
     files.sort();
     assert!(files.len() >= 12, "only {} bad examples", files.len());
@@ -28,9 +25,7 @@ fn bad_scenarios_are_rejected_with_the_stored_message() {
             Ok(_) => panic!("{name} was accepted"),
             Err(error) => format!("{error}\n"),
         };
-        let actual = actual
-            .replace(&faults, "{every fault}")
-            .replace(&stores, "{every store}");
+        let actual = actual.replace(&faults, "{every fault}").replace(&stores, "{every store}");
         let golden = file.with_extension("txt");
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
             std::fs::write(&golden, &actual).unwrap();

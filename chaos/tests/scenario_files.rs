@@ -7,10 +7,8 @@ use harness::scenario::{Pace, Scenario, Store, Target, Within};
 
 fn included() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
-    let mut files: Vec<PathBuf> = std::fs::read_dir(folder)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
+    let mut files: Vec<PathBuf> =
+        std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
     files
 }
@@ -43,11 +41,7 @@ fn a_written_scenario_parses_as_the_same_scenario() {
         assert_eq!(parse(&text), scenario, "{text}");
         assert!(!text.contains('!'), "a fault must be a map, not a tag:\n{text}");
         let as_json = serde_json::to_value(&scenario).unwrap();
-        assert_eq!(
-            serde_json::from_value::<Scenario>(as_json).unwrap(),
-            scenario,
-            "as in a run's manifest"
-        );
+        assert_eq!(serde_json::from_value::<Scenario>(as_json).unwrap(), scenario, "as in a run's manifest");
     }
     let awkward = parse(
         "name: '007'\nabout: 'no: # \"quoted\" \u{1f30a}\n\n  and more'\nduration: 1500us\nseed: 18446744073709551615\n\
@@ -57,11 +51,7 @@ fn a_written_scenario_parses_as_the_same_scenario() {
     assert_eq!(parse(&awkward.to_yaml()), awkward, "{}", awkward.to_yaml());
     assert_eq!(awkward.seed, Some(u64::MAX));
     let as_json = serde_json::to_string(&awkward).unwrap();
-    assert_eq!(
-        serde_json::from_str::<Scenario>(&as_json).unwrap(),
-        awkward,
-        "{as_json}"
-    );
+    assert_eq!(serde_json::from_str::<Scenario>(&as_json).unwrap(), awkward, "{as_json}");
 }
 
 /// Clients that only support the reference store are dropped for other stores, unless the file asks for them.
@@ -80,24 +70,15 @@ fn included_scenarios_run_on_other_stores() {
             }
         };
         assert_eq!(scenario.cluster.target.value, etcd);
-        assert_eq!(
-            (scenario.expand(), scenario.warnings()),
-            (own.expand(), Vec::new())
-        );
-        let auxiliary_clients = [
-            &scenario.workload.watches,
-            &scenario.workload.scans,
-            &scenario.workload.sessions,
-        ];
+        assert_eq!((scenario.expand(), scenario.warnings()), (own.expand(), Vec::new()));
+        let auxiliary_clients =
+            [&scenario.workload.watches, &scenario.workload.scans, &scenario.workload.sessions];
         assert_eq!(auxiliary_clients.map(|count| count.value), [1, 1, 0]);
         assert_eq!(own.workload.watches.value, 1);
         assert_eq!(parse(&scenario.to_yaml()), scenario);
     }
     refused.sort();
-    assert_eq!(
-        refused.join(" "),
-        "handovers lagging-follower new-address newcomers"
-    );
+    assert_eq!(refused.join(" "), "handovers lagging-follower new-address newcomers");
 }
 
 #[test]
@@ -107,25 +88,14 @@ fn all_checks_are_enabled_by_default() {
     assert_eq!(scenario.workload.pace(), Pace::Open(400.0));
     assert!(scenario.workload.rate.is_some(), "the default is written out");
     assert!(scenario.checks.linearizable && scenario.checks.one_leader_per_term);
-    assert_eq!(
-        scenario.checks.converges.deadline(),
-        Some(Duration::from_secs(10))
-    );
+    assert_eq!(scenario.checks.converges.deadline(), Some(Duration::from_secs(10)));
     assert_eq!(scenario.checks.recovers_within, Within::DEFAULT);
     assert!(scenario.expand().is_empty());
 
     let off = parse("name: off\nduration: 10s\nchecks: { converges: false, recovers_within: 3s }\n");
     assert_eq!(off.checks.converges, Within::Off);
-    assert_eq!(
-        off.checks.recovers_within.deadline(),
-        Some(Duration::from_secs(3))
-    );
-    assert_eq!(
-        parse("name: c\nduration: 10s\nworkload: { closed: true }\n")
-            .workload
-            .pace(),
-        Pace::Closed
-    );
+    assert_eq!(off.checks.recovers_within.deadline(), Some(Duration::from_secs(3)));
+    assert_eq!(parse("name: c\nduration: 10s\nworkload: { closed: true }\n").workload.pace(), Pace::Closed);
 }
 
 #[test]
@@ -160,18 +130,9 @@ fn a_rolling_restart_stops_every_node_once() {
     let scenario =
         parse("name: roll\nduration: 20s\nfaults:\n- rolling-restart: { at: 2s, for: 1s, between: 3s }\n");
     let plan = scenario.expand();
-    let targets: Vec<(u64, Target)> = plan
-        .iter()
-        .map(|fault| (fault.at.as_secs(), fault.target))
-        .collect();
-    assert_eq!(
-        targets,
-        [(2, Target::Node(1)), (6, Target::Node(2)), (10, Target::Node(3))]
-    );
-    assert!(
-        plan.iter()
-            .all(|fault| fault.kind.name() == "stop" && fault.length == Duration::from_secs(1))
-    );
+    let targets: Vec<(u64, Target)> = plan.iter().map(|fault| (fault.at.as_secs(), fault.target)).collect();
+    assert_eq!(targets, [(2, Target::Node(1)), (6, Target::Node(2)), (10, Target::Node(3))]);
+    assert!(plan.iter().all(|fault| fault.kind.name() == "stop" && fault.length == Duration::from_secs(1)));
 }
 
 #[test]
@@ -179,40 +140,23 @@ fn the_example_in_the_module_documentation_is_valid() {
     let source = include_str!("../harness/src/scenario/mod.rs");
     let (_, rest) = source.split_once("//! ```yaml\n").unwrap();
     let (example, _) = rest.split_once("//! ```\n").unwrap();
-    let text: String = example
-        .lines()
-        .map(|line| format!("{}\n", line.trim_start_matches("//! ")))
-        .collect();
-    assert_eq!(
-        parse(&text).expand().len(),
-        2 + 2 + 1 + 1 + 4 + 3 + 3 + 2,
-        "{text}"
-    );
+    let text: String = example.lines().map(|line| format!("{}\n", line.trim_start_matches("//! "))).collect();
+    assert_eq!(parse(&text).expand().len(), 2 + 2 + 1 + 1 + 4 + 3 + 3 + 2, "{text}");
 }
 
 #[test]
 fn suspicious_scenarios_run_with_a_warning() {
     let warnings = |text: &str| -> Vec<String> {
-        parse(text)
-            .warnings()
-            .into_iter()
-            .map(|problem| problem.message)
-            .collect()
+        parse(text).warnings().into_iter().map(|problem| problem.message).collect()
     };
     let found = warnings(
         "name: two-down\nduration: 30s\nfaults:\n\
          - kill: { target: n1, at: 5s, for: 4s }\n\
          - pause: { target: leader, at: 7s, for: 4s }\n",
     );
-    assert_eq!(
-        found,
-        ["`pause leader at 7s for 4s` while `kill n1 at 5s for 4s` may leave no majority"]
-    );
+    assert_eq!(found, ["`pause leader at 7s for 4s` while `kill n1 at 5s for 4s` may leave no majority"]);
     let found = warnings("name: late\nduration: 10s\nfaults:\n- kill: { target: n1, at: 5s, for: 4800ms }\n");
-    assert_eq!(
-        found,
-        ["the run ends 200ms after the last fault, and recovery may take 10s"]
-    );
+    assert_eq!(found, ["the run ends 200ms after the last fault, and recovery may take 10s"]);
     let found = warnings("name: blind\nduration: 10s\nworkload: { mix: { put: 1 } }\n");
     assert_eq!(found, ["nothing is read before the end"]);
 }
@@ -235,10 +179,7 @@ fn saved_variants(text: &str) -> [(&'static str, Vec<u8>); 7] {
     let windows = text.replace('\n', "\r\n");
     [
         ("a byte order mark", format!("\u{feff}{text}").into_bytes()),
-        (
-            "PowerShell's `>`",
-            utf16(&format!("\u{feff}{windows}"), u16::to_le_bytes),
-        ),
+        ("PowerShell's `>`", utf16(&format!("\u{feff}{windows}"), u16::to_le_bytes)),
         ("UTF-16 without a mark", utf16(text, u16::to_be_bytes)),
         ("Windows line ends", windows.into_bytes()),
         ("old Mac line ends", text.replace('\n', "\r").into_bytes()),
@@ -270,10 +211,7 @@ fn a_saved_file_gives_the_same_scenario_or_the_same_error() {
         assert_eq!(load(spelling.as_bytes()).as_ref(), Ok(&clean), "{spelling}");
     }
     let error = load(b"name: caf\xE9\n").unwrap_err();
-    assert!(
-        error.contains("line 1, column 10: neither UTF-8 nor UTF-16"),
-        "{error}"
-    );
+    assert!(error.contains("line 1, column 10: neither UTF-8 nor UTF-16"), "{error}");
 }
 
 #[test]

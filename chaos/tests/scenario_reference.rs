@@ -91,9 +91,7 @@ fn yaml(value: &Value) -> String {
     match value {
         Value::String(text) if !text.is_empty() => text.clone(),
         Value::Object(fields) => {
-            let fields = fields
-                .iter()
-                .map(|(name, value)| format!("{name}: {}", yaml(value)));
+            let fields = fields.iter().map(|(name, value)| format!("{name}: {}", yaml(value)));
             format!("{{ {} }}", fields.collect::<Vec<_>>().join(", "))
         }
         other => other.to_string(),
@@ -107,10 +105,7 @@ fn quoted<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
 
 /// The names of the fields of an object, the required ones first.
 fn field_names(object: &Value) -> Vec<&str> {
-    let mut names: Vec<&str> = elements(&object["required"])
-        .iter()
-        .flat_map(Value::as_str)
-        .collect();
+    let mut names: Vec<&str> = elements(&object["required"]).iter().flat_map(Value::as_str).collect();
     for name in object["properties"].as_object().unwrap().keys() {
         if !names.contains(&name.as_str()) {
             names.push(name);
@@ -140,9 +135,7 @@ impl<'a> Page<'a> {
         self.paragraph("| field | type | default | meaning |\n|---|---|---|---|");
         for name in names {
             let field = &object["properties"][name];
-            let is_required = elements(&object["required"])
-                .iter()
-                .any(|required| required == name);
+            let is_required = elements(&object["required"]).iter().any(|required| required == name);
             // The defaults of a part are those in its own table.
             let is_part = std::ptr::eq(object, self.schema) && field["default"].is_object();
             let default = match &field["default"] {
@@ -185,10 +178,8 @@ impl<'a> Page<'a> {
             let mut own = field_names(fault);
             own.retain(|field| !is_shared(field));
             self.fields(fault, &own);
-            let mut lacking = COMMON
-                .into_iter()
-                .filter(|field| fault["properties"][field].is_null())
-                .peekable();
+            let mut lacking =
+                COMMON.into_iter().filter(|field| fault["properties"][field].is_null()).peekable();
             if lacking.peek().is_some() {
                 self.paragraph(&format!("Not allowed: {}.", quoted(lacking)));
             }
@@ -219,11 +210,7 @@ impl<'a> Page<'a> {
                 names.retain(|field| !shared.contains(field) && !COMMON.contains(field));
                 names
             };
-            assert_eq!(
-                own(step),
-                own(fault),
-                "describe how the step `{name}` differs from the fault"
-            );
+            assert_eq!(own(step), own(fault), "describe how the step `{name}` differs from the fault");
         }
         let names = faults.iter().map(|(name, _)| *name);
         let others = quoted(names.filter(|name| steps.iter().all(|(step, _)| step != name)));
@@ -263,10 +250,7 @@ impl<'a> Page<'a> {
 }
 
 fn reference(schema: &Value) -> String {
-    let mut page = Page {
-        schema,
-        text: HEAD.to_owned(),
-    };
+    let mut page = Page { schema, text: HEAD.to_owned() };
     page.object("Scenario", schema);
     for part in PARTS {
         page.object(&heading(part), page.defined(part));

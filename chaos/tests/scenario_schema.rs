@@ -14,11 +14,7 @@ pub(crate) fn names_of(kind: &str) -> Vec<String> {
         names.into_iter().find_map(Value::as_str).unwrap().to_owned()
     };
     // Only run folders use the choice `recorded`.
-    choices
-        .iter()
-        .map(name)
-        .filter(|name| name != "recorded")
-        .collect()
+    choices.iter().map(name).filter(|name| name != "recorded").collect()
 }
 
 fn yaml(path: &Path) -> Value {
@@ -27,20 +23,13 @@ fn yaml(path: &Path) -> Value {
 
 fn files(folder: &str) -> Vec<std::path::PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
-    let files = std::fs::read_dir(folder)
-        .unwrap()
-        .map(|entry| entry.unwrap().path());
-    files
-        .filter(|path| path.extension().is_some_and(|extension| extension == "yaml"))
-        .collect()
+    let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    files.filter(|path| path.extension().is_some_and(|extension| extension == "yaml")).collect()
 }
 
 #[test]
 fn the_schema_accepts_included_scenarios_and_finds_misspellings() {
-    let output = Command::new(env!("CARGO_BIN_EXE_chaos"))
-        .arg("schema")
-        .output()
-        .unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_chaos")).arg("schema").output().unwrap();
     assert!(output.status.success());
     let schema: Value = serde_json::from_slice(&output.stdout).unwrap();
     let validator = jsonschema::validator_for(&schema).unwrap();
@@ -48,10 +37,7 @@ fn the_schema_accepts_included_scenarios_and_finds_misspellings() {
     assert!(included.len() >= 5);
     for file in included {
         let scenario = yaml(&file);
-        let errors: Vec<String> = validator
-            .iter_errors(&scenario)
-            .map(|error| error.to_string())
-            .collect();
+        let errors: Vec<String> = validator.iter_errors(&scenario).map(|error| error.to_string()).collect();
         assert!(errors.is_empty(), "{}: {errors:#?}", file.display());
     }
     let bad = [
@@ -72,11 +58,7 @@ fn the_schema_accepts_included_scenarios_and_finds_misspellings() {
 #[test]
 fn every_field_has_a_description() {
     let schema = harness::scenario::Scenario::schema();
-    let definitions = schema["definitions"]
-        .as_object()
-        .unwrap()
-        .values()
-        .chain([&schema]);
+    let definitions = schema["definitions"].as_object().unwrap().values().chain([&schema]);
     let mut fields = 0;
     for definition in definitions {
         for (name, field) in definition["properties"].as_object().into_iter().flatten() {
@@ -95,30 +77,16 @@ fn the_manual_lists_every_fault() {
     let table: String = table.lines().filter(|line| line.starts_with('|')).collect();
     let mut missing = names_of("Fault");
     missing.retain(|name| !table.contains(&format!("`{name}`")));
-    assert!(
-        missing.is_empty(),
-        "add to the first table of chaos/docs/faults.md: {missing:?}"
-    );
+    assert!(missing.is_empty(), "add to the first table of chaos/docs/faults.md: {missing:?}");
 }
 
 #[test]
 fn the_schema_of_store_files_accepts_real_ones_and_finds_misspellings() {
-    let output = Command::new(env!("CARGO_BIN_EXE_chaos"))
-        .args(["schema", "store"])
-        .output()
-        .unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_chaos")).args(["schema", "store"]).output().unwrap();
     let validator = jsonschema::validator_for(&serde_json::from_slice(&output.stdout).unwrap()).unwrap();
-    for file in [
-        files("../loadgen/storefile/tests/files"),
-        files("tests/cluster/own_store"),
-    ]
-    .concat()
-    {
+    for file in [files("../loadgen/storefile/tests/files"), files("tests/cluster/own_store")].concat() {
         let mut store = yaml(&file);
-        let errors: Vec<String> = validator
-            .iter_errors(&store)
-            .map(|error| error.to_string())
-            .collect();
+        let errors: Vec<String> = validator.iter_errors(&store).map(|error| error.to_string()).collect();
         assert!(errors.is_empty(), "{}: {errors:#?}", file.display());
         store["node"]["comand"] = store["node"]["command"].clone();
         assert!(!validator.is_valid(&store));
@@ -144,11 +112,7 @@ fn the_schema_and_the_parser_agree_on_emptied_sections_of_scenarios() {
         let parsed = harness::scenario::Scenario::parse("a.yaml", &text);
         assert_eq!(parsed.is_ok(), is_accepted, "the parser, on:\n{text}");
         let scenario: Value = serde_yaml::from_str(&text).unwrap();
-        assert_eq!(
-            validator.is_valid(&scenario),
-            is_accepted,
-            "the schema, on:\n{text}"
-        );
+        assert_eq!(validator.is_valid(&scenario), is_accepted, "the schema, on:\n{text}");
     }
 }
 

@@ -34,11 +34,7 @@ fn a_seed_gives_the_same_run_with_any_number_of_threads() {
     };
     let summary = sweep("--repeat 6 --count-only --jobs 1");
     assert_eq!(summary, sweep("--seeds 6 --jobs 3"));
-    assert_eq!(
-        (&summary["seeds"], &summary["outcomes"]["pass"]),
-        (&6.into(), &6.into()),
-        "{summary}"
-    );
+    assert_eq!((&summary["seeds"], &summary["outcomes"]["pass"]), (&6.into(), &6.into()), "{summary}");
     assert!(summary["reached"]["reigns"].as_u64().unwrap() >= 12, "{summary}");
 }
 
@@ -57,25 +53,15 @@ fn shrink_finds_the_fault_that_causes_the_failure() {
     let result: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(result["unfinished"], Value::Null, "{result}");
     let (recorded, smallest) = (&result["recorded"], &result["smallest"]);
-    assert_eq!(
-        (&recorded["faults"], &smallest["faults"]),
-        (&4.into(), &1.into()),
-        "{result}"
-    );
-    assert!(
-        smallest["duration"].as_u64() < recorded["duration"].as_u64(),
-        "{result}"
-    );
+    assert_eq!((&recorded["faults"], &smallest["faults"]), (&4.into(), &1.into()), "{result}");
+    assert!(smallest["duration"].as_u64() < recorded["duration"].as_u64(), "{result}");
     assert_eq!(
         (&smallest["shows"]["shown"], &smallest["shows"]["runs"]),
         (&1.into(), &1.into()),
         "a simulated run with the same seed is no second sample"
     );
     let scenario = fs::read_to_string(folder.path().join("small/scenario.yaml")).unwrap();
-    assert!(
-        scenario.contains("kill") && !scenario.contains("latency"),
-        "{scenario}"
-    );
+    assert!(scenario.contains("kill") && !scenario.contains("latency"), "{scenario}");
     assert!(folder.path().join("small/example/report.html").exists());
     assert!(!folder.path().join("small/tries").exists());
 }

@@ -42,10 +42,7 @@ fn long_commands_keep_ignoring_hangups_and_end_in_order_under_timeout() {
     for (line, has_nodes) in [
         ("run scenario.yaml", true),
         ("up --nodes 1", true),
-        (
-            "run scenario.yaml --engine sim --duration 5s --seeds 1000000 --jobs 1",
-            false,
-        ),
+        ("run scenario.yaml --engine sim --duration 5s --seeds 1000000 --jobs 1", false),
         ("hunt --engine sim --jobs 1 --for 10m", false),
     ] {
         let scratch = Scratch::new();
@@ -53,9 +50,7 @@ fn long_commands_keep_ignoring_hangups_and_end_in_order_under_timeout() {
         let mut command = Command::new("sh");
         command.args(["-c", r#"trap '' HUP INT; exec "$@""#, "sh", CHAOS]);
         command.args(line.split(' ')).arg("--out").arg(scratch.out());
-        command
-            .current_dir(&scratch.folder)
-            .env_remove("GITHUB_STEP_SUMMARY");
+        command.current_dir(&scratch.folder).env_remove("GITHUB_STEP_SUMMARY");
         let command = command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = command.stdin(Stdio::null()).spawn().unwrap();
         let handles_stop = |process| is_in_mask(process, "SigCgt", Signal::SIGTERM);

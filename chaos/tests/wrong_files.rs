@@ -14,21 +14,15 @@ use crate::runs::{Scratch, chaos, printed};
 type ErrorOf = fn(&str) -> Option<String>;
 
 fn scenario(text: &str) -> Option<String> {
-    Scenario::parse("a.yaml", text)
-        .err()
-        .map(|error| error.to_string())
+    Scenario::parse("a.yaml", text).err().map(|error| error.to_string())
 }
 
 fn place(text: &str) -> Option<String> {
-    Inventory::parse("a.yaml", text)
-        .err()
-        .map(|error| error.to_string())
+    Inventory::parse("a.yaml", text).err().map(|error| error.to_string())
 }
 
 fn store(text: &str) -> Option<String> {
-    StoreFile::parse(Path::new("a.yaml"), text)
-        .err()
-        .map(|error| error.to_string())
+    StoreFile::parse(Path::new("a.yaml"), text).err().map(|error| error.to_string())
 }
 
 const SCENARIO: &str = "
@@ -81,10 +75,9 @@ fn with_each_replaced(document: &Value, other: &Value) -> Vec<Value> {
     };
     for key in keys {
         let index = key.as_u64().map(|index| index as usize);
-        for inner in with_each_replaced(
-            index.map_or_else(|| &document[&key], |index| &document[index]),
-            other,
-        ) {
+        for inner in
+            with_each_replaced(index.map_or_else(|| &document[&key], |index| &document[index]), other)
+        {
             let mut changed = document.clone();
             match index {
                 Some(index) => changed[index] = inner,
@@ -99,12 +92,7 @@ fn with_each_replaced(document: &Value, other: &Value) -> Vec<Value> {
 #[test]
 fn no_shape_in_any_field_of_any_file_gets_the_words_of_the_parser() {
     let stores = ["etcd-http/etcd-http.yaml", "tarantool/tarantool.yaml"].map(|file| {
-        fs::read_to_string(
-            Path::new(env!("CARGO_MANIFEST_DIR"))
-                .join("examples/stores")
-                .join(file),
-        )
-        .unwrap()
+        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/stores").join(file)).unwrap()
     });
     let mut files: Vec<(ErrorOf, &str)> = vec![(scenario, SCENARIO)];
     files.extend(PLACES.map(|text| (place as ErrorOf, text)));
@@ -112,9 +100,7 @@ fn no_shape_in_any_field_of_any_file_gets_the_words_of_the_parser() {
     let (mut refused, mut foreign) = (0, Vec::new());
     for (error_of, text) in files {
         let document: Value = serde_yaml::from_str(text).unwrap();
-        for shape in [
-            "[n1, n2]", "[[]]", "{ x: y }", "{}", "null", "true", "-1.5", "a,b",
-        ] {
+        for shape in ["[n1, n2]", "[[]]", "{ x: y }", "{}", "null", "true", "-1.5", "a,b"] {
             for changed in with_each_replaced(&document, &serde_yaml::from_str(shape).unwrap()) {
                 let Some(error) = error_of(&serde_yaml::to_string(&changed).unwrap()) else {
                     continue;
@@ -127,11 +113,7 @@ fn no_shape_in_any_field_of_any_file_gets_the_words_of_the_parser() {
             }
         }
     }
-    assert!(
-        refused > 1000 && foreign.is_empty(),
-        "{refused}\n{}",
-        foreign.join("\n")
-    );
+    assert!(refused > 1000 && foreign.is_empty(), "{refused}\n{}", foreign.join("\n"));
 }
 
 #[test]
@@ -139,60 +121,24 @@ fn a_wrong_shape_or_a_word_of_another_tool_is_answered_with_what_is_allowed() {
     let fault = |fault: &str| format!("name: a\nduration: 20s\nfaults: [{fault}]");
     let rest = |rest: &str| format!("name: a\nduration: 20s\n{rest}");
     let cases: [(ErrorOf, String, &str); 19] = [
-        (
-            scenario,
-            fault("kill: { target: [n1, n2] }"),
-            "allowed: leader, follower, random, all, minority",
-        ),
-        (
-            scenario,
-            rest("faults:\n- kill:\n    target:\n    - n1"),
-            "found a list for `target`",
-        ),
+        (scenario, fault("kill: { target: [n1, n2] }"), "allowed: leader, follower, random, all, minority"),
+        (scenario, rest("faults:\n- kill:\n    target:\n    - n1"), "found a list for `target`"),
         (scenario, fault("kill: { when: [a] }"), "leader == n2"),
-        (
-            scenario,
-            fault("kill"),
-            "allowed: target, settings, programs, release, at, for",
-        ),
+        (scenario, fault("kill"), "allowed: target, settings, programs, release, at, for"),
         (scenario, fault("pause, kill"), "`pause` has no fields"),
-        (
-            scenario,
-            rest("faults:\n- partition # soon\nseed: 1"),
-            "allowed: shape",
-        ),
-        (
-            scenario,
-            fault("kill: leader"),
-            "allowed: target, settings, programs, release, at, for",
-        ),
+        (scenario, rest("faults:\n- partition # soon\nseed: 1"), "allowed: shape"),
+        (scenario, fault("kill: leader"), "allowed: target, settings, programs, release, at, for"),
         (scenario, rest("cluster: 3"), "allowed: nodes, target, with"),
-        (
-            scenario,
-            rest("cluster: { nodes: [n1] }"),
-            "a list for `nodes`, expected a whole number",
-        ),
-        (
-            scenario,
-            "name:\nduration: 20s".into(),
-            "found no value for `name`, expected a text",
-        ),
+        (scenario, rest("cluster: { nodes: [n1] }"), "a list for `nodes`, expected a whole number"),
+        (scenario, "name:\nduration: 20s".into(), "found no value for `name`, expected a text"),
         (scenario, rest("description: b"), "did you mean `about`?"),
         (scenario, rest("nodes: 5"), "it belongs under `cluster`"),
         (scenario, rest("---\nname: b"), "several YAML documents"),
         (scenario, fault("packet-loss: {}"), "there is no such fault"),
-        (
-            scenario,
-            fault("kill: { target: primary }"),
-            "did you mean `leader`?",
-        ),
+        (scenario, fault("kill: { target: primary }"), "did you mean `leader`?"),
         (scenario, fault("kill: { duration: 1s }"), "did you mean `for`?"),
         (place, "ssh: { hosts: 'a,b' }".into(), "write [a, b]"),
-        (
-            place,
-            "ssh: { hosts: [a], running: true }".into(),
-            "allowed: restart, ports, tls",
-        ),
+        (place, "ssh: { hosts: [a], running: true }".into(), "allowed: restart, ports, tls"),
         (place, "k8s: {}".into(), "did you mean `kubernetes`?"),
     ];
     let mut wrong = Vec::new();
@@ -216,13 +162,7 @@ fn thousands_of_mistakes_in_one_line_give_twenty_short_errors() {
                 repeated("kill: { target: n7, at: 1s, for: 1s }")
             ),
         ),
-        (
-            place,
-            format!(
-                "ssh: {{ hosts: [{}] }}",
-                repeated("a-host-with-a-name-of-some-length")
-            ),
-        ),
+        (place, format!("ssh: {{ hosts: [{}] }}", repeated("a-host-with-a-name-of-some-length"))),
         (
             store,
             format!(
@@ -254,11 +194,7 @@ fn a_file_without_an_end_and_a_directory_of_wrong_ones_are_refused_briefly() {
     let path = |name: &str| scratch.folder.path().join(name).display().to_string();
     let (endless, lab) = (path("endless.yaml"), path("lab.yaml"));
     std::os::unix::fs::symlink("/dev/zero", &endless).unwrap();
-    fs::write(
-        &lab,
-        "ssh: { hosts: [a, b, c], running: { tls: { ca: endless.yaml } } }",
-    )
-    .unwrap();
+    fs::write(&lab, "ssh: { hosts: [a, b, c], running: { tls: { ca: endless.yaml } } }").unwrap();
     for arguments in [
         &[&*endless][..],
         &["alone", "--target", &endless],

@@ -19,10 +19,7 @@ fn overhead(criterion: &mut Criterion) {
     group.sample_size(10);
     group.bench_function("one put of 256 bytes", |bencher| {
         bencher.iter_custom(|operations| {
-            let runtime = Builder::new_current_thread()
-                .enable_all()
-                .build()
-                .expect("a runtime");
+            let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
             let (mut done, mut spent) = (0, Duration::ZERO);
             while done < operations {
                 let config = LoadConfig {

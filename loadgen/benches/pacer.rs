@@ -28,10 +28,9 @@ fn main() {
     println!("spacing     rate/s   arrivals     wakes    p50 µs    p99 µs    CPU %");
     for per_second in [2_000, 20_000] {
         let rate = Rate::per_second(per_second);
-        for (name, arrivals) in [
-            ("constant", Arrivals::Constant { rate }),
-            ("poisson", Arrivals::Poisson { rate }),
-        ] {
+        for (name, arrivals) in
+            [("constant", Arrivals::Constant { rate }), ("poisson", Arrivals::Poisson { rate })]
+        {
             let plan = arrivals.schedule(length, 7).expect("an open loop has a plan");
             let row = runtime.block_on(walk(plan));
             println!(
@@ -64,16 +63,11 @@ impl Row {
 async fn walk(mut plan: Schedule) -> Row {
     let (origin, cpu) = (Instant::now(), cpu_time());
     let mut pacer = Pacer::new(origin);
-    assert!(
-        pacer.is_precise(),
-        "no timerfd here: this would measure tokio's timer"
-    );
+    assert!(pacer.is_precise(), "no timerfd here: this would measure tokio's timer");
     let mut late = Vec::with_capacity(200_000);
     let mut wakes = 0;
     while let Some(next) = plan.peek() {
-        pacer
-            .wait_until(Some(origin + Duration::from_nanos(next.at)))
-            .await;
+        pacer.wait_until(Some(origin + Duration::from_nanos(next.at))).await;
         wakes += 1;
         let elapsed = origin.elapsed().as_nanos() as u64;
         while let Some(arrival) = plan.pop_due(elapsed) {
@@ -82,11 +76,7 @@ async fn walk(mut plan: Schedule) -> Row {
     }
     let cpu_percent = (cpu_time() - cpu).as_secs_f64() / origin.elapsed().as_secs_f64() * 100.0;
     late.sort_unstable();
-    Row {
-        late,
-        wakes,
-        cpu_percent,
-    }
+    Row { late, wakes, cpu_percent }
 }
 
 /// CPU time of this process.

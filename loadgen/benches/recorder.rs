@@ -12,11 +12,7 @@ const INTERVAL_NS: u64 = 1000 * MS;
 fn ended(number: u64) -> Ended {
     let planned = number * 200_000;
     Ended {
-        operation: if number.is_multiple_of(2) {
-            Operation::Get
-        } else {
-            Operation::Put
-        },
+        operation: if number.is_multiple_of(2) { Operation::Get } else { Operation::Put },
         planned,
         first: planned + 40_000,
         done: planned + MS + (number.wrapping_mul(0x9e37_79b9) & 0xf_ffff),

@@ -18,10 +18,7 @@ fn plans(criterion: &mut Criterion) {
         stages: parse_stages("8000h@4k..6k").expect("this is a stage"),
         spacing,
     };
-    let burst = Arrivals::Burst {
-        size: 100,
-        every: Duration::from_millis(20),
-    };
+    let burst = Arrivals::Burst { size: 100, every: Duration::from_millis(20) };
     for (name, arrivals) in [
         ("next arrival, constant", Arrivals::Constant { rate }),
         ("next arrival, poisson", Arrivals::Poisson { rate }),
@@ -56,9 +53,7 @@ fn following(cursor: &mut Schedule, plan: &Schedule) -> u64 {
 fn replay() -> Arrivals {
     let folder = tempfile::tempdir().expect("there is room for a file of seven megabytes");
     let file = folder.path().join("plan.txt");
-    let text: String = (0..1_000_000_u64)
-        .map(|number| format!("{}\n", number * 200))
-        .collect();
+    let text: String = (0..1_000_000_u64).map(|number| format!("{}\n", number * 200)).collect();
     std::fs::write(&file, text).expect("there is room for a file of seven megabytes");
     Arrivals::Replay(loadgen::schedule::Replay::read(&file).expect("this is a plan"))
 }

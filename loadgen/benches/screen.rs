@@ -15,12 +15,7 @@ fn progress(number: u64) -> Progress {
         elapsed: Duration::from_millis(100 * number),
         total: Duration::from_secs(3600),
         planned: 500 * number,
-        counts: Counts {
-            ok: 498 * number,
-            failed: number,
-            unknown: number,
-            unsent: 0,
-        },
+        counts: Counts { ok: 498 * number, failed: number, unknown: number, unsent: 0 },
         in_flight: 64,
         queued: 0,
         ok_per_second: 5000.0,

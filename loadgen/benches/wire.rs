@@ -43,11 +43,7 @@ impl ResponseFrames {
         literal(&mut trailers, "grpc-status", "0");
         let mut message = vec![0, 0, 0, 0, RESPONSE.len() as u8];
         message.extend_from_slice(&RESPONSE);
-        ResponseFrames {
-            headers,
-            message,
-            trailers,
-        }
+        ResponseFrames { headers, message, trailers }
     }
 
     fn put(&self, out: &mut Vec<u8>, stream: u32) {

@@ -17,11 +17,7 @@ fn operations(criterion: &mut Criterion) {
         "exponential",
     ] {
         let key_choice: KeyChoice = text.parse().expect("the key distribution is valid");
-        let config = WorkloadConfig {
-            keys: 1_000_000,
-            key_choice,
-            ..WorkloadConfig::default()
-        };
+        let config = WorkloadConfig { keys: 1_000_000, key_choice, ..WorkloadConfig::default() };
         let workload = Workload::new(config, 7).expect("the workload is valid");
         let mut number = 0;
         criterion.bench_function(&format!("operation, {text}"), |bencher| {
@@ -35,10 +31,7 @@ fn operations(criterion: &mut Criterion) {
 
 fn values(criterion: &mut Criterion) {
     for size in [256, 1000, 16_384] {
-        let config = WorkloadConfig {
-            value_size: ValueSize::Fixed(size),
-            ..WorkloadConfig::default()
-        };
+        let config = WorkloadConfig { value_size: ValueSize::Fixed(size), ..WorkloadConfig::default() };
         let workload = Workload::new(config, 7).expect("the workload is valid");
         let mut number = 1_000_000;
         let mut buffer = String::new();

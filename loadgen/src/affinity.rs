@@ -26,10 +26,8 @@ pub(crate) enum Cores {
 impl Cores {
     /// Confines all threads of this process.
     pub(crate) fn use_only(self) -> io::Result<()> {
-        let (allowed, available) = (
-            sched_getaffinity(Pid::from_raw(0))?,
-            std::thread::available_parallelism()?,
-        );
+        let (allowed, available) =
+            (sched_getaffinity(Pid::from_raw(0))?, std::thread::available_parallelism()?);
         let is_allowed = |core: &usize| allowed.is_set(*core) == Ok(true);
         let (all, _) =
             AT_FIRST.get_or_init(|| ((0..CpuSet::count()).filter(is_allowed).collect(), available.get()));
@@ -38,11 +36,7 @@ impl Cores {
             set.set(*core)?;
         }
         for thread in std::fs::read_dir("/proc/self/task")? {
-            let id = thread?
-                .file_name()
-                .to_string_lossy()
-                .parse()
-                .map_err(io::Error::other)?;
+            let id = thread?.file_name().to_string_lossy().parse().map_err(io::Error::other)?;
             match sched_setaffinity(Pid::from_raw(id), &set) {
                 // The thread has ended.
                 Ok(()) | Err(Errno::ESRCH) => {}

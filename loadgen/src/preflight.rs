@@ -46,8 +46,7 @@ impl Work<'_> {
 
 /// Opens a session, and tries each kind of operation once.
 pub(crate) async fn open(options: SessionOptions, work: &Work<'_>) -> Result<Session, SessionError> {
-    work.check(&**options.endpoints.target())
-        .map_err(SessionError::Usage)?;
+    work.check(&**options.endpoints.target()).map_err(SessionError::Usage)?;
     let workload = Workload::new(work.workload.clone(), 0);
     let workload = workload.map_err(|error| SessionError::Usage(error.to_string()))?;
     let timeout = options.client.timeout;
@@ -80,10 +79,7 @@ pub(crate) async fn open(options: SessionOptions, work: &Work<'_>) -> Result<Ses
         ),
         None => "the load was not started: correct the store, or the options of the load".to_owned(),
     };
-    Err(SessionError::Environment(format!(
-        "{}; {advice}",
-        describe(&refusal)
-    )))
+    Err(SessionError::Environment(format!("{}; {advice}", describe(&refusal))))
 }
 
 fn describe(Refusal { what, failure, .. }: &Refusal) -> String {

@@ -105,31 +105,16 @@ impl Session {
     }
 
     async fn connect(options: SessionOptions) -> Result<Session, SessionError> {
-        let SessionOptions {
-            endpoints,
-            client,
-            nodes,
-            has_dedicated_cores,
-            node_arguments,
-            ..
-        } = options;
+        let SessionOptions { endpoints, client, nodes, has_dedicated_cores, node_arguments, .. } = options;
         let target = endpoints.target();
         let (dials_hints, uses_tls) = (client.dial_hints, client.security.uses_tls());
         let (addresses, cluster) = if endpoints.wants_local_cluster() {
-            let local = LocalOptions {
-                nodes,
-                node_arguments,
-                ..LocalOptions::default()
-            };
+            let local = LocalOptions { nodes, node_arguments, ..LocalOptions::default() };
             if let Some(problem) = local.settings_error(target.as_ref()) {
                 return Err(SessionError::usage(problem));
             }
             let use_only = |cores: Cores| {
-                let confined = if has_dedicated_cores {
-                    cores.use_only()
-                } else {
-                    Ok(())
-                };
+                let confined = if has_dedicated_cores { cores.use_only() } else { Ok(()) };
                 confined.map_err(|error| {
                     SessionError::Environment(format!(
                         "cannot choose the cores for --dedicated-cores: {error}"
@@ -137,9 +122,8 @@ impl Session {
                 })
             };
             use_only(Cores::OfNodes)?;
-            let cluster = LocalCluster::start(Arc::clone(target), &local)
-                .await
-                .map_err(SessionError::environment)?;
+            let cluster =
+                LocalCluster::start(Arc::clone(target), &local).await.map_err(SessionError::environment)?;
             use_only(Cores::OfGenerator)?;
             (cluster.endpoints(), Some(cluster))
         } else {
@@ -157,24 +141,13 @@ impl Session {
             // Finds the leader. The nodes are known to answer, so errors do not matter.
             let _ = client.presence_of_all(STATUS_TIMEOUT).await;
         }
-        Ok(Session {
-            client,
-            endpoints,
-            unreachable: 0,
-            cluster,
-            dials_hints,
-            uses_tls,
-        })
+        Ok(Session { client, endpoints, unreachable: 0, cluster, dials_hints, uses_tls })
     }
 
     /// The target as described in the record.
     pub(crate) fn description(&self) -> String {
         match &self.cluster {
-            Some(cluster) => format!(
-                "{}://: {}",
-                self.endpoints.target().scheme(),
-                cluster.description()
-            ),
+            Some(cluster) => format!("{}://: {}", self.endpoints.target().scheme(), cluster.description()),
             None => self.endpoints.to_string(),
         }
     }
@@ -189,10 +162,8 @@ impl Session {
         settings.extend((!arguments.is_empty()).then(|| edges::secrets::mask_options(arguments).join(" ")));
         // As in `chaos`, a store has the name of its target: `galera 10.11.19`, and not that of its program.
         let mut words = cluster.description().software.split_whitespace().skip(1);
-        let version = words.find(|word| {
-            word.trim_start_matches('v')
-                .starts_with(|first: char| first.is_ascii_digit())
-        });
+        let version =
+            words.find(|word| word.trim_start_matches('v').starts_with(|first: char| first.is_ascii_digit()));
         let name = Vec::from_iter([self.endpoints.target().scheme()].into_iter().chain(version)).join(" ");
         serde_json::json!({ "name": name, "settings": settings, "nodes": cluster.description().nodes })
     }
@@ -203,9 +174,7 @@ impl Session {
         let servers: Vec<(String, String, Option<u32>)> = match &self.cluster {
             Some(cluster) => {
                 let nodes = cluster.nodes().iter();
-                nodes
-                    .map(|node| (node.name.clone(), node.address.clone(), Some(node.pid)))
-                    .collect()
+                nodes.map(|node| (node.name.clone(), node.address.clone(), Some(node.pid))).collect()
             }
             None => {
                 let server = |(address, id): (String, Option<Arc<str>>)| {
@@ -217,10 +186,9 @@ impl Session {
         };
         let clients = Watched::clients(&**self.client.target());
         move || {
-            let servers = servers.into_iter().map(|(name, address, pid)| Watched {
-                pid,
-                ..Watched::server(name, &address)
-            });
+            let servers = servers
+                .into_iter()
+                .map(|(name, address, pid)| Watched { pid, ..Watched::server(name, &address) });
             clients.into_iter().chain(servers).collect()
         }
     }
@@ -250,11 +218,8 @@ impl Session {
                 return Err(SessionError::environment(refusal));
             }
             if !(allow_unreachable && some_answer) {
-                let alternative = if some_answer {
-                    ", or pass --allow-unreachable to start without it"
-                } else {
-                    ""
-                };
+                let alternative =
+                    if some_answer { ", or pass --allow-unreachable to start without it" } else { "" };
                 return Err(SessionError::environment(format!(
                     "endpoint {endpoint} does not answer ({reason}); start the node or correct --endpoints{alternative}"
                 )));
@@ -312,9 +277,7 @@ impl Session {
             CallError::Lost { reason } | CallError::NotSent { reason }
                 if failed.refusal == Some(ConnectRefusal::Settings) =>
             {
-                Some(format!(
-                    "endpoint {endpoint} answers, but cannot be used with these settings: {reason}"
-                ))
+                Some(format!("endpoint {endpoint} answers, but cannot be used with these settings: {reason}"))
             }
             CallError::Lost { reason } | CallError::NotSent { reason } => {
                 self.tls_mismatch(endpoint, reason, failed.refusal).await
@@ -353,11 +316,7 @@ impl Session {
     /// Whether the node answers a plaintext status request, sent without the credential. Redis takes a TLS handshake for the beginning of a
     /// command, and waits for the rest.
     async fn answers_without_tls(&self, endpoint: &str) -> bool {
-        let options = Options {
-            connect_timeout: STATUS_TIMEOUT,
-            keep_alive: STATUS_TIMEOUT,
-            waiting_max: 1,
-        };
+        let options = Options { connect_timeout: STATUS_TIMEOUT, keep_alive: STATUS_TIMEOUT, waiting_max: 1 };
         let connection = NodeConnection::new(self.client.target(), endpoint, options, Security::default());
         let answer = connection.status(STATUS_TIMEOUT).await;
         matches!(answer, Ok(_) | Err(CallError::Status(_))) || connection.refusal().is_some()
@@ -375,11 +334,7 @@ fn for_endpoints(target: &Arc<dyn Target>, addresses: &[String]) -> Arc<dyn Targ
 /// Number of nodes that will be connected.
 fn node_count(endpoints: &Endpoints) -> usize {
     let local = endpoints.target().launch().map(|launch| launch.nodes().0);
-    if endpoints.wants_local_cluster() {
-        local.unwrap_or(1)
-    } else {
-        endpoints.addresses().len()
-    }
+    if endpoints.wants_local_cluster() { local.unwrap_or(1) } else { endpoints.addresses().len() }
 }
 
 async fn warn_of_unused_addresses(endpoint: &str) {
@@ -447,10 +402,7 @@ fn raise_file_limit(connections: u64, nodes: usize) -> Result<(), SessionError> 
         return Ok(());
     }
     let advice = match limit.saturating_sub(RESERVED_FILES) / nodes.max(1) {
-        0 => format!(
-            "raise the limit to at least {} (`ulimit -Hn`)",
-            RESERVED_FILES + nodes
-        ),
+        0 => format!("raise the limit to at least {} (`ulimit -Hn`)", RESERVED_FILES + nodes),
         most => format!("use at most --connections {most}, or raise the limit (`ulimit -Hn`)"),
     };
     Err(SessionError::usage(format!(
@@ -473,10 +425,7 @@ mod tests {
         assert_eq!(warning(&["127.0.0.1:1"]), None);
         assert_eq!(warning(&["[::1]:1", "127.0.0.1:1", "127.0.0.1:1"]), None);
         let several = warning(&["10.0.0.1:1", "10.0.0.2:1", "[::1]:1"]).unwrap();
-        assert!(
-            several.starts_with("endpoint nodes:1 has 2 addresses"),
-            "{several}"
-        );
+        assert!(several.starts_with("endpoint nodes:1 has 2 addresses"), "{several}");
     }
 
     #[test]

@@ -17,10 +17,7 @@ struct Fixture {
 
 impl Fixture {
     async fn new() -> Fixture {
-        Fixture {
-            stub: Stub::start(3).await,
-            folder: tempfile::tempdir().unwrap(),
-        }
+        Fixture { stub: Stub::start(3).await, folder: tempfile::tempdir().unwrap() }
     }
 
     /// Runs `loadgen` on the store, and returns what it has printed.
@@ -28,10 +25,7 @@ impl Fixture {
         // What has to succeed may be slow on a busy machine.
         let timeout_flag = if code == 0 { " --timeout 1m" } else { "" };
         self.elsewhere(
-            &format!(
-                "{arguments}{timeout_flag} --endpoints {}",
-                self.stub.endpoints().join(",")
-            ),
+            &format!("{arguments}{timeout_flag} --endpoints {}", self.stub.endpoints().join(",")),
             code,
         )
         .await
@@ -39,21 +33,15 @@ impl Fixture {
 
     async fn elsewhere(&self, arguments: &str, code: i32) -> String {
         let mut command = loadgen(&words(arguments));
-        let output = timeout(TEST_TIMEOUT, command.current_dir(self.folder.path()).output())
-            .await
-            .unwrap()
-            .unwrap();
+        let output =
+            timeout(TEST_TIMEOUT, command.current_dir(self.folder.path()).output()).await.unwrap().unwrap();
         let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert_eq!(output.status.code(), Some(code), "{arguments}: {printed}");
         printed
     }
 
     async fn put(&self, key: &str, value: &str) {
-        let result = self
-            .stub
-            .client()
-            .put(key, value, Instant::now() + TEST_TIMEOUT)
-            .await;
+        let result = self.stub.client().put(key, value, Instant::now() + TEST_TIMEOUT).await;
         assert!(result.is_ok(), "{result:?}");
     }
 }
@@ -72,23 +60,15 @@ async fn slow_every_kind_of_run_is_cleaned_up_at_once_or_later() {
         // Only the keys that the run has used can be checked in time.
         "--key-space 1000m",
     ] {
-        let printed = fixture
-            .loadgen(&format!("{RUN} -n 150 {workload} --cleanup"), 0)
-            .await;
-        assert!(
-            printed.contains("cleanup: deleted") && !printed.contains("deleted 0 "),
-            "{printed}"
-        );
+        let printed = fixture.loadgen(&format!("{RUN} -n 150 {workload} --cleanup"), 0).await;
+        assert!(printed.contains("cleanup: deleted") && !printed.contains("deleted 0 "), "{printed}");
         assert_eq!(fixture.stub.keys(), [""; 0], "{workload}");
 
         fixture.loadgen(&format!("{RUN} -n 150 {workload}"), 0).await;
         let written = fixture.stub.keys().len();
         let printed = fixture.loadgen("cleanup latest --json", 0).await;
         let result: serde_json::Value = serde_json::from_str(&printed).unwrap();
-        assert!(
-            written > 0 && result["loads"][0]["deleted"] == written,
-            "{workload}: {printed}"
-        );
+        assert!(written > 0 && result["loads"][0]["deleted"] == written, "{workload}: {printed}");
         assert_eq!(fixture.stub.keys(), [""; 0], "{workload}");
     }
 }
@@ -97,27 +77,14 @@ async fn slow_every_kind_of_run_is_cleaned_up_at_once_or_later() {
 async fn a_key_that_no_load_has_written_stays_whatever_its_name() {
     let fixture = Fixture::new().await;
     fixture.loadgen("load --key-space 1200", 0).await;
-    let (copied, damaged) = (
-        fixture.stub.value("k1").unwrap(),
-        fixture.stub.value("k3").unwrap() + "x",
-    );
-    let foreign = [
-        ("k0", "mine"),
-        ("k2", &copied),
-        ("k3", &damaged),
-        ("k4", ""),
-        ("keep", "mine"),
-    ];
+    let (copied, damaged) = (fixture.stub.value("k1").unwrap(), fixture.stub.value("k3").unwrap() + "x");
+    let foreign = [("k0", "mine"), ("k2", &copied), ("k3", &damaged), ("k4", ""), ("keep", "mine")];
     for (key, value) in foreign {
         fixture.put(key, value).await;
     }
     // This run has not written the records either.
-    let printed = fixture
-        .loadgen(
-            &format!("{RUN} -n 100 --mix get=1 --key-prefix k --key-space 1 --cleanup"),
-            1,
-        )
-        .await;
+    let printed =
+        fixture.loadgen(&format!("{RUN} -n 100 --mix get=1 --key-prefix k --key-space 1 --cleanup"), 1).await;
     assert!(printed.contains("deleted 0 keys"), "{printed}");
     fixture
         .loadgen(
@@ -127,16 +94,10 @@ async fn a_key_that_no_load_has_written_stays_whatever_its_name() {
         .await;
     fixture.loadgen("load --key-prefix k10 --key-space 2", 0).await;
     let printed = fixture.loadgen("cleanup three", 0).await;
-    assert!(
-        printed.contains("deleted 1 key with the prefix `k10`; kept 2"),
-        "{printed}"
-    );
+    assert!(printed.contains("deleted 1 key with the prefix `k10`; kept 2"), "{printed}");
 
     let printed = fixture.loadgen("cleanup", 0).await;
-    assert!(
-        printed.contains("deleted 1,195 keys with the prefix `k`; kept 4"),
-        "{printed}"
-    );
+    assert!(printed.contains("deleted 1,195 keys with the prefix `k`; kept 4"), "{printed}");
     assert_eq!(fixture.stub.keys(), foreign.map(|(key, _)| key));
     for (key, value) in foreign {
         assert_eq!(fixture.stub.value(key).unwrap(), value);
@@ -150,10 +111,7 @@ async fn a_killed_run_is_cleaned_up_in_spite_of_unknown_outcomes() {
         "{RUN} -d 1h --mix insert=1 --key-space 1 --out killed --endpoints {}",
         fixture.stub.endpoints()[0]
     );
-    let mut run = loadgen(&words(&arguments))
-        .current_dir(fixture.folder.path())
-        .spawn()
-        .unwrap();
+    let mut run = loadgen(&words(&arguments)).current_dir(fixture.folder.path()).spawn().unwrap();
     until(|| fixture.stub.executed() > 5_200).await;
     run.kill().await.unwrap();
     fixture.stub.set(Fault::UnknownEvery(501));
@@ -165,16 +123,9 @@ async fn a_killed_run_is_cleaned_up_in_spite_of_unknown_outcomes() {
 async fn a_store_that_refuses_is_an_error_with_its_words() {
     let fixture = Fixture::new().await;
     // The put and the delete before the run, and the puts of the run.
-    fixture
-        .stub
-        .set(Fault::RefusesAfter(2 + 5, tonic::Code::PermissionDenied));
-    let printed = fixture
-        .loadgen(&format!("{RUN} -n 5 --mix put=1 --cleanup --out left"), 5)
-        .await;
-    assert!(
-        printed.contains("`loadgen cleanup left`") && printed.contains("is read-only"),
-        "{printed}"
-    );
+    fixture.stub.set(Fault::RefusesAfter(2 + 5, tonic::Code::PermissionDenied));
+    let printed = fixture.loadgen(&format!("{RUN} -n 5 --mix put=1 --cleanup --out left"), 5).await;
+    assert!(printed.contains("`loadgen cleanup left`") && printed.contains("is read-only"), "{printed}");
     let printed = fixture.loadgen("cleanup --timeout 100ms", 5).await;
     assert!(printed.contains("could not be read or deleted"), "{printed}");
     assert!(!fixture.stub.keys().is_empty());
@@ -192,22 +143,10 @@ async fn what_cannot_work_is_refused() {
     for (arguments, advice) in [
         ("cleanup --target raft://", "would start a new cluster"),
         ("cleanup nowhere --target null://", "nowhere"),
-        (
-            "cleanup latest --key-prefix a --target null://",
-            "cannot be used with",
-        ),
-        (
-            "run --target null:// --rate 5 --no-preload --cleanup",
-            "cannot be used with",
-        ),
-        (
-            &format!("cleanup --target a.yaml@{address}"),
-            "a cleanup needs delete",
-        ),
-        (
-            &format!("run --rate 5 --cleanup --target a.yaml@{address}"),
-            "a cleanup needs delete",
-        ),
+        ("cleanup latest --key-prefix a --target null://", "cannot be used with"),
+        ("run --target null:// --rate 5 --no-preload --cleanup", "cannot be used with"),
+        (&format!("cleanup --target a.yaml@{address}"), "a cleanup needs delete"),
+        (&format!("run --rate 5 --cleanup --target a.yaml@{address}"), "a cleanup needs delete"),
         (
             &format!("coordinate --agents {address} -- run --target null:// --rate 5 --cleanup"),
             "agents do not clean up",

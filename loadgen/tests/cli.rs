@@ -17,10 +17,7 @@ use tokio::net::TcpListener;
 use tokio::time::timeout;
 
 async fn output(arguments: &[&str]) -> Output {
-    timeout(TEST_TIMEOUT, loadgen(arguments).output())
-        .await
-        .unwrap()
-        .unwrap()
+    timeout(TEST_TIMEOUT, loadgen(arguments).output()).await.unwrap().unwrap()
 }
 
 /// Checks the exit code and the text on standard error.
@@ -30,10 +27,7 @@ async fn fails(arguments: &[&str], code: i32, words: &[&str]) {
     assert_eq!(output.status.code(), Some(code), "{arguments:?}: {printed}");
     assert!(output.stdout.is_empty(), "{arguments:?}");
     for word in words {
-        assert!(
-            printed.contains(word),
-            "{arguments:?} should print {word:?}: {printed}"
-        );
+        assert!(printed.contains(word), "{arguments:?} should print {word:?}: {printed}");
     }
 }
 
@@ -41,52 +35,17 @@ async fn fails(arguments: &[&str], code: i32, words: &[&str]) {
 async fn usage_errors_are_descriptive_and_exit_with_2() {
     let to = ["run", "--endpoints", "127.0.0.1:1"];
     let with = |rest: &[&'static str]| [&to, rest].concat();
-    fails(
-        &to,
-        2,
-        &[
-            "--rate 5000",
-            "open loop",
-            "--closed --clients 64",
-            "hides the stall",
-        ],
-    )
-    .await;
+    fails(&to, 2, &["--rate 5000", "open loop", "--closed --clients 64", "hides the stall"]).await;
     fails(&with(&["--rate", "5", "--closed"]), 2, &["cannot be used with"]).await;
     fails(&with(&["--rate", "fast"]), 2, &["not a number"]).await;
     fails(&with(&["--rate", "0"]), 2, &["above zero"]).await;
-    fails(
-        &with(&["--rate", "2000m"]),
-        2,
-        &["highest rate", "m is a million"],
-    )
-    .await;
+    fails(&with(&["--rate", "2000m"]), 2, &["highest rate", "m is a million"]).await;
     fails(&with(&["--rate", "5", "--duration", "30"]), 2, &["30s"]).await;
-    fails(
-        &with(&["--rate", "5", "--mix", "swap=1"]),
-        2,
-        &["unknown operation `swap`"],
-    )
-    .await;
-    fails(
-        &with(&["--rate", "5", "--value-size", "8"]),
-        2,
-        &["at least", "checksum"],
-    )
-    .await;
-    fails(
-        &with(&["--rate", "5", "--clients", "3"]),
-        2,
-        &["cannot be used with"],
-    )
-    .await;
+    fails(&with(&["--rate", "5", "--mix", "swap=1"]), 2, &["unknown operation `swap`"]).await;
+    fails(&with(&["--rate", "5", "--value-size", "8"]), 2, &["at least", "checksum"]).await;
+    fails(&with(&["--rate", "5", "--clients", "3"]), 2, &["cannot be used with"]).await;
     fails(&with(&["--closed", "--clients", "5m"]), 2, &["exceed the limit"]).await;
-    fails(
-        &with(&["--rate", "5", "--timeout", "0s"]),
-        2,
-        &["timeout must be above zero"],
-    )
-    .await;
+    fails(&with(&["--rate", "5", "--timeout", "0s"]), 2, &["timeout must be above zero"]).await;
     fails(
         &with(&["--stages", "1s@100,1s->200", "--warmup", "3s"]),
         2,
@@ -104,35 +63,19 @@ async fn usage_errors_are_descriptive_and_exit_with_2() {
     let printed = String::from_utf8_lossy(&unread.stderr);
     assert_eq!(printed.matches("No such file").count(), 1, "{printed}");
     for (threshold, words) in [
-        (
-            "unavailable:longest<3s abort",
-            "available only after the run; remove `abort`",
-        ),
-        (
-            "response{phase=stage-2}:p99<1s",
-            "no phase `stage-2`; it has steady",
-        ),
-        (
-            "response:p99<1s over 100ms",
-            "shorter than the recorded intervals of 1s",
-        ),
+        ("unavailable:longest<3s abort", "available only after the run; remove `abort`"),
+        ("response{phase=stage-2}:p99<1s", "no phase `stage-2`; it has steady"),
+        ("response:p99<1s over 100ms", "shorter than the recorded intervals of 1s"),
         (
             "response{phase=steady}:p99<1s",
             "p99 needs 1000 operations, but only about 150 are planned; use a longer run",
         ),
-        (
-            "response:p99<1s over 10s",
-            "only about 50 are planned; use longer windows",
-        ),
+        ("response:p99<1s over 10s", "only about 50 are planned; use longer windows"),
     ] {
         fails(&with(&["--rate", "5", "--threshold", threshold]), 2, &[words]).await;
     }
-    fails(
-        &["run", "--endpoints", "nowhere", "--rate", "5"],
-        2,
-        &["`nowhere` is not a target", "host:port"],
-    )
-    .await;
+    fails(&["run", "--endpoints", "nowhere", "--rate", "5"], 2, &["`nowhere` is not a target", "host:port"])
+        .await;
     fails(&[], 2, &["Usage"]).await;
 }
 
@@ -161,10 +104,7 @@ async fn a_directory_that_is_not_empty_is_rejected() {
     let out = folder.path().to_str().unwrap();
     let arguments = ["run", "--endpoints", "127.0.0.1:1", "--rate", "5", "--out", out];
     fails(&arguments, 2, &["is not empty"]).await;
-    assert_eq!(
-        std::fs::read_to_string(folder.path().join("precious")).unwrap(),
-        "x"
-    );
+    assert_eq!(std::fs::read_to_string(folder.path().join("precious")).unwrap(), "x");
 }
 
 #[tokio::test]
@@ -254,48 +194,26 @@ async fn a_run_leaves_a_complete_record() {
     );
     let output = output(&words(&line)).await;
     let printed = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(
-        output.status.code(),
-        Some(0),
-        "{printed} {}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    assert!(
-        printed.contains("400 ok") && printed.contains("generator:"),
-        "{printed}"
-    );
+    assert_eq!(output.status.code(), Some(0), "{printed} {}", String::from_utf8_lossy(&output.stderr));
+    assert!(printed.contains("400 ok") && printed.contains("generator:"), "{printed}");
     assert!(printed.contains(out.to_str().unwrap()));
 
     let folder = RunFolder::open(&out).unwrap();
     let manifest = folder.read_manifest().unwrap().unwrap();
-    assert_eq!(
-        (manifest.kind, manifest.name.as_str(), manifest.partial),
-        (RunKind::Load, "first", false)
-    );
+    assert_eq!((manifest.kind, manifest.name.as_str(), manifest.partial), (RunKind::Load, "first", false));
     assert!(manifest.duration >= 990_000_000 && manifest.binary_sha256.is_some());
     let nodes: Vec<_> = manifest.nodes.iter().map(|node| node.id.as_str()).collect();
     assert_eq!(nodes, ["n0", "n1", "n2"]);
     let seed = manifest.seed.to_string();
-    assert!(
-        manifest.command.ends_with(&["--seed".to_owned(), seed]),
-        "{:?}",
-        manifest.command
-    );
+    assert!(manifest.command.ends_with(&["--seed".to_owned(), seed]), "{:?}", manifest.command);
     assert!(!manifest.command.iter().any(|argument| argument == "--out"));
     assert_eq!(manifest.configuration["load"]["timeout"], "2s");
 
     let load = folder.read_load().unwrap().unwrap();
-    assert_eq!(
-        (load.planned, load.counts.ok, load.integrity_errors),
-        (400, 400, 0)
-    );
+    assert_eq!((load.planned, load.counts.ok, load.integrity_errors), (400, 400, 0));
     let history = folder.read_history().unwrap().unwrap();
     assert_eq!(check_history(&history.events).values().sum::<u64>(), 400);
-    assert!(
-        std::fs::read_to_string(out.join(LATENCY_FILE))
-            .unwrap()
-            .contains("Tag=put.ok.response")
-    );
+    assert!(std::fs::read_to_string(out.join(LATENCY_FILE)).unwrap().contains("Tag=put.ok.response"));
     assert!(out.join(REPORT_FILE).is_file());
 }
 
@@ -331,23 +249,12 @@ async fn the_summary_fits_a_glance() {
     assert_eq!(output.status.code(), Some(0), "{printed}");
     let lines: Vec<&str> = printed.lines().collect();
     assert!(lines.len() < 20 && !printed.contains("generator:"), "{printed}");
-    let title = lines
-        .iter()
-        .position(|line| line.trim_start().starts_with("rate "));
+    let title = lines.iter().position(|line| line.trim_start().starts_with("rate "));
     let row: Vec<&str> = lines[title.unwrap() + 1].split_whitespace().collect();
     assert_eq!((row[0], &row[2..5]), ("put", &["200", "0", "0"][..]), "{printed}");
     let end = &lines[lines.len() - 3..];
-    assert!(
-        end[0].starts_with("  rerun:  ") && end[0].contains(" --seed "),
-        "{printed}"
-    );
-    assert_eq!(
-        end[1..],
-        [
-            format!("  record: {out}"),
-            format!("  page:   {out}/{REPORT_FILE}")
-        ]
-    );
+    assert!(end[0].starts_with("  rerun:  ") && end[0].contains(" --seed "), "{printed}");
+    assert_eq!(end[1..], [format!("  record: {out}"), format!("  page:   {out}/{REPORT_FILE}")]);
 }
 
 #[tokio::test]
@@ -387,30 +294,17 @@ async fn a_write_error_does_not_hide_the_verdict() {
         let out = parent.path().join("run");
         let mut command = loadgen(&["run", "--closed", "--clients", "2", "--duration", "3s", "--quiet"]);
         command.args(["--endpoints", &stub.endpoints()[0], "--threshold", threshold]);
-        let child = command
-            .arg("--out")
-            .arg(&out)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let child =
+            command.arg("--out").arg(&out).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         until(|| stub.executed() >= 200).await;
         // Open files stay writable, but the directory for the other files is gone.
         std::fs::remove_dir_all(&out).unwrap();
         std::fs::write(&out, "in the way").unwrap();
-        let output = timeout(TEST_TIMEOUT, child.wait_with_output())
-            .await
-            .unwrap()
-            .unwrap();
-        let (found, lost) = (
-            String::from_utf8_lossy(&output.stdout),
-            String::from_utf8_lossy(&output.stderr),
-        );
+        let output = timeout(TEST_TIMEOUT, child.wait_with_output()).await.unwrap().unwrap();
+        let (found, lost) =
+            (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert_eq!(output.status.code(), Some(code), "{found}{lost}");
-        assert!(
-            found.contains(&format!("threshold {threshold}: {word}")),
-            "{found}"
-        );
+        assert!(found.contains(&format!("threshold {threshold}: {word}")), "{found}");
         for file in ["manifest.json", "load.json", "resources.json", REPORT_FILE] {
             assert!(lost.contains(file), "{file}: {lost}");
         }
@@ -433,10 +327,7 @@ async fn json_output_is_a_single_document() {
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["seed"], 7);
     assert_eq!(document["load"]["counts"]["failed"], 0, "{document:#}");
-    assert!(
-        document["generator"]["lateness"].is_null(),
-        "closed loops have no start delay"
-    );
+    assert!(document["generator"]["lateness"].is_null(), "closed loops have no start delay");
     assert!(!out.join(REPORT_FILE).exists() && !out.join("history.jsonl").exists());
 }
 
@@ -504,18 +395,11 @@ async fn an_interrupted_run_has_a_partial_record() {
             stub.endpoints()[0],
             out.display()
         );
-        let child = loadgen(&words(&line))
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let child = loadgen(&words(&line)).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         // Three operations precede the run.
         until(|| stub.executed() >= 63).await;
         kill(Pid::from_raw(child.id().unwrap() as i32), signal).unwrap();
-        let output = timeout(TEST_TIMEOUT, child.wait_with_output())
-            .await
-            .unwrap()
-            .unwrap();
+        let output = timeout(TEST_TIMEOUT, child.wait_with_output()).await.unwrap().unwrap();
         assert_eq!(output.status.code(), Some(130));
         let folder = RunFolder::open(&out).unwrap();
         let manifest = folder.read_manifest().unwrap().unwrap();
@@ -536,22 +420,12 @@ async fn progress_lines_are_printed_without_a_terminal() {
     let stub = Stub::start(1).await;
     let parent = TempDir::new().unwrap();
     let out = parent.path().join("run");
-    let line = format!(
-        "run --endpoints {} --rate 50 --duration 1h --out {}",
-        stub.endpoints()[0],
-        out.display()
-    );
-    let mut child = loadgen(&words(&line))
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let line =
+        format!("run --endpoints {} --rate 50 --duration 1h --out {}", stub.endpoints()[0], out.display());
+    let mut child = loadgen(&words(&line)).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
-    let line = timeout(TEST_TIMEOUT + Duration::from_secs(10), lines.next_line())
-        .await
-        .unwrap()
-        .unwrap()
-        .unwrap();
+    let line =
+        timeout(TEST_TIMEOUT + Duration::from_secs(10), lines.next_line()).await.unwrap().unwrap().unwrap();
     assert!(line.contains("ok/s") && line.contains("/3600s"), "{line}");
     child.kill().await.unwrap();
 }

@@ -49,39 +49,15 @@ async fn every_operation_works() {
     assert_eq!(put.answer(), Some(&Answer::Written { index: 1 }));
     assert_eq!((put.node.as_deref(), put.term), (Some("n0"), Some(7)));
     let read = client.get("a", soon()).await;
-    assert_eq!(
-        read.answer(),
-        Some(&Answer::Read {
-            value: Some("1".into()),
-            index: 1
-        })
-    );
+    assert_eq!(read.answer(), Some(&Answer::Read { value: Some("1".into()), index: 1 }));
     let swap = client.cas("a", Some("1"), "2", soon()).await;
     assert_eq!(swap.answer(), Some(&Answer::Swapped { index: 2 }));
     let miss = client.cas("a", None, "3", soon()).await;
-    assert_eq!(
-        miss.answer(),
-        Some(&Answer::Mismatch {
-            current: Some("2".into()),
-            index: 2
-        })
-    );
+    assert_eq!(miss.answer(), Some(&Answer::Mismatch { current: Some("2".into()), index: 2 }));
     let delete = client.delete("a", soon()).await;
-    assert_eq!(
-        delete.answer(),
-        Some(&Answer::Deleted {
-            index: 3,
-            existed: true
-        })
-    );
+    assert_eq!(delete.answer(), Some(&Answer::Deleted { index: 3, existed: true }));
     let read = client.get("a", soon()).await;
-    assert_eq!(
-        read.answer(),
-        Some(&Answer::Read {
-            value: None,
-            index: 3
-        })
-    );
+    assert_eq!(read.answer(), Some(&Answer::Read { value: None, index: 3 }));
     let fresh = client.cas("b", None, "1", soon()).await;
     assert_eq!(fresh.answer(), Some(&Answer::Swapped { index: 4 }));
 }
@@ -98,21 +74,11 @@ async fn the_client_follows_the_leader() {
     let second = client.put("k", "2", soon()).await;
     assert_eq!((second.is_ok(), second.redirects, second.retries), (true, 0, 0));
     // Now the node IDs are known, and a leader hint is enough.
-    assert!(
-        client
-            .presence_of_all(TEST_TIMEOUT)
-            .await
-            .iter()
-            .all(Result::is_ok)
-    );
+    assert!(client.presence_of_all(TEST_TIMEOUT).await.iter().all(Result::is_ok));
     for leader in [0, 1, 2, 1] {
         stub.lead(leader);
         let moved = client.put("k", "3", soon()).await;
-        assert_eq!(
-            (moved.is_ok(), moved.redirects, moved.retries),
-            (true, 1, 0),
-            "to {leader}"
-        );
+        assert_eq!((moved.is_ok(), moved.redirects, moved.retries), (true, 1, 0), "to {leader}");
         assert_eq!(client.preferred(), leader);
     }
 }
@@ -124,11 +90,7 @@ async fn probing_all_nodes_finds_their_ids_and_the_leader() {
     let client = stub.client();
     let answers = client.presence_of_all(TEST_TIMEOUT).await;
     assert_eq!(answers.len(), 3);
-    let known: Vec<_> = client
-        .endpoints()
-        .into_iter()
-        .map(|(_, id)| id.unwrap().to_string())
-        .collect();
+    let known: Vec<_> = client.endpoints().into_iter().map(|(_, id)| id.unwrap().to_string()).collect();
     assert_eq!(known, ["n0", "n1", "n2"]);
     let put = client.put("k", "1", soon()).await;
     assert_eq!((put.redirects, put.retries), (0, 0));
@@ -179,15 +141,9 @@ async fn an_error_without_an_outcome_is_unknown_for_a_write() {
     stub.set(Fault::Unlabelled);
     let client = stub.client();
     let arrived = || stub.cluster.arrived.load(Ordering::SeqCst);
-    assert_eq!(
-        kind(&client.put("k", "1", soon()).await),
-        ("unknown", Some(OutcomeKind::Unlabelled))
-    );
+    assert_eq!(kind(&client.put("k", "1", soon()).await), ("unknown", Some(OutcomeKind::Unlabelled)));
     assert_eq!(arrived(), 1);
-    assert_eq!(
-        kind(&client.get("k", soon()).await),
-        ("failed", Some(OutcomeKind::Unlabelled))
-    );
+    assert_eq!(kind(&client.get("k", soon()).await), ("failed", Some(OutcomeKind::Unlabelled)));
     assert_eq!(arrived(), 2);
 }
 
@@ -240,10 +196,7 @@ async fn a_dead_node_behind_a_proxy_makes_few_operations_unknown() {
     let stub = Stub::start(1).await;
     let (proxy, closing) = closing_address().await;
     let endpoints = [closing, stub.endpoints()[0].clone()];
-    let options = ClientOptions {
-        route: Route::RoundRobin,
-        ..ClientOptions::default()
-    };
+    let options = ClientOptions { route: Route::RoundRobin, ..ClientOptions::default() };
     let client = Client::connect(&endpoints, options).unwrap();
     let mut unknown = 0;
     for n in 0..40 {
@@ -287,10 +240,7 @@ async fn leader_hints_are_dialled_only_if_allowed() {
     assert_eq!(reason, unnamed_leader(1, &stub.endpoints()[1]));
     assert_eq!(stub.nodes[1].arrived.load(Ordering::SeqCst), 0);
 
-    let options = ClientOptions {
-        dial_hints: true,
-        ..ClientOptions::default()
-    };
+    let options = ClientOptions { dial_hints: true, ..ClientOptions::default() };
     let free = Client::connect(only_the_follower, options).unwrap();
     let put = free.put("k", "1", soon()).await;
     assert_eq!((put.is_ok(), put.redirects), (true, 1), "{put:?}");
@@ -315,10 +265,7 @@ async fn a_leader_is_not_called_unnamed_while_an_endpoint_is_unknown() {
 #[tokio::test]
 async fn round_robin_uses_all_nodes_in_turn() {
     let stub = Stub::start(3).await;
-    let options = ClientOptions {
-        route: Route::RoundRobin,
-        ..ClientOptions::default()
-    };
+    let options = ClientOptions { route: Route::RoundRobin, ..ClientOptions::default() };
     let client = Client::connect(&stub.endpoints(), options).unwrap();
     client.presence_of_all(TEST_TIMEOUT).await;
     for n in 0..9 {
@@ -348,11 +295,7 @@ async fn a_separate_read_route_does_not_affect_writes() {
     }
     // The configured names, and the node's own ID if there is none.
     assert_eq!(readers[..4], ["one", "two", "n2", "one"]);
-    let arrived: Vec<u64> = stub
-        .nodes
-        .iter()
-        .map(|node| node.arrived.load(Ordering::SeqCst))
-        .collect();
+    let arrived: Vec<u64> = stub.nodes.iter().map(|node| node.arrived.load(Ordering::SeqCst)).collect();
     assert_eq!(arrived, [9 + 3, 3, 3]);
 }
 
@@ -362,13 +305,7 @@ async fn leader_hints_to_a_dead_node_are_ignored_until_it_is_back() {
     let proxy = Proxy::start(&stub.endpoints()[0]).await;
     let endpoints = [vec![proxy.address.clone()], stub.endpoints()[1..].to_vec()].concat();
     let client = Client::connect(&endpoints, ClientOptions::default()).unwrap();
-    assert!(
-        client
-            .presence_of_all(TEST_TIMEOUT)
-            .await
-            .iter()
-            .all(Result::is_ok)
-    );
+    assert!(client.presence_of_all(TEST_TIMEOUT).await.iter().all(Result::is_ok));
     assert!(client.put("k", "0", soon()).await.is_ok());
     let executed = stub.executed();
     // The other nodes still consider n0 the leader. The first operation may be lost with the broken connection.

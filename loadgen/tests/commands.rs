@@ -12,20 +12,10 @@ const RUN: &str = "run --target null:// --rate 200 --duration 300ms --no-report 
 fn every_command_and_flag_copes() {
     let folder = tempfile::tempdir().unwrap();
     let mut run = Command::new(PROGRAM);
-    let run = run
-        .args(RUN.split(' '))
-        .args(["--out", "run"])
-        .current_dir(&folder)
-        .output()
-        .unwrap();
+    let run = run.args(RUN.split(' ')).args(["--out", "run"]).current_dir(&folder).output().unwrap();
     assert!(run.status.success(), "{run:?}");
     let mut other = Command::new(PROGRAM);
-    other
-        .args(RUN.split(' '))
-        .args(["--out", "other"])
-        .current_dir(&folder)
-        .output()
-        .unwrap();
+    other.args(RUN.split(' ')).args(["--out", "other"]).current_dir(&folder).output().unwrap();
     // What commands of the manuals read while they are parsed.
     let readme = include_str!("../../README.md");
     let store = readme.split("```").find_map(|block| block.strip_prefix("yaml"));
@@ -38,10 +28,8 @@ fn every_command_and_flag_copes() {
         std::fs::write(folder.path().join(name), text).unwrap();
     }
     let agent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let coordinate = format!(
-        "coordinate --agents {0} -- run --endpoints {0} --rate 10",
-        agent.local_addr().unwrap()
-    );
+    let coordinate =
+        format!("coordinate --agents {0} -- run --endpoints {0} --rate 10", agent.local_addr().unwrap());
     Commands {
         program: PROGRAM,
         folder: folder.path(),
@@ -66,12 +54,7 @@ fn every_command_and_flag_copes() {
             "agent",
             &coordinate,
         ],
-        outputs: &[
-            "export --out",
-            "compare --record",
-            "compare --summary",
-            "compare --page",
-        ],
+        outputs: &["export --out", "compare --record", "compare --summary", "compare --page"],
         optional_directories: &[],
     }
     .check();
@@ -81,20 +64,9 @@ fn every_command_and_flag_copes() {
 fn a_bad_address_for_prometheus_is_refused_before_a_cluster_starts() {
     let folder = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    for (address, code) in [
-        ("nowhere:99999".to_owned(), 2),
-        (taken.local_addr().unwrap().to_string(), 5),
-    ] {
+    for (address, code) in [("nowhere:99999".to_owned(), 2), (taken.local_addr().unwrap().to_string(), 5)] {
         let mut run = Command::new(PROGRAM);
-        run.args([
-            "run",
-            "--target",
-            "raft://",
-            "--rate",
-            "500",
-            "--prometheus",
-            &address,
-        ]);
+        run.args(["run", "--target", "raft://", "--rate", "500", "--prometheus", &address]);
         let output = run.current_dir(&folder).output().unwrap();
         let said = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(code), "{said}");

@@ -31,17 +31,10 @@ pub(crate) fn write_run(root: &Path, name: &str, slower: f64, value_size: u64) -
         kind: LoopKind::Poisson,
         rate: Some(5000.0),
         planned: 50_000,
-        counts: Counts {
-            ok: 50_000,
-            ..Counts::default()
-        },
+        counts: Counts { ok: 50_000, ..Counts::default() },
         total: Some(total),
         client_cpu: Some(1_000_000_000),
-        phases: vec![LoadPhase {
-            name: "steady".into(),
-            start: 0,
-            end: 10_000_000_000,
-        }],
+        phases: vec![LoadPhase { name: "steady".into(), start: 0, end: 10_000_000_000 }],
         verdict: LoadVerdict::Valid,
         ..Load::default()
     };
@@ -58,10 +51,7 @@ pub(crate) fn write_run(root: &Path, name: &str, slower: f64, value_size: u64) -
         commit: None,
         binary_sha256: None,
         machine: Machine::default(),
-        nodes: vec![NodeInfo {
-            id: "n1".into(),
-            endpoint: "a:1".into(),
-        }],
+        nodes: vec![NodeInfo { id: "n1".into(), endpoint: "a:1".into() }],
         configuration: json!({"load": {"workload": {"keys": 1000, "value_size": value_size}}}),
         partial: false,
         ending: None,
@@ -73,17 +63,9 @@ pub(crate) fn write_run(root: &Path, name: &str, slower: f64, value_size: u64) -
 
 /// Six runs with a variation of 1 %, as a comma-separated list.
 pub(crate) fn six(root: &Path, name: &str, slower: f64) -> String {
-    let runs = (0..6).map(|i| {
-        write_run(
-            root,
-            &format!("{name}{i}"),
-            slower * (1.0 + f64::from(i) * 0.002),
-            256,
-        )
-    });
-    runs.map(|path| path.display().to_string())
-        .collect::<Vec<_>>()
-        .join(",")
+    let runs =
+        (0..6).map(|i| write_run(root, &format!("{name}{i}"), slower * (1.0 + f64::from(i) * 0.002), 256));
+    runs.map(|path| path.display().to_string()).collect::<Vec<_>>().join(",")
 }
 
 fn compare(arguments: &[&str]) -> Output {
@@ -95,20 +77,11 @@ fn compare(arguments: &[&str]) -> Output {
 #[track_caller]
 pub(crate) fn ends(arguments: &[&str], code: i32, words: &[&str]) -> String {
     let output = compare(arguments);
-    let (printed, warned) = (
-        String::from_utf8(output.stdout).unwrap(),
-        String::from_utf8(output.stderr).unwrap(),
-    );
-    assert_eq!(
-        output.status.code(),
-        Some(code),
-        "{arguments:?}: {printed}{warned}"
-    );
+    let (printed, warned) =
+        (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
+    assert_eq!(output.status.code(), Some(code), "{arguments:?}: {printed}{warned}");
     for word in words {
-        assert!(
-            printed.contains(word) || warned.contains(word),
-            "{word:?}: {printed}{warned}"
-        );
+        assert!(printed.contains(word) || warned.contains(word), "{word:?}: {printed}{warned}");
     }
     printed
 }
@@ -121,34 +94,19 @@ fn a_regression_is_reported_and_sets_the_exit_code() {
         six(scratch.path(), "same", 1.001),
         six(scratch.path(), "slow", 1.2),
     );
-    ends(
-        &["--base", &base, "--new", &same],
-        0,
-        &["UNCHANGED (6 and 6 runs)", "response p99"],
-    );
+    ends(&["--base", &base, "--new", &same], 0, &["UNCHANGED (6 and 6 runs)", "response p99"]);
     ends(
         &["--base", &base, "--new", &slow],
         1,
         &["REGRESSED (6 and 6 runs)", "5.03 ms", "6.03 ms", " 1.200 "],
     );
-    ends(
-        &["--base", &slow, "--new", &base],
-        0,
-        &["IMPROVED (6 and 6 runs)", " 0.833 "],
-    );
-    ends(
-        &["--base", &base, "--new", &slow, "--noise", "50%"],
-        0,
-        &["UNCHANGED"],
-    );
+    ends(&["--base", &slow, "--new", &base], 0, &["IMPROVED (6 and 6 runs)", " 0.833 "]);
+    ends(&["--base", &base, "--new", &slow, "--noise", "50%"], 0, &["UNCHANGED"]);
     let document: Value =
         serde_json::from_str(&ends(&["--base", &base, "--new", &slow, "--json"], 1, &[])).unwrap();
     assert_eq!(document["comparison"]["verdict"], "regressed");
     let metrics = document["comparison"]["metrics"].as_array().unwrap();
-    let p99 = metrics
-        .iter()
-        .find(|metric| metric["metric"] == "response p99")
-        .unwrap();
+    let p99 = metrics.iter().find(|metric| metric["metric"] == "response p99").unwrap();
     assert_eq!(p99["change"], "regressed");
     assert!((p99["ratio"].as_f64().unwrap() - 1.2).abs() < 0.01, "{p99}");
     assert!(p99["interval"]["low"].as_f64().unwrap() > 1.15, "{p99}");
@@ -180,12 +138,7 @@ fn one_run_per_side_is_undecided() {
     ends(
         &[&base, &slow],
         0,
-        &[
-            "UNDECIDED",
-            "one run a side cannot show run-to-run noise",
-            " 3.000 ",
-            "at least 6 a side",
-        ],
+        &["UNDECIDED", "one run a side cannot show run-to-run noise", " 3.000 ", "at least 6 a side"],
     );
 }
 
@@ -196,12 +149,7 @@ fn checks_of_the_new_runs_matter_more_than_numbers() {
     let new = write_run(scratch.path(), "new", 1.0, 256);
     for (status, outcome, code, word) in [
         (CheckStatus::Violation, Outcome::Violation, 1, "BROKEN: "),
-        (
-            CheckStatus::Inconclusive,
-            Outcome::Inconclusive,
-            98,
-            "INCONCLUSIVE: ",
-        ),
+        (CheckStatus::Inconclusive, Outcome::Inconclusive, 98, "INCONCLUSIVE: "),
     ] {
         let verdict = Verdict {
             outcome,
@@ -210,11 +158,7 @@ fn checks_of_the_new_runs_matter_more_than_numbers() {
         };
         RunFolder::open(&new).unwrap().write_verdict(&verdict).unwrap();
         let new = new.display().to_string();
-        let printed = ends(
-            &[&base, &new, "--fail-on", "undecided"],
-            code,
-            &["linearizable in 1 of 1 run"],
-        );
+        let printed = ends(&[&base, &new, "--fail-on", "undecided"], code, &["linearizable in 1 of 1 run"]);
         assert!(printed.starts_with(word), "{printed}");
     }
 }
@@ -223,20 +167,10 @@ fn checks_of_the_new_runs_matter_more_than_numbers() {
 fn runs_with_different_conditions_need_force() {
     let scratch = TempDir::new().unwrap();
     let base = write_run(scratch.path(), "base", 1.0, 256).display().to_string();
-    let other = write_run(scratch.path(), "other", 1.0, 1024)
-        .display()
-        .to_string();
-    let printed = ends(
-        &[&base, &other],
-        2,
-        &["same conditions", "value_size: 256 and 1024", "--force"],
-    );
+    let other = write_run(scratch.path(), "other", 1.0, 1024).display().to_string();
+    let printed = ends(&[&base, &other], 2, &["same conditions", "value_size: 256 and 1024", "--force"]);
     assert!(printed.is_empty(), "{printed}");
-    ends(
-        &[&base, &other, "--force"],
-        0,
-        &["FORCED, different: value_size: 256 and 1024"],
-    );
+    ends(&[&base, &other, "--force"], 0, &["FORCED, different: value_size: 256 and 1024"]);
     let document: Value = serde_json::from_str(&ends(&[&base, &other, "--json"], 2, &[])).unwrap();
     assert_eq!(document["comparison"]["verdict"], "not-comparable");
     assert_eq!(document["differences"][0]["difference"]["what"], "value_size");
@@ -256,11 +190,7 @@ fn runs_with_and_without_tls_have_different_conditions() {
         path.display().to_string()
     };
     let (plain, tls, older) = (of("plain", Some(false)), of("tls", Some(true)), of("older", None));
-    ends(
-        &[&plain, &tls],
-        2,
-        &["different conditions", "tls: false and true"],
-    );
+    ends(&[&plain, &tls], 2, &["different conditions", "tls: false and true"]);
     ends(&[&older, &tls], 0, &["UNDECIDED"]);
 }
 
@@ -294,10 +224,8 @@ fn two(
         let slower = slower * (1.0 + f64::from(i) * 0.002);
         let path = write_run(root, &format!("{name}{i}"), slower, 256);
         let folder = RunFolder::open(&path).unwrap();
-        let (mut manifest, mut load) = (
-            folder.read_manifest().unwrap().unwrap(),
-            folder.read_load().unwrap().unwrap(),
-        );
+        let (mut manifest, mut load) =
+            (folder.read_manifest().unwrap().unwrap(), folder.read_load().unwrap().unwrap());
         manifest.configuration["target"] = json!(target);
         load.counts.ok = (load.counts.ok as f64 / slower) as u64;
         change(&mut manifest, &mut load);
@@ -308,10 +236,7 @@ fn two(
             cpu_us_per_ok: Some(20.0 * slower),
             ..ProcessUse::default()
         };
-        let resources = Resources {
-            processes: vec![server],
-            ..Resources::default()
-        };
+        let resources = Resources { processes: vec![server], ..Resources::default() };
         folder.write_resources(&resources).unwrap();
         path.display().to_string()
     });
@@ -356,10 +281,7 @@ fn ratios_are_recorded_and_later_regressions_are_reported() {
     };
     let printed = ends(&with(&raft, &[]), 0, &["OK: raft / echo", "(tolerance 25%)"]);
     // There is no comparison of the two targets.
-    assert!(
-        printed.starts_with("OK: ") && !printed.contains("UNDECIDED"),
-        "{printed}"
-    );
+    assert!(printed.starts_with("OK: ") && !printed.contains("UNDECIDED"), "{printed}");
     assert_eq!(printed.matches(" ok").count(), 4, "{printed}");
     assert!(printed.contains("ok (only shown)"), "{printed}");
 
@@ -405,11 +327,7 @@ fn a_ratio_with_a_worse_estimate_but_wide_interval_is_unsure() {
     let first = |runs: &str| runs.split(',').next().unwrap().to_owned();
     let mixed = format!("{},{}", first(&raft), first(&slow));
     let held = ["--base", &mixed, "--new", &echo, "--recorded", &file];
-    let printed = ends(
-        &held,
-        98,
-        &["NO CONCLUSION: raft / echo", "because: throughput looks worse"],
-    );
+    let printed = ends(&held, 98, &["NO CONCLUSION: raft / echo", "because: throughput looks worse"]);
     assert!(printed.contains("unsure: use more trials\n"), "{printed}");
     let json: Vec<&str> = held.iter().copied().chain(["--json"]).collect();
     let document: Value = serde_json::from_str(&ends(&json, 98, &[])).unwrap();
@@ -443,10 +361,7 @@ fn missing_ratios_are_reported_and_cannot_be_gated() {
     let printed = ends(&gated, 2, &["puts.json has no p99 ratio", "--gate"]);
     assert!(printed.is_empty(), "{printed}");
     for alone in [["--tolerance", "10%"], ["--gate", "p99"]] {
-        let arguments: Vec<&str> = ["--base", &raft, "--new", &echo]
-            .into_iter()
-            .chain(alone)
-            .collect();
+        let arguments: Vec<&str> = ["--base", &raft, "--new", &echo].into_iter().chain(alone).collect();
         ends(&arguments, 2, &["--recorded"]);
     }
 }
@@ -474,30 +389,11 @@ fn invalid_trials_do_not_pass_and_are_not_recorded() {
     let held = |base: &str, new: &str, code, words: &[&str]| {
         ends(&["--base", base, "--new", new, "--recorded", &file], code, words)
     };
-    held(
-        &thin,
-        &echo,
-        98,
-        &["NO CONCLUSION", "because: ", "too thin: 3 operations"],
-    );
-    held(
-        &raft,
-        &bound,
-        98,
-        &["NO CONCLUSION", "limited by the load generator: busy"],
-    );
-    held(
-        &damaged,
-        &echo,
-        1,
-        &["DATA CORRUPTION", "returned 2 damaged values"],
-    );
+    held(&thin, &echo, 98, &["NO CONCLUSION", "because: ", "too thin: 3 operations"]);
+    held(&raft, &bound, 98, &["NO CONCLUSION", "limited by the load generator: busy"]);
+    held(&damaged, &echo, 1, &["DATA CORRUPTION", "returned 2 damaged values"]);
     // If the generator is always the limit of a target, the file says so.
-    ends(
-        &["--base", &raft, "--new", &bound, "--record", &file],
-        0,
-        &["RECORDED", "the file says so"],
-    );
+    ends(&["--base", &raft, "--new", &bound, "--record", &file], 0, &["RECORDED", "the file says so"]);
     held(&raft, &bound, 0, &["OK", "as when it was recorded"]);
 }
 
@@ -509,43 +405,23 @@ fn ratios_are_only_compared_for_the_same_options() {
     let larger = |manifest: &mut Manifest, _: &mut Load| {
         manifest.configuration["load"]["workload"]["value_size"] = json!(1024);
     };
-    let other = (
-        two(root, "raft-1k", "raft://", 2.0, larger),
-        two(root, "echo-1k", "echo://", 1.0, larger),
-    );
+    let other = (two(root, "raft-1k", "raft://", 2.0, larger), two(root, "echo-1k", "echo://", 1.0, larger));
     let held = |base: &str, new: &str, words: &[&str]| {
         let printed = ends(&["--base", base, "--new", new, "--recorded", &file], 2, words);
         assert!(printed.is_empty(), "{printed}");
     };
-    held(
-        &other.0,
-        &other.1,
-        &["puts.json", "value_size: 256 recorded, 1024 now"],
-    );
+    held(&other.0, &other.1, &["puts.json", "value_size: 256 recorded, 1024 now"]);
     held(&echo, &raft, &["first target: raft recorded, echo now"]);
     held(&raft, &other.1, &["same conditions", "value_size: 256 and 1024"]);
     let one = |runs: &str| runs.split(',').next().unwrap().to_owned();
     held(&one(&raft), &one(&echo), &["at least 2 trials per side"]);
     ends(
-        &[
-            "--base",
-            &raft,
-            "--new",
-            &echo,
-            "--recorded",
-            &file,
-            "--record",
-            &file,
-        ],
+        &["--base", &raft, "--new", &echo, "--recorded", &file, "--record", &file],
         2,
         &["cannot be used with"],
     );
     std::fs::write(&file, "{\"schema\": \"other\"}").unwrap();
-    held(
-        &raft,
-        &echo,
-        &["puts.json does not contain recorded ratios: its schema is `other`"],
-    );
+    held(&raft, &echo, &["puts.json does not contain recorded ratios: its schema is `other`"]);
     std::fs::remove_file(&file).unwrap();
     held(&raft, &echo, &["cannot read", "puts.json"]);
 }
@@ -565,23 +441,14 @@ fn live_trials_are_rejected_early_if_their_ratios_are_unusable() {
         let warned = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(2), "{warned}");
         assert!(!warned.contains("trial 1 of"), "{warned}");
-        assert!(
-            !scratch.path().join("target").exists(),
-            "no directory without a run"
-        );
+        assert!(!scratch.path().join("target").exists(), "no directory without a run");
         for word in words {
             assert!(warned.contains(word), "{word:?}: {warned}");
         }
     };
     let clients = "arrivals.closed.clients: not given recorded, 256 now";
-    live(
-        &["--recorded", &file],
-        &[clients, "record new ratios with --record"],
-    );
-    live(
-        &["--recorded", &file, "--trials", "1"],
-        &["at least 2 trials per side"],
-    );
+    live(&["--recorded", &file], &[clients, "record new ratios with --record"]);
+    live(&["--recorded", &file, "--trials", "1"], &["at least 2 trials per side"]);
     // Unwritable files are detected early, too, and existing files are not overwritten.
     let manifest = scratch.path().join("Cargo.toml");
     std::fs::write(&manifest, "[package]\n").unwrap();

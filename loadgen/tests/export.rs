@@ -44,21 +44,13 @@ fn formats_match_the_golden_files() {
         ("intervals.csv", csv::intervals(&load.intervals)),
         ("stream.ndjson", stream(&load)),
         ("bmf.json", bmf::render("by-hand", &load)),
-        (
-            "metrics.prom",
-            prometheus::render(&load, &labels("by-hand"), &Series::of(&log())),
-        ),
+        ("metrics.prom", prometheus::render(&load, &labels("by-hand"), &Series::of(&log()))),
         ("headline.hgrm", hgrm::render(&total, 5, 1e6)),
         ("load.schema.json", format!("{:#}\n", schema(Document::Load))),
-        (
-            "manifest.schema.json",
-            format!("{:#}\n", schema(Document::Manifest)),
-        ),
+        ("manifest.schema.json", format!("{:#}\n", schema(Document::Manifest))),
         ("stream.schema.json", format!("{:#}\n", schema(Document::Stream))),
     ] {
-        let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-            .join("tests/golden")
-            .join(name);
+        let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
             fs::write(&path, &text).unwrap();
         }
@@ -111,10 +103,7 @@ async fn the_interval_log_survives_a_round_trip() {
         let tags = tags.filter(|tag| tag.split('.').any(|part| part == measure));
         tags.map(|tag| log.total(Some(tag)).unwrap().len()).sum()
     };
-    assert_eq!(
-        (of_measure("response"), of_measure("service")),
-        (load.counts.ok, load.counts.ok)
-    );
+    assert_eq!((of_measure("response"), of_measure("service")), (load.counts.ok, load.counts.ok));
     // Writing it again changes only the header.
     let mut again = Vec::new();
     log.write(&mut again).unwrap();
@@ -124,10 +113,7 @@ async fn the_interval_log_survives_a_round_trip() {
 #[test]
 fn documents_match_their_published_schema() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../reports/tests/fixtures");
-    for (document, file) in [
-        (Document::Load, "load.json"),
-        (Document::Manifest, "manifest.json"),
-    ] {
+    for (document, file) in [(Document::Load, "load.json"), (Document::Manifest, "manifest.json")] {
         let schema = schema(document);
         jsonschema::meta::validate(&schema).unwrap();
         let validator = jsonschema::draft202012::new(&schema).unwrap();
@@ -145,11 +131,7 @@ fn documents_match_their_published_schema() {
             // Unknown fields are accepted, also by the schema; missing ones are not.
             value["added_later"] = json!([1]);
             assert!(validator.is_valid(&value));
-            let required = if document == Document::Load {
-                "counts"
-            } else {
-                "machine"
-            };
+            let required = if document == Document::Load { "counts" } else { "machine" };
             value.as_object_mut().unwrap().remove(required);
             assert!(!validator.is_valid(&value), "{}", path.display());
         }
@@ -179,10 +161,7 @@ fn every_line_of_a_stream_matches_its_schema() {
     let mut load = load();
     load.verdict = LoadVerdict::Unsteady(HOSTILE.into());
     let text = stream(&load) + &ndjson::start(&manifest(HOSTILE));
-    let lines: Vec<Value> = text
-        .lines()
-        .map(|line| serde_json::from_str(line).unwrap())
-        .collect();
+    let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let types: Vec<_> = lines.iter().map(|line| line["type"].as_str().unwrap()).collect();
     assert_eq!(types, ["start", "interval", "interval", "end", "start"]);
     for line in &lines {
@@ -242,43 +221,25 @@ fn prometheus_buckets_are_cumulative_and_match_the_histogram() {
     let samples = samples(&text);
     let of = |metric: &str, operation: &str| -> Vec<(String, f64)> {
         let wanted = format!("operation=\"{operation}\"");
-        let found = samples
-            .iter()
-            .filter(|(name, labels, _)| name == metric && labels.contains(&wanted));
+        let found = samples.iter().filter(|(name, labels, _)| name == metric && labels.contains(&wanted));
         found.map(|(_, labels, value)| (labels.clone(), *value)).collect()
     };
     let buckets = of("whitewater_latency_seconds_bucket", "get");
-    assert!(
-        buckets.windows(2).all(|pair| pair[0].1 <= pair[1].1),
-        "{buckets:?}"
-    );
+    assert!(buckets.windows(2).all(|pair| pair[0].1 <= pair[1].1), "{buckets:?}");
     // 1, 2, … 100 ms.
-    for (bound, below) in [
-        ("0.0005", 0.0),
-        ("0.001", 1.0),
-        ("0.0025", 2.0),
-        ("0.05", 50.0),
-        ("0.1", 100.0),
-        ("+Inf", 100.0),
-    ] {
-        let bucket = buckets
-            .iter()
-            .find(|(labels, _)| labels.contains(&format!("le=\"{bound}\"")));
+    for (bound, below) in
+        [("0.0005", 0.0), ("0.001", 1.0), ("0.0025", 2.0), ("0.05", 50.0), ("0.1", 100.0), ("+Inf", 100.0)]
+    {
+        let bucket = buckets.iter().find(|(labels, _)| labels.contains(&format!("le=\"{bound}\"")));
         assert_eq!(bucket.map(|(_, count)| *count), Some(below), "{bound}");
     }
     let sum = of("whitewater_latency_seconds_sum", "get")[0].1;
     assert!((sum - 5.05).abs() < 0.005, "{sum}");
     assert_eq!(of("whitewater_latency_seconds_count", "get")[0].1, 100.0);
     let escaped = r#"run="a,\"b\"\n\\ <c>{}"#;
-    assert!(
-        samples.iter().all(|(_, labels, _)| labels.contains(escaped)),
-        "{text}"
-    );
+    assert!(samples.iter().all(|(_, labels, _)| labels.contains(escaped)), "{text}");
     let ok = of("whitewater_operations_total", "put");
-    assert!(
-        ok.iter()
-            .any(|(labels, value)| labels.contains("result=\"ok\"") && *value == 100.0)
-    );
+    assert!(ok.iter().any(|(labels, value)| labels.contains("result=\"ok\"") && *value == 100.0));
     assert!(text.contains("node=\"n\\\"1\""));
 }
 
@@ -299,33 +260,19 @@ fn bencher_output_uses_its_measures_and_has_bounds() {
         }
     }
     let put = &benchmarks[&format!("{HOSTILE}/put/response/p50")]["latency"];
-    assert_eq!(
-        put,
-        &json!({"value": 1e8, "lower_value": 8e7, "upper_value": 1.2e8})
-    );
-    assert_eq!(
-        benchmarks[&format!("{HOSTILE}/all")],
-        json!({"throughput": {"value": 99.5}})
-    );
+    assert_eq!(put, &json!({"value": 1e8, "lower_value": 8e7, "upper_value": 1.2e8}));
+    assert_eq!(benchmarks[&format!("{HOSTILE}/all")], json!({"throughput": {"value": 99.5}}));
     assert!(!benchmarks.contains_key(&format!("{HOSTILE}/put/response/p99")));
     let long = bmf::render(&"é".repeat(5000), &load());
     let long: Value = serde_json::from_str(&long).unwrap();
-    assert!(
-        long.as_object()
-            .unwrap()
-            .keys()
-            .all(|name| name.chars().count() <= 1024)
-    );
+    assert!(long.as_object().unwrap().keys().all(|name| name.chars().count() <= 1024));
 }
 
 #[test]
 fn csv_rows_have_equal_numbers_of_fields() {
     for text in [csv::totals(&load()), csv::intervals(&load().intervals)] {
         let widths: Vec<usize> = text.lines().map(|line| line.split(',').count()).collect();
-        assert!(
-            widths.len() > 2 && widths.iter().all(|width| *width == widths[0]),
-            "{text}"
-        );
+        assert!(widths.len() > 2 && widths.iter().all(|width| *width == widths[0]), "{text}");
     }
     assert_eq!(csv::field("plain"), "plain");
     assert_eq!(csv::field("a,\"b\"\n"), "\"a,\"\"b\"\"\n\"");
@@ -364,9 +311,7 @@ fn every_format_supports_an_empty_run() {
 fn any_distribution_survives_a_round_trip() {
     let mut runner = TestRunner::new(testkit::properties(64));
     let any = (prop::collection::vec(0_u64..1 << 40, 0..200), 1_u32..20);
-    runner
-        .run(&any, |(values, ticks)| reads_back(&values, ticks))
-        .unwrap();
+    runner.run(&any, |(values, ticks)| reads_back(&values, ticks)).unwrap();
 }
 
 fn reads_back(values: &[u64], ticks: u32) -> Result<(), TestCaseError> {

@@ -38,10 +38,7 @@ fn fails(here: &Path, arguments: &[&str], code: i32, words: &[&str]) {
     assert_eq!(output.status.code(), Some(code), "{arguments:?}: {printed}");
     assert!(output.stdout.is_empty(), "{arguments:?}");
     for word in words {
-        assert!(
-            printed.contains(word),
-            "{arguments:?} should print {word:?}: {printed}"
-        );
+        assert!(printed.contains(word), "{arguments:?} should print {word:?}: {printed}");
     }
 }
 
@@ -57,36 +54,18 @@ fn show_prints_the_summary_of_a_run() {
     let (here, _) = with_run();
     let text = prints(here.path(), &["show", "one"]);
     assert!(text.starts_with("FAILURES"), "{text}");
-    assert!(
-        text.contains("load run by-hand") && text.contains("record: one"),
-        "{text}"
-    );
+    assert!(text.contains("load run by-hand") && text.contains("record: one"), "{text}");
     let json: Value = serde_json::from_str(&prints(here.path(), &["show", "one", "--json"])).unwrap();
     assert_eq!(json["folder"], "one");
-    fails(
-        here.path(),
-        &["show", "absent"],
-        2,
-        &["absent is not a run", "loadgen show --help"],
-    );
+    fails(here.path(), &["show", "absent"], 2, &["absent is not a run", "loadgen show --help"]);
 }
 
 /// Resources sampled during a run.
 fn resources() -> Resources {
-    let process = |role, cost| ProcessUse {
-        role,
-        cpu_us_per_ok: Some(cost),
-        ..ProcessUse::default()
-    };
+    let process = |role, cost| ProcessUse { role, cpu_us_per_ok: Some(cost), ..ProcessUse::default() };
     Resources {
-        processes: vec![
-            process(ProcessRole::Client, 12.5),
-            process(ProcessRole::Server, 30.0),
-        ],
-        bottleneck: Some(Bottleneck {
-            kind: BottleneckKind::Cpu,
-            sentence: "the cores of n1".into(),
-        }),
+        processes: vec![process(ProcessRole::Client, 12.5), process(ProcessRole::Server, 30.0)],
+        bottleneck: Some(Bottleneck { kind: BottleneckKind::Cpu, sentence: "the cores of n1".into() }),
         ..Resources::default()
     }
 }
@@ -133,9 +112,7 @@ fn latest_and_names_are_found_in_the_default_root() {
     let here = tempfile::tempdir().unwrap();
     let root = here.path().join("target/runs");
     records::run(&root.join("first"), "the-first");
-    records::run(&root.join("second"), "the-second")
-        .mark_latest()
-        .unwrap();
+    records::run(&root.join("second"), "the-second").mark_latest().unwrap();
     assert!(prints(here.path(), &["show"]).contains("load run the-second"));
     assert!(prints(here.path(), &["show", "latest"]).contains("load run the-second"));
     assert!(prints(here.path(), &["show", "first"]).contains("load run the-first"));
@@ -162,41 +139,18 @@ fn list_has_a_row_per_run_and_names_skipped_ones() {
     fs::write(future.join(MANIFEST_FILE), r#"{"schema": 99}"#).unwrap();
     let output = output(here.path(), &["list", "."]);
     let printed = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        printed.contains("left out") && printed.contains("99"),
-        "{printed}"
-    );
+    assert!(printed.contains("left out") && printed.contains("99"), "{printed}");
     let text = String::from_utf8(output.stdout).unwrap();
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(lines.len(), 4, "{text}");
-    assert!(
-        lines[0].starts_with("time") && lines[0].ends_with("verdict"),
-        "{text}"
-    );
+    assert!(lines[0].starts_with("time") && lines[0].ends_with("verdict"), "{text}");
     // Newest first, and without control characters.
-    assert!(
-        lines[1].starts_with("2026-02-02") && lines[1].contains("<c>"),
-        "{text}"
-    );
+    assert!(lines[1].starts_with("2026-02-02") && lines[1].contains("<c>"), "{text}");
     assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "{text}");
-    for cell in [
-        "2026-01-02T03:04:05Z",
-        "older",
-        "load",
-        "whitewater",
-        "100",
-        "75.0 ms",
-        "failures",
-    ] {
-        assert!(
-            lines[2].split("  ").any(|found| found.trim() == cell),
-            "{cell}: {text}"
-        );
+    for cell in ["2026-01-02T03:04:05Z", "older", "load", "whitewater", "100", "75.0 ms", "failures"] {
+        assert!(lines[2].split("  ").any(|found| found.trim() == cell), "{cell}: {text}");
     }
-    assert!(
-        lines[3].starts_with('-') && lines[3].ends_with("no verdict"),
-        "{text}"
-    );
+    assert!(lines[3].starts_with('-') && lines[3].ends_with("no verdict"), "{text}");
     let json: Value = serde_json::from_str(&prints(here.path(), &["list", ".", "--json"])).unwrap();
     assert_eq!(json[0]["name"], HOSTILE);
     assert_eq!(json[1]["p50"], 75_000_000);
@@ -208,33 +162,19 @@ fn list_has_a_row_per_run_and_names_skipped_ones() {
 fn export_writes_every_format() {
     let (here, folder) = with_run();
     let export = |format: &str, more: &[&str]| {
-        prints(
-            here.path(),
-            &[&["export", "one", "--format", format], more].concat(),
-        )
+        prints(here.path(), &[&["export", "one", "--format", format], more].concat())
     };
     let totals = export("csv", &[]);
     assert!(totals.contains("\nput,timeout_client,response,3,"), "{totals}");
     assert_eq!(export("csv-intervals", &[]).lines().count(), 3);
-    fails(
-        here.path(),
-        &["export", "one", "-f", "bmf"],
-        5,
-        &["cannot say that a run has failed"],
-    );
+    fails(here.path(), &["export", "one", "-f", "bmf"], 5, &["cannot say that a run has failed"]);
     let page = export("prometheus", &[]);
-    assert!(
-        page.contains("outcome=\"timeout_client\"") && page.contains("run=\"by-hand\""),
-        "{page}"
-    );
+    assert!(page.contains("outcome=\"timeout_client\"") && page.contains("run=\"by-hand\""), "{page}");
     let document: Value = serde_json::from_str(&export("json", &[])).unwrap();
     assert_eq!(document["load"], serde_json::json!(records::load()));
     assert_eq!(document["manifest"]["name"], "by-hand");
     let log = IntervalLog::read(export("hlog", &[]).as_bytes()).unwrap();
-    assert_eq!(
-        log.entries,
-        IntervalLog::open(&folder.file(LATENCY_FILE)).unwrap().entries
-    );
+    assert_eq!(log.entries, IntervalLog::open(&folder.file(LATENCY_FILE)).unwrap().entries);
 }
 
 #[test]
@@ -249,10 +189,7 @@ fn histograms_are_selected_by_tag_and_time() {
     assert_eq!(count(&["--tag", "put.timeout_client.response"]), (200, 2001));
     assert_eq!(count(&["--from", "1s"]), (100, 100));
     assert_eq!(count(&["--to", "1s", "--tag", "get.ok.response"]), (100, 100));
-    let log = prints(
-        here.path(),
-        &["export", "one", "-f", "hlog", "--tag", "get.ok.response"],
-    );
+    let log = prints(here.path(), &["export", "one", "-f", "hlog", "--tag", "get.ok.response"]);
     let log = IntervalLog::read(log.as_bytes()).unwrap();
     assert_eq!((log.entries.len(), log.tags().len()), (2, 1));
     fails(
@@ -261,18 +198,8 @@ fn histograms_are_selected_by_tag_and_time() {
         2,
         &["`put.ok`", "get.ok.response, put.timeout_client.response"],
     );
-    fails(
-        here.path(),
-        &["export", "one", "-f", "hgrm", "--from", "1h"],
-        2,
-        &["no interval starts"],
-    );
-    fails(
-        here.path(),
-        &["export", "one", "-f", "csv", "--tag", "a"],
-        2,
-        &["hgrm, hlog or prometheus"],
-    );
+    fails(here.path(), &["export", "one", "-f", "hgrm", "--from", "1h"], 2, &["no interval starts"]);
+    fails(here.path(), &["export", "one", "-f", "csv", "--tag", "a"], 2, &["hgrm, hlog or prometheus"]);
 }
 
 #[test]
@@ -282,26 +209,15 @@ fn files_are_written_atomically() {
     fs::write(&target, "before").unwrap();
     let printed = prints(here.path(), &["export", "one", "-f", "csv", "-o", "out.csv"]);
     assert_eq!(printed, "");
-    assert_eq!(
-        fs::read_to_string(&target).unwrap(),
-        prints(here.path(), &["export", "one", "-f", "csv"])
-    );
+    assert_eq!(fs::read_to_string(&target).unwrap(), prints(here.path(), &["export", "one", "-f", "csv"]));
     fails(
         here.path(),
         &["export", "one", "-f", "csv", "-o", "absent/out.csv"],
         5,
         &["cannot write absent/out.csv"],
     );
-    fails(
-        here.path(),
-        &["export", "one", "-f", "csv", "-o", "one"],
-        5,
-        &["cannot write one"],
-    );
-    let left: Vec<_> = fs::read_dir(here.path())
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name())
-        .collect();
+    fails(here.path(), &["export", "one", "-f", "csv", "-o", "one"], 5, &["cannot write one"]);
+    let left: Vec<_> = fs::read_dir(here.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(left.len(), 2, "{left:?}");
 }
 
@@ -325,31 +241,13 @@ fn damage_is_reported_with_file_and_line() {
     let output = output(here.path(), &["export", "one", "-f", "hgrm"]);
     assert_eq!(output.status.code(), Some(0));
     let printed = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        printed.contains(&format!("truncated in line {}", lines.len())),
-        "{printed}"
-    );
+    assert!(printed.contains(&format!("truncated in line {}", lines.len())), "{printed}");
     fs::remove_file(&path).unwrap();
-    fails(
-        here.path(),
-        &["export", "one", "-f", "hlog"],
-        5,
-        &["has no latency.hlog"],
-    );
+    fails(here.path(), &["export", "one", "-f", "hlog"], 5, &["has no latency.hlog"]);
     fs::write(folder.file(LOAD_FILE), "{").unwrap();
-    fails(
-        here.path(),
-        &["export", "one", "-f", "csv"],
-        5,
-        &["load.json is damaged"],
-    );
+    fails(here.path(), &["export", "one", "-f", "csv"], 5, &["load.json is damaged"]);
     fs::remove_file(folder.file(LOAD_FILE)).unwrap();
-    fails(
-        here.path(),
-        &["export", "one", "-f", "csv"],
-        5,
-        &["has no load.json"],
-    );
+    fails(here.path(), &["export", "one", "-f", "csv"], 5, &["has no load.json"]);
 }
 
 #[test]

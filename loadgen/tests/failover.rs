@@ -27,11 +27,7 @@ struct Address {
 /// An address, and a client with one connection to it.
 async fn start() -> (Arc<Address>, Client) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let options = ClientOptions {
-        connections: 1,
-        timeout: TEST_TIMEOUT,
-        ..ClientOptions::default()
-    };
+    let options = ClientOptions { connections: 1, timeout: TEST_TIMEOUT, ..ClientOptions::default() };
     let endpoints = [listener.local_addr().unwrap().to_string()];
     let address = Arc::new(Address::default());
     let served = Arc::clone(&address);

@@ -25,12 +25,7 @@ async fn connections_beyond_the_limit_of_open_files_are_refused() {
         ("ulimit -n 100", one_node, 2, [refused, "--connections 36"]),
         ("ulimit -n 100", three_nodes, 2, [refused, "--connections 12"]),
         // The program may raise this limit.
-        (
-            "ulimit -S -n 100",
-            one_node,
-            5,
-            ["127.0.0.1:1", "does not answer"],
-        ),
+        ("ulimit -S -n 100", one_node, 5, ["127.0.0.1:1", "does not answer"]),
     ] {
         let arguments = [&["sweep", "--rates", "10", "--connections", "50"][..], &to].concat();
         let output = after(limits, &arguments).await;

@@ -14,16 +14,11 @@ use testkit::seed_or;
 const DAY: Duration = Duration::from_secs(86_400);
 
 fn constant(thousandths: u64) -> Arrivals {
-    Arrivals::Constant {
-        rate: Rate::per_1000_seconds(thousandths),
-    }
+    Arrivals::Constant { rate: Rate::per_1000_seconds(thousandths) }
 }
 
 fn staged(text: &str, spacing: Spacing) -> Arrivals {
-    Arrivals::Stages {
-        stages: parse_stages(text).unwrap(),
-        spacing,
-    }
+    Arrivals::Stages { stages: parse_stages(text).unwrap(), spacing }
 }
 
 fn plan(arrivals: &Arrivals, seconds: u64, seed: u64) -> Vec<Arrival> {
@@ -37,11 +32,7 @@ fn schedule(arrivals: &Arrivals, seconds: u64, seed: u64) -> Schedule {
 /// One plan of each type, for their common properties.
 fn every_kind(folder: &std::path::Path) -> Vec<Arrivals> {
     let file = folder.join("given.ndjson");
-    fs::write(
-        &file,
-        "{\"at\":0}\n{\"at\":7}\n{\"at\":7}\n2000000000\n2999999999\n",
-    )
-    .unwrap();
+    fs::write(&file, "{\"at\":0}\n{\"at\":7}\n{\"at\":7}\n2000000000\n2999999999\n").unwrap();
     vec![
         constant(333_333),
         poisson(700),
@@ -67,10 +58,7 @@ fn distance_from_exponential(mut gaps: Vec<f64>) -> f64 {
 
 /// The gaps of a plan after a transformation by its cumulative rate.
 fn rescaled(arrivals: &[Arrival], cumulative: impl Fn(f64) -> f64) -> Vec<f64> {
-    let areas: Vec<f64> = arrivals
-        .iter()
-        .map(|arrival| cumulative(arrival.at as f64 / 1e9))
-        .collect();
+    let areas: Vec<f64> = arrivals.iter().map(|arrival| cumulative(arrival.at as f64 / 1e9)).collect();
     areas.windows(2).map(|pair| pair[1] - pair[0]).collect()
 }
 
@@ -78,11 +66,7 @@ fn rescaled(arrivals: &[Arrival], cumulative: impl Fn(f64) -> f64) -> Vec<f64> {
 fn poisson_gaps_are_exponential_at_a_constant_rate() {
     let arrivals = plan(&poisson(10_000), 20, 42);
     // 200,000 expected, with a standard deviation of 447; the bounds are five deviations.
-    assert!(
-        (197_700..=202_300).contains(&arrivals.len()),
-        "{}",
-        arrivals.len()
-    );
+    assert!((197_700..=202_300).contains(&arrivals.len()), "{}", arrivals.len());
     let distance = distance_from_exponential(rescaled(&arrivals, |t| t * 10_000.0));
     assert!(distance < 1.95, "distance {distance}");
 }
@@ -90,11 +74,7 @@ fn poisson_gaps_are_exponential_at_a_constant_rate() {
 #[test]
 fn poisson_gaps_of_ramps_are_exponential_once_rescaled() {
     // L(t) = a t + (b - a) t^2 / 2D.
-    for (text, a, b) in [
-        ("20s@0..10k", 0.0, 1e4),
-        ("20s@8k..0", 8e3, 0.0),
-        ("20s@2k..6k", 2e3, 6e3),
-    ] {
+    for (text, a, b) in [("20s@0..10k", 0.0, 1e4), ("20s@8k..0", 8e3, 0.0), ("20s@2k..6k", 2e3, 6e3)] {
         let arrivals = plan(&staged(text, Spacing::Poisson), 20, 42);
         let cumulative = |t: f64| a * t + (b - a) * t * t / 40.0;
         let distance = distance_from_exponential(rescaled(&arrivals, cumulative));
@@ -142,11 +122,7 @@ fn a_staged_plan_of_a_day_has_the_expected_operations() {
     let stages = parse_stages(text).unwrap();
     let area = 43_200.0 * 6.999 + 21_600.0 * (6.999 + 0.001) / 2.0 + 21_600.0 * 0.333;
     let arrivals = plan(&staged(text, Spacing::Constant), 90_000, 0);
-    assert!(
-        (arrivals.len() as f64 - area).abs() <= 1.0,
-        "{} of {area}",
-        arrivals.len()
-    );
+    assert!((arrivals.len() as f64 - area).abs() <= 1.0, "{} of {area}", arrivals.len());
     assert_eq!(arrivals.len() as u64, stages.operations());
     assert_eq!(Arrivals::length(&staged(text, Spacing::Constant)), Some(DAY));
 }
@@ -164,11 +140,7 @@ fn random_stages_are_exact_and_in_order() {
             area += ms as f64 / 1000.0 * (from + to) as f64 / 2.0;
         }
         let arrivals = plan(&staged(&text, Spacing::Constant), 60, 0);
-        assert!(
-            (arrivals.len() as f64 - area).abs() <= 1.0,
-            "{text}: {} of {area}",
-            arrivals.len()
-        );
+        assert!((arrivals.len() as f64 - area).abs() <= 1.0, "{text}: {} of {area}", arrivals.len());
         assert_eq!(arrivals.len() as u64, parse_stages(&text).unwrap().operations());
         for spacing in [Spacing::Constant, Spacing::Poisson] {
             let arrivals = plan(&staged(&text, spacing), 60, 3);
@@ -180,31 +152,21 @@ fn random_stages_are_exact_and_in_order() {
 
 #[test]
 fn every_prefix_of_a_ramp_has_the_expected_operations() {
-    for (text, a, b) in [
-        ("10s@0..1k", 0.0, 1e3),
-        ("10s@1k..0", 1e3, 0.0),
-        ("10s@500..501", 500.0, 501.0),
-    ] {
+    for (text, a, b) in [("10s@0..1k", 0.0, 1e3), ("10s@1k..0", 1e3, 0.0), ("10s@500..501", 500.0, 501.0)] {
         for arrival in plan(&staged(text, Spacing::Constant), 10, 0) {
             let t = arrival.at as f64 / 1e9;
             let area = a * t + (b - a) * t * t / 20.0;
             // Rounding down costs less than a nanosecond, which is a millionth of an operation at 1000/s.
-            assert!(
-                (area - arrival.number as f64).abs() < 1.1e-6,
-                "{text}: {arrival:?} at {area}"
-            );
+            assert!((area - arrival.number as f64).abs() < 1.1e-6, "{text}: {arrival:?} at {area}");
         }
     }
 }
 
 #[test]
 fn a_constant_plan_has_exactly_rate_times_duration_arrivals() {
-    for (thousandths, seconds, expected) in [
-        (1_000, 3, 3),
-        (5_000_000, 3, 15_000),
-        (500, 10, 5),
-        (400_000, 3, 1200),
-    ] {
+    for (thousandths, seconds, expected) in
+        [(1_000, 3, 3), (5_000_000, 3, 15_000), (500, 10, 5), (400_000, 3, 1200)]
+    {
         let arrivals = plan(&constant(thousandths), seconds, 0);
         assert_eq!(arrivals.len(), expected);
         assert_eq!(arrivals[0], Arrival { number: 0, at: 0 });
@@ -213,14 +175,8 @@ fn a_constant_plan_has_exactly_rate_times_duration_arrivals() {
 
 #[test]
 fn a_single_stage_equals_a_constant_rate() {
-    assert_eq!(
-        plan(&staged("20s@1.5k", Spacing::Poisson), 20, 9),
-        plan(&poisson(1500), 20, 9)
-    );
-    assert_eq!(
-        plan(&staged("20s@1.5k", Spacing::Constant), 20, 0),
-        plan(&constant(1_500_000), 20, 0)
-    );
+    assert_eq!(plan(&staged("20s@1.5k", Spacing::Poisson), 20, 9), plan(&poisson(1500), 20, 9));
+    assert_eq!(plan(&staged("20s@1.5k", Spacing::Constant), 20, 0), plan(&constant(1_500_000), 20, 0));
 }
 
 #[test]
@@ -228,20 +184,7 @@ fn bursts_start_together_and_repeat() {
     let burst = parse_arrival("burst:3@400ms", None).unwrap();
     let at: Vec<_> = plan(&burst, 1, 0).iter().map(|arrival| arrival.at).collect();
     let ms = 1_000_000;
-    assert_eq!(
-        at,
-        [
-            0,
-            0,
-            0,
-            400 * ms,
-            400 * ms,
-            400 * ms,
-            800 * ms,
-            800 * ms,
-            800 * ms
-        ]
-    );
+    assert_eq!(at, [0, 0, 0, 400 * ms, 400 * ms, 400 * ms, 800 * ms, 800 * ms, 800 * ms]);
     assert_eq!(burst.rate(), Some(Rate::per_1000_seconds(7_500)));
 }
 
@@ -318,17 +261,11 @@ fn plans_know_their_length_and_phases() {
     let stages = staged("10s@1k,10s->3k", Spacing::Constant);
     let second = 1_000_000_000;
     let phase = |name: &str, from: u64, to: u64| (name.to_string(), from * second, to * second);
-    assert_eq!(
-        stages.phases(DAY),
-        [phase("stage-1", 0, 10), phase("stage-2", 10, 20)]
-    );
+    assert_eq!(stages.phases(DAY), [phase("stage-1", 0, 10), phase("stage-2", 10, 20)]);
     assert_eq!(stages.phases(Duration::from_secs(10)), [phase("stage-1", 0, 10)]);
     assert_eq!(poisson(5).phases(Duration::from_secs(9)), [phase("steady", 0, 9)]);
     assert_eq!(stages.rate(), Some(Rate::per_second(1500)));
-    assert_eq!(
-        (stages.length(), poisson(5).length()),
-        (Some(Duration::from_secs(20)), None)
-    );
+    assert_eq!((stages.length(), poisson(5).length()), (Some(Duration::from_secs(20)), None));
 }
 
 #[test]
@@ -342,8 +279,5 @@ fn the_manifest_shows_a_replay_by_file_and_count() {
     assert_eq!(replay.rate(), Some(Rate::per_second(1)));
     let stages = serde_json::to_value(staged("10s@1..2", Spacing::Poisson)).unwrap();
     let stage = serde_json::json!({"length": "10s", "from": 1000, "to": 2000});
-    assert_eq!(
-        stages,
-        serde_json::json!({"stages": {"stages": [stage], "spacing": "poisson"}})
-    );
+    assert_eq!(stages, serde_json::json!({"stages": {"stages": [stage], "spacing": "poisson"}}));
 }

@@ -11,17 +11,8 @@ use tonic::Code;
 use crate::common::*;
 
 /// The commands that send no workload.
-const OTHERS: [&str; 9] = [
-    "cleanup",
-    "show",
-    "list",
-    "export",
-    "schema",
-    "agent",
-    "completions",
-    "man",
-    "help",
-];
+const OTHERS: [&str; 9] =
+    ["cleanup", "show", "list", "export", "schema", "agent", "completions", "man", "help"];
 
 /// The exit code of `loadgen`, and all that it has printed.
 async fn outcome(line: &str, folder: &TempDir) -> (i32, String) {
@@ -34,14 +25,9 @@ async fn outcome(line: &str, folder: &TempDir) -> (i32, String) {
 async fn measuring_commands(folder: &TempDir) -> Vec<String> {
     let (_, help) = outcome("--help", folder).await;
     let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let lines = lines
-        .take_while(|line| !line.is_empty())
-        .filter(|line| !line.starts_with("   "));
+    let lines = lines.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
     let names = lines.filter_map(|line| line.split_whitespace().next());
-    let names: Vec<String> = names
-        .filter(|name| !OTHERS.contains(name))
-        .map(str::to_owned)
-        .collect();
+    let names: Vec<String> = names.filter(|name| !OTHERS.contains(name)).map(str::to_owned).collect();
     assert!(names.len() >= 6, "{help}");
     names
 }
@@ -108,10 +94,7 @@ async fn no_command_exits_with_0_if_the_store_refuses_once_the_clock_runs() {
             assert!(has_stalled, "{command}: {printed}");
             tokio::time::sleep(deadline.pause("the refusal of the store", &printed)).await;
         };
-        assert!(
-            !printed.contains("other errors") && !printed.contains("overloaded"),
-            "{printed}"
-        );
+        assert!(!printed.contains("other errors") && !printed.contains("overloaded"), "{printed}");
         assert_eq!(stub.keys(), [""; 0], "{command}");
     }
 }
@@ -149,20 +132,14 @@ async fn records_that_cannot_be_read_are_not_missing() {
     stub.set(Fault::RefusesAfter(3 + 200, Code::PermissionDenied));
     let (code, printed) = outcome(&line("load", &stub).await, &folder).await;
     assert_eq!(code, 5, "{printed}");
-    assert!(
-        printed.contains("cannot be read") && printed.contains("is read-only"),
-        "{printed}"
-    );
+    assert!(printed.contains("cannot be read") && printed.contains("is read-only"), "{printed}");
 }
 
 #[tokio::test]
 async fn a_node_that_is_down_does_not_hide_the_reason_of_another() {
     let ((_socket, down), stub) = (refusing_address(), Stub::start(1).await);
     stub.set(Fault::RefusesAfter(0, Code::Unavailable));
-    let options = loadgen::ClientOptions {
-        retries: Some(1),
-        ..loadgen::ClientOptions::default()
-    };
+    let options = loadgen::ClientOptions { retries: Some(1), ..loadgen::ClientOptions::default() };
     let client = loadgen::Client::connect(&[&stub.endpoints()[0], &down], options).unwrap();
     let result = client.put("k", "v", Instant::now() + TEST_TIMEOUT).await;
     assert!(

@@ -28,9 +28,7 @@ async fn run_until(
         }
     };
     let (clock, outputs) = (RunClock::start(), Outputs::in_memory());
-    loadgen::run(config, client, clock, outputs, on_progress, enough.notified())
-        .await
-        .unwrap()
+    loadgen::run(config, client, clock, outputs, on_progress, enough.notified()).await.unwrap()
 }
 
 #[tokio::test]
@@ -39,24 +37,12 @@ async fn a_run_without_faults_has_a_complete_record() {
     let outcome = run(&stub, config(constant(500), 1000)).await;
     check_totals(&outcome);
     let load = &outcome.load;
-    assert_eq!(
-        (load.kind, load.rate, load.planned),
-        (LoopKind::Constant, Some(500.0), 500)
-    );
+    assert_eq!((load.kind, load.rate, load.planned), (LoopKind::Constant, Some(500.0), 500));
     assert_eq!((load.counts.ok, load.integrity_errors), (500, 0));
     assert!(!outcome.stopped && outcome.queued == 0);
     assert_eq!(outcome.lateness.as_ref().unwrap().count, 500);
-    assert!(
-        outcome
-            .history
-            .iter()
-            .all(|event| event.kind != EventKind::Ok || event.node.is_some())
-    );
-    let total_latency = load
-        .intervals
-        .iter()
-        .map(|interval| interval.latency.count)
-        .sum::<u64>();
+    assert!(outcome.history.iter().all(|event| event.kind != EventKind::Ok || event.node.is_some()));
+    let total_latency = load.intervals.iter().map(|interval| interval.latency.count).sum::<u64>();
     assert_eq!(total_latency, 500);
 }
 
@@ -69,10 +55,7 @@ async fn failures_of_every_kind_are_accounted_for() {
     config.timeout = Duration::from_millis(300);
     let outcome = run_until(stub.client(), config, |progress| {
         // The store serves in every other phase. Each phase lasts until its effect shows in the counts, even if the machine stalls.
-        let counts = [
-            progress.counts.ok,
-            progress.counts.failed + progress.counts.unknown,
-        ];
+        let counts = [progress.counts.ok, progress.counts.failed + progress.counts.unknown];
         if began.elapsed() < Duration::from_millis(600) || counts[phase % 2] < before[phase % 2] + 100 {
             return false;
         }
@@ -88,25 +71,12 @@ async fn failures_of_every_kind_are_accounted_for() {
     .await;
     check_totals(&outcome);
     let load = &outcome.load;
-    assert!(
-        load.counts.ok > 0 && load.counts.failed > 0 && load.counts.unknown > 0,
-        "{:?}",
-        load.counts
-    );
+    assert!(load.counts.ok > 0 && load.counts.failed > 0 && load.counts.unknown > 0, "{:?}", load.counts);
     assert!(load.retries > 0);
     let reads = &load.operations[&Operation::Get];
     assert_eq!(reads.counts.unknown, 0, "reads have no unknown outcome");
-    let texts: BTreeSet<_> = load
-        .operations
-        .values()
-        .flat_map(|operation| operation.errors.keys())
-        .collect();
-    assert!(
-        texts
-            .iter()
-            .any(|text| text.starts_with("store reports outcome unknown")),
-        "{texts:?}"
-    );
+    let texts: BTreeSet<_> = load.operations.values().flat_map(|operation| operation.errors.keys()).collect();
+    assert!(texts.iter().any(|text| text.starts_with("store reports outcome unknown")), "{texts:?}");
     let (gap, _) = load.longest_write_gap.unwrap();
     assert!(gap >= 300 * MS, "600 ms without a leader: {gap}");
 }
@@ -116,13 +86,7 @@ async fn failures_of_every_kind_are_accounted_for() {
 async fn the_record_names_a_leader_that_is_not_among_the_endpoints() {
     let stub = Stub::start(3).await;
     let client = Client::connect(&stub.endpoints()[..2], ClientOptions::default()).unwrap();
-    assert!(
-        client
-            .presence_of_all(TEST_TIMEOUT)
-            .await
-            .iter()
-            .all(Result::is_ok)
-    );
+    assert!(client.presence_of_all(TEST_TIMEOUT).await.iter().all(Result::is_ok));
     let mut config = config(constant(200), LOAD_MS_MAX);
     config.timeout = Duration::from_millis(300);
     let mut failed_before = None;
@@ -138,10 +102,7 @@ async fn the_record_names_a_leader_that_is_not_among_the_endpoints() {
     let errors = &outcome.load.total.as_ref().unwrap().errors;
     let texts = errors.keys().filter(|text| text.contains("leader"));
     let hint = unnamed_leader(2, &stub.endpoints()[2]);
-    assert_eq!(
-        texts.collect::<Vec<_>>(),
-        [&format!("no leader reached before the deadline: {hint}")]
-    );
+    assert_eq!(texts.collect::<Vec<_>>(), [&format!("no leader reached before the deadline: {hint}")]);
 }
 
 #[tokio::test]
@@ -163,16 +124,9 @@ async fn response_time_shows_a_stall_that_service_time_hides() {
         stub.freeze(false);
         pending::<()>().await;
     };
-    let outcome = loadgen::run(
-        config,
-        stub.client(),
-        RunClock::start(),
-        Outputs::in_memory(),
-        |_| {},
-        stall,
-    )
-    .await
-    .unwrap();
+    let outcome = loadgen::run(config, stub.client(), RunClock::start(), Outputs::in_memory(), |_| {}, stall)
+        .await
+        .unwrap();
     check_totals(&outcome);
     assert_eq!(outcome.load.counts.ok, 900);
     assert!(outcome.queued >= 200, "{}", outcome.queued);
@@ -204,18 +158,10 @@ async fn a_stall_past_the_end_leaves_unknown_and_unsent_operations() {
     let counts = outcome.load.counts;
     assert_eq!((counts.ok, counts.unknown, counts.unsent), (0, 10, 90));
     assert!(matches!(outcome.load.verdict, LoadVerdict::TooThin(_)));
-    let texts: Vec<_> = outcome
-        .load
-        .operations
-        .values()
-        .flat_map(|operation| operation.errors.keys())
-        .collect();
+    let texts: Vec<_> =
+        outcome.load.operations.values().flat_map(|operation| operation.errors.keys()).collect();
     assert!(texts.iter().all(|text| *text == "run ended first"), "{texts:?}");
-    let info = outcome
-        .history
-        .iter()
-        .find(|event| event.kind == EventKind::Info)
-        .unwrap();
+    let info = outcome.history.iter().find(|event| event.kind == EventKind::Info).unwrap();
     assert!(info.error.as_ref().unwrap().contains("open for"), "{info:?}");
 }
 
@@ -255,10 +201,7 @@ async fn an_overload_is_reported_unless_waits_are_expected() {
 /// A store that is down most of the time gives no valid results, in any type of loop.
 #[tokio::test]
 async fn a_stall_is_reported_in_closed_loops_and_bursts() {
-    let bursts = Arrivals::Burst {
-        size: 60,
-        every: Duration::from_millis(200),
-    };
+    let bursts = Arrivals::Burst { size: 60, every: Duration::from_millis(200) };
     for arrivals in [Arrivals::Closed { clients: 4 }, bursts] {
         let stub = Stub::start(1).await;
         let mut config = config(arrivals, 2500);
@@ -279,16 +222,9 @@ async fn a_stopped_run_is_drained_and_complete() {
     let stub = Stub::start(1).await;
     let stop = async { until(|| stub.executed() >= 50).await };
     let long = config(poisson(300), 3_600_000);
-    let outcome = loadgen::run(
-        long,
-        stub.client(),
-        RunClock::start(),
-        Outputs::in_memory(),
-        |_| {},
-        stop,
-    )
-    .await
-    .unwrap();
+    let outcome = loadgen::run(long, stub.client(), RunClock::start(), Outputs::in_memory(), |_| {}, stop)
+        .await
+        .unwrap();
     check_totals(&outcome);
     assert!(outcome.stopped);
     assert!(outcome.load.counts.ok >= 50);
@@ -299,24 +235,16 @@ async fn a_stopped_run_is_drained_and_complete() {
 #[tokio::test]
 async fn a_closed_loop_keeps_its_clients_busy_and_has_no_response_time() {
     let stub = Stub::start(1).await;
-    let outcome = run_until(
-        stub.client(),
-        config(Arrivals::Closed { clients: 4 }, LOAD_MS_MAX),
-        |progress| progress.counts.ok > 4,
-    )
-    .await;
+    let outcome =
+        run_until(stub.client(), config(Arrivals::Closed { clients: 4 }, LOAD_MS_MAX), |progress| {
+            progress.counts.ok > 4
+        })
+        .await;
     check_totals(&outcome);
     let load = &outcome.load;
-    assert_eq!(
-        (load.kind, load.rate, outcome.lateness.is_none()),
-        (LoopKind::Closed, None, true)
-    );
+    assert_eq!((load.kind, load.rate, outcome.lateness.is_none()), (LoopKind::Closed, None, true));
     assert!(load.counts.ok > 4);
-    assert!(
-        load.operations
-            .values()
-            .all(|operation| operation.response.is_none())
-    );
+    assert!(load.operations.values().all(|operation| operation.response.is_none()));
     assert_eq!(outcome.next_process, 4);
 }
 
@@ -363,12 +291,7 @@ async fn the_same_seed_gives_the_same_operations() {
 async fn a_value_of_another_key_is_an_integrity_error_and_stays_in_the_history() {
     let stub = Stub::start(1).await;
     for n in 0..8 {
-        assert!(
-            stub.client()
-                .put(&format!("k{n}"), "planted", Instant::now() + TEST_TIMEOUT)
-                .await
-                .is_ok()
-        );
+        assert!(stub.client().put(&format!("k{n}"), "planted", Instant::now() + TEST_TIMEOUT).await.is_ok());
     }
     stub.set(Fault::WrongKey);
     let mut config = config(constant(200), 500);
@@ -380,13 +303,8 @@ async fn a_value_of_another_key_is_an_integrity_error_and_stays_in_the_history()
     assert_eq!(outcome.load.integrity_errors, reads);
     let read = |event: &&Event| event.f == Function::Read && event.kind == EventKind::Ok;
     for event in outcome.history.iter().filter(read) {
-        let Value::One(value) = &event.value else {
-            panic!("{event:?}")
-        };
-        assert!(
-            value == "planted" || value.len() == 64,
-            "expected the whole corrupt value: {value}"
-        );
+        let Value::One(value) = &event.value else { panic!("{event:?}") };
+        assert!(value == "planted" || value.len() == 64, "expected the whole corrupt value: {value}");
     }
 }
 
@@ -412,10 +330,7 @@ async fn answers_to_the_warm_up_count_in_the_throughput() {
         progress.counts.ok > 20
     })
     .await;
-    let (all, during) = (
-        outcome.warmup.ok + outcome.load.counts.ok,
-        outcome.load.ok_in_time,
-    );
+    let (all, during) = (outcome.warmup.ok + outcome.load.counts.ok, outcome.load.ok_in_time);
     assert!(
         during >= Some(all - 8),
         "only the last operation of each client is drained: {during:?} of {all}"
@@ -442,10 +357,7 @@ async fn run_without_store(arrivals: Arrivals, last_report: u32) -> RunData {
     let client = Client::of(target, &none, ClientOptions::default()).unwrap();
     let mut config = config(arrivals, 3_600_000);
     config.workload.mix = Mix::new([(Operation::Put, 1)]).unwrap();
-    let outputs = Outputs {
-        history: HistoryTarget::Discard,
-        ..Outputs::in_memory()
-    };
+    let outputs = Outputs { history: HistoryTarget::Discard, ..Outputs::in_memory() };
     let (stop, stopped) = tokio::sync::oneshot::channel();
     let (mut stop, mut reports) = (Some(stop), 0);
     let on_progress = |_: &Progress| {
@@ -457,9 +369,7 @@ async fn run_without_store(arrivals: Arrivals, last_report: u32) -> RunData {
     let stopping = async {
         let _ = stopped.await;
     };
-    loadgen::run(config, client, RunClock::start(), outputs, on_progress, stopping)
-        .await
-        .unwrap()
+    loadgen::run(config, client, RunClock::start(), outputs, on_progress, stopping).await.unwrap()
 }
 
 #[tokio::test]
@@ -471,10 +381,7 @@ async fn a_closed_loop_starts_nothing_after_its_end() {
     let outcome = loadgen::run(config, client, clock, Outputs::in_memory(), |_| {}, pending()).await;
     let outcome = outcome.unwrap();
     let end = outcome.plan_start + 5 * MS;
-    let begun = outcome
-        .history
-        .iter()
-        .filter(|event| event.kind == EventKind::Invoke);
+    let begun = outcome.history.iter().filter(|event| event.kind == EventKind::Invoke);
     // The clock is read just before each operation.
     assert!(begun.filter(|event| event.time >= end).count() <= 1);
 }

@@ -64,10 +64,7 @@ async fn the_histogram_log_has_every_ok_operation_once_per_measure() {
             .sum::<u64>();
         assert_eq!(of_measure, ok, "{measure}: {by_tag:?}");
     }
-    assert_eq!(
-        by_tag["put.ok.response"],
-        outcome.load.operations[&Operation::Put].counts.ok
-    );
+    assert_eq!(by_tag["put.ok.response"], outcome.load.operations[&Operation::Put].counts.ok);
 }
 
 fn decode(text: &str) -> Histogram<u64> {
@@ -97,9 +94,7 @@ async fn final_reads_wait_for_the_store_to_recover() {
     let stub = Stub::start(1).await;
     let (clock, outputs) = (RunClock::start(), Outputs::in_memory());
     let config = config(constant(200), 500);
-    let outcome = loadgen::run(config, stub.client(), clock, outputs, |_| {}, pending())
-        .await
-        .unwrap();
+    let outcome = loadgen::run(config, stub.client(), clock, outputs, |_| {}, pending()).await.unwrap();
     stub.lead(100);
     let refused = stub.cluster.refused.load(Ordering::SeqCst);
     let recover = async {
@@ -132,14 +127,8 @@ async fn final_reads_wait_for_the_store_to_recover() {
 async fn final_reads_list_unread_keys() {
     let (_socket, refusing) = refusing_address();
     let client = Client::connect(&[refusing], ClientOptions::default()).unwrap();
-    let workload = loadgen::Workload::new(
-        WorkloadConfig {
-            keys: 20,
-            ..WorkloadConfig::default()
-        },
-        0,
-    )
-    .unwrap();
+    let workload =
+        loadgen::Workload::new(WorkloadConfig { keys: 20, ..WorkloadConfig::default() }, 0).unwrap();
     let deadline = Instant::now() + Duration::from_millis(200);
     let reads = final_reads(&client, &Arc::new(workload), RunClock::start(), 5, deadline).await;
     assert_eq!(reads.unread.len(), 20);
@@ -152,48 +141,12 @@ async fn invalid_settings_are_rejected() {
     let stub = Stub::start(1).await;
     let base = config(constant(100), 100);
     let cases = [
-        (
-            LoadConfig {
-                duration: Duration::ZERO,
-                ..base.clone()
-            },
-            "duration",
-        ),
-        (
-            LoadConfig {
-                timeout: Duration::ZERO,
-                ..base.clone()
-            },
-            "timeout",
-        ),
-        (
-            LoadConfig {
-                max_in_flight: 0,
-                ..base.clone()
-            },
-            "in flight",
-        ),
-        (
-            LoadConfig {
-                arrivals: constant(0),
-                ..base.clone()
-            },
-            "rate",
-        ),
-        (
-            LoadConfig {
-                arrivals: Arrivals::Closed { clients: 0 },
-                ..base.clone()
-            },
-            "clients",
-        ),
-        (
-            LoadConfig {
-                interval: Duration::ZERO,
-                ..base
-            },
-            "interval",
-        ),
+        (LoadConfig { duration: Duration::ZERO, ..base.clone() }, "duration"),
+        (LoadConfig { timeout: Duration::ZERO, ..base.clone() }, "timeout"),
+        (LoadConfig { max_in_flight: 0, ..base.clone() }, "in flight"),
+        (LoadConfig { arrivals: constant(0), ..base.clone() }, "rate"),
+        (LoadConfig { arrivals: Arrivals::Closed { clients: 0 }, ..base.clone() }, "clients"),
+        (LoadConfig { interval: Duration::ZERO, ..base }, "interval"),
     ];
     for (config, word) in cases {
         let refused = run_with(&stub, config, Outputs::in_memory(), |_| {}).await;
@@ -226,18 +179,8 @@ async fn a_history_watcher_can_stop_the_load_at_once() {
     assert_eq!(outcome.history, *seen, "the watcher sees all recorded events");
     let mut successes = (0..seen.len()).filter(|at| seen[*at].kind == EventKind::Ok);
     let after = &seen[successes.nth(ENOUGH - 1).unwrap()..];
-    assert!(
-        after.iter().all(|event| event.kind != EventKind::Invoke),
-        "{after:#?}"
-    );
-    let times = outcome
-        .history
-        .windows(2)
-        .map(|pair| (pair[0].time, pair[1].time));
-    assert_eq!(
-        times.filter(|(one, next)| one >= next).count(),
-        0,
-        "timestamps are unique"
-    );
+    assert!(after.iter().all(|event| event.kind != EventKind::Invoke), "{after:#?}");
+    let times = outcome.history.windows(2).map(|pair| (pair[0].time, pair[1].time));
+    assert_eq!(times.filter(|(one, next)| one >= next).count(), 0, "timestamps are unique");
     assert_eq!(outcome.load.counts.total(), outcome.load.planned);
 }

@@ -9,15 +9,9 @@ use loadgen::{Arrivals, LoadError, Mix, Outputs, RunClock};
 use reports::record::{Load, Operation};
 
 fn endpoint_totals(load: &Load) -> (u64, u64, u64) {
-    load.endpoints
-        .iter()
-        .fold((0, 0, 0), |(attempts, redirects, retries), endpoint| {
-            (
-                attempts + endpoint.attempts,
-                redirects + endpoint.redirects,
-                retries + endpoint.retries,
-            )
-        })
+    load.endpoints.iter().fold((0, 0, 0), |(attempts, redirects, retries), endpoint| {
+        (attempts + endpoint.attempts, redirects + endpoint.redirects, retries + endpoint.retries)
+    })
 }
 
 #[tokio::test]
@@ -42,10 +36,7 @@ async fn every_interval_is_reported_including_the_last() {
     let (mut planned, mut reports) = (0, 0);
     let outcome = run_with(&stub, config, Outputs::in_memory(), |progress| {
         reports += 1;
-        assert!(
-            reports > 1 || progress.planned == 0,
-            "the first report comes at the start"
-        );
+        assert!(reports > 1 || progress.planned == 0, "the first report comes at the start");
         planned += progress.closed.iter().map(|slice| slice.planned).sum::<u64>();
     })
     .await

@@ -47,10 +47,7 @@ async fn the_list_has_every_command_with_a_target() {
         let (_, help) = run(&format!("{name} --help"), "", folder.path()).await;
         if help.contains("--target <") {
             with_target += 1;
-            assert!(
-                commands().iter().any(|command| command.starts_with(name)),
-                "{name}"
-            );
+            assert!(commands().iter().any(|command| command.starts_with(name)), "{name}");
         }
     }
     assert!(with_target >= 6, "{help}");
@@ -66,19 +63,10 @@ async fn no_error_repeats_a_password() {
             assert_eq!(code, Some(2), "{command}: {printed}");
             assert!(printed.contains("1 to 65535"), "{command}: {printed}");
         }
-        for misplaced in [
-            "URL",
-            "run URL",
-            "show URL",
-            "cleanup URL --target null://",
-            "run --rate URL",
-        ] {
+        for misplaced in ["URL", "run URL", "show URL", "cleanup URL --target null://", "run --rate URL"] {
             for login in [&invalid, invalid.split_once("://").unwrap().1] {
                 let (code, printed) = run(misplaced, login, folder.path()).await;
-                assert!(
-                    code == Some(2) && printed.contains("me:***@"),
-                    "{misplaced}: {printed}"
-                );
+                assert!(code == Some(2) && printed.contains("me:***@"), "{misplaced}: {printed}");
             }
         }
     }
@@ -89,16 +77,9 @@ async fn a_process_that_uses_a_password_does_not_show_it() {
     let folder = tempfile::tempdir().unwrap();
     for store in stores::builtin::names() {
         let node = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let line = format!(
-            "run --target {store}://me:{PASSWORD}@{} {LOAD}",
-            node.local_addr().unwrap()
-        );
+        let line = format!("run --target {store}://me:{PASSWORD}@{} {LOAD}", node.local_addr().unwrap());
         let mut command = loadgen(&words(&line));
-        let process = command
-            .current_dir(&folder)
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let process = command.current_dir(&folder).stderr(Stdio::piped()).spawn().unwrap();
         let (mut connection, _) = timeout(TEST_TIMEOUT, node.accept()).await.unwrap().unwrap();
         for part in ["cmdline", "environ"] {
             let shown = fs::read(format!("/proc/{}/{part}", process.id().unwrap())).unwrap();
@@ -115,10 +96,7 @@ async fn a_process_that_uses_a_password_does_not_show_it() {
         drop((connection, node));
         let output = process.wait_with_output().await.unwrap();
         let printed = String::from_utf8_lossy(&output.stderr);
-        assert!(
-            output.status.code() == Some(5) && !printed.contains(PASSWORD),
-            "{printed}"
-        );
+        assert!(output.status.code() == Some(5) && !printed.contains(PASSWORD), "{printed}");
     }
     assert_no_file_has_the_password(folder.path());
 }
@@ -139,10 +117,7 @@ async fn no_password_is_sent_unencrypted_if_the_environment_demands_tls() {
     let folder = tempfile::tempdir().unwrap();
     let line = format!("run --target postgres://me:{PASSWORD}@127.0.0.1:1 {LOAD}");
     let mut command = loadgen(&words(&line));
-    let output = command
-        .env("PGSSLMODE", "verify-full")
-        .current_dir(&folder)
-        .output();
+    let output = command.env("PGSSLMODE", "verify-full").current_dir(&folder).output();
     let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");

@@ -73,12 +73,8 @@ fn a_frozen_server_gives_the_expected_percentiles() {
         (at, if is_frozen { thaw } else { at + MS / 5 })
     };
     for arrivals in [
-        Arrivals::Constant {
-            rate: Rate::per_second(2000),
-        },
-        Arrivals::Poisson {
-            rate: Rate::per_second(2000),
-        },
+        Arrivals::Constant { rate: Rate::per_second(2000) },
+        Arrivals::Poisson { rate: Rate::per_second(2000) },
     ] {
         let [response, _] = run(&arrivals, length, seed_or(SEED), serve);
         assert_near(response.p99.unwrap(), 1_100.0, 0.05);
@@ -95,16 +91,10 @@ fn sequential_requests_hide_the_stall_from_the_service_time_only() {
     let mut free = 0;
     let serve = |at: u64| {
         let first = free.max(at);
-        free = if (frozen_from..thaw).contains(&first) {
-            thaw
-        } else {
-            first + MS / 5
-        };
+        free = if (frozen_from..thaw).contains(&first) { thaw } else { first + MS / 5 };
         (first, free)
     };
-    let constant = Arrivals::Constant {
-        rate: Rate::per_second(1000),
-    };
+    let constant = Arrivals::Constant { rate: Rate::per_second(1000) };
     let [response, service] = run(&constant, Duration::from_secs(30), 0, serve);
     assert!(service.p999.unwrap() <= MS, "{service:?}");
     assert!(response.p99.unwrap() > 1_000 * MS, "{response:?}");
@@ -124,9 +114,7 @@ fn long_proof_an_mm1_queue_has_the_theoretical_response_times() {
             free = free.max(at as f64) + work / MU * 1e9;
             (at, free as u64)
         };
-        let poisson = Arrivals::Poisson {
-            rate: Rate::per_second(lambda as u64),
-        };
+        let poisson = Arrivals::Poisson { rate: Rate::per_second(lambda as u64) };
         let [response, _] = run(&poisson, Duration::from_secs(2000), seed_or(SEED), serve);
         let mean_ms = 1000.0 / (MU - lambda);
         assert_near(response.mean.unwrap() as u64, mean_ms, tolerance);
@@ -143,9 +131,7 @@ fn long_proof_an_mm1_queue_has_the_theoretical_response_times() {
 /// Failed operations do not count in the response time, and cannot improve the percentiles of all planned operations.
 #[test]
 fn failures_make_the_percentiles_of_the_plan_infinite() {
-    let constant = Arrivals::Constant {
-        rate: Rate::per_second(1000),
-    };
+    let constant = Arrivals::Constant { rate: Rate::per_second(1000) };
     let plan = constant.schedule(Duration::from_secs(10), 0).unwrap();
     let mut recorder = Recorder::new(true, 0, S);
     for arrival in plan {

@@ -93,11 +93,7 @@ impl Cluster {
         let (port, state) = (listener.local_addr().unwrap().port(), Arc::clone(&self.state));
         self.tasks.spawn(async move {
             for node in nodes.into_iter().cycle() {
-                tokio::spawn(serve(
-                    listener.accept().await.unwrap().0,
-                    node,
-                    Arc::clone(&state),
-                ));
+                tokio::spawn(serve(listener.accept().await.unwrap().0, node, Arc::clone(&state)));
             }
         });
         port
@@ -108,11 +104,7 @@ impl Cluster {
     }
 
     fn executed(&self, node: usize, key: &str) -> usize {
-        self.state()
-            .executed
-            .get(&(node, key.to_owned()))
-            .copied()
-            .unwrap_or(0)
+        self.state().executed.get(&(node, key.to_owned())).copied().unwrap_or(0)
     }
 
     fn seed(&self) -> [u16; 1] {
@@ -142,23 +134,14 @@ async fn serve(mut stream: TcpStream, node: usize, state: Arc<Mutex<State>>) {
 }
 
 fn options() -> ClientOptions {
-    ClientOptions {
-        timeout: TEST_TIMEOUT,
-        ..ClientOptions::default()
-    }
+    ClientOptions { timeout: TEST_TIMEOUT, ..ClientOptions::default() }
 }
 
 /// A client that has asked the nodes at these ports for their status, as before a run.
 async fn client(ports: &[u16], options: ClientOptions) -> Client {
     let endpoints: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let client = Client::of(Arc::new(Redis::REDIS), &endpoints, options).unwrap();
-    assert!(
-        client
-            .presence_of_all(TEST_TIMEOUT)
-            .await
-            .iter()
-            .all(Result::is_ok)
-    );
+    assert!(client.presence_of_all(TEST_TIMEOUT).await.iter().all(Result::is_ok));
     client
 }
 
@@ -195,34 +178,19 @@ async fn ask_holds_for_one_operation_and_moved_for_all_later_ones() {
     let cluster = Cluster::start().await;
     let client = client(&cluster.seed(), options()).await;
     cluster.state().importing = Some(1);
-    assert_eq!(
-        [redirects(&client, "b").await, redirects(&client, "b").await],
-        [1, 1]
-    );
+    assert_eq!([redirects(&client, "b").await, redirects(&client, "b").await], [1, 1]);
     cluster.state().importing = None;
     cluster.state().owners[0] = 1;
-    assert_eq!(
-        [redirects(&client, "b").await, redirects(&client, "b").await],
-        [1, 0]
-    );
+    assert_eq!([redirects(&client, "b").await, redirects(&client, "b").await], [1, 0]);
     assert_eq!([cluster.executed(0, "b"), cluster.executed(1, "b")], [0, 4]);
 }
 
 #[tokio::test]
 async fn only_what_was_certainly_not_executed_is_retried() {
     let cluster = Cluster::start().await;
-    let once = ClientOptions {
-        retries: Some(0),
-        ..options()
-    };
-    let (patient, once) = (
-        client(&cluster.seed(), options()).await,
-        client(&cluster.seed(), once).await,
-    );
-    for error in [
-        "TRYAGAIN Multiple keys request",
-        "CLUSTERDOWN The cluster is down",
-    ] {
+    let once = ClientOptions { retries: Some(0), ..options() };
+    let (patient, once) = (client(&cluster.seed(), options()).await, client(&cluster.seed(), once).await);
+    for error in ["TRYAGAIN Multiple keys request", "CLUSTERDOWN The cluster is down"] {
         cluster.state().errors.extend([error; 3]);
         let outcome = put(&once, "c").await.outcome;
         assert!(
@@ -256,16 +224,9 @@ async fn a_load_balancer_is_not_taken_for_the_node_that_has_answered_first() {
 #[tokio::test]
 async fn a_client_of_a_fault_test_keeps_to_its_proxies() {
     let cluster = Cluster::start().await;
-    let named = ClientOptions {
-        names: vec!["n1".to_owned()],
-        retries: Some(1),
-        ..options()
-    };
+    let named = ClientOptions { names: vec!["n1".to_owned()], retries: Some(1), ..options() };
     let client = client(&cluster.seed(), named).await;
     let outcome = put(&client, "c").await.outcome;
-    assert!(
-        matches!(&outcome, Outcome::Failed(failure) if failure.detail.contains("MOVED")),
-        "{outcome:?}"
-    );
+    assert!(matches!(&outcome, Outcome::Failed(failure) if failure.detail.contains("MOVED")), "{outcome:?}");
     assert_eq!((client.endpoints().len(), cluster.executed(1, "c")), (1, 0));
 }

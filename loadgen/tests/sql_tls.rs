@@ -27,9 +27,7 @@ fn certified() -> (ServerConfig, tempfile::NamedTempFile) {
     let config = ServerConfig::builder_with_provider(provider);
     let config = config.with_safe_default_protocol_versions().unwrap();
     let config = config.with_no_client_auth();
-    let mut config = config
-        .with_single_cert(vec![issued.cert.der().clone()], key)
-        .unwrap();
+    let mut config = config.with_single_cert(vec![issued.cert.der().clone()], key).unwrap();
     // PostgreSQL 17 refuses clients that announce something else.
     config.alpn_protocols = vec![b"postgresql".to_vec()];
     (config, authority)
@@ -47,10 +45,7 @@ async fn value_read(scheme: &str, before: fn(&mut TcpStream), after: fn(&mut Enc
         after(&mut StreamOwned::new(session, stream));
     });
 
-    let files = SecurityFiles {
-        ca: Some(authority.path().to_owned()),
-        ..SecurityFiles::default()
-    };
+    let files = SecurityFiles { ca: Some(authority.path().to_owned()), ..SecurityFiles::default() };
     let options = ClientOptions {
         retries: Some(0),
         timeout: TEST_TIMEOUT,
@@ -172,11 +167,7 @@ async fn error_message(
     let server = thread::spawn(move || serve(&mut listener.accept().unwrap().0));
     let out = tempfile::tempdir().unwrap();
     let mut command = loadgen(&["run", "--rate", "5", "--duration", "1s", "--target", &url]);
-    let output = command
-        .args(security)
-        .arg("--out")
-        .arg(out.path().join("run"))
-        .output();
+    let output = command.args(security).arg("--out").arg(out.path().join("run")).output();
     let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(5), "{said}");
@@ -186,10 +177,9 @@ async fn error_message(
 
 #[tokio::test]
 async fn a_certificate_of_another_authority_is_no_missing_node() {
-    for (scheme, before) in [
-        ("postgres", agree as fn(&mut TcpStream)),
-        ("galera", greet as fn(&mut TcpStream)),
-    ] {
+    for (scheme, before) in
+        [("postgres", agree as fn(&mut TcpStream)), ("galera", greet as fn(&mut TcpStream))]
+    {
         let ((config, _), (_, other)) = (certified(), certified());
         let security = ["--tls-ca", other.path().to_str().unwrap()];
         let said = error_message(scheme, &security, move |stream| {
@@ -200,10 +190,7 @@ async fn a_certificate_of_another_authority_is_no_missing_node() {
         });
         let said = said.await;
         assert!(said.contains("invalid peer certificate"), "{said}");
-        assert!(
-            said.contains("check --tls-ca") && said.contains("--tls-cert and --tls-key"),
-            "{said}"
-        );
+        assert!(said.contains("check --tls-ca") && said.contains("--tls-cert and --tls-key"), "{said}");
     }
 }
 
@@ -215,25 +202,11 @@ async fn the_authorities_of_psql_count() {
     thread::spawn(move || {
         let mut stream = listener.accept().unwrap().0;
         agree(&mut stream);
-        let _ = ServerConnection::new(Arc::new(config))
-            .unwrap()
-            .complete_io(&mut stream);
+        let _ = ServerConnection::new(Arc::new(config)).unwrap().complete_io(&mut stream);
     });
     let out = tempfile::tempdir().unwrap();
-    let mut command = loadgen(&[
-        "run",
-        "--rate",
-        "5",
-        "--duration",
-        "1s",
-        "--target",
-        &url,
-        "--out",
-    ]);
-    let output = command
-        .arg(out.path().join("run"))
-        .env("PGSSLROOTCERT", other.path())
-        .output();
+    let mut command = loadgen(&["run", "--rate", "5", "--duration", "1s", "--target", &url, "--out"]);
+    let output = command.arg(out.path().join("run")).env("PGSSLROOTCERT", other.path()).output();
     let said = String::from_utf8(timeout(TEST_TIMEOUT, output).await.unwrap().unwrap().stderr).unwrap();
     assert!(said.contains("invalid peer certificate"), "{said}");
 }

@@ -27,11 +27,7 @@ const SCAN: Method = Method::new("/raft.KeyValueService/Scan");
 const NOTHING: Method = Method::new("/raft.NoSuchService/Nothing");
 
 fn options() -> Options {
-    Options {
-        connect_timeout: TEST_TIMEOUT,
-        keep_alive: TEST_TIMEOUT,
-        waiting_max: 10_000,
-    }
+    Options { connect_timeout: TEST_TIMEOUT, keep_alive: TEST_TIMEOUT, waiting_max: 10_000 }
 }
 
 fn connection(address: &str) -> Connection {
@@ -52,11 +48,7 @@ async fn put(connection: &Connection, key: &str, value: &str) -> Result<Answer, 
 }
 
 fn put_request(key: &str, value: &str) -> PutRequest {
-    PutRequest {
-        key: key.into(),
-        value: value.into(),
-        session: None,
-    }
+    PutRequest { key: key.into(), value: value.into(), session: None }
 }
 
 fn submit_put(connection: &Connection, token: u64, completions: &Arc<Completions>) -> CallId {
@@ -95,25 +87,10 @@ async fn ten_thousand_calls_of_all_sizes_return_the_written_values() {
         let key = format!("k{}", token % KEYS);
         if token < KEYS {
             let request = put_request(&key, &value(token));
-            connection.submit(
-                PUT,
-                Some(TEST_TIMEOUT),
-                |out| request.encode_raw(out),
-                token,
-                &completions,
-            );
+            connection.submit(PUT, Some(TEST_TIMEOUT), |out| request.encode_raw(out), token, &completions);
         } else {
-            let request = GetRequest {
-                key,
-                ..Default::default()
-            };
-            connection.submit(
-                GET,
-                Some(TEST_TIMEOUT),
-                |out| request.encode_raw(out),
-                token,
-                &completions,
-            );
+            let request = GetRequest { key, ..Default::default() };
+            connection.submit(GET, Some(TEST_TIMEOUT), |out| request.encode_raw(out), token, &completions);
         }
     };
     let mut seen = HashMap::new();
@@ -131,11 +108,7 @@ async fn ten_thousand_calls_of_all_sizes_return_the_written_values() {
                     assert!(PutResponse::decode(body).unwrap().index > 0);
                 } else {
                     let read = GetResponse::decode(body).unwrap().value;
-                    assert!(
-                        read == value(token - KEYS),
-                        "call {token} read {} bytes",
-                        read.len()
-                    );
+                    assert!(read == value(token - KEYS), "call {token} read {} bytes", read.len());
                 }
                 assert!(seen.insert(token, ()).is_none(), "call {token} ended twice");
             }
@@ -156,10 +129,7 @@ async fn errors_arrive_with_their_message_and_metadata() {
     assert_eq!(status.message, "not the leader");
     assert_eq!(status.field(metadata::OUTCOME), Some(metadata::NOT_EXECUTED));
     assert_eq!(status.field(metadata::LEADER_ID), Some("n0"));
-    assert_eq!(
-        status.field(metadata::LEADER_ADDRESS),
-        Some(stub.endpoints()[0].as_str())
-    );
+    assert_eq!(status.field(metadata::LEADER_ADDRESS), Some(stub.endpoints()[0].as_str()));
     for method in [SCAN, NOTHING] {
         let Err(CallError::Status(status)) = leader.call(method, None, |_| ()).await else {
             panic!("{method:?} exists");
@@ -235,11 +205,7 @@ async fn calls_in_flight_complete_after_a_goaway() {
     submit_put(&connection, 2, &completions);
     let ended = next(&completions).await;
     assert_eq!((ended.len(), ended[0].token), (1, 2));
-    assert!(
-        is_not_sent(&ended[0].result),
-        "the server has stopped listening: {:?}",
-        ended[0].result
-    );
+    assert!(is_not_sent(&ended[0].result), "the server has stopped listening: {:?}", ended[0].result);
     stub.freeze(false);
     let ended = next(&completions).await;
     assert_eq!((ended.len(), ended[0].token), (1, 1));
@@ -288,10 +254,7 @@ async fn calls_without_a_listener_are_not_sent() {
 #[tokio::test]
 async fn a_silent_peer_times_out() {
     let (silent, address) = silent_address().await;
-    let options = Options {
-        keep_alive: Duration::from_millis(100),
-        ..options()
-    };
+    let options = Options { keep_alive: Duration::from_millis(100), ..options() };
     let connection = Connection::new(&address, options);
     let result = put(&connection, "k", "v").await;
     assert!(is_lost(&result), "{result:?}");
@@ -334,10 +297,7 @@ async fn answer_pings(listener: TcpListener) {
 #[tokio::test]
 async fn a_peer_that_answers_pings_does_not_time_out() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let options = Options {
-        keep_alive: Duration::from_millis(50),
-        ..options()
-    };
+    let options = Options { keep_alive: Duration::from_millis(50), ..options() };
     let connection = Connection::new(&listener.local_addr().unwrap().to_string(), options);
     let calls = async {
         loop {
@@ -359,10 +319,7 @@ async fn a_peer_with_another_protocol_is_detected() {
         let (mut socket, _) = listener.accept().await.unwrap();
         let mut greeting = [0; 24];
         socket.read_exact(&mut greeting).await.unwrap();
-        socket
-            .write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n")
-            .await
-            .unwrap();
+        socket.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.unwrap();
         socket
     });
     let result = put(&connection, "k", "v").await;
@@ -376,10 +333,7 @@ async fn a_peer_with_another_protocol_is_detected() {
 async fn an_idle_connection_survives_a_suspended_process() {
     let stub = Stub::start(1).await;
     let keep_alive = Duration::from_millis(500);
-    let options = Options {
-        keep_alive,
-        ..options()
-    };
+    let options = Options { keep_alive, ..options() };
     let connection = Connection::new(&stub.endpoints()[0], options);
     put(&connection, "k", "v").await.unwrap();
     // Client and server share this thread, so the sleep suspends both.
@@ -435,20 +389,13 @@ async fn calls_beyond_the_queue_limit_are_not_sent() {
     /// The default limit of concurrent streams for a client.
     const STREAMS: usize = 100;
     let (silent, address) = silent_address().await;
-    let options = Options {
-        waiting_max: 3,
-        ..options()
-    };
+    let options = Options { waiting_max: 3, ..options() };
     let connection = Connection::new(&address, options);
     let completions = Completions::new();
-    let calls: Vec<CallId> = (0..STREAMS as u64 + 5)
-        .map(|token| submit_put(&connection, token, &completions))
-        .collect();
+    let calls: Vec<CallId> =
+        (0..STREAMS as u64 + 5).map(|token| submit_put(&connection, token, &completions)).collect();
     let ended = next(&completions).await;
-    assert_eq!(
-        ended.iter().map(|ended| ended.token).collect::<Vec<_>>(),
-        [103, 104]
-    );
+    assert_eq!(ended.iter().map(|ended| ended.token).collect::<Vec<_>>(), [103, 104]);
     assert!(ended.iter().all(|ended| is_not_sent(&ended.result)));
     assert_eq!(calls[STREAMS + 4].cancel(), Cancelled::AlreadyDone);
     assert_eq!(calls[STREAMS].cancel(), Cancelled::NotSent);

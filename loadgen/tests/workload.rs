@@ -31,19 +31,10 @@ fn z(hits: u64, total: u64, share: f64) -> f64 {
 #[test]
 fn operations_depend_only_on_seed_and_number() {
     let seed = seed();
-    for choice in [
-        "uniform",
-        "zipfian",
-        "zipfian-ycsb",
-        "latest",
-        "hotspot:0.1/0.9",
-        "sequential",
-        "exponential",
-    ] {
-        let config = WorkloadConfig {
-            key_choice: choice.parse().unwrap(),
-            ..everything()
-        };
+    for choice in
+        ["uniform", "zipfian", "zipfian-ycsb", "latest", "hotspot:0.1/0.9", "sequential", "exponential"]
+    {
+        let config = WorkloadConfig { key_choice: choice.parse().unwrap(), ..everything() };
         let all = |seed: u64, numbers: &mut dyn Iterator<Item = u64>| -> BTreeMap<u64, _> {
             let workload = Workload::new(config.clone(), seed).unwrap();
             let about = numbers.map(|n| {
@@ -64,10 +55,7 @@ fn operations_depend_only_on_seed_and_number() {
 fn only_acknowledged_keys_are_read() {
     let seed = seed();
     for choice in ["latest", "exponential:90,0.2"] {
-        let mut config = WorkloadConfig {
-            keys: 20,
-            ..WorkloadConfig::default()
-        };
+        let mut config = WorkloadConfig { keys: 20, ..WorkloadConfig::default() };
         Preset::YcsbD.apply(&mut config);
         config.keys = 20;
         config.key_choice = choice.parse().unwrap();
@@ -99,20 +87,14 @@ fn only_acknowledged_keys_are_read() {
                 }
                 Some(position) => {
                     let key = inserts.key_at(position);
-                    assert!(
-                        acknowledged.contains(&key),
-                        "{choice}: operation {number} reads {key}"
-                    );
+                    assert!(acknowledged.contains(&key), "{choice}: operation {number} reads {key}");
                     newest_read = newest_read.max(key);
                     reads_of_inserted += u64::from(key >= 20);
                 }
             }
         }
         assert!(inserts.started() > 800, "{}", inserts.started());
-        assert!(
-            newest_read > 700 && reads_of_inserted > 10_000,
-            "{newest_read} {reads_of_inserted}"
-        );
+        assert!(newest_read > 700 && reads_of_inserted > 10_000, "{newest_read} {reads_of_inserted}");
     }
 }
 
@@ -134,10 +116,7 @@ fn presets_follow_their_mix() {
         }
     }
     let (put, range) = (preset(Preset::EtcdPut), preset(Preset::EtcdRange));
-    assert_eq!(
-        (put.operation(0, 0).key, put.operation(100_001, 0).key),
-        (Some(0), Some(1))
-    );
+    assert_eq!((put.operation(0, 0).key, put.operation(100_001, 0).key), (Some(0), Some(1)));
     assert_eq!((&*put.key(0), &*put.key(99_999)), ("k0000000", "k0099999"));
     assert!((0..1000).all(|number| range.operation(number, 0).key == Some(0)));
     let mut buffer = String::new();
@@ -155,10 +134,7 @@ fn scan_lengths_are_uniform_as_in_ycsb() {
     }
     assert_eq!(counts[0], 0);
     let expected = TOTAL as f64 / 100.0;
-    let statistic: f64 = counts[1..]
-        .iter()
-        .map(|seen| (*seen as f64 - expected).powi(2) / expected)
-        .sum();
+    let statistic: f64 = counts[1..].iter().map(|seen| (*seen as f64 - expected).powi(2) / expected).sum();
     // 99 degrees of freedom: mean 99, standard deviation 14.1.
     assert!((30.0..170.0).contains(&statistic), "{statistic}");
 }
@@ -196,11 +172,7 @@ fn all_written_values_and_names_are_unique() {
 
 #[test]
 fn inserted_keys_have_the_same_format() {
-    let config = WorkloadConfig {
-        key_size: Some(12),
-        key_prefix: "user-".into(),
-        ..everything()
-    };
+    let config = WorkloadConfig { key_size: Some(12), key_prefix: "user-".into(), ..everything() };
     let workload = Workload::new(config, 1).unwrap();
     assert_eq!(&*workload.key(3), "user-0000003");
     assert_eq!(&*workload.key(workload.insert_key(0)), "user-0000050");
@@ -211,10 +183,8 @@ fn inserted_keys_have_the_same_format() {
 
 #[test]
 fn a_configuration_is_recorded_in_its_input_format() {
-    let mut config = WorkloadConfig {
-        value_size: "lognormal:256,1.0".parse().unwrap(),
-        ..WorkloadConfig::default()
-    };
+    let mut config =
+        WorkloadConfig { value_size: "lognormal:256,1.0".parse().unwrap(), ..WorkloadConfig::default() };
     let json = serde_json::to_value(&config).unwrap();
     assert_eq!(
         json,

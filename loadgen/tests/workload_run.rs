@@ -18,9 +18,7 @@ async fn inserted_keys_are_read_only_after_their_acknowledgement() {
     let workload = Workload::new(config.workload.clone(), config.seed).unwrap();
     let client = stub.client();
     for (key, value) in workload.records() {
-        let result = client
-            .execute(&Call::Put { key, value }, Instant::now() + TEST_TIMEOUT)
-            .await;
+        let result = client.execute(&Call::Put { key, value }, Instant::now() + TEST_TIMEOUT).await;
         assert!(result.is_ok());
     }
     stub.set(Fault::UnknownEvery(7));
@@ -40,11 +38,7 @@ async fn inserted_keys_are_read_only_after_their_acknowledgement() {
                 acknowledged.insert(event.key.clone());
             }
             (Function::Read, EventKind::Invoke) => {
-                assert!(
-                    acknowledged.contains(&event.key),
-                    "{} is read too early",
-                    event.key
-                );
+                assert!(acknowledged.contains(&event.key), "{} is read too early", event.key);
                 reads_of_inserted += u64::from(inserted.contains(&event.key));
             }
             (Function::Read, EventKind::Ok) => assert_ne!(event.value, Value::Absent, "{}", event.key),
@@ -75,12 +69,7 @@ async fn a_swap_of_an_inserted_key_expects_the_last_seen_value() {
         let new = match &event.value {
             Value::One(new) => new,
             Value::Pair(expected, Some(new)) => {
-                assert_eq!(
-                    held.get(&*event.key).cloned().flatten(),
-                    *expected,
-                    "{}",
-                    event.key
-                );
+                assert_eq!(held.get(&*event.key).cloned().flatten(), *expected, "{}", event.key);
                 swaps_of_inserted += u64::from(event.key != "k0");
                 new
             }
@@ -89,10 +78,5 @@ async fn a_swap_of_an_inserted_key_expects_the_last_seen_value() {
         held.insert(&event.key, Some(new.clone()));
     }
     assert!(swaps_of_inserted > 0);
-    assert!(
-        outcome
-            .history
-            .iter()
-            .all(|event| event.error.as_deref() != Some("mismatch"))
-    );
+    assert!(outcome.history.iter().all(|event| event.error.as_deref() != Some("mismatch")));
 }

@@ -20,9 +20,7 @@ fn top_modules_have_no_cycle_of_imports() {
         let root = read(Path::new(package).join("src/lib.rs"));
         // Tests may look at everything.
         if root.contains(&format!("#[cfg(test)]\nmod {top};"))
-            || within
-                .split('/')
-                .any(|part| ["tests", "tests.rs"].contains(&part))
+            || within.split('/').any(|part| ["tests", "tests.rs"].contains(&part))
         {
             continue;
         }
@@ -31,28 +29,14 @@ fn top_modules_have_no_cycle_of_imports() {
         }
     }
     assert!(imports.len() > 100, "imports are not found: {imports:?}");
-    assert!(
-        imports
-            .iter()
-            .any(|(from, _)| from.starts_with("chaos/checker::"))
-    );
+    assert!(imports.iter().any(|(from, _)| from.starts_with("chaos/checker::")));
     let found = in_cycles(imports);
-    assert!(
-        found.is_empty(),
-        "{found:?}: put what they need into a module below them"
-    );
+    assert!(found.is_empty(), "{found:?}: put what they need into a module below them");
 }
 
 #[test]
 fn a_cycle_of_three_modules_is_found() {
-    let imports = [
-        ("main", "a"),
-        ("a", "b"),
-        ("b", "c"),
-        ("c", "a"),
-        ("c", "leaf"),
-        ("d", "d"),
-    ];
+    let imports = [("main", "a"), ("a", "b"), ("b", "c"), ("c", "a"), ("c", "leaf"), ("d", "d")];
     let imports = imports.map(|(from, to)| (from.to_owned(), to.to_owned()));
     let found = in_cycles(imports.clone().into());
     assert_eq!(found, imports[1..4].iter().cloned().collect());
@@ -106,24 +90,18 @@ fn imported(code: &str) -> BTreeSet<String> {
 fn faults_and_stores_are_known_to_their_own_folder_only() {
     // What a scenario is for that names no store. `Store::File` stands for all others.
     let usual = "Store::Raft";
-    for (folder, list) in [
-        ("chaos/harness/src/fault", "Fault::"),
-        ("chaos/harness/src/store", "Store::"),
-    ] {
+    for (folder, list) in [("chaos/harness/src/fault", "Fault::"), ("chaos/harness/src/store", "Store::")] {
         let kinds = files("rs").into_iter().filter(|path| path.starts_with(folder));
         assert!(kinds.count() > 1, "{folder} is elsewhere now");
         for path in files("rs") {
             if path.starts_with(folder) || !path.starts_with("chaos/harness/src") {
                 continue;
             }
-            let code = without_tests(&read(&path))
-                .replace(usual, "")
-                .replace("Store::File", "");
+            let code = without_tests(&read(&path)).replace(usual, "").replace("Store::File", "");
             let named = code.split(list).skip(1);
             let named = named.filter(|rest| rest.starts_with(|letter: char| letter.is_ascii_uppercase()));
-            let named: Vec<&str> = named
-                .map(|rest| rest.split(|c: char| !c.is_alphanumeric()).next().unwrap())
-                .collect();
+            let named: Vec<&str> =
+                named.map(|rest| rest.split(|c: char| !c.is_alphanumeric()).next().unwrap()).collect();
             assert!(named.is_empty(), "{} knows {named:?}", path.display());
         }
     }
@@ -142,13 +120,8 @@ fn files_naming(words: &[&str]) -> Vec<String> {
 #[test]
 fn no_check_sees_a_fault() {
     let of_checks = ["verdict/", "workloads/", "analysis/history/"];
-    let mut seeing = files_naming(&[
-        "FaultWindow",
-        "FaultEffect",
-        "PlannedFault",
-        "record.windows",
-        "record.plan",
-    ]);
+    let mut seeing =
+        files_naming(&["FaultWindow", "FaultEffect", "PlannedFault", "record.windows", "record.plan"]);
     seeing.retain(|name| of_checks.iter().any(|folder| name.starts_with(folder)));
     // These store the faults, make the timeline of them, or judge whether they have worked.
     let of_faults = [
@@ -161,11 +134,7 @@ fn no_check_sees_a_fault() {
         "run_record",
         "validity",
     ];
-    assert_eq!(
-        seeing,
-        of_faults.map(|file| format!("verdict/{file}.rs")),
-        "ask the `Timeline`"
-    );
+    assert_eq!(seeing, of_faults.map(|file| format!("verdict/{file}.rs")), "ask the `Timeline`");
 }
 
 #[test]
@@ -182,35 +151,19 @@ fn few_files_know_a_workload() {
     ] {
         let mut others = files_naming(words);
         others.retain(|name| !name.starts_with("workloads/"));
-        assert!(
-            (1..=6).contains(&others.len()),
-            "ask the list of workloads: {others:?}"
-        );
+        assert!((1..=6).contains(&others.len()), "ask the list of workloads: {others:?}");
     }
 }
 
 /// A copy of a built-in store's file is judged like the original.
 #[test]
 fn no_verdict_depends_on_who_wrote_the_store_file() {
-    for folder in [
-        "analysis",
-        "fault",
-        "runner/drive",
-        "testbed",
-        "verdict",
-        "workloads",
-    ] {
+    for folder in ["analysis", "fault", "runner/drive", "testbed", "verdict", "workloads"] {
         let folder = Path::new("chaos/harness/src").join(folder);
-        assert!(
-            root().join(&folder).is_dir(),
-            "{} is elsewhere now",
-            folder.display()
-        );
+        assert!(root().join(&folder).is_dir(), "{} is elsewhere now", folder.display());
         for path in files("rs").into_iter().filter(|path| path.starts_with(&folder)) {
             let code = without_tests(&read(&path));
-            let asks = ["user_file", "is_built_in", "builtin::has"]
-                .iter()
-                .any(|way| code.contains(way));
+            let asks = ["user_file", "is_built_in", "builtin::has"].iter().any(|way| code.contains(way));
             assert!(!asks, "{}: decide by a field of the store file", path.display());
         }
     }

@@ -22,9 +22,8 @@ fn read(path: impl AsRef<Path>) -> String {
 /// All files below the directories of the repository with this ending.
 fn files(ending: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders: Vec<PathBuf> = [".github", "proto", "server", "loadgen", "chaos", "reports"]
-        .map(PathBuf::from)
-        .into();
+    let mut folders: Vec<PathBuf> =
+        [".github", "proto", "server", "loadgen", "chaos", "reports"].map(PathBuf::from).into();
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(root().join(&folder)).unwrap() {
             let path = folder.join(entry.unwrap().file_name());
@@ -70,10 +69,7 @@ fn the_top_level_holds_nothing_else() {
     ];
     for entry in fs::read_dir(root()).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
-        assert!(
-            allowed.contains(&name.as_str()),
-            "{name} does not belong at the top level"
-        );
+        assert!(allowed.contains(&name.as_str()), "{name} does not belong at the top level");
     }
 }
 
@@ -90,9 +86,7 @@ const PARTS_OF_STEPS: [&str; 2] = ["cargo test -p checker", "chaos run --gallery
 #[test]
 fn every_command_in_the_manuals_is_run_by_a_tier() {
     let scripts = TIERS.map(read).concat();
-    let commands = scripts
-        .lines()
-        .map(|line| line.trim_start().trim_start_matches("check "));
+    let commands = scripts.lines().map(|line| line.trim_start().trim_start_matches("check "));
     let commands: Vec<&str> = commands.chain(PARTS_OF_STEPS).collect();
     let mut count = 0;
     for manual in manuals() {
@@ -118,17 +112,12 @@ fn every_step_of_a_tier_is_listed_and_documented() {
     let manual = read(".github/CONTRIBUTING.md");
     for tier in TIERS {
         let script = read(tier);
-        let defined = script
-            .lines()
-            .filter_map(|line| line.strip_prefix("step_")?.strip_suffix("() {"));
+        let defined = script.lines().filter_map(|line| line.strip_prefix("step_")?.strip_suffix("() {"));
         let defined: Vec<String> = defined.map(|name| name.replace('_', "-")).collect();
         let listed = format!("run_steps '{}' \"$@\"\n", defined.join(" "));
         assert!(script.ends_with(&listed), "{tier} has to end with: {listed}");
         let documented = format!("| `{tier}` | `{}` |", defined.join("`, `"));
-        assert!(
-            manual.contains(&documented),
-            "CONTRIBUTING.md lacks: {documented}"
-        );
+        assert!(manual.contains(&documented), "CONTRIBUTING.md lacks: {documented}");
     }
 }
 
@@ -141,10 +130,7 @@ fn no_check_of_a_tier_is_unable_to_fail() {
                 || (line.contains(" && ") && !line.starts_with('('))
                 || line.contains("|| true")
                 || line.contains("$?");
-            assert!(
-                !is_toothless,
-                "{tier}: use `check`, `lacks` or `exits_with`: {line}"
-            );
+            assert!(!is_toothless, "{tier}: use `check`, `lacks` or `exits_with`: {line}");
         }
     }
 }
@@ -153,16 +139,9 @@ fn no_check_of_a_tier_is_unable_to_fail() {
 fn only_the_testkit_reads_seeds() {
     // Put together here, so that this file does not find itself.
     let variable = ["\"WHITEWATER", "_SEED"].concat();
-    for path in files("rs")
-        .into_iter()
-        .filter(|path| !path.starts_with("proto/testkit"))
-    {
+    for path in files("rs").into_iter().filter(|path| !path.starts_with("proto/testkit")) {
         let text = read(&path);
-        assert!(
-            !text.contains(&variable),
-            "{}: use `testkit::seed`",
-            path.display()
-        );
+        assert!(!text.contains(&variable), "{}: use `testkit::seed`", path.display());
         assert!(
             text.matches(&["proptest", "!"].concat()).count() <= text.matches("testkit::properties(").count(),
             "{}: configure each property test with `testkit::properties`",
@@ -203,11 +182,7 @@ fn links_in_the_manuals_lead_somewhere() {
         for (file, heading) in links(&manual) {
             let exists = root().join(&file).exists();
             if !exists || !(heading.is_empty() || anchors(&read(&file)).contains(&heading)) {
-                broken.push(format!(
-                    "{} links to {}#{heading}",
-                    manual.display(),
-                    file.display()
-                ));
+                broken.push(format!("{} links to {}#{heading}", manual.display(), file.display()));
             }
         }
     }
@@ -218,13 +193,9 @@ fn links_in_the_manuals_lead_somewhere() {
 fn every_page_is_within_two_clicks_of_the_readme() {
     let mut reached = BTreeSet::from([PathBuf::from("README.md")]);
     for _ in 0..2 {
-        let pages = reached
-            .iter()
-            .filter(|file| file.extension().is_some_and(|ending| ending == "md"));
-        let linked: Vec<_> = pages
-            .filter(|page| root().join(page).exists())
-            .flat_map(|page| links(page))
-            .collect();
+        let pages = reached.iter().filter(|file| file.extension().is_some_and(|ending| ending == "md"));
+        let linked: Vec<_> =
+            pages.filter(|page| root().join(page).exists()).flat_map(|page| links(page)).collect();
         reached.extend(linked.into_iter().map(|(file, _)| file));
     }
     let hidden: Vec<PathBuf> = manuals().filter(|page| !reached.contains(page)).collect();
@@ -235,14 +206,10 @@ fn every_page_is_within_two_clicks_of_the_readme() {
 fn anchors(text: &str) -> Vec<String> {
     // Comments in code begin like headings.
     let prose = text.split("```").step_by(2);
-    let headings = prose
-        .flat_map(str::lines)
-        .filter_map(|line| line.strip_prefix('#'));
+    let headings = prose.flat_map(str::lines).filter_map(|line| line.strip_prefix('#'));
     let names = headings.map(|heading| heading.trim_start_matches('#').trim().to_lowercase());
     let is_kept = |letter: &char| letter.is_alphanumeric() || "-_".contains(*letter);
-    names
-        .map(|name| name.replace(' ', "-").chars().filter(is_kept).collect())
-        .collect()
+    names.map(|name| name.replace(' ', "-").chars().filter(is_kept).collect()).collect()
 }
 
 #[test]
@@ -253,12 +220,7 @@ fn nothing_is_left_to_do() {
         let text = read(&path);
         for (number, line) in text.lines().enumerate() {
             for marker in &markers {
-                assert!(
-                    !line.contains(marker.as_str()),
-                    "{}:{}: {marker}",
-                    path.display(),
-                    number + 1
-                );
+                assert!(!line.contains(marker.as_str()), "{}:{}: {marker}", path.display(), number + 1);
             }
         }
     }
@@ -301,28 +263,19 @@ const TRACER: &str = "chaos/tracer";
 #[test]
 fn no_crate_opts_out_of_the_lints() {
     // The fuzzer is a workspace of its own.
-    for manifest in files("toml")
-        .into_iter()
-        .filter(|path| !path.starts_with("server/fuzz") && !path.starts_with(TRACER))
+    for manifest in
+        files("toml").into_iter().filter(|path| !path.starts_with("server/fuzz") && !path.starts_with(TRACER))
     {
-        assert!(
-            read(&manifest).contains("[lints]\nworkspace = true"),
-            "{}",
-            manifest.display()
-        );
+        assert!(read(&manifest).contains("[lints]\nworkspace = true"), "{}", manifest.display());
     }
     assert!(read("Cargo.toml").contains("unsafe_code = \"forbid\""));
-    let workspace = read("Cargo.toml")
-        .replace("[workspace.lints", "[lints")
-        .replace("\"forbid\"", "\"deny\"");
+    let workspace =
+        read("Cargo.toml").replace("[workspace.lints", "[lints").replace("\"forbid\"", "\"deny\"");
     let lints = workspace.lines().skip_while(|line| *line != "[lints.rust]");
-    let lints = lints
-        .filter(|line| !line.starts_with('#'))
-        .take_while(|line| !line.starts_with("[profile"));
+    let lints = lints.filter(|line| !line.starts_with('#')).take_while(|line| !line.starts_with("[profile"));
     let own = read(Path::new(TRACER).join("Cargo.toml"));
     assert!(
-        own.trim_end()
-            .ends_with(Vec::from_iter(lints).join("\n").trim_end()),
+        own.trim_end().ends_with(Vec::from_iter(lints).join("\n").trim_end()),
         "the tracer has other lints than the workspace"
     );
 }
@@ -332,26 +285,12 @@ fn the_tracer_has_four_uses_of_unsafe_code_and_explains_them() {
     let mut uses = Vec::new();
     for path in files("rs").into_iter().filter(|path| path.starts_with(TRACER)) {
         let (text, name) = (read(&path), path.file_name().unwrap().display());
-        assert_eq!(
-            text.matches("unsafe_code").count(),
-            text.matches("// SAFETY: ").count(),
-            "{name}"
-        );
-        let found = ["unsafe ", "unsafe(", "asm!"]
-            .into_iter()
-            .flat_map(|word| text.matches(word));
+        assert_eq!(text.matches("unsafe_code").count(), text.matches("// SAFETY: ").count(), "{name}");
+        let found = ["unsafe ", "unsafe(", "asm!"].into_iter().flat_map(|word| text.matches(word));
         uses.extend(found.map(|word| format!("{name}: {}", word.trim())));
     }
     uses.sort();
-    assert_eq!(
-        uses,
-        [
-            "aarch64.rs: unsafe",
-            "thread.rs: unsafe",
-            "vdso.rs: asm!",
-            "vdso.rs: unsafe"
-        ]
-    );
+    assert_eq!(uses, ["aarch64.rs: unsafe", "thread.rs: unsafe", "vdso.rs: asm!", "vdso.rs: unsafe"]);
 }
 
 #[test]
@@ -378,16 +317,8 @@ fn programs_print_through_edges() {
         }
         let code: String = without_tests(&read(&path)).split_whitespace().collect();
         let code = code.replace("std::", "");
-        for way in [
-            "print!(",
-            "println!(",
-            "writeln!(io::stderr()",
-            "io::stderr().write",
-        ] {
-            assert!(
-                !code.contains(way),
-                "{name} has {way}: use `edges::say!` or `edges::streams::print`"
-            );
+        for way in ["print!(", "println!(", "writeln!(io::stderr()", "io::stderr().write"] {
+            assert!(!code.contains(way), "{name} has {way}: use `edges::say!` or `edges::streams::print`");
         }
     }
 }
@@ -406,11 +337,7 @@ fn the_checker_builds_at_most_26_crates() {
     assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
     let tree = String::from_utf8(tree.stdout).unwrap();
     let crates: BTreeSet<&str> = tree.lines().filter_map(|line| line.split(" (").next()).collect();
-    assert!(
-        (2..=26).contains(&crates.len()),
-        "{} crates: {crates:?}",
-        crates.len()
-    );
+    assert!((2..=26).contains(&crates.len()), "{} crates: {crates:?}", crates.len());
 }
 
 /// A source file without comments and without the tests at its end.
@@ -419,11 +346,7 @@ fn without_tests(text: &str) -> String {
     let mut lines = text.lines().peekable();
     while let Some(line) = lines.next() {
         let of_tests = line.starts_with("#[cfg(test)]") || line.starts_with("#[cfg(all(test");
-        if of_tests
-            && lines
-                .peek()
-                .is_some_and(|next| next.starts_with("mod ") && next.ends_with('{'))
-        {
+        if of_tests && lines.peek().is_some_and(|next| next.starts_with("mod ") && next.ends_with('{')) {
             break;
         }
         code += line.split("//").next().unwrap();
@@ -442,11 +365,7 @@ fn pages_for_users_name_no_release_by_its_hash() {
     for page in manuals().filter(|page| !may_have_hashes(page)) {
         let text = read(&page);
         for hash in ["6301846", "002c904", "f5b1e0a", "d67d1d0"] {
-            assert!(
-                !text.contains(hash),
-                "{}: name the version instead of {hash}",
-                page.display()
-            );
+            assert!(!text.contains(hash), "{}: name the version instead of {hash}", page.display());
         }
     }
 }

@@ -7,22 +7,12 @@ use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 
 #[test]
 fn every_service_and_field_is_as_it_was_listed() {
-    let lines = include_str!("wire.txt")
-        .lines()
-        .filter(|line| !line.starts_with('#'));
+    let lines = include_str!("wire.txt").lines().filter(|line| !line.starts_with('#'));
     let (listed, present) = (BTreeSet::from_iter(lines.map(str::to_owned)), present());
     let lines =
         |these: &BTreeSet<String>, others| Vec::from_iter(these.difference(others).cloned()).join("\n");
-    assert!(
-        listed.is_subset(&present),
-        "these are gone or changed:\n{}",
-        lines(&listed, &present)
-    );
-    assert!(
-        present.is_subset(&listed),
-        "add these to proto/tests/wire.txt:\n{}",
-        lines(&present, &listed)
-    );
+    assert!(listed.is_subset(&present), "these are gone or changed:\n{}", lines(&listed, &present));
+    assert!(present.is_subset(&listed), "add these to proto/tests/wire.txt:\n{}", lines(&present, &listed));
 }
 
 fn present() -> BTreeSet<String> {
@@ -58,12 +48,7 @@ fn add_types(
 ) {
     for one in enums {
         for value in &one.value {
-            lines.insert(format!(
-                "{scope}.{}.{} = {}",
-                one.name(),
-                value.name(),
-                value.number()
-            ));
+            lines.insert(format!("{scope}.{}.{} = {}", one.name(), value.name(), value.number()));
         }
     }
     for message in messages {
@@ -71,19 +56,10 @@ fn add_types(
         lines.insert(format!("{name} message"));
         for field in &message.field {
             let label = keyword(field.label().as_str_name());
-            let kind = field
-                .type_name
-                .clone()
-                .unwrap_or_else(|| keyword(field.r#type().as_str_name()));
-            let oneof = field
-                .oneof_index
-                .map(|index| message.oneof_decl[index as usize].name());
+            let kind = field.type_name.clone().unwrap_or_else(|| keyword(field.r#type().as_str_name()));
+            let oneof = field.oneof_index.map(|index| message.oneof_decl[index as usize].name());
             let oneof = oneof.map(|oneof| format!(" in {oneof}")).unwrap_or_default();
-            lines.insert(format!(
-                "{name}.{} = {}: {label} {kind}{oneof}",
-                field.name(),
-                field.number()
-            ));
+            lines.insert(format!("{name}.{} = {}: {label} {kind}{oneof}", field.name(), field.number()));
         }
         add_types(&name, &message.nested_type, &message.enum_type, lines);
     }

@@ -1,10 +1,6 @@
 //! How long a page takes: ten minutes of run, 100,000 operations, sixty faults.
 
-#[allow(
-    dead_code,
-    clippy::unwrap_used,
-    reason = "written for tests, which use all of it"
-)]
+#[allow(dead_code, clippy::unwrap_used, reason = "written for tests, which use all of it")]
 #[path = "../tests/common/mod.rs"]
 mod common;
 

@@ -50,17 +50,11 @@ pub fn private_directory() -> Result<tempfile::TempDir, RecordError> {
     let mut builder = tempfile::Builder::new();
     #[cfg(unix)]
     builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-    builder
-        .prefix("whitewater-")
-        .tempdir()
-        .map_err(io_error("create a directory in", &std::env::temp_dir()))
+    builder.prefix("whitewater-").tempdir().map_err(io_error("create a directory in", &std::env::temp_dir()))
 }
 
 fn refusal(archive: &Path, why: &str) -> RecordError {
-    RecordError::Archive {
-        path: archive.to_owned(),
-        why: why.to_owned(),
-    }
+    RecordError::Archive { path: archive.to_owned(), why: why.to_owned() }
 }
 
 fn unpack(path: &Path, directory: &Path) -> Result<(), RecordError> {
@@ -107,9 +101,7 @@ fn unpack(path: &Path, directory: &Path) -> Result<(), RecordError> {
 
 /// The path of an entry below the one directory of its archive.
 fn name_in_run(entry: &Path) -> Option<PathBuf> {
-    let is_plain = entry
-        .components()
-        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+    let is_plain = entry.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
     let name: PathBuf = entry.components().skip(1).collect();
     (is_plain && name.file_name().is_some()).then_some(name)
 }

@@ -26,11 +26,7 @@ impl ColorMode {
     /// Colours a finished summary by the beginnings of its lines, if standard output is to have colours. Methods such as
     /// [`JudgedRun::summary_in`](crate::JudgedRun::summary_in) know the colour of each line instead.
     pub fn paint(self, summary: String) -> String {
-        if self.on_stdout() {
-            coloured(&summary)
-        } else {
-            summary
-        }
+        if self.on_stdout() { coloured(&summary) } else { summary }
     }
 
     /// Joins lines, in their colours if standard output is to have them, and without the control characters that text from a record
@@ -101,19 +97,11 @@ impl Line {
 
     /// An indented line with a faint label.
     pub(crate) fn faint(label: &str, after: &str) -> Line {
-        Line {
-            style: Some(FAINT.to_owned()),
-            ..Line::marked("  ", label, Tone::Neutral, after)
-        }
+        Line { style: Some(FAINT.to_owned()), ..Line::marked("  ", label, Tone::Neutral, after) }
     }
 
     fn text(&self, is_coloured: bool) -> String {
-        let Line {
-            before,
-            word,
-            after,
-            style,
-        } = self;
+        let Line { before, word, after, style } = self;
         match style {
             Some(style) if is_coloured => {
                 let [before, word, after] = [before.as_str(), word.as_str(), after.trim_end()].map(printable);
@@ -126,10 +114,7 @@ impl Line {
 
 impl From<String> for Line {
     fn from(before: String) -> Line {
-        Line {
-            before,
-            ..Line::default()
-        }
+        Line { before, ..Line::default() }
     }
 }
 
@@ -199,16 +184,11 @@ mod tests {
     fn colouring_keeps_the_text() {
         let plain = "LIVENESS VIOLATION  no write\n  pass         lost_writes: none\n  #1 kill: NO EFFECT SHOWN (x)\n  load: 3\n";
         let text = coloured(plain);
-        assert!(
-            text.starts_with("\x1b[1;31mLIVENESS VIOLATION\x1b[0m  no write"),
-            "{text:?}"
-        );
+        assert!(text.starts_with("\x1b[1;31mLIVENESS VIOLATION\x1b[0m  no write"), "{text:?}");
         let mut stripped = String::new();
         for part in text.split('\x1b') {
-            stripped += part
-                .strip_prefix('[')
-                .and_then(|rest| rest.split_once('m'))
-                .map_or(part, |(_, rest)| rest);
+            stripped +=
+                part.strip_prefix('[').and_then(|rest| rest.split_once('m')).map_or(part, |(_, rest)| rest);
         }
         assert_eq!(stripped, plain);
     }

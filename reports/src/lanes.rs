@@ -41,17 +41,12 @@ fn fault_rows_up_to(rows_max: usize, faults: &[FaultWindow]) -> (Vec<FaultRow<'_
         for number in of_kind {
             let fits = |row: &FaultRow<'_>| {
                 let last = row.faults.last().map(|last| &faults[*last]);
-                last.and_then(|last| last.healed)
-                    .is_some_and(|healed| healed <= faults[number].injecting)
+                last.and_then(|last| last.healed).is_some_and(|healed| healed <= faults[number].injecting)
             };
             if let Some(row) = rows[first..].iter_mut().find(|row| fits(row)) {
                 row.faults.push(number);
             } else if rows.len() < rows_max {
-                rows.push(FaultRow {
-                    kind,
-                    first_of_kind: rows.len() == first,
-                    faults: vec![number],
-                });
+                rows.push(FaultRow { kind, first_of_kind: rows.len() == first, faults: vec![number] });
             } else {
                 hidden += 1;
             }
@@ -79,12 +74,7 @@ pub(crate) fn role_segments(samples: &[NodeSample], known: &[NodeInfo]) -> Vec<(
         return Vec::new();
     }
     let mut order: Vec<&str> = known.iter().map(|node| node.id.as_str()).collect();
-    order.extend(
-        by_node
-            .keys()
-            .copied()
-            .filter(|node| !known.iter().any(|k| k.id == *node)),
-    );
+    order.extend(by_node.keys().copied().filter(|node| !known.iter().any(|k| k.id == *node)));
     let all = order.into_iter().map(|node| {
         let mut samples = by_node.remove(node).unwrap_or_default();
         samples.sort_by_key(|s| s.time);
@@ -95,10 +85,7 @@ pub(crate) fn role_segments(samples: &[NodeSample], known: &[NodeInfo]) -> Vec<(
 
 fn segments(samples: &[&NodeSample]) -> Vec<Segment> {
     // A sample is valid until the next one, but for at most five times the median sampling interval.
-    let mut gaps: Vec<Nanos> = samples
-        .windows(2)
-        .map(|pair| pair[1].time - pair[0].time)
-        .collect();
+    let mut gaps: Vec<Nanos> = samples.windows(2).map(|pair| pair[1].time - pair[0].time).collect();
     gaps.sort_unstable();
     let median_gap = gaps.get(gaps.len() / 2).copied().unwrap_or(0);
     let mut segments: Vec<Segment> = Vec::new();
@@ -132,10 +119,7 @@ mod tests {
     use super::*;
 
     fn sample(time: Nanos, role: Role, term: u64) -> NodeSample {
-        NodeSample {
-            term,
-            ..NodeSample::bare("n1", time, role)
-        }
+        NodeSample { term, ..NodeSample::bare("n1", time, role) }
     }
 
     #[test]
@@ -175,18 +159,9 @@ mod tests {
             fault("latency", 5, Some(6)),
         ];
         let (rows, hidden) = fault_rows(&faults);
-        let shape: Vec<(&str, bool, Vec<usize>)> = rows
-            .into_iter()
-            .map(|r| (r.kind, r.first_of_kind, r.faults))
-            .collect();
-        assert_eq!(
-            shape,
-            [
-                ("kill", true, vec![0, 1]),
-                ("kill", false, vec![2]),
-                ("latency", true, vec![3])
-            ]
-        );
+        let shape: Vec<(&str, bool, Vec<usize>)> =
+            rows.into_iter().map(|r| (r.kind, r.first_of_kind, r.faults)).collect();
+        assert_eq!(shape, [("kill", true, vec![0, 1]), ("kill", false, vec![2]), ("latency", true, vec![3])]);
         assert_eq!(hidden, 0);
     }
 }

@@ -39,10 +39,7 @@ impl Manual {
                 let created = std::fs::create_dir_all(folder);
                 let written = created.and_then(|()| clap_mangen::generate_to(command, folder));
                 written.map_err(|error| {
-                    io::Error::new(
-                        error.kind(),
-                        format!("cannot write to {}: {error}", folder.display()),
-                    )
+                    io::Error::new(error.kind(), format!("cannot write to {}: {error}", folder.display()))
                 })
             }
         }

@@ -41,10 +41,7 @@ pub enum PeriodKind {
 impl FindingPeriods {
     /// Adds a period to those of a check.
     pub fn add(&mut self, check: &str, kind: PeriodKind, from: Nanos, until: Nanos) {
-        self.checks
-            .entry(check.to_owned())
-            .or_default()
-            .push(Period { kind, from, until });
+        self.checks.entry(check.to_owned()).or_default().push(Period { kind, from, until });
     }
 
     /// Writes the file, unless there are no periods.
@@ -53,9 +50,7 @@ impl FindingPeriods {
             return Ok(());
         }
         let document = serde_json::json!({ "schema": SCHEMA, "checks": self.checks });
-        folder
-            .write_file(FILE, format!("{document}\n").as_bytes())
-            .map(drop)
+        folder.write_file(FILE, format!("{document}\n").as_bytes()).map(drop)
     }
 
     /// `None` if the file is missing, damaged or of another version. The page then names the findings that it cannot mark.

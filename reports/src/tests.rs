@@ -27,10 +27,7 @@ fn recorded_run(path: &Path) -> RunFolder {
     (1..=100_000).for_each(|n| latencies.record(n * 200));
     let all = latencies.percentiles_with_intervals(1.0);
     let operation = OperationLoad {
-        counts: Counts {
-            ok: 100_000,
-            ..Counts::default()
-        },
+        counts: Counts { ok: 100_000, ..Counts::default() },
         response: Some(all.clone()),
         service: Some(all.clone()),
         ..OperationLoad::default()
@@ -46,17 +43,10 @@ fn recorded_run(path: &Path) -> RunFolder {
             start: 0,
             end: 10 * SECOND,
             planned: 100_000,
-            counts: Counts {
-                ok: 100_000,
-                ..Counts::default()
-            },
+            counts: Counts { ok: 100_000, ..Counts::default() },
             latency: all,
         }],
-        phases: vec![LoadPhase {
-            name: "steady".into(),
-            start: 0,
-            end: 10 * SECOND,
-        }],
+        phases: vec![LoadPhase { name: "steady".into(), start: 0, end: 10 * SECOND }],
         client_cpu: Some(SECOND),
         retries: 70,
         verdict: LoadVerdict::Valid,
@@ -65,15 +55,8 @@ fn recorded_run(path: &Path) -> RunFolder {
     let folder = RunFolder::create(path).unwrap();
     folder.write_load(&load).unwrap();
     folder.write_timeline(&timeline()).unwrap();
-    let server = ProcessUse {
-        role: ProcessRole::Server,
-        cpu_us_per_ok: Some(20.0),
-        ..ProcessUse::default()
-    };
-    let resources = Resources {
-        processes: vec![server],
-        ..Resources::default()
-    };
+    let server = ProcessUse { role: ProcessRole::Server, cpu_us_per_ok: Some(20.0), ..ProcessUse::default() };
+    let resources = Resources { processes: vec![server], ..Resources::default() };
     folder.write_resources(&resources).unwrap();
     let mut log = LogWriter::begin(Vec::new(), std::time::SystemTime::UNIX_EPOCH, &[]).unwrap();
     let histogram = latencies.into_histogram();
@@ -104,10 +87,7 @@ fn timeline() -> Timeline {
             ..Recovery::default()
         },
     };
-    Timeline {
-        faults: vec![fault],
-        ..Timeline::default()
-    }
+    Timeline { faults: vec![fault], ..Timeline::default() }
 }
 
 /// The run in one output.
@@ -122,10 +102,7 @@ fn rendered(output: Output, folder: &RunFolder) -> String {
     };
     match output {
         // With faults, recovery times replace the median.
-        Output::Headline => run_markdown(&Run {
-            timeline: None,
-            ..run
-        }),
+        Output::Headline => run_markdown(&Run { timeline: None, ..run }),
         Output::List => crate::cli::list::list(folder.path().parent().unwrap(), false, None).unwrap(),
         Output::Page => render(&run, &Detail::read(folder, &run)),
         Output::Terminal => summary(&run),
@@ -212,10 +189,7 @@ fn outputs_do_not_blame_the_sample_for_what_an_older_record_lacks() {
     let text = rendered(Output::Terminal, &folder);
     assert!(text.contains("  p99 not recorded  "), "{text}");
     let text = brief_summary(&Run::read(&folder).unwrap(), &[]);
-    assert!(
-        text.contains("  n/a  ") && !text.contains("too few samples"),
-        "{text}"
-    );
+    assert!(text.contains("  n/a  ") && !text.contains("too few samples"), "{text}");
 }
 
 #[test]

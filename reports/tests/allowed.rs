@@ -16,18 +16,12 @@ const SOURCE: &str = "https://example.org/replication";
 /// Writes a run that has lost writes, as its manual allows.
 fn write_run(path: &Path) {
     let (original, folder) = (fixture("chaos-violation"), RunFolder::create(path).unwrap());
-    folder
-        .write_manifest(&original.read_manifest().unwrap().unwrap())
-        .unwrap();
+    folder.write_manifest(&original.read_manifest().unwrap().unwrap()).unwrap();
     let mut verdict = original.read_verdict().unwrap().unwrap();
     verdict.checks.truncate(1);
     verdict.checks[0].status = CheckStatus::NotPromised;
     (verdict.outcome, verdict.reason) = (Outcome::Pass, HEADLINE.to_owned());
-    let mut anomaly = Anomaly::new(
-        AnomalyKind::LostWrites,
-        (3579, 4219),
-        verdict.checks[0].witness.clone(),
-    );
+    let mut anomaly = Anomaly::new(AnomalyKind::LostWrites, (3579, 4219), verdict.checks[0].witness.clone());
     (anomaly.allowed, anomaly.checks) = (true, vec![verdict.checks[0].name.clone()]);
     anomaly.cause = Some("the failover from n1 to <n2>".to_owned());
     anomaly.guarantee = Some(Citation::new("a failover may lose writes", SOURCE));
@@ -36,11 +30,7 @@ fn write_run(path: &Path) {
 
 fn reports(folder: &Path, line: &str) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_reports"));
-    let output = command
-        .current_dir(folder)
-        .args(line.split(' '))
-        .output()
-        .unwrap();
+    let output = command.current_dir(folder).args(line.split(' ')).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
@@ -52,45 +42,20 @@ fn no_output_of_a_run_calls_it_a_pass() {
     write_run(&root.join("run"));
     let coloured = "\x1b[1;35mALLOWED ANOMALY";
     for (line, parts, green) in [
-        (
-            "show run --color always",
-            &[coloured, HEADLINE, "cause: ", SOURCE][..],
-            "PASS",
-        ),
-        (
-            "show run --markdown",
-            &[": allowed anomaly\n", HEADLINE, "| invoked |", SOURCE],
-            ": pass",
-        ),
+        ("show run --color always", &[coloured, HEADLINE, "cause: ", SOURCE][..], "PASS"),
+        ("show run --markdown", &[": allowed anomaly\n", HEADLINE, "| invoked |", SOURCE], ": pass"),
         ("list .", &["llowed anomaly"], "Pass"),
-        (
-            "export run --format junit",
-            &["<skipped message=\"ALLOWED ANOMALY: "],
-            "<failure",
-        ),
-        (
-            "export run --format html",
-            &["banner allowed", HEADLINE, "&lt;n2&gt;", SOURCE],
-            "banner good",
-        ),
+        ("export run --format junit", &["<skipped message=\"ALLOWED ANOMALY: "], "<failure"),
+        ("export run --format html", &["banner allowed", HEADLINE, "&lt;n2&gt;", SOURCE], "banner good"),
     ] {
         let text = reports(root, line);
-        assert!(
-            parts.iter().all(|part| text.contains(part)) && !text.contains(green),
-            "{line}: {text}"
-        );
+        assert!(parts.iter().all(|part| text.contains(part)) && !text.contains(green), "{line}: {text}");
     }
     let index = reports::render_index(&reports::index::Index::of(root), "runs");
     assert!(index.contains("badge allowed") && !index.contains("badge good"));
     let json: Value = serde_json::from_str(&reports(root, "show run --json")).unwrap();
-    assert_eq!(
-        (&json["outcome"], &json["exit_code"]),
-        (&"pass".into(), &0.into())
-    );
-    assert_eq!(
-        (&json["allowed_anomaly"], &json["anomalies"][0]["count"]),
-        (&true.into(), &3579.into())
-    );
+    assert_eq!((&json["outcome"], &json["exit_code"]), (&"pass".into(), &0.into()));
+    assert_eq!((&json["allowed_anomaly"], &json["anomalies"][0]["count"]), (&true.into(), &3579.into()));
 }
 
 #[test]
@@ -104,10 +69,7 @@ fn no_output_of_a_suite_counts_it_as_passed() {
         took: 1,
         outcome: Outcome::Pass,
         reason: HEADLINE.to_owned(),
-        findings: vec![Finding {
-            check: "lost_writes".to_owned(),
-            detail: HEADLINE.to_owned(),
-        }],
+        findings: vec![Finding { check: "lost_writes".to_owned(), detail: HEADLINE.to_owned() }],
     };
     let suite = Suite {
         runs: vec![run],
@@ -118,18 +80,13 @@ fn no_output_of_a_suite_counts_it_as_passed() {
         }],
         ..Suite::default()
     };
-    for (text, passed) in [
-        (reports::suite::table(&suite), " 0/1\n"),
-        (reports::suite::markdown(&suite), "| 0/1 |"),
-    ] {
+    for (text, passed) in
+        [(reports::suite::table(&suite), " 0/1\n"), (reports::suite::markdown(&suite), "| 0/1 |")]
+    {
         let parts = ["0 of 1 run passed, 1 allowed anomaly", passed, HEADLINE];
         assert!(parts.iter().all(|part| text.contains(part)), "{text}");
     }
-    assert!(
-        reports::suite::junit(&suite)
-            .unwrap()
-            .contains("<skipped message=\"ALLOWED ANOMALY: 3,579")
-    );
+    assert!(reports::suite::junit(&suite).unwrap().contains("<skipped message=\"ALLOWED ANOMALY: 3,579"));
     let json = serde_json::to_value(&suite).unwrap();
     assert_eq!(json["runs"][0]["allowed_anomaly"], true);
     assert_eq!(serde_json::from_value::<Suite>(json).unwrap(), suite);

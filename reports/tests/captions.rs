@@ -39,11 +39,7 @@ fn a_node_that_answers_again_has_restarted_only_as_another_process() {
             again(2 * SECOND),
             again(3 * SECOND),
         ];
-        assert_eq!(
-            page(&run).matches("class=\"restart").count(),
-            restarts,
-            "{incarnation}"
-        );
+        assert_eq!(page(&run).matches("class=\"restart").count(), restarts, "{incarnation}");
     }
 }
 
@@ -71,16 +67,9 @@ fn the_lowest_throughput_is_one_under_load() {
         load.phases = vec![LoadPhase {
             name: "steady".into(),
             start: 0,
-            end: if is_under_load {
-                last.end - (last.end - last.start) / 4
-            } else {
-                last.start
-            },
+            end: if is_under_load { last.end - (last.end - last.start) / 4 } else { last.start },
         }];
-        assert_eq!(
-            page(&run).contains(&format!("Lowest: {}", ::record::format::rate(0.0))),
-            is_under_load
-        );
+        assert_eq!(page(&run).contains(&format!("Lowest: {}", ::record::format::rate(0.0))), is_under_load);
     }
 }
 

@@ -8,10 +8,7 @@ use crate::several::copied;
 use reports::record::{FaultRuns, Outcome, Recoveries, ScenarioRuns, Suite};
 
 fn reports(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_reports"))
-        .args(arguments)
-        .output()
-        .unwrap()
+    Command::new(env!("CARGO_BIN_EXE_reports")).args(arguments).output().unwrap()
 }
 
 fn path(fixture_name: &str) -> String {
@@ -24,10 +21,7 @@ fn render_writes_the_page_and_prints_its_path() {
     let out = dir.path().join("page.html");
     let output = reports(&["render", &path("load"), "--out", out.to_str().unwrap()]);
     assert_eq!(output.status.code(), Some(0));
-    assert_eq!(
-        String::from_utf8(output.stdout).unwrap().trim_end(),
-        out.to_str().unwrap()
-    );
+    assert_eq!(String::from_utf8(output.stdout).unwrap().trim_end(), out.to_str().unwrap());
     assert!(fs::read_to_string(&out).unwrap().starts_with("<!DOCTYPE html>"));
 }
 
@@ -85,10 +79,7 @@ fn a_suite_is_shown_scenario_by_scenario() {
     let output = reports(&["show", dir.path().to_str().unwrap()]);
     assert_eq!(output.status.code(), Some(0));
     let text = String::from_utf8(output.stdout).unwrap();
-    assert!(
-        text.contains("2/2") && text.contains("kill leader at 5s"),
-        "{text}"
-    );
+    assert!(text.contains("2/2") && text.contains("kill leader at 5s"), "{text}");
     let output = reports(&["show", "--json", dir.path().to_str().unwrap()]);
     assert_eq!(serde_json::from_slice::<Suite>(&output.stdout).unwrap(), suite);
 }
@@ -99,19 +90,12 @@ fn a_path_without_a_run_is_a_usage_error() {
     let output = reports(&["show", dir.path().to_str().unwrap()]);
     assert_eq!(output.status.code(), Some(2));
     let message = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        message.starts_with("error: ") && message.contains("is not a run"),
-        "{message}"
-    );
+    assert!(message.starts_with("error: ") && message.contains("is not a run"), "{message}");
     assert_eq!(reports(&["render"]).status.code(), Some(2));
     fs::write(dir.path().join("manifest.json"), "{\"schema\": 99}").unwrap();
     let output = reports(&["show", dir.path().to_str().unwrap()]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(
-        String::from_utf8(output.stderr)
-            .unwrap()
-            .contains("schema version 99")
-    );
+    assert!(String::from_utf8(output.stderr).unwrap().contains("schema version 99"));
 }
 
 #[test]
@@ -162,25 +146,14 @@ fn an_index_lists_every_run_once_with_a_link() {
     let run = dir.path().join("suite/kill it/1");
     assert_eq!(reports(&["render", run.to_str().unwrap()]).status.code(), Some(0));
     let output = reports(&["index", dir.path().to_str().unwrap(), "--criterion", "nowhere"]);
-    assert_eq!(
-        output.status.code(),
-        Some(0),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
+    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     let page = fs::read_to_string(dir.path().join("index.html")).unwrap();
     assert_eq!(page.matches("data-words=").count(), 3);
     assert_eq!(page.matches(" href=").count(), 1);
     assert!(page.contains("href=\"./suite/kill%20it/1/report.html\""));
-    assert!(
-        page.contains("id=\"trends\""),
-        "two runs with the same name are a trend"
-    );
+    assert!(page.contains("id=\"trends\""), "two runs with the same name are a trend");
     let empty = tempfile::tempdir().unwrap();
-    assert_eq!(
-        reports(&["index", empty.path().to_str().unwrap()]).status.code(),
-        Some(2)
-    );
+    assert_eq!(reports(&["index", empty.path().to_str().unwrap()]).status.code(), Some(2));
 }
 
 #[test]
@@ -203,10 +176,7 @@ fn runs_with_different_conditions_are_not_compared() {
     assert_eq!(compare().status.code(), Some(0));
     assert!(page().contains("Not comparable") && page().contains("cores"));
     assert!(!page().contains("id=\"metrics\""));
-    assert_eq!(
-        reports(&["compare", base.to_str().unwrap()]).status.code(),
-        Some(2)
-    );
+    assert_eq!(reports(&["compare", base.to_str().unwrap()]).status.code(), Some(2));
 }
 
 #[test]
@@ -218,18 +188,12 @@ fn a_trace_contains_faults_nodes_and_every_operation() {
     let trace: serde_json::Value = serde_json::from_slice(&fs::read(&out).unwrap()).unwrap();
     let events = trace["traceEvents"].as_array().unwrap();
     let of = |group: u64, kind: &str| {
-        events
-            .iter()
-            .filter(|event| event["pid"] == group && event["ph"] == kind)
-            .count()
+        events.iter().filter(|event| event["pid"] == group && event["ph"] == kind).count()
     };
     assert_eq!(of(1, "X"), 2, "both faults");
     assert!(of(2, "X") > 2 && of(3, "C") > 2);
     assert_eq!(of(4, "X"), 10, "one for each invocation of the history");
-    assert!(
-        events.iter().all(|event| event["tid"] != 0),
-        "older viewers merge the rows 0 and 1"
-    );
+    assert!(events.iter().all(|event| event["tid"] != 0), "older viewers merge the rows 0 and 1");
 }
 
 #[test]
@@ -252,10 +216,7 @@ fn colours_man_pages_and_completions() {
     assert!(!shown("auto").contains('\u{1b}'), "a pipe is not a terminal");
     assert!(shown("always").starts_with("\u{1b}[1;32mVALID"));
     let dir = tempfile::tempdir().unwrap();
-    assert_eq!(
-        reports(&["man", dir.path().to_str().unwrap()]).status.code(),
-        Some(0)
-    );
+    assert_eq!(reports(&["man", dir.path().to_str().unwrap()]).status.code(), Some(0));
     assert!(dir.path().join("reports.1").is_file() && dir.path().join("reports-render.1").is_file());
     let completions = String::from_utf8(reports(&["completions", "bash"]).stdout).unwrap();
     assert!(completions.contains("complete") && completions.contains("--markdown"));

@@ -54,9 +54,7 @@ fn run_with(path: &Path, ending: &Ending) -> RunFolder {
         let verdict = json!({ "outcome": outcome, "reason": REASON, "checks": checks });
         fs::write(path.join("verdict.json"), verdict.to_string()).unwrap();
     } else {
-        changed(path, "manifest.json", |manifest| {
-            manifest["ending"] = json!(ending)
-        });
+        changed(path, "manifest.json", |manifest| manifest["ending"] = json!(ending));
     }
     let mut histogram = hdrhistogram::Histogram::new(3).unwrap();
     histogram.record(1_000_000).unwrap();
@@ -67,10 +65,7 @@ fn run_with(path: &Path, ending: &Ending) -> RunFolder {
 }
 
 fn exported(folder: &RunFolder, format: &dyn Format) -> Result<String, FormatError> {
-    let (run, mut text) = (
-        FinishedRun::read(folder.clone(), format, &Selection::default())?,
-        Vec::new(),
-    );
+    let (run, mut text) = (FinishedRun::read(folder.clone(), format, &Selection::default())?, Vec::new());
     format.write(&run, &mut text)?;
     Ok(String::from_utf8(text).unwrap())
 }
@@ -85,10 +80,7 @@ fn first_result(xml: &str) -> &'static str {
     match case.status {
         TestCaseStatus::Success { .. } => "success",
         TestCaseStatus::Skipped { .. } => "skipped",
-        TestCaseStatus::NonSuccess {
-            kind: NonSuccessKind::Failure,
-            ..
-        } => "failure",
+        TestCaseStatus::NonSuccess { kind: NonSuccessKind::Failure, .. } => "failure",
         TestCaseStatus::NonSuccess { .. } => "error",
     }
 }
@@ -140,21 +132,13 @@ fn every_format_says_every_ending_or_refuses_the_run() {
     }
     for (kind, exit_code, in_junit) in ENDINGS {
         let reason = REASON.to_owned();
-        let (ending, here) = (
-            Ending {
-                kind,
-                reason,
-                exit_code,
-            },
-            tempfile::tempdir().unwrap(),
-        );
+        let (ending, here) = (Ending { kind, reason, exit_code }, tempfile::tempdir().unwrap());
         let folder = run_with(here.path(), &ending);
         for format in FORMATS {
             match exported(&folder, *format) {
-                Ok(text) => assert!(
-                    says(format.name(), &text, &ending, in_junit),
-                    "{format:?}, {ending:?}: {text}"
-                ),
+                Ok(text) => {
+                    assert!(says(format.name(), &text, &ending, in_junit), "{format:?}, {ending:?}: {text}")
+                }
                 Err(error) => assert!(
                     format.name() == "bmf" && ending.has_failed() && error.to_string().contains(REASON),
                     "{format:?}, {ending:?}: {error}"
@@ -172,51 +156,18 @@ fn the_ending_of_an_older_record_follows_from_the_rest() {
     let unsent = json!({ "counts": { "ok": 1000, "failed": 0, "unknown": 0, "unsent": 1 } });
     let mut noisy = json!({});
     noisy["verdict"] = json!(record::LoadVerdict::Noisy(String::new()));
-    let (none, command) = (
-        json!({}),
-        |flag: &str| json!({ "command": ["loadgen", "run", flag] }),
-    );
+    let (none, command) = (json!({}), |flag: &str| json!({ "command": ["loadgen", "run", flag] }));
     for (manifest, load, kind, code) in [
         (&none, &none, Kind::Valid, Some(0)),
-        (
-            &none,
-            &json!({ "integrity_errors": 1 }),
-            Kind::ImpossibleValues,
-            Some(1),
-        ),
-        (
-            &none,
-            &threshold("errors:count<1", "fail"),
-            Kind::ThresholdFailed,
-            Some(99),
-        ),
-        (
-            &none,
-            &threshold("errors:count<1", "inconclusive"),
-            Kind::Valid,
-            Some(0),
-        ),
-        (
-            &command("--strict"),
-            &threshold("errors:count<1", "inconclusive"),
-            Kind::ThresholdFailed,
-            Some(99),
-        ),
-        (
-            &command("--fail-on=too-thin,noisy"),
-            &noisy,
-            Kind::Noisy,
-            Some(98),
-        ),
+        (&none, &json!({ "integrity_errors": 1 }), Kind::ImpossibleValues, Some(1)),
+        (&none, &threshold("errors:count<1", "fail"), Kind::ThresholdFailed, Some(99)),
+        (&none, &threshold("errors:count<1", "inconclusive"), Kind::Valid, Some(0)),
+        (&command("--strict"), &threshold("errors:count<1", "inconclusive"), Kind::ThresholdFailed, Some(99)),
+        (&command("--fail-on=too-thin,noisy"), &noisy, Kind::Noisy, Some(98)),
         (&command("--fail-on=too-thin"), &noisy, Kind::Noisy, Some(0)),
         (&partial, &unsent, Kind::Interrupted, Some(130)),
         (&overflow, &unsent, Kind::Aborted, Some(97)),
-        (
-            &partial,
-            &threshold("errors:count<1 abort", "fail"),
-            Kind::Aborted,
-            Some(97),
-        ),
+        (&partial, &threshold("errors:count<1 abort", "fail"), Kind::Aborted, Some(97)),
         (&json!({ "kind": "chaos" }), &none, Kind::NoVerdict, None),
         (
             &json!({ "ending": { "kind": "of-a-later-version", "reason": "", "exit_code": 96 } }),
@@ -229,13 +180,9 @@ fn the_ending_of_an_older_record_follows_from_the_rest() {
         copied(here.path(), "load");
         for (file, fields) in [("manifest.json", manifest), ("load.json", load)] {
             let fields = fields.as_object().unwrap().clone();
-            changed(here.path(), file, |document| {
-                document.as_object_mut().unwrap().extend(fields)
-            });
+            changed(here.path(), file, |document| document.as_object_mut().unwrap().extend(fields));
         }
-        let ending = Run::read(&RunFolder::open(here.path()).unwrap())
-            .unwrap()
-            .ending();
+        let ending = Run::read(&RunFolder::open(here.path()).unwrap()).unwrap().ending();
         assert_eq!((ending.kind, ending.exit_code), (kind, code), "{manifest} {load}");
     }
 }
@@ -246,14 +193,8 @@ fn metrics_count_the_lost_writes_even_of_a_run_without_a_load() {
     copied(here.path(), "chaos-violation");
     fs::remove_file(here.path().join("load.json")).unwrap();
     let lost = record::Anomaly::new(record::AnomalyKind::LostWrites, (86, 417), None);
-    changed(here.path(), "verdict.json", |verdict| {
-        verdict["anomalies"] = json!([lost])
-    });
-    let text = exported(
-        &RunFolder::open(here.path()).unwrap(),
-        named("prometheus").unwrap(),
-    )
-    .unwrap();
+    changed(here.path(), "verdict.json", |verdict| verdict["anomalies"] = json!([lost]));
+    let text = exported(&RunFolder::open(here.path()).unwrap(), named("prometheus").unwrap()).unwrap();
     for (metric, value) in [("lost_writes", "} 86"), ("exit_code", "} 1"), ("valid", "} 0")] {
         let is_sample =
             |line: &str| line.starts_with(&format!("whitewater_{metric}{{")) && line.ends_with(value);

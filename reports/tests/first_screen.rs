@@ -14,14 +14,7 @@ fn passed_run() -> Run {
 
 fn run_with(outcome: Outcome, check: Check) -> Run {
     let (reason, checks) = (check.detail.clone(), vec![check]);
-    Run {
-        verdict: Some(Verdict {
-            outcome,
-            reason,
-            checks,
-        }),
-        ..passed_run()
-    }
+    Run { verdict: Some(Verdict { outcome, reason, checks }), ..passed_run() }
 }
 
 fn page(run: &Run) -> String {
@@ -41,25 +34,15 @@ fn page_with_period(judged: JudgedRun<'_>, check: &str, kind: PeriodKind) -> Str
 fn witness() -> Witness {
     let operations = [(Function::Write, 5), (Function::Read, 11), (Function::Read, 70)].map(|(f, at)| {
         let end = event(at, EventKind::Ok, f, Value::Absent, at * SECOND);
-        (
-            event(at, EventKind::Invoke, f, Value::Absent, at * SECOND - 1),
-            Some(end),
-        )
+        (event(at, EventKind::Invoke, f, Value::Absent, at * SECOND - 1), Some(end))
     });
-    Witness {
-        key: "k".into(),
-        sentence: "wrong".into(),
-        operations: operations.into(),
-    }
+    Witness { key: "k".into(), sentence: "wrong".into(), operations: operations.into() }
 }
 
 fn assert_marked(page: &str, shape: &str) {
     for chart in ["findings-lane", "faults-lane", "throughput", "nodes-lane"] {
         let (_, figure) = page.split_once(&format!("<figure id=\"{chart}\"")).expect(chart);
-        assert!(
-            figure.split("</figure>").next().unwrap().contains(shape),
-            "{chart} lacks {shape}"
-        );
+        assert!(figure.split("</figure>").next().unwrap().contains(shape), "{chart} lacks {shape}");
     }
 }
 
@@ -72,10 +55,7 @@ fn a_proof_is_marked_even_after_the_end_of_the_load() {
         ("mutual_exclusion", CheckStatus::NotPromised, Outcome::Pass),
         ("lock_expiry", CheckStatus::Liveness, Outcome::Liveness),
     ] {
-        let check = Check {
-            witness: Some(witness()),
-            ..Check::new(name, status, "wrong".into())
-        };
+        let check = Check { witness: Some(witness()), ..Check::new(name, status, "wrong".into()) };
         let page = page(&run_with(outcome, check));
         assert_marked(&page, r#""finding-moment" data-a="70000000""#);
         assert!(page.contains(">70 s<"), "{name}");
@@ -84,18 +64,12 @@ fn a_proof_is_marked_even_after_the_end_of_the_load() {
 
 #[test]
 fn a_loss_is_marked_with_its_writes_and_the_first_read_that_misses_one() {
-    let mut run = run_with(
-        Outcome::Pass,
-        Check::new("linearizable", CheckStatus::NotPromised, "lost".into()),
-    );
+    let mut run =
+        run_with(Outcome::Pass, Check::new("linearizable", CheckStatus::NotPromised, "lost".into()));
     run.load.as_mut().unwrap().write_gaps = vec![(SECOND, SECOND)];
     let mut loss = Anomaly::new(AnomalyKind::LostWrites, (5, 9), Some(witness()));
     (loss.allowed, loss.checks) = (true, vec!["linearizable".into(), "lost_writes".into()]);
-    let page = page_with_period(
-        JudgedRun::new(&run, vec![loss]),
-        "lost_writes",
-        PeriodKind::LostWrites,
-    );
+    let page = page_with_period(JudgedRun::new(&run, vec![loss]), "lost_writes", PeriodKind::LostWrites);
     assert_marked(&page, PERIOD);
     assert_marked(&page, r#""finding-moment" data-a="11000000""#);
     assert!(page.contains(r#""lost-later" data-a="4000000""#) && page.contains("finding allowed"));
@@ -103,25 +77,17 @@ fn a_loss_is_marked_with_its_writes_and_the_first_read_that_misses_one() {
 
 #[test]
 fn an_outage_is_marked_if_its_period_was_recorded_and_else_named() {
-    let run = run_with(
-        Outcome::Liveness,
-        Check::new("recovers_within", CheckStatus::Liveness, "late".into()),
-    );
+    let run =
+        run_with(Outcome::Liveness, Check::new("recovers_within", CheckStatus::Liveness, "late".into()));
     let judged = JudgedRun::new(&run, Vec::new());
-    assert_marked(
-        &page_with_period(judged, "recovers_within", PeriodKind::Overdue),
-        PERIOD,
-    );
+    assert_marked(&page_with_period(judged, "recovers_within", PeriodKind::Overdue), PERIOD);
     assert!(page(&run).contains("for lack of a recorded time: recovers within."));
 }
 
 #[test]
 fn the_stop_of_a_run_marks_only_the_invariant_that_caused_it() {
     for (name, is_marked) in [("log_matching", true), ("same_state", false)] {
-        let mut run = run_with(
-            Outcome::Violation,
-            Check::new(name, CheckStatus::Violation, "wrong".into()),
-        );
+        let mut run = run_with(Outcome::Violation, Check::new(name, CheckStatus::Violation, "wrong".into()));
         run.timeline.as_mut().unwrap().halt = Some(Halt {
             seen: 3 * SECOND,
             frozen: 4 * SECOND,
@@ -134,19 +100,12 @@ fn the_stop_of_a_run_marks_only_the_invariant_that_caused_it() {
 
 #[test]
 fn a_pass_counts_its_skipped_checks_and_shows_the_faults_before_them() {
-    let mut run = run_with(
-        Outcome::Pass,
-        Check::new("same_state", CheckStatus::Skipped, "no digests".into()),
-    );
+    let mut run =
+        run_with(Outcome::Pass, Check::new("same_state", CheckStatus::Skipped, "no digests".into()));
     run.verdict.as_mut().unwrap().reason = "none lost\nall 9 checks passed; not checked: same_state".into();
     let page = page(&run);
-    let order = [
-        "passed; 1 other skipped<",
-        "id=\"charts\"",
-        "id=\"faults\"",
-        "1 check skipped",
-        "no digests",
-    ];
+    let order =
+        ["passed; 1 other skipped<", "id=\"charts\"", "id=\"faults\"", "1 check skipped", "no digests"];
     assert!(order.map(|text| page.find(text).expect(text)).is_sorted());
     assert!(!page.contains("id=\"findings-lane\""));
 }
@@ -164,11 +123,7 @@ fn the_version_of_a_built_in_store_is_shown_and_prevents_no_comparison() {
     let older = run(json!({ "target": "etcd" }));
     assert!(page(&built_in("3.4")).contains(">on etcd 3.4<") && page(&older).contains(">on etcd<"));
     let blocks = |base: &Run, new: &Run| {
-        Vec::from_iter(
-            reports::compare::differences(base, new)
-                .iter()
-                .map(|one| one.blocks),
-        )
+        Vec::from_iter(reports::compare::differences(base, new).iter().map(|one| one.blocks))
     };
     assert!(blocks(&older, &built_in("3.4")).is_empty());
     assert_eq!(blocks(&built_in("3.4"), &built_in("3.5")), [false]);

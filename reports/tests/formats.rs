@@ -44,10 +44,7 @@ fn export_supports_every_format_and_lists_them_in_its_help() {
             continue;
         }
         let output = reports_in(here.path(), &["export", "run", "-f", format.name()]);
-        assert!(
-            output.status.success() && !output.stdout.is_empty(),
-            "{format:?}: {output:?}"
-        );
+        assert!(output.status.success() && !output.stdout.is_empty(), "{format:?}: {output:?}");
     }
     let output = reports_in(here.path(), &["export", "run", "-f", "hgrm"]);
     let message = String::from_utf8(output.stderr).unwrap();
@@ -68,17 +65,9 @@ fn every_output_says_that_all_writes_failed_or_that_data_is_corrupt() {
         load["counts"] = json!({"ok": 29_830, "failed": 199, "unknown": 0, "unsent": 0});
         load["operations"]["write"]["counts"] = json!({"ok": 0, "failed": 199, "unknown": 0, "unsent": 0});
     });
-    check_verdict(
-        here.path(),
-        "Failures",
-        "199 of 199 put operations did not succeed",
-    );
+    check_verdict(here.path(), "Failures", "199 of 199 put operations did not succeed");
     changed(&run, "load.json", |load| load["integrity_errors"] = json!(7));
-    check_verdict(
-        here.path(),
-        "Impossible values",
-        "7 reads returned a value never written",
-    );
+    check_verdict(here.path(), "Impossible values", "7 reads returned a value never written");
 }
 
 /// Checks all outputs of the run `runs/one`.
@@ -90,10 +79,7 @@ fn check_verdict(here: &Path, word: &str, reason: &str) {
     };
     let lower = word.to_lowercase();
     let [summary, _] = reports(&["show", "runs/one"]);
-    assert!(
-        summary.starts_with(&format!("{}  {reason}", word.to_uppercase())),
-        "{summary}"
-    );
+    assert!(summary.starts_with(&format!("{}  {reason}", word.to_uppercase())), "{summary}");
     let [list, _] = reports(&["list", "runs"]);
     assert!(list.trim_end().ends_with(&format!("  {lower}")), "{list}");
     let [list, _] = reports(&["list", "runs", "--json"]);
@@ -101,10 +87,7 @@ fn check_verdict(here: &Path, word: &str, reason: &str) {
     assert_eq!(list[0]["verdict"], lower.replace(' ', "-"));
     for format in ["csv", "csv-intervals", "json"] {
         let [_, notes] = reports(&["export", "runs/one", "-f", format]);
-        assert!(
-            notes.starts_with(&format!("note: {lower}: {reason}")),
-            "{format}: {notes}"
-        );
+        assert!(notes.starts_with(&format!("note: {lower}: {reason}")), "{format}: {notes}");
     }
     reports(&["render", "runs/one"]);
     reports(&["index", "runs", "--criterion", "none"]);
@@ -129,20 +112,14 @@ fn the_manual_lists_every_format() {
 fn checks_become_test_cases() {
     let here = tempfile::tempdir().unwrap();
     copied(&here.path().join("run"), "chaos-violation");
-    let output = reports_in(
-        here.path(),
-        &["export", "run", "-f", "junit", "-o", "results.xml"],
-    );
+    let output = reports_in(here.path(), &["export", "run", "-f", "junit", "-o", "results.xml"]);
     assert!(output.status.success(), "{output:?}");
     let text = fs::read_to_string(here.path().join("results.xml")).unwrap();
     let verdict: Value =
         serde_json::from_slice(&fs::read(here.path().join("run/verdict.json")).unwrap()).unwrap();
     let checks = verdict["checks"].as_array().unwrap();
     assert_eq!(text.matches("<testcase ").count(), 1 + checks.len(), "{text}");
-    let broken = checks
-        .iter()
-        .filter(|check| check["status"] == "violation")
-        .count();
+    let broken = checks.iter().filter(|check| check["status"] == "violation").count();
     assert_eq!(text.matches("<failure ").count(), 1 + broken, "{text}");
     assert!(broken > 0);
 }
@@ -157,11 +134,7 @@ fn runs_are_listed_and_shown_by_name() {
     let list: Value = serde_json::from_slice(&list.stdout).unwrap();
     assert_eq!(list.as_array().unwrap().len(), 1, "the link is not a second run");
     let keys: Vec<&String> = list[0].as_object().unwrap().keys().collect();
-    assert!(
-        ["p50", "p99", "ok_per_second"]
-            .iter()
-            .all(|key| keys.contains(&&(*key).to_owned()))
-    );
+    assert!(["p50", "p99", "ok_per_second"].iter().all(|key| keys.contains(&&(*key).to_owned())));
     let [latest, named] =
         [&["show"][..], &["show", "one"]].map(|arguments| reports_in(here.path(), arguments));
     assert!(latest.status.success() && latest.stdout == named.stdout);
@@ -169,10 +142,9 @@ fn runs_are_listed_and_shown_by_name() {
 
 #[test]
 fn the_list_does_not_contradict_itself_about_damaged_runs() {
-    for (damaged, verdict, partial) in [
-        ("manifest.json", "valid", Value::Null),
-        ("load.json", "partial", json!(true)),
-    ] {
+    for (damaged, verdict, partial) in
+        [("manifest.json", "valid", Value::Null), ("load.json", "partial", json!(true))]
+    {
         let here = tempfile::tempdir().unwrap();
         let run = here.path().join("runs/one");
         copied(&run, "load");

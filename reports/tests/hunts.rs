@@ -74,10 +74,7 @@ fn a_hunt_of_an_earlier_release_is_taken_like_a_run() {
         ("show", &resume),
         ("show --markdown", "### hunt in etcd 3.4.23: violation"),
         ("show --json", r#""kind": "hunt""#),
-        (
-            "export --format junit",
-            r#"<testcase name="linearizable, in the episode frozen""#,
-        ),
+        ("export --format junit", r#"<testcase name="linearizable, in the episode frozen""#),
         ("export --format html", "<title>Violation: hunt in etcd"),
         ("render latest", "hunt.html"),
         ("render latest --out pages/one.html", "one.html"),
@@ -90,21 +87,12 @@ fn a_hunt_of_an_earlier_release_is_taken_like_a_run() {
         assert!(text.contains(expected), "{line}: {text}");
     }
     for (page, link) in [
-        (
-            "pages/one.html".to_owned(),
-            format!("../target/runs/{name}/runs/4/report.html"),
-        ),
+        ("pages/one.html".to_owned(), format!("../target/runs/{name}/runs/4/report.html")),
         ("target/runs/index.html".to_owned(), format!("{name}/hunt.html")),
         ("site/index.html".to_owned(), format!("runs/{name}/index.html")),
-        (
-            format!("site/runs/{name}/index.html"),
-            "runs/4/index.html".to_owned(),
-        ),
+        (format!("site/runs/{name}/index.html"), "runs/4/index.html".to_owned()),
     ] {
-        assert!(
-            read(here, &page).contains(&format!("href=\"./{link}\"")),
-            "{page}"
-        );
+        assert!(read(here, &page).contains(&format!("href=\"./{link}\"")), "{page}");
     }
     assert!(here.join(format!("site/runs/{name}/runs/4/index.html")).is_file());
     assert!(printed(here, "export --format csv", 2).contains("does not support hunts"));
@@ -119,17 +107,12 @@ fn shards_pass_together_with_the_situations_of_all() {
     shard(&here.join("all/b"), 1, 2, |_| {});
     shard(&here.join("all/latest"), 1, 2, |_| {});
     let text = printed(here, "merge all all/b --junit junit.xml --summary summary.md", 0);
-    assert!(
-        text.starts_with("PASS  no violation in 20 runs") && text.contains("2 of 2 reached"),
-        "{text}"
-    );
+    assert!(text.starts_with("PASS  no violation in 20 runs") && text.contains("2 of 2 reached"), "{text}");
     assert_eq!(printed(here, "show latest", 0), text);
     assert!(read(here, "junit.xml").contains(r#"tests="5" failures="0" errors="0""#));
     assert!(read(here, "summary.md").contains("| shards | 2 of 2 counted |"));
 
-    shard(&here.join("all/b"), 1, 2, |hunt| {
-        hunt["situations"][1]["count"] = json!(0)
-    });
+    shard(&here.join("all/b"), 1, 2, |hunt| hunt["situations"][1]["count"] = json!(0));
     assert!(printed(here, "merge all", 4).contains("1 possible situation never arose in any shard"));
 }
 
@@ -137,57 +120,21 @@ fn shards_pass_together_with_the_situations_of_all() {
 fn a_shard_with_a_problem_is_named_and_is_never_a_pass() {
     type Change = fn(&mut Value);
     let cases: [(Change, i32, &str); 12] = [
-        (
-            |hunt| hunt["end"] = json!("unfinished"),
-            4,
-            "shard 3/3 in all/3 is unfinished",
-        ),
-        (
-            |hunt| hunt["end"] = json!("interrupted"),
-            4,
-            "shard 3/3 in all/3 is unfinished",
-        ),
+        (|hunt| hunt["end"] = json!("unfinished"), 4, "shard 3/3 in all/3 is unfinished"),
+        (|hunt| hunt["end"] = json!("interrupted"), 4, "shard 3/3 in all/3 is unfinished"),
         (
             |hunt| (hunt["end"], hunt["error"]) = (json!("error"), json!("no disk")),
             5,
             "ended with an error: no disk",
         ),
-        (
-            |hunt| hunt["outcomes"] = json!({ "inconclusive": 2 }),
-            4,
-            "all/3 decided too little",
-        ),
-        (
-            |hunt| hunt["shard"]["index"] = json!(2),
-            4,
-            "shard 2/3 in all/3 is a duplicate",
-        ),
-        (
-            |hunt| hunt["shard"]["index"] = json!(2),
-            4,
-            "shard 3/3 (or 0/3) is missing",
-        ),
-        (
-            |hunt| hunt["shard"]["count"] = json!(4),
-            4,
-            "4 shards instead of 3 shards",
-        ),
-        (
-            |hunt| hunt["store"] = json!("etcd 3.5.0"),
-            4,
-            "etcd 3.5.0 instead of etcd 3.4.23",
-        ),
-        (
-            |hunt| hunt["options"]["--strict"] = json!("true"),
-            4,
-            "--strict instead of no --strict",
-        ),
+        (|hunt| hunt["outcomes"] = json!({ "inconclusive": 2 }), 4, "all/3 decided too little"),
+        (|hunt| hunt["shard"]["index"] = json!(2), 4, "shard 2/3 in all/3 is a duplicate"),
+        (|hunt| hunt["shard"]["index"] = json!(2), 4, "shard 3/3 (or 0/3) is missing"),
+        (|hunt| hunt["shard"]["count"] = json!(4), 4, "4 shards instead of 3 shards"),
+        (|hunt| hunt["store"] = json!("etcd 3.5.0"), 4, "etcd 3.5.0 instead of etcd 3.4.23"),
+        (|hunt| hunt["options"]["--strict"] = json!("true"), 4, "--strict instead of no --strict"),
         (|hunt| hunt["shard"] = Value::Null, 4, "it has no --shard"),
-        (
-            |hunt| hunt["runs"][0]["folder"] = json!("../../elsewhere"),
-            5,
-            "is not inside the directory",
-        ),
+        (|hunt| hunt["runs"][0]["folder"] = json!("../../elsewhere"), 5, "is not inside the directory"),
         (
             |hunt| {
                 hunt["generator"] = json!(7);
@@ -207,10 +154,7 @@ fn a_shard_with_a_problem_is_named_and_is_never_a_pass() {
         assert!(text.contains(expected), "{text}");
         assert!(read(here, "merged/hunt.html").contains(expected), "{expected}");
         let junit = read(here, "junit.xml");
-        assert!(
-            junit.contains(expected) && !junit.contains(r#"failures="0" errors="0""#),
-            "{junit}"
-        );
+        assert!(junit.contains(expected) && !junit.contains(r#"failures="0" errors="0""#), "{junit}");
     }
 }
 
@@ -226,22 +170,12 @@ fn each_find_is_there_once_with_its_best_scenario_and_without_the_shards() {
         "result": "shrunk", "scenario": "shrunk/4-linearizable/scenario.yaml", "size": "1 step", "steps": ["pause"], "shown": 5, "runs": 5,
         "is_minimal": true, "example": null, "command": ["chaos", "run", "/results/2/shrunk/4-linearizable/scenario.yaml"],
     });
-    shard(&here.join("all/2"), 2, 3, |hunt| {
-        with_find(hunt, "frozen", shrunk)
-    });
+    shard(&here.join("all/2"), 2, 3, |hunt| with_find(hunt, "frozen", shrunk));
     fs::create_dir_all(here.join("all/2/shrunk/4-linearizable")).unwrap();
-    fs::write(
-        here.join("all/2/shrunk/4-linearizable/scenario.yaml"),
-        "name: small",
-    )
-    .unwrap();
+    fs::write(here.join("all/2/shrunk/4-linearizable/scenario.yaml"), "name: small").unwrap();
     std::os::unix::fs::symlink("../../../1/hunt.json", here.join("all/2/runs/4/link")).unwrap();
 
-    let text = printed(
-        here,
-        "merge all absent --out merged --junit junit.xml --summary summary.md",
-        1,
-    );
+    let text = printed(here, "merge all absent --out merged --junit junit.xml --summary summary.md", 1);
     fs::remove_dir_all(here.join("all")).unwrap();
     let scenario = "merged/shrunk/2-4-linearizable/scenario.yaml";
     for expected in [
@@ -260,10 +194,7 @@ fn each_find_is_there_once_with_its_best_scenario_and_without_the_shards() {
     for file in ["junit.xml", "summary.md", "merged/hunt.html"] {
         let text = read(here, file);
         assert_eq!(text.matches("in the episode frozen").count(), 1, "{text}");
-        assert!(
-            text.contains("marker") && !text.contains("<b>|") && !text.contains('\u{1b}'),
-            "{text}"
-        );
+        assert!(text.contains("marker") && !text.contains("<b>|") && !text.contains('\u{1b}'), "{text}");
     }
     assert!(printed(here, "merge merged", 2).contains("there is no shard to merge"));
 }

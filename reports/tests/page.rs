@@ -61,18 +61,8 @@ fn pages_have_the_sections_of_their_kind_of_run() {
     assert!(chaos.contains("Process 11 read “c3-41”"));
     assert!(chaos.contains("no effect shown"));
     let load = page("load");
-    for id in [
-        "checks",
-        "faults-lane",
-        "nodes-lane",
-        "witness",
-        "faults",
-        "errors",
-    ] {
-        assert!(
-            !load.contains(&format!("id=\"{id}\"")),
-            "{id} does not belong here"
-        );
+    for id in ["checks", "faults-lane", "nodes-lane", "witness", "faults", "errors"] {
+        assert!(!load.contains(&format!("id=\"{id}\"")), "{id} does not belong here");
     }
     assert!(load.contains("too few samples"));
 }
@@ -118,10 +108,7 @@ fn an_interrupted_run_has_a_warning_and_partial_data() {
     ] {
         assert!(page.contains(part), "{part} is missing");
     }
-    assert!(
-        !page.contains("Response time"),
-        "a history has no planned start times"
-    );
+    assert!(!page.contains("Response time"), "a history has no planned start times");
 }
 
 #[test]
@@ -144,15 +131,7 @@ fn pages_make_no_requests() {
     for name in FIXTURES {
         let page = page(name);
         assert!(page.contains("default-src 'none'"));
-        for attribute in [
-            " src=",
-            " href=",
-            " action=",
-            " srcset=",
-            " xlink:href=",
-            "url(",
-            "@import",
-        ] {
+        for attribute in [" src=", " href=", " action=", " srcset=", " xlink:href=", "url(", "@import"] {
             for (at, _) in page.match_indices(attribute) {
                 let value = page[at + attribute.len()..].trim_start_matches(['"', '\'']);
                 assert!(
@@ -162,10 +141,7 @@ fn pages_make_no_requests() {
                 );
             }
         }
-        assert!(
-            !page.contains("http:") && !page.contains("https:"),
-            "{name} contains a URL"
-        );
+        assert!(!page.contains("http:") && !page.contains("https:"), "{name} contains a URL");
     }
 }
 
@@ -177,10 +153,7 @@ fn drawings_and_controls_are_hidden_where_styles_are_blocked() {
         for drawing in page.split("<svg").skip(1) {
             let tag = drawing.split('>').next().unwrap();
             // Decorative drawings are in hidden legends, or have no size.
-            assert!(
-                tag.contains("display=\"none\"") || tag.contains("aria-hidden"),
-                "{name}: {tag}"
-            );
+            assert!(tag.contains("display=\"none\"") || tag.contains("aria-hidden"), "{name}: {tag}");
         }
         for element in ["<span class=\"key\"", "<div id=\"zoom\"", "<canvas"] {
             for (at, _) in page.match_indices(element) {
@@ -218,35 +191,19 @@ fn untrusted_text_is_escaped() {
     let m = run.manifest.as_mut().unwrap();
     (m.name, m.about, m.started_at, m.tool_version) = (e(), e(), e(), e());
     (m.commit, m.binary_sha256, m.command) = (Some(e()), Some(e()), vec![e(), e()]);
-    m.machine = Machine {
-        os: Some(e()),
-        cpu: Some(e()),
-        ..Machine::default()
-    };
-    m.nodes = vec![NodeInfo {
-        id: e(),
-        endpoint: e(),
-    }];
+    m.machine = Machine { os: Some(e()), cpu: Some(e()), ..Machine::default() };
+    m.nodes = vec![NodeInfo { id: e(), endpoint: e() }];
     m.configuration = serde_json::json!({ evil: evil });
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::GeneratorBound(e());
     load.operations.get_mut(&Operation::Get).unwrap().errors = BTreeMap::from([(e(), 3)]);
     let timeline = run.timeline.as_mut().unwrap();
     timeline.phases[0].name = e();
-    timeline.samples.push(NodeSample {
-        node: e(),
-        ..sample(5, "", Role::Leader, 3)
-    });
+    timeline.samples.push(NodeSample { node: e(), ..sample(5, "", Role::Leader, 3) });
     let f = &mut timeline.faults[0];
     (f.kind, f.label, f.targets) = (e(), e(), vec![e()]);
     f.evidence[0].what = e();
-    let mut invoke = event(
-        1,
-        EventKind::Invoke,
-        Function::Cas,
-        Value::Pair(Some(e()), Some(e())),
-        5,
-    );
+    let mut invoke = event(1, EventKind::Invoke, Function::Cas, Value::Pair(Some(e()), Some(e())), 5);
     invoke.key = e();
     let mut ok = event(1, EventKind::Ok, Function::Read, Value::One(e()), 9);
     (ok.node, ok.error) = (Some(e()), Some(e()));
@@ -257,21 +214,13 @@ fn untrusted_text_is_escaped() {
             name: e(),
             status: CheckStatus::Violation,
             detail: e(),
-            witness: Some(Witness {
-                key: e(),
-                sentence: e(),
-                operations: vec![(invoke, Some(ok))],
-            }),
+            witness: Some(Witness { key: e(), sentence: e(), operations: vec![(invoke, Some(ok))] }),
         }],
     });
     let page = render(&run);
     let clean = render(&ten_minutes());
     for tag in ["<script", "<img", "<style", "</style>", "</script>", "</head>"] {
-        assert_eq!(
-            page.matches(tag).count(),
-            clean.matches(tag).count(),
-            "{tag} was not escaped"
-        );
+        assert_eq!(page.matches(tag).count(), clean.matches(tag).count(), "{tag} was not escaped");
     }
     assert!(page.contains("&lt;script&gt;alert(1)&lt;/script&gt;"));
     // In an attribute, only a quote could escape.
@@ -292,11 +241,8 @@ fn the_policy_allows_only_the_script_of_the_page() {
     use sha2::Digest as _;
     for name in FIXTURES {
         let page = page(name);
-        let scripts: Vec<&str> = page
-            .split("<script>")
-            .skip(1)
-            .map(|s| s.split("</script>").next().unwrap())
-            .collect();
+        let scripts: Vec<&str> =
+            page.split("<script>").skip(1).map(|s| s.split("</script>").next().unwrap()).collect();
         assert_eq!(scripts.len(), 1);
         let hash = sha2::Sha256::digest(scripts[0].as_bytes());
         let hash = base64::engine::general_purpose::STANDARD.encode(hash);
@@ -324,10 +270,7 @@ fn a_percentile_that_is_recorded_as_infinite_is_shown_so_in_a_small_sample() {
 fn unusual_data_stays_inside_the_charts() {
     for (what, run) in unusual_runs() {
         let page = render(&run);
-        assert!(
-            !page.contains("NaN") && !page.contains("inf\""),
-            "{what}: a number is not finite"
-        );
+        assert!(!page.contains("NaN") && !page.contains("inf\""), "{what}: a number is not finite");
         let drawings = check_drawings(&page);
         assert!(drawings > 0, "{what}: nothing is drawn");
         reports::summary(&run);
@@ -346,19 +289,8 @@ fn unusual_runs() -> Vec<(&'static str, Run)> {
         start,
         end,
         planned: n,
-        counts: Counts {
-            ok: n,
-            failed: n,
-            unknown: n,
-            unsent: n,
-        },
-        latency: Percentiles {
-            count: n,
-            p50: latency,
-            p99: latency,
-            max: latency,
-            ..Percentiles::default()
-        },
+        counts: Counts { ok: n, failed: n, unknown: n, unsent: n },
+        latency: Percentiles { count: n, p50: latency, p99: latency, max: latency, ..Percentiles::default() },
     };
     let intervals = |all: Vec<Interval>| with(&|run| run.load.as_mut().unwrap().intervals = all.clone());
     let timeline = |faults: Vec<FaultWindow>, samples: Vec<NodeSample>| {
@@ -384,10 +316,7 @@ fn unusual_runs() -> Vec<(&'static str, Run)> {
         ("nothing at all", Run::default()),
         ("no intervals", intervals(vec![])),
         ("one point", intervals(vec![interval(0, 1, 1, Some(1))])),
-        (
-            "no length",
-            intervals(vec![interval(5, 5, 1, Some(1)), interval(9, 3, 1, Some(1))]),
-        ),
+        ("no length", intervals(vec![interval(5, 5, 1, Some(1)), interval(9, 3, 1, Some(1))])),
         ("no operations", intervals(vec![interval(0, SECOND, 0, None)])),
         ("zero latency", intervals(vec![interval(0, SECOND, 5, Some(0))])),
         (
@@ -413,18 +342,9 @@ fn unusual_runs() -> Vec<(&'static str, Run)> {
                 run.timeline = None;
             }),
         ),
-        (
-            "rate is not a number",
-            with(&|run| run.load.as_mut().unwrap().rate = Some(f64::NAN)),
-        ),
-        (
-            "faults backwards and beyond",
-            timeline(vec![backwards, endless, fault("kill", 3, None)], vec![]),
-        ),
-        (
-            "one sample",
-            timeline(vec![], vec![sample(7, "n1", Role::Leader, 1)]),
-        ),
+        ("rate is not a number", with(&|run| run.load.as_mut().unwrap().rate = Some(f64::NAN))),
+        ("faults backwards and beyond", timeline(vec![backwards, endless, fault("kill", 3, None)], vec![])),
+        ("one sample", timeline(vec![], vec![sample(7, "n1", Role::Leader, 1)])),
         (
             "samples out of order",
             timeline(
@@ -436,24 +356,13 @@ fn unusual_runs() -> Vec<(&'static str, Run)> {
                 ],
             ),
         ),
-        (
-            "a thousand faults at once",
-            timeline(vec![fault("kill", 0, None); 1000], vec![]),
-        ),
-        (
-            "an empty witness",
-            with(&|run| run.verdict = Some(violation(vec![]))),
-        ),
+        ("a thousand faults at once", timeline(vec![fault("kill", 0, None); 1000], vec![])),
+        ("an empty witness", with(&|run| run.verdict = Some(violation(vec![])))),
         (
             "a witness at the end of time",
             with(&|run| {
-                let invoke = event(
-                    1,
-                    EventKind::Invoke,
-                    Function::Write,
-                    Value::One("x".repeat(500)),
-                    u64::MAX,
-                );
+                let invoke =
+                    event(1, EventKind::Invoke, Function::Write, Value::One("x".repeat(500)), u64::MAX);
                 let earlier = event(1, EventKind::Ok, Function::Write, Value::Absent, 0);
                 run.verdict = Some(violation(vec![(invoke.clone(), Some(earlier)), (invoke, None)]));
             }),
@@ -469,11 +378,7 @@ fn violation(operations: Vec<(Event, Option<Event>)>) -> Verdict {
             name: "linearizable".into(),
             status: CheckStatus::Violation,
             detail: "It broke.".into(),
-            witness: Some(Witness {
-                key: "k".into(),
-                sentence: "It broke.".into(),
-                operations,
-            }),
+            witness: Some(Witness { key: "k".into(), sentence: "It broke.".into(), operations }),
         }],
     }
 }
@@ -489,42 +394,22 @@ fn check_drawings(page: &str) -> usize {
         };
         let size: Vec<f64> = view.split(' ').map(|n| n.parse().unwrap()).collect();
         let inside = |text: &str, limit: f64, what: &str| {
-            let value: f64 = text
-                .parse()
-                .unwrap_or_else(|_| panic!("{what}={text} is not a number"));
-            assert!(
-                (-0.1..=limit + 0.1).contains(&value),
-                "{what}={text} lies outside of {view}"
-            );
+            let value: f64 = text.parse().unwrap_or_else(|_| panic!("{what}={text} is not a number"));
+            assert!((-0.1..=limit + 0.1).contains(&value), "{what}={text} lies outside of {view}");
             value
         };
         for element in drawing.split('<').skip(1) {
             let tag = element.split('>').next().unwrap();
             let get = |name| {
-                attribute(tag, name).map(|v| {
-                    inside(
-                        v,
-                        if name.starts_with(['x', 'w']) {
-                            size[2]
-                        } else {
-                            size[3]
-                        },
-                        name,
-                    )
-                })
+                attribute(tag, name)
+                    .map(|v| inside(v, if name.starts_with(['x', 'w']) { size[2] } else { size[3] }, name))
             };
             let (x, width, y, height) = (get("x"), get("width"), get("y"), get("height"));
             for name in ["x1", "x2", "y1", "y2"] {
                 get(name);
             }
-            assert!(
-                x.unwrap_or(0.0) + width.unwrap_or(0.0) <= size[2] + 0.2,
-                "too far right: {tag}"
-            );
-            assert!(
-                y.unwrap_or(0.0) + height.unwrap_or(0.0) <= size[3] + 0.2,
-                "too far down: {tag}"
-            );
+            assert!(x.unwrap_or(0.0) + width.unwrap_or(0.0) <= size[2] + 0.2, "too far right: {tag}");
+            assert!(y.unwrap_or(0.0) + height.unwrap_or(0.0) <= size[3] + 0.2, "too far down: {tag}");
             if let Some(path) = attribute(tag, "d") {
                 path_inside(path, size[2], size[3]);
             }
@@ -550,17 +435,11 @@ fn path_inside(path: &str, width: f64, height: f64) {
                 _ => (!first_pair, rest.trim_start()),
             };
             first_pair = false;
-            let end = body
-                .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '-'))
-                .unwrap_or(body.len());
-            let value: f64 = body[..end]
-                .parse()
-                .unwrap_or_else(|_| panic!("no number at {body:?}"));
+            let end =
+                body.find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '-')).unwrap_or(body.len());
+            let value: f64 = body[..end].parse().unwrap_or_else(|_| panic!("no number at {body:?}"));
             let limit = if vertical { height } else { width };
-            assert!(
-                (-0.1..=limit + 0.1).contains(&value),
-                "{value} lies outside in {path}"
-            );
+            assert!((-0.1..=limit + 0.1).contains(&value), "{value} lies outside in {path}");
             rest = &body[end..];
         }
     }
@@ -576,10 +455,7 @@ fn the_last_messages_are_drawn_if_a_simulated_run_did_not_pass() {
         text: format!("append {number} <&>"),
     };
     let mut run = ten_minutes();
-    run.messages = Some(Messages {
-        earlier: 5,
-        messages: (0..200).map(message).collect(),
-    });
+    run.messages = Some(Messages { earlier: 5, messages: (0..200).map(message).collect() });
     assert!(!render(&run).contains("id=\"messages\""));
     run.verdict.as_mut().unwrap().outcome = Outcome::Violation;
     let page = render(&run);

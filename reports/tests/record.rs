@@ -25,15 +25,8 @@ fn manifest() -> Manifest {
         tool_version: "0.1.0".into(),
         commit: Some("abc-dirty".into()),
         binary_sha256: None,
-        machine: Machine {
-            cores: Some(2),
-            load_average: Some(0.25),
-            ..Machine::default()
-        },
-        nodes: vec![NodeInfo {
-            id: "n1".into(),
-            endpoint: "127.0.0.1:1".into(),
-        }],
+        machine: Machine { cores: Some(2), load_average: Some(0.25), ..Machine::default() },
+        nodes: vec![NodeInfo { id: "n1".into(), endpoint: "127.0.0.1:1".into() }],
         configuration: serde_json::json!({"cluster": {"nodes": 3}}),
         partial: false,
         ending: None,
@@ -45,19 +38,9 @@ fn event(process: u64, kind: EventKind, f: Function, value: Value) -> Event {
 }
 
 fn load() -> Load {
-    let percentiles = Percentiles {
-        count: 3,
-        mean: Some(1.5),
-        p50: Some(2),
-        ..Percentiles::default()
-    };
+    let percentiles = Percentiles { count: 3, mean: Some(1.5), p50: Some(2), ..Percentiles::default() };
     let operation = OperationLoad {
-        counts: Counts {
-            ok: 1,
-            failed: 2,
-            unknown: 3,
-            unsent: 4,
-        },
+        counts: Counts { ok: 1, failed: 2, unknown: 3, unsent: 4 },
         response: Some(percentiles.clone()),
         service: Some(percentiles.clone()),
         errors: BTreeMap::from([("unavailable".to_owned(), 2)]),
@@ -87,11 +70,7 @@ fn load() -> Load {
 
 fn timeline() -> Timeline {
     Timeline {
-        phases: vec![Phase {
-            name: "before".into(),
-            start: 0,
-            end: 9,
-        }],
+        phases: vec![Phase { name: "before".into(), start: 0, end: 9 }],
         faults: vec![FaultWindow {
             kind: "kill".into(),
             label: "kill leader n2".into(),
@@ -101,15 +80,8 @@ fn timeline() -> Timeline {
             healing: Some(3),
             healed: None,
             lacks_heal: false,
-            evidence: vec![Evidence {
-                what: "process 1 is gone".into(),
-                effective: true,
-                neutral: false,
-            }],
-            recovery: Recovery {
-                new_leader: Some(8),
-                ..Recovery::default()
-            },
+            evidence: vec![Evidence { what: "process 1 is gone".into(), effective: true, neutral: false }],
+            recovery: Recovery { new_leader: Some(8), ..Recovery::default() },
         }],
         samples: vec![NodeSample {
             time: 3,
@@ -168,12 +140,7 @@ fn documents_round_trip() {
     assert_eq!(again.read_timeline().unwrap().unwrap(), timeline());
     assert_eq!(again.read_verdict().unwrap().unwrap(), verdict());
     // Documents are replaced atomically, and no temporary file remains.
-    folder
-        .write_manifest(&Manifest {
-            partial: true,
-            ..manifest()
-        })
-        .unwrap();
+    folder.write_manifest(&Manifest { partial: true, ..manifest() }).unwrap();
     assert!(folder.read_manifest().unwrap().unwrap().partial);
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 4);
 }
@@ -191,11 +158,7 @@ fn missing_documents_are_none() {
 #[test]
 fn runs_never_overwrite_each_other() {
     let (_dir, folder) = folder();
-    assert_eq!(
-        RunFolder::create(folder.path()).unwrap(),
-        folder,
-        "an empty folder is fine"
-    );
+    assert_eq!(RunFolder::create(folder.path()).unwrap(), folder, "an empty folder is fine");
     folder.write_manifest(&manifest()).unwrap();
     let error = RunFolder::create(folder.path()).unwrap_err();
     assert!(matches!(error, RecordError::NotEmpty { .. }));
@@ -206,11 +169,7 @@ fn runs_never_overwrite_each_other() {
 fn a_folder_without_run_files_is_not_a_run() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("notes.txt"), "x").unwrap();
-    for path in [
-        dir.path().to_owned(),
-        dir.path().join("absent"),
-        dir.path().join("notes.txt"),
-    ] {
+    for path in [dir.path().to_owned(), dir.path().join("absent"), dir.path().join("notes.txt")] {
         let error = RunFolder::open(&path).unwrap_err();
         assert!(matches!(error, RecordError::NotARun { .. }), "{error:?}");
         assert!(error.is_not_a_run());
@@ -222,14 +181,8 @@ fn a_newer_schema_is_refused_before_it_is_parsed() {
     let (_dir, folder) = folder();
     let newer = r#"{"schema": 9, "tool_version": "3.1.0", "kind": "chaos", "machine": "now a string"}"#;
     fs::write(folder.file(MANIFEST_FILE), newer).unwrap();
-    for error in [
-        RunFolder::open(folder.path()).unwrap_err(),
-        folder.read_manifest().unwrap_err(),
-    ] {
-        assert!(
-            matches!(error, RecordError::FutureSchema { found: 9, .. }),
-            "{error:?}"
-        );
+    for error in [RunFolder::open(folder.path()).unwrap_err(), folder.read_manifest().unwrap_err()] {
+        assert!(matches!(error, RecordError::FutureSchema { found: 9, .. }), "{error:?}");
         let message = error.to_string();
         for part in ["schema version 9", "up to 1", "`reports`", "3.1.0"] {
             assert!(message.contains(part), "{part} is missing in: {message}");
@@ -260,19 +213,9 @@ fn errors_name_the_damaged_document() {
 fn histories_round_trip() {
     let (_dir, folder) = folder();
     let events = vec![
-        event(
-            1,
-            EventKind::Invoke,
-            Function::Write,
-            Value::One("c1-\"quoted\"\n".into()),
-        ),
+        event(1, EventKind::Invoke, Function::Write, Value::One("c1-\"quoted\"\n".into())),
         event(2, EventKind::Invoke, Function::Read, Value::Absent),
-        event(
-            3,
-            EventKind::Invoke,
-            Function::Cas,
-            Value::Pair(None, Some("b".into())),
-        ),
+        event(3, EventKind::Invoke, Function::Cas, Value::Pair(None, Some("b".into()))),
         event(4, EventKind::Invoke, Function::Delete, Value::Absent),
         Event {
             index: Some(912),
@@ -282,12 +225,7 @@ fn histories_round_trip() {
         },
         Event {
             error: Some("deadline".into()),
-            ..event(
-                3,
-                EventKind::Info,
-                Function::Cas,
-                Value::Pair(Some("a".into()), None),
-            )
+            ..event(3, EventKind::Info, Function::Cas, Value::Pair(Some("a".into()), None))
         },
     ];
     let mut writer = folder.history_writer().unwrap();
@@ -298,10 +236,7 @@ fn histories_round_trip() {
     let history = folder.read_history().unwrap().unwrap();
     assert_eq!(history.events, events);
     assert_eq!(history.torn, None);
-    assert!(
-        folder.history_writer().is_err(),
-        "a second writer would mix two runs"
-    );
+    assert!(folder.history_writer().is_err(), "a second writer would mix two runs");
 }
 
 #[test]
@@ -318,14 +253,9 @@ fn histories_have_the_documented_format() {
 fn a_torn_last_line_is_reported_but_no_error() {
     let (_dir, folder) = folder();
     let mut writer = folder.history_writer().unwrap();
-    writer
-        .append(&event(1, EventKind::Invoke, Function::Read, Value::Absent))
-        .unwrap();
+    writer.append(&event(1, EventKind::Invoke, Function::Read, Value::Absent)).unwrap();
     writer.finish().unwrap();
-    let mut file = fs::OpenOptions::new()
-        .append(true)
-        .open(folder.file(HISTORY_FILE))
-        .unwrap();
+    let mut file = fs::OpenOptions::new().append(true).open(folder.file(HISTORY_FILE)).unwrap();
     file.write_all(b"{\"process\":2,\"ty").unwrap();
     let history = folder.read_history().unwrap().unwrap();
     assert_eq!(history.events.len(), 1);
@@ -351,22 +281,13 @@ fn default_paths_are_unique_within_a_second() {
         name(default_run_path(&root, "leader kill/../x", time).unwrap()),
         "leader-kill-..-x-20260102T030405-2"
     );
-    assert_eq!(
-        name(default_run_path(&root, "..", time).unwrap()),
-        "run-20260102T030405"
-    );
+    assert_eq!(name(default_run_path(&root, "..", time).unwrap()), "run-20260102T030405");
     assert_eq!(rfc3339(time), "2026-01-02T03:04:05Z");
     let folder = RunFolder::create(first).unwrap();
     folder.mark_latest().unwrap();
     folder.mark_latest().unwrap();
     folder.write_manifest(&manifest()).unwrap();
-    assert!(
-        RunFolder::open(root.join("latest"))
-            .unwrap()
-            .read_manifest()
-            .unwrap()
-            .is_some()
-    );
+    assert!(RunFolder::open(root.join("latest")).unwrap().read_manifest().unwrap().is_some());
 }
 
 #[test]
@@ -374,8 +295,5 @@ fn a_node_folder_stays_inside_the_run() {
     let (_dir, folder) = folder();
     assert_eq!(folder.node_dir("n1"), folder.path().join("nodes/n1"));
     assert_eq!(folder.node_dir("../../etc"), folder.path().join("nodes/etc"));
-    assert_eq!(
-        folder.node_dir("localhost:50051"),
-        folder.path().join("nodes/localhost-50051")
-    );
+    assert_eq!(folder.node_dir("localhost:50051"), folder.path().join("nodes/localhost-50051"));
 }

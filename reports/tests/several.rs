@@ -91,24 +91,9 @@ pub(crate) fn two_sides(broken: bool) -> TempDir {
 
 /// Writes the comparison page of [`two_sides`].
 pub(crate) fn comparison(folder: &Path) -> PathBuf {
-    let side = |side: &str| {
-        (1..=6)
-            .map(|number| format!("{side}{number}"))
-            .collect::<Vec<_>>()
-            .join(",")
-    };
-    let output = reports_in(
-        folder,
-        &[
-            "compare",
-            "--base",
-            &side("a"),
-            "--new",
-            &side("b"),
-            "--out",
-            "page.html",
-        ],
-    );
+    let side = |side: &str| (1..=6).map(|number| format!("{side}{number}")).collect::<Vec<_>>().join(",");
+    let output =
+        reports_in(folder, &["compare", "--base", &side("a"), "--new", &side("b"), "--out", "page.html"]);
     assert!(output.status.success(), "{output:?}");
     folder.join("page.html")
 }
@@ -117,9 +102,8 @@ pub(crate) fn comparison(folder: &Path) -> PathBuf {
 pub(crate) fn index() -> (TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
     let runs = folder.path().join("runs");
-    for (number, saved) in ["chaos-pass", "chaos-pass", "chaos-violation", "load", "partial"]
-        .iter()
-        .enumerate()
+    for (number, saved) in
+        ["chaos-pass", "chaos-pass", "chaos-violation", "load", "partial"].iter().enumerate()
     {
         let run = runs.join(format!("{number}-{saved}"));
         copied(&run, saved);

@@ -23,14 +23,7 @@ fn slower_recovery_is_a_regression() {
     let folder = two_sides(false);
     let output = reports_in(
         folder.path(),
-        &[
-            "compare",
-            "--base",
-            "a1,a2,a3,a4,a5,a6",
-            "--new",
-            "b1,b2,b3,b4,b5,b6",
-            "--json",
-        ],
+        &["compare", "--base", "a1,a2,a3,a4,a5,a6", "--new", "b1,b2,b3,b4,b5,b6", "--json"],
     );
     let result: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(result["headline"], "Regressed");
@@ -40,21 +33,12 @@ fn slower_recovery_is_a_regression() {
         assert_eq!(metric["change"], "regressed", "{metric}");
         assert!((metric["ratio"].as_f64().unwrap() - 1.5).abs() < 0.01, "{metric}");
     }
-    assert!(
-        result["checks"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .all(|check| check["new"]["passed"] == 6)
-    );
+    assert!(result["checks"].as_array().unwrap().iter().all(|check| check["new"]["passed"] == 6));
 }
 
 /// The verdict that `compare` prints.
 fn headline(folder: &std::path::Path, base: &str, new: &str) -> String {
-    let output = reports_in(
-        folder,
-        &["compare", "--base", base, "--new", new, "--out", "page.html"],
-    );
+    let output = reports_in(folder, &["compare", "--base", base, "--new", new, "--out", "page.html"]);
     String::from_utf8(output.stderr).unwrap()
 }
 
@@ -72,18 +56,12 @@ fn violations_come_before_performance() {
         verdict["checks"][0]["status"] = "violation".into();
     });
     let both = headline(folder.path(), "a1,a2,a3", "b4,b5,b6");
-    assert!(
-        both.starts_with("Broken: ") && both.contains("1 of 3 in the base"),
-        "{both}"
-    );
+    assert!(both.starts_with("Broken: ") && both.contains("1 of 3 in the base"), "{both}");
     changed(&folder.path().join("b6"), "manifest.json", |manifest| {
         manifest["machine"]["cores"] = 64.into();
     });
     let unlike = headline(folder.path(), "a1", "b6");
-    assert!(
-        unlike.starts_with("Broken: ") && unlike.contains("cores"),
-        "{unlike}"
-    );
+    assert!(unlike.starts_with("Broken: ") && unlike.contains("cores"), "{unlike}");
 }
 
 #[test]
@@ -106,31 +84,21 @@ fn an_improvement_names_the_undecided_metrics() {
     }
     let faster = headline(folder.path(), "b1,b2,b3,b4,b5,b6", "a1,a2,a3,a4,a5,a6");
     assert!(faster.starts_with("Improved: Better: "), "{faster}");
-    assert!(
-        faster.contains(" Undecided: client CPU per operation."),
-        "{faster}"
-    );
+    assert!(faster.contains(" Undecided: client CPU per operation."), "{faster}");
 }
 
 #[test]
 fn a_cluster_that_never_recovers_is_slower() {
     let folder = two_sides(false);
     for number in 1..=6 {
-        changed(
-            &folder.path().join(format!("b{number}")),
-            "timeline.json",
-            |timeline| {
-                for fault in timeline["faults"].as_array_mut().unwrap() {
-                    fault["recovery"]["first_write"] = serde_json::Value::Null;
-                }
-            },
-        );
+        changed(&folder.path().join(format!("b{number}")), "timeline.json", |timeline| {
+            for fault in timeline["faults"].as_array_mut().unwrap() {
+                fault["recovery"]["first_write"] = serde_json::Value::Null;
+            }
+        });
     }
     let headline = headline(folder.path(), "a1,a2,a3,a4,a5,a6", "b1,b2,b3,b4,b5,b6");
-    assert!(
-        headline.contains("Worse") && headline.contains("time to first write"),
-        "{headline}"
-    );
+    assert!(headline.contains("Worse") && headline.contains("time to first write"), "{headline}");
 }
 
 #[test]
@@ -148,16 +116,9 @@ fn a_comparison_may_have_a_name_that_is_not_unicode() {
 fn the_same_run_cannot_be_given_twice() {
     let folder = two_sides(false);
     std::os::unix::fs::symlink("a1", folder.path().join("latest")).unwrap();
-    let output = reports_in(
-        folder.path(),
-        &["compare", "--base", "a1,latest", "--new", "b1,b2"],
-    );
+    let output = reports_in(folder.path(), &["compare", "--base", "a1,latest", "--new", "b1,b2"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(
-        String::from_utf8(output.stderr)
-            .unwrap()
-            .contains("each run may count once")
-    );
+    assert!(String::from_utf8(output.stderr).unwrap().contains("each run may count once"));
 }
 
 #[test]
@@ -189,14 +150,8 @@ fn three_runs_stand_side_by_side_unless_their_machines_differ() {
     let compare = || reports_in(folder.path(), &["compare", "a1", "a2", "b1"]);
     assert!(compare().status.success());
     let page = fs::read_to_string(folder.path().join("comparison.html")).unwrap();
-    assert_eq!(
-        page.matches(" vs. ").count(),
-        4,
-        "twice in the title, and twice in the heading"
-    );
-    changed(&folder.path().join("b1"), "manifest.json", |manifest| {
-        manifest["machine"]["cores"] = 64.into()
-    });
+    assert_eq!(page.matches(" vs. ").count(), 4, "twice in the title, and twice in the heading");
+    changed(&folder.path().join("b1"), "manifest.json", |manifest| manifest["machine"]["cores"] = 64.into());
     let refused = compare();
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8(refused.stderr).unwrap().contains("cores"));
@@ -215,15 +170,8 @@ fn a_comparison_shows_each_fault_and_no_median_over_unlike_ones() {
             timeline["faults"] = vec![fault("the first fault"), fault("the second fault")].into();
         });
     }
-    let output = reports_in(
-        folder.path(),
-        &["compare", "a1", "a2", "--json", "--out", "page.html"],
-    );
-    assert!(
-        String::from_utf8(output.stdout)
-            .unwrap()
-            .contains("time to first write")
-    );
+    let output = reports_in(folder.path(), &["compare", "a1", "a2", "--json", "--out", "page.html"]);
+    assert!(String::from_utf8(output.stdout).unwrap().contains("time to first write"));
     let page = fs::read_to_string(folder.path().join("page.html")).unwrap();
     assert!(page.contains("the first fault") && page.contains("the second fault"));
     assert!(!page.contains(">time to first write</th>") && page.contains(">longest write gap</th>"));

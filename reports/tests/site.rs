@@ -27,14 +27,7 @@ fn recorded_runs() -> TempDir {
 fn write_site(here: &TempDir) -> Output {
     // An absolute path, which must not get into the pages.
     let runs = here.path().join("recorded");
-    let arguments = [
-        "index",
-        runs.to_str().unwrap(),
-        "--site",
-        "site",
-        "--criterion",
-        "none",
-    ];
+    let arguments = ["index", runs.to_str().unwrap(), "--site", "site", "--criterion", "none"];
     reports_in(here.path(), &arguments)
 }
 
@@ -81,20 +74,11 @@ fn a_site_has_the_reports_of_all_runs_and_nothing_else() {
         let page = site.join(file);
         for link in links(&page) {
             let target = page.parent().unwrap().join(&link);
-            assert!(
-                link.starts_with('.') && target.is_file(),
-                "{file} links to {link}"
-            );
+            assert!(link.starts_with('.') && target.is_file(), "{file} links to {link}");
         }
         let text = fs::read_to_string(&page).unwrap();
-        assert!(
-            !text.contains(here.path().to_str().unwrap()),
-            "{file} names a folder"
-        );
-        assert!(
-            !text.contains("in history.jsonl"),
-            "{file} refers to a file that is not on the site"
-        );
+        assert!(!text.contains(here.path().to_str().unwrap()), "{file} names a folder");
+        assert!(!text.contains("in history.jsonl"), "{file} refers to a file that is not on the site");
     }
     assert_eq!(links(&site.join(NESTED)), ["../../../../index.html"]);
     let index = fs::read_to_string(site.join("index.html")).unwrap();

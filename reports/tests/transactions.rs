@@ -24,11 +24,7 @@ fn stored_proof(key: &str) -> Value {
         })
     };
     let edge = |from: usize, key| {
-        let clause = format!(
-            "T{} read key {key} as [], without the 1 that T{} appended",
-            from + 1,
-            2 - from
-        );
+        let clause = format!("T{} read key {key} as [], without the 1 that T{} appended", from + 1, 2 - from);
         json!({ "from": from, "to": 1 - from, "kind": "rw", "key": key, "steps": [0, 1], "clause": clause })
     };
     json!({
@@ -47,26 +43,16 @@ fn judged(proof: Value, is_allowed: bool) -> (Verdict, Anomaly) {
     } else {
         (Outcome::Violation, CheckStatus::Violation)
     };
-    let check = Check {
-        witness: anomaly.witness.clone(),
-        ..Check::new("isolation", status, anomaly.headline())
-    };
-    let verdict = Verdict {
-        outcome,
-        reason: anomaly.headline(),
-        checks: vec![check],
-    };
+    let check =
+        Check { witness: anomaly.witness.clone(), ..Check::new("isolation", status, anomaly.headline()) };
+    let verdict = Verdict { outcome, reason: anomaly.headline(), checks: vec![check] };
     (verdict, anomaly)
 }
 
 fn write_run(path: &Path, proof: Value, is_allowed: bool) -> RunFolder {
     let (original, folder) = (fixture("chaos-violation"), RunFolder::create(path).unwrap());
-    folder
-        .write_manifest(&original.read_manifest().unwrap().unwrap())
-        .unwrap();
-    folder
-        .write_timeline(&original.read_timeline().unwrap().unwrap())
-        .unwrap();
+    folder.write_manifest(&original.read_manifest().unwrap().unwrap()).unwrap();
+    folder.write_timeline(&original.read_timeline().unwrap().unwrap()).unwrap();
     let (verdict, anomaly) = judged(proof, is_allowed);
     folder.write_verdict_with(&verdict, &[anomaly]).unwrap();
     folder
@@ -88,33 +74,19 @@ fn every_output_has_the_proof_of_a_violation_and_of_an_allowed_anomaly() {
         let models = "weakest broken: serializable; strongest that holds: strong-snapshot-isolation";
         for (line, parts) in [
             ("show", &[HEADLINE][..]),
-            (
-                "show --markdown",
-                &["write skew", "| T2 | process 5 at b | 2.000000 s |", models],
-            ),
+            ("show --markdown", &["write skew", "| T2 | process 5 at b | 2.000000 s |", models]),
             ("export --format junit", &[HEADLINE, CLAUSE]),
-            (
-                "export --format html",
-                &[HEADLINE, CLAUSE, "two doctors", "(rw, key b)", "When they ran"],
-            ),
+            ("export --format html", &[HEADLINE, CLAUSE, "two doctors", "(rw, key b)", "When they ran"]),
         ] {
             let text = reports(&run, line);
             assert!(parts.iter().all(|part| text.contains(part)), "{line}: {text}");
         }
         let text = JudgedRun::read(&run, &Run::read(&run).unwrap()).verdict_text();
-        assert!(
-            [HEADLINE, CLAUSE, steps, models]
-                .iter()
-                .all(|part| text.contains(part)),
-            "{text}"
-        );
+        assert!([HEADLINE, CLAUSE, steps, models].iter().all(|part| text.contains(part)), "{text}");
         let page = reports(&run, "export --format html");
         assert_eq!(page.matches("class=\"arrow missed\"").count(), 2);
         assert_eq!(page.matches("id=\"witness\"").count(), 1);
-        assert!(
-            !page.contains("class=\"witness\""),
-            "the proof replaces the witness"
-        );
+        assert!(!page.contains("class=\"witness\""), "the proof replaces the witness");
         assert!(page.find("id=\"transactions\"") < page.find("id=\"charts\""));
         assert!(page.contains(r#""finding-moment" data-a="2004000""#));
         assert_eq!(page.contains("b: T2 → committed"), !is_allowed);
@@ -142,23 +114,13 @@ fn keys_stay_text() {
     let key = "<b onx=1>\u{1b}[2J";
     let (verdict, anomaly) = judged(stored_proof(key), false);
     let lines = proof_lines(&anomaly.proofs[0]).join("\n");
-    assert!(
-        lines.contains("<b onx=1>") && !lines.contains('\u{1b}'),
-        "{lines}"
-    );
+    assert!(lines.contains("<b onx=1>") && !lines.contains('\u{1b}'), "{lines}");
     let page = render_check(key, &verdict, vec![anomaly]);
     assert!(page.contains("&lt;b onx=1&gt;") && page.contains(HEADLINE));
     let root = tempfile::tempdir().unwrap();
     let run = write_run(root.path(), stored_proof(key), false);
-    for text in [
-        page,
-        reports(&run, "show --markdown"),
-        reports(&run, "export --format junit"),
-    ] {
-        assert!(
-            !text.replace("\\<", "").contains("<b onx") && !text.contains('\u{1b}'),
-            "{text}"
-        );
+    for text in [page, reports(&run, "show --markdown"), reports(&run, "export --format junit")] {
+        assert!(!text.replace("\\<", "").contains("<b onx") && !text.contains('\u{1b}'), "{text}");
     }
     assert!(!reports(&run, "show").contains('\u{1b}'));
 }

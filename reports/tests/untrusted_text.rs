@@ -21,12 +21,8 @@ const HOSTILE: &str = "::error::marker\u{1b}[31m\u{1b}]0;t\u{7}\u{9b}\0\r\u{202e
 fn each_text(value: &mut Value, field: &str, change: &mut dyn FnMut(&str, &mut String)) {
     match value {
         Value::String(text) => change(field, text),
-        Value::Array(entries) => entries
-            .iter_mut()
-            .for_each(|entry| each_text(entry, field, change)),
-        Value::Object(fields) => fields
-            .iter_mut()
-            .for_each(|(name, value)| each_text(value, name, change)),
+        Value::Array(entries) => entries.iter_mut().for_each(|entry| each_text(entry, field, change)),
+        Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| each_text(value, name, change)),
         _ => {}
     }
 }
@@ -90,9 +86,8 @@ fn find_injection(text: &str, format: &str) -> Option<String> {
     if serde_json::from_str::<Value>(text).is_ok() {
         return None;
     }
-    let mut marks = vec![
-        "\u{1b}", "\u{7}", "\u{9b}", "\0", "\r", "\u{202e}", "\u{2028}", "\u{fffe}", "\u{ffff}",
-    ];
+    let mut marks =
+        vec!["\u{1b}", "\u{7}", "\u{9b}", "\0", "\r", "\u{202e}", "\u{2028}", "\u{fffe}", "\u{ffff}"];
     marks.extend(match format {
         _ if text.starts_with('<') => &["<b onx", "&x;"][..],
         "text" => &["##[", "\n::", "  ::warning"],
@@ -107,16 +102,9 @@ fn find_injection(text: &str, format: &str) -> Option<String> {
     let markup: Vec<&str> = text.split('\n').filter(|line| !is_quoted(line)).collect();
     let markup = markup.join("\n");
     let is_injected = |mark: &&str| {
-        if mark.chars().count() == 1 {
-            text.contains(mark)
-        } else {
-            markup.contains(mark)
-        }
+        if mark.chars().count() == 1 { text.contains(mark) } else { markup.contains(mark) }
     };
-    marks
-        .into_iter()
-        .find(is_injected)
-        .map(|mark| format!("{mark:?}"))
+    marks.into_iter().find(is_injected).map(|mark| format!("{mark:?}"))
 }
 
 #[test]
@@ -138,35 +126,22 @@ fn every_format_keeps_the_text_of_a_store_as_text() {
         }
         assert!(is_written, "{format}");
     }
-    for arguments in [
-        &["show", "chaos"][..],
-        &["show", "suite"],
-        &["list", "."],
-        &["compare", "load", "chaos"],
-    ] {
+    for arguments in
+        [&["show", "chaos"][..], &["show", "suite"], &["list", "."], &["compare", "load", "chaos"]]
+    {
         let output = reports_in(here.path(), arguments);
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         wrong.extend(find_injection(&text, "text").map(|mark| format!("{arguments:?} has {mark}")));
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
     for format in ["text", "markdown", "junit"] {
-        assert!(
-            ["chaos", "suite"]
-                .iter()
-                .all(|run| quoting.contains(&(format, run))),
-            "{quoting:?}"
-        );
+        assert!(["chaos", "suite"].iter().all(|run| quoting.contains(&(format, run))), "{quoting:?}");
     }
 }
 
 #[test]
 fn a_field_of_csv_is_no_formula() {
-    for (text, field) in [
-        ("=1+1", "'=1+1"),
-        ("\t@a", "'\t@a"),
-        ("-a,b", "\"'-a,b\""),
-        ("-1.5", "-1.5"),
-    ] {
+    for (text, field) in [("=1+1", "'=1+1"), ("\t@a", "'\t@a"), ("-a,b", "\"'-a,b\""), ("-1.5", "-1.5")] {
         assert_eq!(csv::field(text), field);
     }
 }

@@ -75,10 +75,7 @@ impl RaftRsCluster {
     }
 
     fn propose(&mut self, proposals: u64) {
-        let entry = || Entry {
-            data: PAYLOAD,
-            ..Entry::default()
-        };
+        let entry = || Entry { data: PAYLOAD, ..Entry::default() };
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgPropose);
         message.from = 1;
@@ -119,9 +116,7 @@ impl RaftRsCluster {
             self.reads_confirmed += black_box(ready.take_read_states()).len() as u64;
             let mut storage = self.nodes[at].store().wl();
             if !ready.entries().is_empty() {
-                storage
-                    .append(ready.entries())
-                    .expect("the entries join what is there");
+                storage.append(ready.entries()).expect("the entries join what is there");
             }
             if let Some(state) = ready.hs() {
                 storage.set_hardstate(state.clone());
@@ -179,24 +174,14 @@ fn against(criterion: &mut Criterion, name: &str, work: Work) {
     let mut group = criterion.benchmark_group(format!("against_raft_rs/{name}"));
     group.throughput(Throughput::Elements(work.entries().max(1)));
     group.bench_function("ours", |bencher| measure(bencher, || Trio::elected(work)));
-    group.bench_function("raft_rs", |bencher| {
-        measure(bencher, || RaftRsCluster::elected(work))
-    });
+    group.bench_function("raft_rs", |bencher| measure(bencher, || RaftRsCluster::elected(work)));
     group.finish();
 }
 
 fn both(criterion: &mut Criterion) {
     for batch in [1, 64] {
-        against(
-            criterion,
-            &format!("commit_on_leader_{batch}"),
-            Work::Propose(batch),
-        );
-        against(
-            criterion,
-            &format!("commit_on_all_{batch}"),
-            Work::ProposeToAll(batch),
-        );
+        against(criterion, &format!("commit_on_leader_{batch}"), Work::Propose(batch));
+        against(criterion, &format!("commit_on_all_{batch}"), Work::ProposeToAll(batch));
     }
     against(criterion, "read_index", Work::Read(0));
 }

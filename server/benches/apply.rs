@@ -34,16 +34,9 @@ struct Load {
 
 impl Load {
     fn new(keys: u64) -> Load {
-        let version = |index| Versioned {
-            value: Some(Bytes::copy_from_slice(VALUE)),
-            index,
-        };
+        let version = |index| Versioned { value: Some(Bytes::copy_from_slice(VALUE)), index };
         let filled = (0..keys).map(|number| (name(number), version(number + 1)));
-        Load {
-            store: Store::restore(keys, filled, []),
-            keys,
-            drawn: 0,
-        }
+        Load { store: Store::restore(keys, filled, []), keys, drawn: 0 }
     }
 
     /// A random key from SplitMix64, in the same sequence on every run.
@@ -56,20 +49,9 @@ impl Load {
     }
 
     fn put(&mut self, index: u64) -> Entry {
-        let put = Put {
-            key: self.key(),
-            value: Bytes::from_static(VALUE),
-        };
-        let command = Command {
-            kind: Some(Kind::Put(put)),
-            ..Command::default()
-        };
-        Entry {
-            term: 1,
-            index,
-            payload: command.encode_to_vec().into(),
-            ..Entry::default()
-        }
+        let put = Put { key: self.key(), value: Bytes::from_static(VALUE) };
+        let command = Command { kind: Some(Kind::Put(put)), ..Command::default() };
+        Entry { term: 1, index, payload: command.encode_to_vec().into(), ..Entry::default() }
     }
 
     fn puts(&mut self, count: u64) -> Duration {

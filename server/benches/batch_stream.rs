@@ -5,11 +5,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[allow(
-    dead_code,
-    clippy::unwrap_used,
-    reason = "written for tests, which use all of it"
-)]
+#[allow(dead_code, clippy::unwrap_used, reason = "written for tests, which use all of it")]
 #[path = "../tests/common/mod.rs"]
 mod common;
 
@@ -45,10 +41,7 @@ impl Sender {
         let (batches, waiting) = mpsc::channel(WINDOW as usize);
         let mut client = Client::new(channel(port));
         let answers = client.batch(ReceiverStream::new(waiting)).await.unwrap();
-        Sender {
-            batches,
-            answers: answers.into_inner(),
-        }
+        Sender { batches, answers: answers.into_inner() }
     }
 
     /// Puts `count` values and returns when all are acknowledged.
@@ -59,9 +52,7 @@ impl Sender {
                 let now = BATCH.min(count - sent);
                 let operations =
                     (sent..sent + now).map(|id| batch_put(id, &format!("key{:04}", id % KEYS), &VALUE));
-                let batch = BatchRequest {
-                    operations: operations.collect(),
-                };
+                let batch = BatchRequest { operations: operations.collect() };
                 self.batches.send(batch).await.unwrap();
                 sent += now;
             }

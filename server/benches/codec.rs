@@ -19,12 +19,8 @@ use proto::raft::PutRequest;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn append_frame() -> Frame {
-    let entry = |index| Entry {
-        term: 7,
-        index,
-        configuration: false,
-        payload: Bytes::from_static(&[0x5a; 256]),
-    };
+    let entry =
+        |index| Entry { term: 7, index, configuration: false, payload: Bytes::from_static(&[0x5a; 256]) };
     let append = AppendRequest {
         term: 7,
         prev_term: 7,
@@ -33,21 +29,12 @@ fn append_frame() -> Frame {
         commit: 1_000_000,
         read_seq: 5000,
     };
-    let message = proto::peer::Message {
-        kind: Some(Kind::AppendRequest(append)),
-    };
-    Frame {
-        messages: vec![message],
-        ..Default::default()
-    }
+    let message = proto::peer::Message { kind: Some(Kind::AppendRequest(append)) };
+    Frame { messages: vec![message], ..Default::default() }
 }
 
 fn put_request() -> PutRequest {
-    PutRequest {
-        key: "user/0000000000001234".to_owned(),
-        value: "v".repeat(256),
-        ..Default::default()
-    }
+    PutRequest { key: "user/0000000000001234".to_owned(), value: "v".repeat(256), ..Default::default() }
 }
 
 /// Not inlined, like `decode`, so that a profiler can measure it separately.

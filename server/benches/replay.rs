@@ -45,20 +45,9 @@ fn put(index: u64) -> Entry {
     let mut drawn = index.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     drawn = (drawn ^ (drawn >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     drawn = (drawn ^ (drawn >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    let put = Put {
-        key: format!("user/{:016}", (drawn ^ (drawn >> 31)) % KEYS),
-        value: VALUE.into(),
-    };
-    let command = Command {
-        kind: Some(Kind::Put(put)),
-        ..Command::default()
-    };
-    Entry {
-        term: 1,
-        index,
-        payload: command.encode_to_vec().into(),
-        ..Entry::default()
-    }
+    let put = Put { key: format!("user/{:016}", (drawn ^ (drawn >> 31)) % KEYS), value: VALUE.into() };
+    let command = Command { kind: Some(Kind::Put(put)), ..Command::default() };
+    Entry { term: 1, index, payload: command.encode_to_vec().into(), ..Entry::default() }
 }
 
 fn open(dir: &Path) -> (Wal, Recovered) {
@@ -100,11 +89,8 @@ fn timed<T>(rounds: u64, mut work: impl FnMut() -> T) -> Duration {
 fn replay(criterion: &mut Criterion) {
     let root = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let dir = root.path().join("wal");
-    let entries = if std::env::args().any(|argument| argument == "--test") {
-        ENTRIES_TESTED
-    } else {
-        ENTRIES
-    };
+    let entries =
+        if std::env::args().any(|argument| argument == "--test") { ENTRIES_TESTED } else { ENTRIES };
     write(&dir, entries);
     let mut group = criterion.benchmark_group("replay");
     group.sample_size(20);

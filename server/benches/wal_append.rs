@@ -36,22 +36,13 @@ struct Requests {
 
 impl Requests {
     fn new(batch: u64) -> Requests {
-        Requests {
-            batch,
-            seq: 0,
-            payload: Bytes::from(vec![0x5A; ENTRY_BYTES]),
-        }
+        Requests { batch, seq: 0, payload: Bytes::from(vec![0x5A; ENTRY_BYTES]) }
     }
 
     fn next(&mut self) -> Io {
         let first = self.seq * self.batch + 1;
         self.seq += 1;
-        let entry = |index| Entry {
-            term: 1,
-            index,
-            kind: Default::default(),
-            payload: self.payload.clone(),
-        };
+        let entry = |index| Entry { term: 1, index, kind: Default::default(), payload: self.payload.clone() };
         Io {
             seq: self.seq,
             hard_state: (self.seq == 1).then_some(HardState { term: 1, vote: None }),
@@ -77,10 +68,7 @@ fn encode(criterion: &mut Criterion) {
                     lsn: 1,
                     durable_lsn: 0,
                     prev_crc: 0,
-                    end: Position {
-                        term: 1,
-                        index: batch,
-                    },
+                    end: Position { term: 1, index: batch },
                     hard_state: HardState::default(),
                     suspect: None,
                     align_bytes: 4096,

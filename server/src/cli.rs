@@ -18,12 +18,7 @@ use crate::run::{Machine, NodeError, run};
 use crate::signals;
 
 #[derive(Debug, Parser)]
-#[command(
-    name = "server",
-    version,
-    subcommand_negates_reqs = true,
-    args_conflicts_with_subcommands = true
-)]
+#[command(name = "server", version, subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -68,26 +63,14 @@ pub fn main() -> ExitCode {
 
 fn dispatch(cli: Cli) -> ExitCode {
     match cli {
-        Cli {
-            command: Some(Command::Ctl(args)),
-            ..
-        } => ctl::run(*args, &NodeFiles),
-        Cli {
-            command: Some(Command::Restore(args)),
-            ..
-        } => restore::run(&args),
-        Cli {
-            command: Some(Command::Completions { shell }),
-            ..
-        } => {
+        Cli { command: Some(Command::Ctl(args)), .. } => ctl::run(*args, &NodeFiles),
+        Cli { command: Some(Command::Restore(args)), .. } => restore::run(&args),
+        Cli { command: Some(Command::Completions { shell }), .. } => {
             let mut text = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "server", &mut text);
             exit_code(edges::streams::write(&text), "standard output")
         }
-        Cli {
-            command: Some(Command::Man { folder }),
-            ..
-        } => exit_code(
+        Cli { command: Some(Command::Man { folder }), .. } => exit_code(
             std::fs::create_dir_all(&folder).and_then(|()| clap_mangen::generate_to(Cli::command(), &folder)),
             folder.display(),
         ),

@@ -51,9 +51,7 @@ pub(crate) fn monotonic_ns() -> u64 {
 }
 
 fn read(clock: nix::time::ClockId) -> Duration {
-    nix::time::clock_gettime(clock)
-        .expect("every system has these clocks")
-        .into()
+    nix::time::clock_gettime(clock).expect("every system has these clocks").into()
 }
 
 #[cfg(test)]

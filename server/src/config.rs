@@ -60,12 +60,7 @@ pub struct Args {
     pub single_node: bool,
 
     /// IP address to listen on. The default accepts connections from this machine only.
-    #[arg(
-        long,
-        value_name = "IP",
-        default_value = "127.0.0.1",
-        help_heading = "Network"
-    )]
+    #[arg(long, value_name = "IP", default_value = "127.0.0.1", help_heading = "Network")]
     pub listen: IpAddr,
 
     /// Address at which others reach this node, if it differs from the listening address.
@@ -151,12 +146,7 @@ pub struct Args {
     pub tls: crate::tls::TlsArgs,
 
     /// Log level on standard error: error, warn, info, debug or trace.
-    #[arg(
-        long,
-        value_name = "LEVEL",
-        default_value = "info",
-        help_heading = "Monitoring"
-    )]
+    #[arg(long, value_name = "LEVEL", default_value = "info", help_heading = "Monitoring")]
     pub log: tracing::level_filters::LevelFilter,
 
     /// Exit when standard input is closed, so that a dying parent process leaves no nodes behind.
@@ -165,13 +155,7 @@ pub struct Args {
 
     /// Plant bugs, in builds with the feature `mutants`.
     #[cfg(feature = "mutants")]
-    #[arg(
-        long,
-        value_name = "BUG",
-        value_enum,
-        value_delimiter = ',',
-        hide_short_help = true
-    )]
+    #[arg(long, value_name = "BUG", value_enum, value_delimiter = ',', hide_short_help = true)]
     pub mutant: Vec<crate::mutants::Mutant>,
 }
 
@@ -187,9 +171,7 @@ pub enum LogFormat {
 impl Args {
     /// The data directory, by default `data/` and the name of the node.
     pub fn data_dir(&self) -> PathBuf {
-        self.data_dir
-            .clone()
-            .unwrap_or_else(|| PathBuf::from("data").join(&self.node_id.0))
+        self.data_dir.clone().unwrap_or_else(|| PathBuf::from("data").join(&self.node_id.0))
     }
 
     /// Checks that involve several flags.
@@ -229,9 +211,7 @@ impl Args {
         }
         let (least, most) = (Duration::from_millis(50), Duration::from_secs(60));
         if self.election_timeout < least || self.election_timeout > most {
-            return Err(format!(
-                "--election-timeout must lie between {least:?} and {most:?}"
-            ));
+            return Err(format!("--election-timeout must lie between {least:?} and {most:?}"));
         }
         Ok(())
     }
@@ -256,9 +236,7 @@ pub struct NodeName(pub String);
 fn snapshot_entries(text: &str) -> Result<u64, String> {
     match text {
         "auto" => Ok(0),
-        _ => text
-            .parse()
-            .map_err(|_| "expected a number of entries, or auto".to_owned()),
+        _ => text.parse().map_err(|_| "expected a number of entries, or auto".to_owned()),
     }
 }
 
@@ -368,10 +346,7 @@ mod tests {
         };
         for listen in ["0.0.0.0", "::", "192.0.2.1"] {
             let warning = exposed(&format!("--listen {listen}")).unwrap();
-            assert!(
-                warning.contains(listen) && warning.contains("act as a node"),
-                "{warning}"
-            );
+            assert!(warning.contains(listen) && warning.contains("act as a node"), "{warning}");
             let token = format!("--listen {listen} --admin-token-file token");
             let tls = format!("--listen {listen} --tls-cert c --tls-key k --tls-ca a");
             assert_eq!((exposed(&token), exposed(&tls)), (None, None));
@@ -389,38 +364,17 @@ mod tests {
             ("--node-id n1 --port 1 --peers localhost:0", "is no port"),
             ("--node-id n1 --port 1 --peers http://localhost:2", "is no host"),
             ("--node-id n/1 --port 1 --peers localhost:2", "letters, digits"),
-            (
-                "--node-id n1 --port 1 --peers localhost:1,localhost:2",
-                "own address",
-            ),
+            ("--node-id n1 --port 1 --peers localhost:1,localhost:2", "own address"),
             ("--node-id n1 --port 1 --peers 127.0.0.1:1", "own address"),
-            (
-                "--node-id n1 --port 1 --listen 0.0.0.0 --peers localhost:1",
-                "own address",
-            ),
-            (
-                "--node-id n1 --port 1 --listen 0.0.0.0 --peers host:2",
-                "name that with --advertise HOST:1",
-            ),
-            (
-                "--node-id n1 --port 1 --listen :: --peers host:2 --join",
-                "--advertise",
-            ),
+            ("--node-id n1 --port 1 --listen 0.0.0.0 --peers localhost:1", "own address"),
+            ("--node-id n1 --port 1 --listen 0.0.0.0 --peers host:2", "name that with --advertise HOST:1"),
+            ("--node-id n1 --port 1 --listen :: --peers host:2 --join", "--advertise"),
             ("--node-id n1 --port 1 --peers localhost:2,localhost:2", "twice"),
             ("--node-id n1 --port 1 --peers n1=localhost:2", "own name"),
-            (
-                "--node-id n1 --port 1 --peers localhost:2 --single-node",
-                "cannot be used with",
-            ),
-            (
-                "--node-id n1 --port 1 --single-node --election-timeout 1ms",
-                "--election-timeout",
-            ),
+            ("--node-id n1 --port 1 --peers localhost:2 --single-node", "cannot be used with"),
+            ("--node-id n1 --port 1 --single-node --election-timeout 1ms", "--election-timeout"),
             ("--node-id n1 --port 70000 --single-node", "70000"),
-            (
-                "--node-id n1 --port 1 --single-node --snapshot-rate 5",
-                "--snapshot-rate",
-            ),
+            ("--node-id n1 --port 1 --single-node --snapshot-rate 5", "--snapshot-rate"),
             ("--node-id n1 --port 1 --join", "--peers"),
         ] {
             let error = parse(&format!("server {line}")).unwrap_err();

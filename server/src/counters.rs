@@ -51,11 +51,7 @@ impl Outcome {
 impl Counters {
     /// Counts an operation when the returned guard is dropped, as unknown unless its outcome was set.
     pub(crate) fn begin(self: &Arc<Self>, operation: Operation) -> RequestGuard {
-        RequestGuard {
-            counters: Arc::clone(self),
-            operation,
-            outcome: Outcome::Unknown,
-        }
+        RequestGuard { counters: Arc::clone(self), operation, outcome: Outcome::Unknown }
     }
 
     /// Counts an operation by its result.

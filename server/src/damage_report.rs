@@ -20,11 +20,8 @@ pub enum DamageReport {
 }
 
 impl DamageReport {
-    const ALL: [DamageReport; 3] = [
-        DamageReport::Repaired,
-        DamageReport::EntriesLost,
-        DamageReport::SnapshotSetAside,
-    ];
+    const ALL: [DamageReport; 3] =
+        [DamageReport::Repaired, DamageReport::EntriesLost, DamageReport::SnapshotSetAside];
 
     /// The report in a line of a node's log, in either `--log-format`, without colours.
     pub fn in_line(line: &str) -> Option<DamageReport> {

@@ -30,9 +30,7 @@ pub(crate) fn read_committed(data_dir: &Path) -> Option<Committed> {
 /// The content of the file `committed`.
 pub(crate) fn committed_text(Committed { last, known_in }: Committed) -> String {
     let Position { term, index } = last;
-    with_checksum(&format!(
-        "{FORMAT} index {index:020} term {term:020} known-in {known_in:020}"
-    ))
+    with_checksum(&format!("{FORMAT} index {index:020} term {term:020} known-in {known_in:020}"))
 }
 
 /// Reads a [`committed_text`].
@@ -42,10 +40,7 @@ pub(crate) fn parse_committed(text: &str) -> Option<Committed> {
     else {
         return None;
     };
-    let last = Position {
-        term: term.parse().ok()?,
-        index: index.parse().ok()?,
-    };
+    let last = Position { term: term.parse().ok()?, index: index.parse().ok()? };
     let known_in = known_in.parse().ok()?;
     Some(Committed { last, known_in })
 }
@@ -77,9 +72,7 @@ impl CommitWriter {
                 has_failed = written.is_err();
             }
         };
-        std::thread::Builder::new()
-            .name("committed".to_owned())
-            .spawn(write_all)?;
+        std::thread::Builder::new().name("committed".to_owned()).spawn(write_all)?;
         Ok(CommitWriter { queue, queued: None })
     }
 
@@ -94,13 +87,7 @@ impl CommitWriter {
 fn write_committed(open: &mut Option<File>, path: &Path, committed: Committed) -> io::Result<()> {
     let file = match open {
         Some(file) => file,
-        None => open.insert(
-            File::options()
-                .write(true)
-                .create(true)
-                .truncate(false)
-                .open(path)?,
-        ),
+        None => open.insert(File::options().write(true).create(true).truncate(false).open(path)?),
     };
     file.write_all_at(committed_text(committed).as_bytes(), 0)
 }
@@ -112,12 +99,10 @@ pub(crate) fn quarantine_file(data_dir: &Path) -> PathBuf {
 /// Why the node of a data directory is quarantined, if it is. The file counts whatever it contains.
 pub(crate) fn read_quarantine(disk: &dyn Disk, data_dir: &Path) -> Result<Option<String>, IdentityError> {
     let path = quarantine_file(data_dir);
-    Ok(read(disk, &path)?.map(
-        |text| match text.lines().map(without_checksum).collect::<Vec<_>>()[..] {
-            [Some(FORMAT), Some(why)] => why.to_owned(),
-            _ => format!("the reason in {} is unreadable", path.display()),
-        },
-    ))
+    Ok(read(disk, &path)?.map(|text| match text.lines().map(without_checksum).collect::<Vec<_>>()[..] {
+        [Some(FORMAT), Some(why)] => why.to_owned(),
+        _ => format!("the reason in {} is unreadable", path.display()),
+    }))
 }
 
 /// Records a quarantine durably; blocks on the disk.
@@ -146,10 +131,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(COMMITTED_FILE);
         assert_eq!(read_committed(dir.path()), None);
-        let committed = |index| Committed {
-            last: Position { term: 2, index },
-            known_in: 3,
-        };
+        let committed = |index| Committed { last: Position { term: 2, index }, known_in: 3 };
         for index in [1 << 60, 7] {
             write_committed(&mut None, &path, committed(index)).unwrap();
             assert_eq!(read_committed(dir.path()), Some(committed(index)));

@@ -145,10 +145,7 @@ impl Identity {
                 tracing::warn!(file = %store_file.display(), "the store ID is missing although the log exists: the node gets a new ID, and recovers its data from the others, if there are any, before it votes");
                 Ok(Identity::new(random()))
             }
-            (Some(Err(found)), None) => Err(IdentityError::Damaged {
-                path: store_file,
-                found,
-            }),
+            (Some(Err(found)), None) => Err(IdentityError::Damaged { path: store_file, found }),
         }
     }
 
@@ -177,8 +174,7 @@ impl Identity {
         }
         let known = self.incarnations.iter().map(|known| count(*known));
         let latest = known.max().unwrap_or_default().max(self.recovered_up_to);
-        self.incarnations
-            .push((latest + 1) << 32 | random & u64::from(u32::MAX));
+        self.incarnations.push((latest + 1) << 32 | random & u64::from(u32::MAX));
         let too_many = self.incarnations.len().saturating_sub(INCARNATIONS_MAX);
         self.incarnations.drain(..too_many);
     }
@@ -206,11 +202,7 @@ impl Identity {
     /// Records that this node recovers all data before it votes, so that the loss of these incarnations, and of others
     /// from that time, no longer matters. Start a new incarnation afterwards: otherwise a later loss would not matter either.
     pub fn mark_recovered(&mut self, forgotten: &[u64]) {
-        let known = self
-            .incarnations
-            .iter()
-            .chain(forgotten)
-            .map(|known| count(*known));
+        let known = self.incarnations.iter().chain(forgotten).map(|known| count(*known));
         self.recovered_up_to = known.max().unwrap_or_default() + UNSEEN_STARTS_MAX;
         // The node of a new directory may have had another address before.
         self.moved |= self.incarnations.len() == 1;
@@ -261,10 +253,7 @@ impl Identity {
         if let Some(found) = format.and_then(|line| line.strip_prefix("format "))
             && found != FORMAT
         {
-            return Err(IdentityError::Version {
-                path: path.to_owned(),
-                found: found.to_owned(),
-            });
+            return Err(IdentityError::Version { path: path.to_owned(), found: found.to_owned() });
         }
         let parsed = parse(&text);
         if parsed.is_none() {
@@ -416,11 +405,7 @@ mod tests {
         assert_eq!((identity.store_id, identity.incarnations.len()), (200, 0));
         identity.save(&OsDisk, dir.path()).unwrap();
         let text = fs::read_to_string(dir.path().join("identity")).unwrap();
-        assert_eq!(
-            text,
-            with_checksum("00000000000000c8"),
-            "that release still reads it"
-        );
+        assert_eq!(text, with_checksum("00000000000000c8"), "that release still reads it");
     }
 
     #[test]

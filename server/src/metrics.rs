@@ -29,9 +29,7 @@ pub(crate) struct Sources {
 
 /// Serves `/metrics` until the future is dropped.
 pub(crate) async fn serve(listener: TcpListener, sources: Sources) {
-    let router = axum::Router::new()
-        .route("/metrics", get(metrics))
-        .with_state(sources);
+    let router = axum::Router::new().route("/metrics", get(metrics)).with_state(sources);
     if let Err(error) = axum::serve(listener, router).await {
         tracing::error!("the metrics server failed: {error}");
     }
@@ -41,11 +39,7 @@ async fn metrics(State(sources): State<Sources>) -> Response {
     match sources.node.status(None).await {
         Ok(status) => {
             let text = page(&sources, &status);
-            (
-                [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")],
-                text,
-            )
-                .into_response()
+            ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
         }
         Err(failure) => {
             let why = match failure {
@@ -67,15 +61,9 @@ impl Page {
 
     /// Label values need no escaping: node names cannot contain special characters.
     fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: f64) {
-        let labels: Vec<String> = labels
-            .iter()
-            .map(|(label, value)| format!("{label}=\"{value}\""))
-            .collect();
-        let labels = if labels.is_empty() {
-            String::new()
-        } else {
-            format!("{{{}}}", labels.join(","))
-        };
+        let labels: Vec<String> =
+            labels.iter().map(|(label, value)| format!("{label}=\"{value}\"")).collect();
+        let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
         let _ = writeln!(self.0, "{name}{labels} {value}");
     }
 
@@ -127,15 +115,8 @@ impl From<bool> for Number {
 
 fn page(sources: &Sources, status: &GetClusterStatusResponse) -> String {
     let mut page = Page(String::with_capacity(4096));
-    page.family(
-        "whitewater_build_info",
-        "gauge",
-        "Always 1; the labels hold the version and the node ID.",
-    );
-    let labels = [
-        ("version", env!("CARGO_PKG_VERSION")),
-        ("node_id", &*sources.node_id),
-    ];
+    page.family("whitewater_build_info", "gauge", "Always 1; the labels hold the version and the node ID.");
+    let labels = [("version", env!("CARGO_PKG_VERSION")), ("node_id", &*sources.node_id)];
     page.sample("whitewater_build_info", &labels, 1.0);
     raft(&mut page, status);
     peers(&mut page, status);
@@ -156,45 +137,16 @@ fn raft(page: &mut Page, status: &GetClusterStatusResponse) {
         ("candidate", Role::Candidate),
         ("leader", Role::Leader),
     ] {
-        page.sample(
-            "raft_role",
-            &[("role", name)],
-            f64::from(u8::from(status.role() == role)),
-        );
+        page.sample("raft_role", &[("role", name)], f64::from(u8::from(status.role() == role)));
     }
-    page.one(
-        "raft_has_leader",
-        "gauge",
-        "Whether the node knows a leader.",
-        !status.leader_id.is_empty(),
-    );
+    page.one("raft_has_leader", "gauge", "Whether the node knows a leader.", !status.leader_id.is_empty());
     for (name, help, value) in [
-        (
-            "raft_commit_index",
-            "Highest index known to be committed.",
-            status.commit_index,
-        ),
-        (
-            "raft_applied_index",
-            "Highest index applied to the state.",
-            status.applied_index,
-        ),
+        ("raft_commit_index", "Highest index known to be committed.", status.commit_index),
+        ("raft_applied_index", "Highest index applied to the state.", status.applied_index),
         ("raft_last_index", "Last index of the log.", status.last_index),
-        (
-            "raft_durable_index",
-            "Highest index on this node's disk.",
-            status.durable_index,
-        ),
-        (
-            "raft_log_start_index",
-            "Index right before the first entry of the log.",
-            status.log_start_index,
-        ),
-        (
-            "raft_snapshot_index",
-            "Last index of the newest snapshot.",
-            status.snapshot_index,
-        ),
+        ("raft_durable_index", "Highest index on this node's disk.", status.durable_index),
+        ("raft_log_start_index", "Index right before the first entry of the log.", status.log_start_index),
+        ("raft_snapshot_index", "Last index of the newest snapshot.", status.snapshot_index),
         (
             "raft_suspect_index",
             "Entries up to this index may be missing because of damage; 0 if none are.",
@@ -203,12 +155,7 @@ fn raft(page: &mut Page, status: &GetClusterStatusResponse) {
     ] {
         page.one(name, "gauge", help, value);
     }
-    page.one(
-        "raft_voters",
-        "gauge",
-        "Number of voters.",
-        u64::from(status.voters),
-    );
+    page.one("raft_voters", "gauge", "Number of voters.", u64::from(status.voters));
     page.one(
         "raft_unfit",
         "gauge",
@@ -219,29 +166,13 @@ fn raft(page: &mut Page, status: &GetClusterStatusResponse) {
 
 fn peers(page: &mut Page, status: &GetClusterStatusResponse) {
     let named = || status.peers.iter().filter(|peer| !peer.node_id.is_empty());
-    page.family(
-        "raft_peer_connected",
-        "gauge",
-        "Whether the links to the peer are up.",
-    );
+    page.family("raft_peer_connected", "gauge", "Whether the links to the peer are up.");
     for peer in named() {
-        page.sample(
-            "raft_peer_connected",
-            &[("peer", &peer.node_id)],
-            f64::from(u8::from(peer.connected)),
-        );
+        page.sample("raft_peer_connected", &[("peer", &peer.node_id)], f64::from(u8::from(peer.connected)));
     }
-    page.family(
-        "raft_peer_match_index",
-        "gauge",
-        "Leader only: highest index on the peer's disk.",
-    );
+    page.family("raft_peer_match_index", "gauge", "Leader only: highest index on the peer's disk.");
     for peer in named() {
-        page.sample(
-            "raft_peer_match_index",
-            &[("peer", &peer.node_id)],
-            peer.match_index as f64,
-        );
+        page.sample("raft_peer_match_index", &[("peer", &peer.node_id)], peer.match_index as f64);
     }
 }
 
@@ -274,25 +205,10 @@ fn disk(page: &mut Page, sources: &Sources) {
         seconds(wal.sync_ns_total),
         wal.syncs,
     );
-    page.one(
-        "wal_fsync_seconds_max",
-        "gauge",
-        "Longest sync of the log.",
-        seconds(wal.sync_ns_max),
-    );
-    page.one(
-        "wal_written_bytes_total",
-        "counter",
-        "Bytes written to the log, padding included.",
-        wal.bytes,
-    );
+    page.one("wal_fsync_seconds_max", "gauge", "Longest sync of the log.", seconds(wal.sync_ns_max));
+    page.one("wal_written_bytes_total", "counter", "Bytes written to the log, padding included.", wal.bytes);
     page.one("wal_segments", "gauge", "Segments on disk.", wal.segments);
-    page.one(
-        "wal_full",
-        "gauge",
-        "Whether there is no space for the next segment.",
-        wal.full,
-    );
+    page.one("wal_full", "gauge", "Whether there is no space for the next segment.", wal.full);
 }
 
 fn counters(page: &mut Page, counters: &Counters) {
@@ -311,19 +227,10 @@ fn counters(page: &mut Page, counters: &Counters) {
         ("sent", &counters.snapshots_sent),
         ("not_sent", &counters.snapshots_not_sent),
     ] {
-        page.sample(
-            "snapshots_total",
-            &[("outcome", outcome)],
-            count.load(Relaxed) as f64,
-        );
+        page.sample("snapshots_total", &[("outcome", outcome)], count.load(Relaxed) as f64);
     }
     let taken = counters.elections_won.load(Relaxed);
-    page.one(
-        "raft_offices_taken_total",
-        "counter",
-        "Number of elections won by this node.",
-        taken,
-    );
+    page.one("raft_offices_taken_total", "counter", "Number of elections won by this node.", taken);
 }
 
 /// The standard process metrics, where `/proc` has them.
@@ -334,31 +241,16 @@ fn process(page: &mut Page) {
     let field = |number: usize| fields.get(number).and_then(|text| text.parse::<f64>().ok());
     if let Some((user, system)) = field(11).zip(field(12)) {
         // Clock ticks of 10 ms, as on all Linux systems this runs on.
-        page.one(
-            "process_cpu_seconds_total",
-            "counter",
-            "Processor time used.",
-            (user + system) / 100.0,
-        );
+        page.one("process_cpu_seconds_total", "counter", "Processor time used.", (user + system) / 100.0);
     }
     // The file gives kibibytes, whatever the size of a page.
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let resident = resident.and_then(|text| text.trim().strip_suffix(" kB")?.parse::<f64>().ok());
     if let Some(kibibytes) = resident {
-        page.one(
-            "process_resident_memory_bytes",
-            "gauge",
-            "Memory in use.",
-            kibibytes * 1024.0,
-        );
+        page.one("process_resident_memory_bytes", "gauge", "Memory in use.", kibibytes * 1024.0);
     }
     if let Ok(open) = std::fs::read_dir("/proc/self/fd") {
-        page.one(
-            "process_open_fds",
-            "gauge",
-            "Open files and sockets.",
-            open.count() as u64,
-        );
+        page.one("process_open_fds", "gauge", "Open files and sockets.", open.count() as u64);
     }
 }

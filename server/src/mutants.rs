@@ -97,10 +97,7 @@ mod none {
     /// If `WHITEWATER_MUTANT` names a bug, because the run would be mistaken for one with it.
     pub fn of_environment() -> Vec<Mutant> {
         let wanted = std::env::var_os("WHITEWATER_MUTANT").unwrap_or_default();
-        assert!(
-            wanted.is_empty(),
-            "WHITEWATER_MUTANT is set, and this build has no planted bugs"
-        );
+        assert!(wanted.is_empty(), "WHITEWATER_MUTANT is set, and this build has no planted bugs");
         Vec::new()
     }
 
@@ -266,10 +263,7 @@ mod planted {
 
         /// A description of the bug.
         pub fn bug(self) -> String {
-            self.possible_value()
-                .get_help()
-                .map(ToString::to_string)
-                .unwrap_or_default()
+            self.possible_value().get_help().map(ToString::to_string).unwrap_or_default()
         }
 
         fn possible_value(self) -> PossibleValue {
@@ -508,9 +502,7 @@ pub(crate) mod bug {
 
     impl From<Mutant> for Bug {
         fn from(mutant: Mutant) -> Bug {
-            Bug {
-                place: mutant as usize,
-            }
+            Bug { place: mutant as usize }
         }
     }
 
@@ -528,10 +520,7 @@ pub(crate) mod bug {
 
         /// A description of the bug.
         pub fn description(self) -> String {
-            self.possible_value()
-                .get_help()
-                .map(ToString::to_string)
-                .unwrap_or_default()
+            self.possible_value().get_help().map(ToString::to_string).unwrap_or_default()
         }
 
         /// The bugs in `WHITEWATER_MUTANT`.
@@ -577,9 +566,7 @@ pub(crate) mod bug {
         fn a_bug_plants_the_condition_of_its_name_and_no_other() {
             for bug in Bug::all() {
                 Bug::plant_here(&[bug]);
-                let released = Mutant::all()
-                    .iter()
-                    .filter(|one| crate::mutants::is_planted(**one));
+                let released = Mutant::all().iter().filter(|one| crate::mutants::is_planted(**one));
                 let held_out = HeldOut::value_variants().iter().filter(|one| one.is_planted());
                 let mut planted: Vec<String> = released.map(|one| one.id()).collect();
                 planted.extend(held_out.map(|one| format!("{one:?}")));

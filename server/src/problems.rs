@@ -89,9 +89,7 @@ mod tests {
         assert_eq!((found.len(), &found[0]), (REPORTED_MAX, &worst));
         assert!(found[1].text.ends_with('é'), "{found:?}");
         let headers = metadata.into_headers();
-        let sizes = headers
-            .iter()
-            .map(|(key, value)| key.as_str().len() + value.len() + 32);
+        let sizes = headers.iter().map(|(key, value)| key.as_str().len() + value.len() + 32);
         assert!(sizes.sum::<usize>() < 7 << 10);
     }
 }

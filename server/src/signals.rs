@@ -22,9 +22,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(9);
 /// Handles signals from now on, on a separate thread because the disk can block the node's thread. The returned future completes when
 /// the node should stop.
 pub(crate) fn listen() -> io::Result<impl Future<Output = ()>> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let entered = runtime.enter();
     let mut requests = StopRequests::listen(&[Signal::SIGTERM, Signal::SIGINT], Copies::OfTimeout)?;
     // Certificates are reloaded elsewhere; this registration keeps SIGHUP from ending a process without any.
@@ -47,9 +45,7 @@ pub(crate) fn listen() -> io::Result<impl Future<Output = ()>> {
             }
         }
     };
-    thread::Builder::new()
-        .name("signals".to_owned())
-        .spawn(move || runtime.block_on(handle_signals))?;
+    thread::Builder::new().name("signals".to_owned()).spawn(move || runtime.block_on(handle_signals))?;
     Ok(async {
         // The sender lives until the process ends.
         let _ = stopping.await;

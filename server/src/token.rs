@@ -28,10 +28,7 @@ impl Token {
         let failed = |error: std::io::Error| format!("cannot read the token in {}: {error}", file.display());
         let mode = fs::metadata(file).map_err(failed)?.permissions().mode();
         if mode & 0o007 != 0 {
-            return Err(format!(
-                "other users can read the token in {}; `chmod 600` it",
-                file.display()
-            ));
+            return Err(format!("other users can read the token in {}; `chmod 600` it", file.display()));
         }
         let text = edges::text_file::read_bytes(file).map_err(failed)?;
         let text = String::from_utf8_lossy(&text);
@@ -40,10 +37,7 @@ impl Token {
         if valid {
             Ok(Token(token.to_owned()))
         } else {
-            Err(format!(
-                "{} holds no token: one line of visible ASCII characters",
-                file.display()
-            ))
+            Err(format!("{} holds no token: one line of visible ASCII characters", file.display()))
         }
     }
 
@@ -112,10 +106,7 @@ mod tests {
         }
         assert!(write("secret\n", 0o644).unwrap_err().contains("chmod 600"));
         for text in ["", "\n", "two words", "gr\u{fc}n"] {
-            assert!(
-                write(text, 0o600).unwrap_err().contains("holds no token"),
-                "{text:?}"
-            );
+            assert!(write(text, 0o600).unwrap_err().contains("holds no token"), "{text:?}");
         }
         let none = Token::read(&dir.path().join("none")).map(|token| token.0);
         assert!(none.unwrap_err().contains("cannot read"));

@@ -12,29 +12,15 @@ use server::raft::Entry;
 fn apply(store: &mut Store, kind: Option<Kind>, stamp: Option<Stamp>) -> Option<Applied> {
     let payload = kind.map_or(Vec::new(), |kind| {
         let kind = Some(kind);
-        Command {
-            kind,
-            stamp,
-            ..Command::default()
-        }
-        .encode_to_vec()
+        Command { kind, stamp, ..Command::default() }.encode_to_vec()
     });
-    store.apply(&Entry {
-        term: 1,
-        index: store.applied() + 1,
-        payload: payload.into(),
-        ..Entry::default()
-    })
+    store.apply(&Entry { term: 1, index: store.applied() + 1, payload: payload.into(), ..Entry::default() })
 }
 
 /// `SESSION/SEQUENCE/ACKNOWLEDGED`
 fn stamp(text: &str) -> Stamp {
     let numbers: Vec<u64> = text.split('/').map(|number| number.parse().unwrap()).collect();
-    Stamp {
-        session_id: numbers[0],
-        sequence: numbers[1],
-        acknowledged: numbers[2],
-    }
+    Stamp { session_id: numbers[0], sequence: numbers[1], acknowledged: numbers[2] }
 }
 
 /// A state after the entry `applied`, with keys deleted by these entries: `KEY@INDEX`.
@@ -64,18 +50,12 @@ fn step(store: &mut Store, line: &str) -> String {
             None
         }
         ["put", key, bytes, by] => {
-            let put = Put {
-                key: key.into(),
-                value: value(bytes),
-            };
+            let put = Put { key: key.into(), value: value(bytes) };
             apply(store, Some(Kind::Put(put)), Some(stamp(by)))
         }
         // The reply to this swap holds the current value.
         ["swap", key, by] => {
-            let swap = CompareAndSwap {
-                key: key.into(),
-                ..CompareAndSwap::default()
-            };
+            let swap = CompareAndSwap { key: key.into(), ..CompareAndSwap::default() };
             apply(store, Some(Kind::CompareAndSwap(swap)), Some(stamp(by)))
         }
         ["digest"] => return format!("{:016x}", store.digest()),

@@ -31,17 +31,9 @@ fn cut(faults: &Faults, torn: Option<u64>) -> Loss {
     answer.loss.unwrap()
 }
 
-const NONE: DiskFaults = DiskFaults {
-    io_errors: false,
-    full: false,
-    stall: false,
-    delay_us: 0,
-    bytes_per_second: None,
-};
-const IO_ERRORS: DiskFaults = DiskFaults {
-    io_errors: true,
-    ..NONE
-};
+const NONE: DiskFaults =
+    DiskFaults { io_errors: false, full: false, stall: false, delay_us: 0, bytes_per_second: None };
+const IO_ERRORS: DiskFaults = DiskFaults { io_errors: true, ..NONE };
 const FULL: DiskFaults = DiskFaults { full: true, ..NONE };
 const STALL: DiskFaults = DiskFaults { stall: true, ..NONE };
 
@@ -223,9 +215,7 @@ fn a_log_keeps_what_it_acknowledged_whenever_the_power_fails() {
             let _ = report.send(outcome.unwrap());
         });
         // Some requests have nothing to write, and so nothing to sync.
-        let last = ios
-            .iter()
-            .rposition(|io| io.hard_state.is_some() || !io.entries.is_empty());
+        let last = ios.iter().rposition(|io| io.hard_state.is_some() || !io.entries.is_empty());
         let enough = rng.below(last.unwrap() as u64 + 1);
         let (before, after) = ios.split_at(enough as usize);
         before.iter().for_each(|io| handle.submit(io.clone()));
@@ -240,10 +230,7 @@ fn a_log_keeps_what_it_acknowledged_whenever_the_power_fails() {
         let acknowledged = reports.try_iter().last().unwrap_or(enough).max(enough) as usize;
         let (_, recovered, info) = open(&MemDisk::of(disk.state()), &options).unwrap();
         let held = (acknowledged..=ios.len()).find(|count| model(&ios[..*count]) == recovered);
-        assert!(
-            held.is_some(),
-            "round {round}: {acknowledged} acknowledged, {loss:?}, {info:?}"
-        );
+        assert!(held.is_some(), "round {round}: {acknowledged} acknowledged, {loss:?}, {info:?}");
         (lost, survived) = (lost + loss.bytes, survived + loss.bytes_survived);
     }
     assert!(lost > 0 && survived > 0, "{lost} {survived}");
@@ -263,10 +250,7 @@ fn a_failed_sync_has_lost_what_it_was_to_make_durable_and_the_log_goes_on_from_w
     let counts = trouble(&faults, NONE).disk;
     assert_eq!(counts.syncs_failed, 1);
     assert!(counts.bytes_dropped >= 1500, "{counts:?}");
-    assert!(matches!(
-        wal_support::commit(&mut wal, &append(2, b"again")),
-        Err(WalError::Poisoned)
-    ));
+    assert!(matches!(wal_support::commit(&mut wal, &append(2, b"again")), Err(WalError::Poisoned)));
     drop(wal);
     let recovered = open(&disk, &options).unwrap().1;
     assert_eq!(recovered, model(&[append(1, b"kept")]));
@@ -332,10 +316,7 @@ fn a_stalled_sync_returns_when_the_stall_ends_and_was_counted_until_then() {
 fn a_disk_has_every_trouble_that_it_was_told_and_a_stall_holds_until_it_ends_itself() {
     let (folder, faults, disk) = on_real_disk();
     let file = disk.create(&folder.path().join("file")).unwrap();
-    let slow = DiskFaults {
-        delay_us: 2000,
-        ..NONE
-    };
+    let slow = DiskFaults { delay_us: 2000, ..NONE };
     trouble(&faults, STALL.and(slow));
     let (done, returned) = channel();
     std::thread::scope(|scope| {
@@ -348,10 +329,7 @@ fn a_disk_has_every_trouble_that_it_was_told_and_a_stall_holds_until_it_ends_its
         assert_eq!(failed.unwrap_err().raw_os_error(), Some(5));
     });
     let rates = |one, other| {
-        let with = |bytes_per_second| DiskFaults {
-            bytes_per_second,
-            ..slow
-        };
+        let with = |bytes_per_second| DiskFaults { bytes_per_second, ..slow };
         let both = with(one).and(with(other));
         (both.delay_us, both.bytes_per_second)
     };
@@ -363,20 +341,12 @@ fn a_disk_has_every_trouble_that_it_was_told_and_a_stall_holds_until_it_ends_its
 fn a_slow_disk_takes_as_long_as_it_was_told() {
     let (folder, faults, disk) = on_real_disk();
     let file = disk.create(&folder.path().join("file")).unwrap();
-    let slow = DiskFaults {
-        delay_us: 2000,
-        bytes_per_second: Some(512_000),
-        ..NONE
-    };
+    let slow = DiskFaults { delay_us: 2000, bytes_per_second: Some(512_000), ..NONE };
     trouble(&faults, slow);
     file.write_all_at(&[1; 5120], 0).unwrap();
     let begun = std::time::Instant::now();
     file.sync_data().unwrap();
-    assert!(
-        begun.elapsed() >= Duration::from_millis(12),
-        "{:?}",
-        begun.elapsed()
-    );
+    assert!(begun.elapsed() >= Duration::from_millis(12), "{:?}", begun.elapsed());
     let counts = trouble(&faults, NONE).disk;
     assert_eq!((counts.slowed, counts.slowed_ns / 1_000_000), (1, 12));
 }
@@ -391,11 +361,7 @@ fn damage_is_where_the_answer_says_and_the_log_notices() {
         let kind = [DamageKind::BitFlip, DamageKind::MisdirectedWrite][seed as usize % 2];
         let disk = MemDisk::of(state.clone());
         let faults = Faults::new(Arc::new(disk.clone()), dir());
-        let damaged = faults
-            .obey(Command::Damage { rot: kind, seed })
-            .unwrap()
-            .damaged
-            .unwrap();
+        let damaged = faults.obey(Command::Damage { rot: kind, seed }).unwrap().damaged.unwrap();
         let (before, after) = (state.contents(), disk.state().contents());
         let at = damaged.offset as usize;
         assert_eq!(before[&damaged.file][at], damaged.before);
@@ -404,10 +370,7 @@ fn damage_is_where_the_answer_says_and_the_log_notices() {
         assert!(changed == 1 || changed > 0 && kind == DamageKind::MisdirectedWrite);
         let (_, _, info) =
             open(&disk, &options).unwrap_or_else(|error| panic!("{kind:?} {damaged:?}: {error}"));
-        assert!(
-            info.damage.is_some() || info.mended > 0,
-            "nobody noticed {kind:?} {damaged:?}: {info:?}"
-        );
+        assert!(info.damage.is_some() || info.mended > 0, "nobody noticed {kind:?} {damaged:?}: {info:?}");
     }
 }
 
@@ -415,10 +378,7 @@ fn damage_is_where_the_answer_says_and_the_log_notices() {
 fn the_server_program_has_no_way_to_any_of_this() {
     // The program is built with all features that these tests need, faults included.
     let server = |flags: &[&str]| {
-        let output = std::process::Command::new(env!("CARGO_BIN_EXE_server"))
-            .args(flags)
-            .output()
-            .unwrap();
+        let output = std::process::Command::new(env!("CARGO_BIN_EXE_server")).args(flags).output().unwrap();
         let said = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(said).unwrap())
     };

@@ -14,10 +14,7 @@ const RELEASES: [&str; 3] = ["002c904", "f5b1e0a1", "d67d1d04"];
 
 fn copy_of(release: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    unpack(
-        &stored(&format!("released/{release}/node1")),
-        &dir.path().join("node1"),
-    );
+    unpack(&stored(&format!("released/{release}/node1")), &dir.path().join("node1"));
     dir
 }
 
@@ -25,10 +22,7 @@ fn copy_of(release: &str) -> TempDir {
 async fn assert_serves(dir: &TempDir, rounds: &[&str], release: &str) {
     let (_node, port) = serving_node(dir).await;
     let mut client = client(port);
-    let page = eventually("a scan", async || {
-        client.scan(timed(ScanRequest::default())).await
-    })
-    .await;
+    let page = eventually("a scan", async || client.scan(timed(ScanRequest::default())).await).await;
     let entries = page.into_inner().entries.into_iter();
     let found = Vec::from_iter(entries.map(|entry| (entry.key, entry.value)));
     let written = rounds
@@ -49,10 +43,7 @@ async fn a_directory_serves_the_keys_of_its_snapshot_and_of_its_log() {
 async fn a_backup_is_restored() {
     for release in RELEASES {
         let dir = tempfile::tempdir().unwrap();
-        let (backup, target) = (
-            stored(&format!("released/{release}/backup")),
-            dir.path().join("node1"),
-        );
+        let (backup, target) = (stored(&format!("released/{release}/backup")), dir.path().join("node1"));
         let (backup, target) = (backup.display(), target.display());
         let output = server(&format!("restore {backup} --node-id node1 --data-dir {target}"));
         assert!(output.status.success(), "{}", said(&output));

@@ -51,16 +51,8 @@ fn refused(change: impl FnOnce(&mut Vec<u8>), expected: &str) {
     let disk = MemDisk::of(state.clone());
     let error = open(&disk, &options()).map(drop).unwrap_err();
     let said = error.to_string();
-    assert!(
-        matches!(error, WalError::Version { .. } | WalError::UnknownPart { .. }),
-        "{said}"
-    );
-    for part in [
-        expected,
-        "wal-000000000002.seg",
-        "format 2",
-        "start the version that wrote it",
-    ] {
+    assert!(matches!(error, WalError::Version { .. } | WalError::UnknownPart { .. }), "{said}");
+    for part in [expected, "wal-000000000002.seg", "format 2", "start the version that wrote it"] {
         assert!(said.contains(part), "no {part:?} in: {said}");
     }
     assert!(disk.state().contents() == state.contents(), "nothing is changed");
@@ -75,10 +67,7 @@ fn second_frame() -> std::ops::Range<usize> {
 #[test]
 fn a_segment_of_another_version_is_refused_also_if_one_of_its_headers_is_damaged() {
     let version_3 = 3_u32.to_le_bytes();
-    refused(
-        |data| change_segment(data, &[0, 1], 12, &version_3),
-        "log format 3",
-    );
+    refused(|data| change_segment(data, &[0, 1], 12, &version_3), "log format 3");
     refused(
         |data| {
             change_segment(data, &[0, 1], 12, &version_3);
@@ -91,10 +80,7 @@ fn a_segment_of_another_version_is_refused_also_if_one_of_its_headers_is_damaged
 #[test]
 fn a_frame_of_another_format_or_with_flags_of_another_release_is_refused() {
     let frame = second_frame();
-    refused(
-        |data| change_frame(&mut data[frame.clone()], 0, b"WWF3"),
-        "a frame of format 3",
-    );
+    refused(|data| change_frame(&mut data[frame.clone()], 0, b"WWF3"), "a frame of format 3");
     // The header of another format may be longer, so that its checksum does not match.
     refused(
         |data| {
@@ -147,11 +133,7 @@ fn a_flipped_bit_in_a_version_is_damage_that_the_copy_makes_up_for() {
             let mut state = log();
             state.damage(&segment(2), |data| data[at] ^= 1 << bit);
             let (_, recovered, info) = open(&MemDisk::of(state), &options()).unwrap();
-            assert_eq!(
-                (recovered.entries.len(), info.mended),
-                (12, 1),
-                "byte {at} bit {bit}"
-            );
+            assert_eq!((recovered.entries.len(), info.mended), (12, 1), "byte {at} bit {bit}");
         }
     }
 }
@@ -171,17 +153,10 @@ fn snapshot() -> (DiskState, PathBuf) {
 
 fn write_snapshot(dir: &SnapshotDir) {
     let mut store = Store::default();
-    let empty = Entry {
-        term: 1,
-        index: 1,
-        ..Entry::default()
-    };
+    let empty = Entry { term: 1, index: 1, ..Entry::default() };
     store.apply(&empty);
     let last = Position { term: 1, index: 1 };
-    let meta = SnapshotMeta {
-        last,
-        configuration: None,
-    };
+    let meta = SnapshotMeta { last, configuration: None };
     dir.write(&store.freeze().unwrap(), meta).unwrap();
 }
 
@@ -209,12 +184,7 @@ fn a_snapshot_of_another_release_is_refused_and_left_where_it_is() {
         let error = opened.map(drop).unwrap_err();
         let said = error.to_string();
         assert!(matches!(error, SnapshotError::Unknown { .. }), "{said}");
-        for part in [
-            expected,
-            path.to_str().unwrap(),
-            "format 1",
-            "start the version that wrote it",
-        ] {
+        for part in [expected, path.to_str().unwrap(), "format 1", "start the version that wrote it"] {
             assert!(said.contains(part), "no {part:?} in: {said}");
         }
         assert!(disk.state().contents() == state.contents(), "nothing is changed");
@@ -247,13 +217,9 @@ async fn a_node_changes_nothing_in_the_directory_of_another_release() {
 async fn a_node_does_not_start_on_a_command_of_another_release() {
     let temporary = tempfile::tempdir().unwrap();
     let data_dir = temporary.path().join("node1");
-    let (mut wal, ..) = Wal::open(
-        Arc::new(OsDisk),
-        &data_dir.join("wal"),
-        small(4096, 64 << 10),
-        Position::default(),
-    )
-    .unwrap();
+    let (mut wal, ..) =
+        Wal::open(Arc::new(OsDisk), &data_dir.join("wal"), small(4096, 64 << 10), Position::default())
+            .unwrap();
     // Field 15 of a `Command`, with two bytes.
     for io in [append(1, &[]), append(2, &[15 << 3 | 2, 2, 7, 7])] {
         commit(&mut wal, &io).unwrap();
@@ -267,12 +233,7 @@ async fn a_node_does_not_start_on_a_command_of_another_release() {
 async fn leaves_alone(data_dir: &Path, reason: &str) {
     let contents = || ["wal", "snapshots"].map(|name| common::contents(&data_dir.join(name)));
     let before = contents();
-    let said = common::Node::start("node1", data_dir, "--port 0 --single-node")
-        .refuses_with(5)
-        .await;
-    assert!(
-        said.contains(reason) && said.contains("start the version that wrote it"),
-        "{said}"
-    );
+    let said = common::Node::start("node1", data_dir, "--port 0 --single-node").refuses_with(5).await;
+    assert!(said.contains(reason) && said.contains("start the version that wrote it"), "{said}");
     assert!(contents() == before, "{said}");
 }

@@ -24,16 +24,12 @@ const OTHER_BYTES: &str =
     "this is not what version 2 writes: it needs a number of its own, see tests/formats/v2/README.md";
 
 pub(crate) fn stored(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/formats")
-        .join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats").join(name)
 }
 
 fn unzipped(path: &Path) -> Vec<u8> {
     let mut bytes = Vec::new();
-    GzDecoder::new(File::open(path).unwrap())
-        .read_to_end(&mut bytes)
-        .unwrap();
+    GzDecoder::new(File::open(path).unwrap()).read_to_end(&mut bytes).unwrap();
     bytes
 }
 
@@ -77,27 +73,16 @@ fn a_stored_directory_holds_what_its_release_said_of_it() {
     let (_, found) = SnapshotDir::open(Arc::new(OsDisk), &data_dir.join("snapshots")).unwrap();
     assert!(found.damaged.is_empty(), "{:?}", found.damaged);
     let (snapshot, mut store) = found.newest.unwrap();
-    assert_eq!(
-        (snapshot.meta.last, store.digest()),
-        (end(4, 24), 0xfc79_24f7_0e7e_92b7)
-    );
+    assert_eq!((snapshot.meta.last, store.digest()), (end(4, 24), 0xfc79_24f7_0e7e_92b7));
     assert_eq!(store.sessions(), 2);
-    assert_eq!(
-        (store.get("pear"), store.get("quince")),
-        (deleted(10), deleted(17))
-    );
+    assert_eq!((store.get("pear"), store.get("quince")), (deleted(10), deleted(17)));
     let configuration = snapshot.meta.configuration.unwrap();
     assert_eq!(voters(&configuration), ["node1", "node2", "node3"]);
     assert_eq!(configuration.removed, BTreeSet::from(["node4".into()]));
 
     let options = WalOptions::new("node3");
-    let (wal, log, info) = Wal::open(
-        Arc::new(OsDisk),
-        &data_dir.join("wal"),
-        options,
-        snapshot.meta.last,
-    )
-    .unwrap();
+    let (wal, log, info) =
+        Wal::open(Arc::new(OsDisk), &data_dir.join("wal"), options, snapshot.meta.last).unwrap();
     assert_eq!((info.damage, info.cut, info.mended), (None, None, 0));
     let vote = Some(NodeId::of("node2"));
     assert_eq!(log.hard_state, HardState { term: 5, vote });
@@ -198,22 +183,13 @@ fn the_stored_logs_hold_every_kind_of_record() {
 fn every_record() -> Vec<u8> {
     let disk = MemDisk::default();
     let open = |snapshot| Wal::open(Arc::new(disk.clone()), &dir(), small(512, 8 << 10), snapshot).unwrap();
-    let entry = |term, index, kind| Entry {
-        term,
-        index,
-        kind,
-        payload: vec![index as u8; 40].into(),
-    };
+    let entry = |term, index, kind| Entry { term, index, kind, payload: vec![index as u8; 40].into() };
     let hard_state = |term, vote| Some(HardState { term, vote });
     let mut wal = open(Position::default()).0;
     let first = Io {
         seq: 1,
         hard_state: hard_state(1, Some(NodeId::of("node2"))),
-        entries: [
-            entry(1, 1, EntryKind::Command),
-            entry(1, 2, EntryKind::Configuration),
-        ]
-        .into(),
+        entries: [entry(1, 1, EntryKind::Command), entry(1, 2, EntryKind::Configuration)].into(),
         ..Io::default()
     };
     let second = Io {
@@ -223,19 +199,13 @@ fn every_record() -> Vec<u8> {
         entries: [entry(2, 2, EntryKind::Command)].into(),
         ..Io::default()
     };
-    [first, second]
-        .iter()
-        .for_each(|io| commit(&mut wal, io).unwrap());
+    [first, second].iter().for_each(|io| commit(&mut wal, io).unwrap());
     drop(wal);
     // Open with a snapshot beyond the end of the log, then without it, and then mark the log as recovered.
     drop(open(end(2, 5)));
     let mut wal = open(Position::default()).0;
-    let back = Io {
-        seq: 1,
-        entries: [entry(2, 1, EntryKind::Command)].into(),
-        trusted: true,
-        ..Io::default()
-    };
+    let back =
+        Io { seq: 1, entries: [entry(2, 1, EntryKind::Command)].into(), trusted: true, ..Io::default() };
     commit(&mut wal, &back).unwrap();
     drop(wal);
     disk.state().contents()[&segment(1)].clone()
@@ -243,10 +213,7 @@ fn every_record() -> Vec<u8> {
 
 #[test]
 fn the_log_is_written_as_version_2() {
-    assert!(
-        every_record() == unzipped(&stored("v2/every-record.seg.gz")),
-        "{OTHER_BYTES}"
-    );
+    assert!(every_record() == unzipped(&stored("v2/every-record.seg.gz")), "{OTHER_BYTES}");
 }
 
 #[test]
@@ -255,9 +222,7 @@ fn a_snapshot_is_written_as_version_2() {
     let snapshots = data_dir.join("snapshots");
     let contents = |dir: &Path| -> BTreeMap<_, _> {
         let items = fs::read_dir(dir).unwrap().map(|item| item.unwrap());
-        items
-            .map(|item| (item.file_name(), fs::read(item.path()).unwrap()))
-            .collect()
+        items.map(|item| (item.file_name(), fs::read(item.path()).unwrap())).collect()
     };
     let as_stored = contents(&snapshots);
     let (_, found) = SnapshotDir::open(Arc::new(OsDisk), &snapshots).unwrap();

@@ -29,9 +29,7 @@ fn lines(text: &str) -> Vec<(usize, String)> {
 /// The names of tests and scripts in backquotes in a line.
 fn proofs(line: &str) -> Vec<&str> {
     let quoted = line.split('`').skip(1).step_by(2);
-    quoted
-        .filter(|word| word.contains(".rs::") || word.ends_with(".txt"))
-        .collect()
+    quoted.filter(|word| word.contains(".rs::") || word.ends_with(".txt")).collect()
 }
 
 /// Why a named test proves nothing, if so.
@@ -45,9 +43,8 @@ fn problem_of(proof: &str) -> Option<String> {
     };
     let source: Vec<&str> = source.lines().map(str::trim).collect();
     let declared = format!("fn {name}(");
-    let at = source
-        .iter()
-        .position(|line| line.strip_prefix("async ").unwrap_or(line).starts_with(&declared));
+    let at =
+        source.iter().position(|line| line.strip_prefix("async ").unwrap_or(line).starts_with(&declared));
     let Some(at) = at else {
         return Some(format!("there is no test {name} in {file}"));
     };
@@ -65,9 +62,7 @@ fn problems(text: &str) -> Vec<String> {
     for (number, line) in lines(text) {
         *times.entry(number).or_default() += 1;
         let proofs = proofs(&line);
-        let reason = line
-            .split_once("Does not apply: ")
-            .map_or("", |(_, reason)| reason);
+        let reason = line.split_once("Does not apply: ").map_or("", |(_, reason)| reason);
         if proofs.is_empty() && reason.len() < 20 {
             problems.push(format!("line {number} has neither a test nor a reason"));
         }
@@ -97,10 +92,7 @@ fn the_check_of_the_checklist_sees_what_it_should() {
     let own = "tests/proof_checklist.rs";
     for (line, problem) in [
         ("1. A. `src/none.rs::x`", "line 1: there is no src/none.rs"),
-        (
-            "1. A. `src/raft/tests/scripts/none.txt`",
-            "line 1: there is no src/raft/tests/scripts/none.txt",
-        ),
+        ("1. A. `src/raft/tests/scripts/none.txt`", "line 1: there is no src/raft/tests/scripts/none.txt"),
         (
             "1. A.\n   `tests/proof_checklist.rs::nothing`",
             "line 1: there is no test nothing in tests/proof_checklist.rs",
@@ -110,10 +102,7 @@ fn the_check_of_the_checklist_sees_what_it_should() {
             "line 1: problems in tests/proof_checklist.rs is no test",
         ),
         ("1. A.", "line 1 has neither a test nor a reason"),
-        (
-            "1. A. Does not apply: no.",
-            "line 1 has neither a test nor a reason",
-        ),
+        ("1. A. Does not apply: no.", "line 1 has neither a test nor a reason"),
         ("1. A. **open**", "line 1 is open"),
         ("2. A.\n2. B.", "line 2 is there 2 times"),
         ("74. A.", "line 74 is there 1 times"),

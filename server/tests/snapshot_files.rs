@@ -22,17 +22,8 @@ fn open(disk: &MemDisk) -> (SnapshotDir, Found) {
 }
 
 fn command(index: u64, kind: Kind, stamp: Option<Stamp>) -> Entry {
-    let command = Command {
-        kind: Some(kind),
-        stamp,
-        ..Command::default()
-    };
-    Entry {
-        term: 1,
-        index,
-        payload: command.encode_to_vec().into(),
-        ..Entry::default()
-    }
+    let command = Command { kind: Some(kind), stamp, ..Command::default() };
+    Entry { term: 1, index, payload: command.encode_to_vec().into(), ..Entry::default() }
 }
 
 /// A state with keys, a deleted one among them, and a session that remembers replies.
@@ -40,15 +31,8 @@ fn state(keys: u64, value_bytes: usize) -> Store {
     let mut store = Store::default();
     store.apply(&command(1, Kind::OpenSession(OpenSession {}), None));
     for index in 2..=keys + 1 {
-        let put = Kind::Put(Put {
-            key: format!("key{index}"),
-            value: vec![index as u8; value_bytes].into(),
-        });
-        let stamp = Stamp {
-            session_id: 1,
-            sequence: index - 1,
-            acknowledged: (index - 1).saturating_sub(3),
-        };
+        let put = Kind::Put(Put { key: format!("key{index}"), value: vec![index as u8; value_bytes].into() });
+        let stamp = Stamp { session_id: 1, sequence: index - 1, acknowledged: (index - 1).saturating_sub(3) };
         store.apply(&command(index, put, Some(stamp)));
     }
     let gone = proto::storage::Delete { key: "key2".into() };
@@ -57,20 +41,10 @@ fn state(keys: u64, value_bytes: usize) -> Store {
 }
 
 fn meta(index: u64) -> SnapshotMeta {
-    let member = Member {
-        name: "n1".into(),
-        address: "host:1".into(),
-        voter: true,
-        ..Member::default()
-    };
-    let configuration = Configuration {
-        members: [(NodeId::of("n1"), member)].into(),
-        ..Configuration::default()
-    };
-    SnapshotMeta {
-        last: Position { term: 1, index },
-        configuration: Some(Arc::new(configuration)),
-    }
+    let member = Member { name: "n1".into(), address: "host:1".into(), voter: true, ..Member::default() };
+    let configuration =
+        Configuration { members: [(NodeId::of("n1"), member)].into(), ..Configuration::default() };
+    SnapshotMeta { last: Position { term: 1, index }, configuration: Some(Arc::new(configuration)) }
 }
 
 fn write(dir: &SnapshotDir, store: &mut Store) -> Stored {
@@ -90,10 +64,7 @@ fn what_was_written_is_read_back_and_equal_states_give_equal_bytes() {
         let stored = write(&snapshots, &mut state(keys, bytes));
         let (_, found) = open(&disk);
         let (read, store) = found.newest.unwrap();
-        assert_eq!(
-            (read.id, read.bytes, &read.meta),
-            (stored.id, stored.bytes, &meta(keys + 2))
-        );
+        assert_eq!((read.id, read.bytes, &read.meta), (stored.id, stored.bytes, &meta(keys + 2)));
         assert_eq!(store.digest(), state(keys, bytes).digest());
         assert_eq!(store.applied(), keys + 2);
         assert_eq!(store.sessions(), 1);
@@ -113,18 +84,12 @@ fn a_newer_snapshot_takes_the_place_of_the_older_one() {
     assert_eq!(disk.list(&dir()).unwrap().len(), 1);
     assert_eq!(open(&disk).1.newest.unwrap().0.id, newest.id);
     let rest = old.read(0, usize::MAX).unwrap();
-    assert_eq!(
-        rest.len() as u64,
-        old.stored.bytes,
-        "whoever reads the older one reads it to its end"
-    );
+    assert_eq!(rest.len() as u64, old.stored.bytes, "whoever reads the older one reads it to its end");
 }
 
 fn only_snapshot(state: &DiskState) -> PathBuf {
     let mut paths = state.contents().into_keys();
-    paths
-        .find(|path| path.extension().is_some_and(|end| end == "snap"))
-        .unwrap()
+    paths.find(|path| path.extension().is_some_and(|end| end == "snap")).unwrap()
 }
 
 fn disk_with_snapshot() -> (DiskState, PathBuf) {
@@ -147,10 +112,7 @@ fn every_flipped_byte_of_a_snapshot_is_noticed_and_the_file_is_kept_aside() {
             assert!(found.newest.is_none(), "byte {at} mask {mask:#x} was not noticed");
             assert!(matches!(found.damaged[..], [SnapshotError::Bad { .. }]));
             let names = disk.list(&dir()).unwrap();
-            assert!(
-                names.len() == 1 && names[0].starts_with("damaged-snap-"),
-                "{names:?}"
-            );
+            assert!(names.len() == 1 && names[0].starts_with("damaged-snap-"), "{names:?}");
         }
     }
 }
@@ -162,10 +124,7 @@ fn whoever_reads_a_snapshot_in_pieces_notices_every_flipped_byte_of_it() {
         let disk = MemDisk::of(whole.clone());
         let (snapshots, found) = open(&disk);
         let newest = found.newest.unwrap().0;
-        disk.open(&path)
-            .unwrap()
-            .write_all_at(&[byte ^ 1], at as u64)
-            .unwrap();
+        disk.open(&path).unwrap().write_all_at(&[byte ^ 1], at as u64).unwrap();
         let reader = snapshots.reader(&newest).unwrap();
         // Start in the middle, as a resumed transfer does.
         let outcome = (newest.bytes / 2..newest.bytes)
@@ -182,10 +141,7 @@ fn a_snapshot_that_was_cut_short_or_grew_is_noticed() {
     for new_len in (0..len).chain([len + 1, len + 1000]) {
         let mut image = whole.clone();
         image.damage(&path, |data| data.resize(new_len, 0));
-        assert!(
-            open(&MemDisk::of(image)).1.newest.is_none(),
-            "{new_len} bytes instead of {len}"
-        );
+        assert!(open(&MemDisk::of(image)).1.newest.is_none(), "{new_len} bytes instead of {len}");
     }
 }
 
@@ -197,19 +153,13 @@ fn cuts(images: Vec<DiskState>, allowed: &[Option<u64>], seed: u64) {
         for percent in [0, 30, 70, 100] {
             let cut = MemDisk::of(image.power_cut(&mut rng, |rng| rng.chance(percent)));
             let (_, found) = open(&cut);
-            assert!(
-                found.damaged.is_empty(),
-                "moment {moment}: a power cut looks like damage"
-            );
+            assert!(found.damaged.is_empty(), "moment {moment}: a power cut looks like damage");
             let id = found.newest.map(|(stored, _)| stored.id);
             let at = allowed.iter().position(|allowed| *allowed == id);
             seen[at.unwrap_or_else(|| panic!("moment {moment}: found {id:?}"))] = true;
         }
     }
-    assert!(
-        seen.iter().all(|seen| *seen),
-        "the cuts did not reach every outcome: {seen:?}"
-    );
+    assert!(seen.iter().all(|seen| *seen), "the cuts did not reach every outcome: {seen:?}");
 }
 
 #[test]
@@ -228,10 +178,7 @@ fn a_full_disk_costs_a_snapshot_and_nothing_else() {
     let disk = MemDisk::default();
     let (snapshots, _) = open(&disk);
     let old = write(&snapshots, &mut state(4, 10));
-    disk.set_faults(wal_support::Faults {
-        write_in: Some((1, ENOSPC)),
-        ..Default::default()
-    });
+    disk.set_faults(wal_support::Faults { write_in: Some((1, ENOSPC)), ..Default::default() });
     let mut store = state(9, 10);
     let frozen = store.freeze().unwrap();
     let error = snapshots.write(&frozen, meta(frozen.applied)).unwrap_err();
@@ -270,11 +217,7 @@ fn a_snapshot_arrives_in_pieces_over_broken_connections_and_restarts() {
         pieces += 1;
         if pieces % 3 == 0 {
             incoming = begin(&disk, &stored);
-            assert_eq!(
-                incoming.offset() as usize,
-                at + piece.len(),
-                "goes on where it was"
-            );
+            assert_eq!(incoming.offset() as usize, at + piece.len(), "goes on where it was");
         }
     }
     assert!(pieces > 4);
@@ -292,29 +235,14 @@ fn a_piece_that_is_missing_repeated_damaged_or_too_long_is_refused() {
     let mut incoming = begin(&disk, &stored);
     give(&mut incoming, 0, &bytes[..100]).unwrap();
     let gap = give(&mut incoming, 200, &bytes[200..300]);
-    assert!(matches!(
-        gap,
-        Err(IncomingError::Gap {
-            expected: 100,
-            found: 200
-        })
-    ));
+    assert!(matches!(gap, Err(IncomingError::Gap { expected: 100, found: 200 })));
     let twice = give(&mut incoming, 0, &bytes[..100]);
-    assert!(matches!(
-        twice,
-        Err(IncomingError::Gap {
-            expected: 100,
-            found: 0
-        })
-    ));
+    assert!(matches!(twice, Err(IncomingError::Gap { expected: 100, found: 0 })));
     let damaged = incoming.write(100, &bytes[100..200], 0);
     assert!(matches!(damaged, Err(IncomingError::Damaged)));
     let long = give(&mut incoming, 100, &vec![0; bytes.len()]);
     assert!(matches!(long, Err(IncomingError::TooLong(_))));
-    assert!(matches!(
-        incoming.finish(),
-        Err(IncomingError::Missing { have: 100, .. })
-    ));
+    assert!(matches!(incoming.finish(), Err(IncomingError::Missing { have: 100, .. })));
 }
 
 #[test]

@@ -22,11 +22,7 @@ fn images(state: &DiskState, rng: &mut Rng) -> Vec<DiskState> {
             let mut bit = 0;
             state.power_cut(rng, |rng| {
                 bit += 1;
-                if exhaustive {
-                    subset >> (bit - 1) & 1 == 1
-                } else {
-                    rng.chance(percent)
-                }
+                if exhaustive { subset >> (bit - 1) & 1 == 1 } else { rng.chance(percent) }
             })
         })
         .collect()
@@ -44,13 +40,7 @@ fn survives(image: &DiskState, options: &WalOptions, ios: &[Io], acked: usize, h
 
 /// Every state of a disk, with the number of requests acknowledged in it. `acked_from` has the first state of each number.
 fn with_acknowledged(disk: &MemDisk, acked_from: &[(usize, usize)]) -> Vec<(DiskState, usize)> {
-    let acked = |at: usize| {
-        acked_from
-            .iter()
-            .rev()
-            .find(|(from, _)| at >= *from)
-            .map_or(0, |(_, n)| *n)
-    };
+    let acked = |at: usize| acked_from.iter().rev().find(|(from, _)| at >= *from).map_or(0, |(_, n)| *n);
     let states = disk.take_images().into_iter().enumerate();
     states.map(|(at, state)| (state, acked(at))).collect()
 }
@@ -88,9 +78,7 @@ fn run_threaded(ios: &[Io], options: &WalOptions) -> Vec<(DiskState, usize)> {
     let watched = disk.clone();
     let handle = WalThread::start(wal, move |outcome| {
         // Whatever changes from here on happens after the acknowledgement.
-        report
-            .send((watched.images_so_far(), outcome.unwrap() as usize))
-            .unwrap();
+        report.send((watched.images_so_far(), outcome.unwrap() as usize)).unwrap();
     });
     for io in ios {
         handle.submit(io.clone());
@@ -162,9 +150,7 @@ fn a_power_cut_during_recovery_loses_nothing_and_recovery_goes_on_after_it() {
         disk.record_images();
         let (mut wal, recovered, _) = open(&disk, &options).unwrap();
         // Entries that a recovery has returned must never be lost: the node may have acknowledged them since.
-        let held = (acked..=ios.len())
-            .find(|n| model(&ios[..*n]) == recovered)
-            .unwrap();
+        let held = (acked..=ios.len()).find(|n| model(&ios[..*n]) == recovered).unwrap();
         let opened = disk.images_so_far();
         for io in &ios[held..] {
             commit(&mut wal, io).unwrap();
@@ -174,13 +160,7 @@ fn a_power_cut_during_recovery_loses_nothing_and_recovery_goes_on_after_it() {
             let floor = if step + 1 >= opened { held } else { acked };
             for _ in 0..4 {
                 let image = state.power_cut(&mut rng, |rng| rng.chance(50));
-                survives(
-                    &image,
-                    &options,
-                    &ios,
-                    floor,
-                    &format!("change {at}, then {step}"),
-                );
+                survives(&image, &options, &ios, floor, &format!("change {at}, then {step}"));
                 second_cuts += 1;
             }
         }

@@ -94,10 +94,7 @@ fn a_later_frame_that_vouches_for_the_lost_one_makes_it_damage() {
     let (_, images) = without_parts_of_the_second(&options, 2);
     for image in images {
         let damage = damaged(image, &options);
-        assert_eq!(
-            (damage.frame, damage.index_first, damage.index_last),
-            (2, 2, Some(4))
-        );
+        assert_eq!((damage.frame, damage.index_first, damage.index_last), (2, 2, Some(4)));
     }
 }
 
@@ -142,10 +139,7 @@ fn an_image_of_a_frame_inside_a_payload_is_not_taken_for_a_frame() {
     let second = forge.add(&append(2, &payload), 2, 1, end(1, 2));
     let whole = forge.state.clone();
     let stored = &whole.contents()[&segment(1)];
-    assert!(
-        FrameHeader::parse(&stored[second + 512..]).is_some(),
-        "the image is in the way"
-    );
+    assert!(FrameHeader::parse(&stored[second + 512..]).is_some(), "the image is in the way");
     let mut torn = whole.clone();
     torn.damage(&segment(1), |data| data[second + 1024..second + 1536].fill(0));
     let (_, recovered, info) = open(&MemDisk::of(torn), &options).unwrap();
@@ -156,12 +150,8 @@ fn an_image_of_a_frame_inside_a_payload_is_not_taken_for_a_frame() {
 #[test]
 fn an_intact_frame_that_says_something_impossible_is_damage() {
     let options = small(512, 8 << 10);
-    let entry = |term, index| Entry {
-        term,
-        index,
-        kind: Default::default(),
-        payload: Bytes::from_static(b"x"),
-    };
+    let entry =
+        |term, index| Entry { term, index, kind: Default::default(), payload: Bytes::from_static(b"x") };
     let io = |hard_state, truncate_from, entries: Vec<Entry>| Io {
         seq: 2,
         hard_state,
@@ -169,12 +159,7 @@ fn an_intact_frame_that_says_something_impossible_is_damage() {
         entries: entries.into(),
         ..Io::default()
     };
-    let voted = |term, node| {
-        Some(HardState {
-            term,
-            vote: Some(NodeId(node)),
-        })
-    };
+    let voted = |term, node| Some(HardState { term, vote: Some(NodeId(node)) });
     let cases = [
         ("a gap", io(None, None, vec![entry(3, 3)]), end(3, 3)),
         ("an entry twice", io(None, None, vec![entry(3, 1)]), end(3, 1)),

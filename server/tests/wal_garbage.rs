@@ -39,14 +39,8 @@ fn forged(records: &[u8], header_bytes: &[u8], at: usize) -> DiskState {
 
 /// A checkpoint or a single record of any kind, with numbers that are often as large as they can be.
 fn records() -> impl Strategy<Value = Vec<u8>> {
-    let number = prop_oneof![
-        Just(0),
-        Just(1),
-        Just(u64::MAX),
-        Just(u64::MAX - 1),
-        Just(1 << 62),
-        any::<u64>()
-    ];
+    let number =
+        prop_oneof![Just(0), Just(1), Just(u64::MAX), Just(u64::MAX - 1), Just(1 << 62), any::<u64>()];
     (0_u8..12, prop::collection::vec(number, 0..20)).prop_map(|(tag, numbers)| {
         let mut bytes = vec![tag];
         bytes.extend(numbers.iter().flat_map(|number| number.to_le_bytes()));

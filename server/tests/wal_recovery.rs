@@ -79,11 +79,7 @@ fn long_proof_every_flipped_byte_is_mended_or_known_and_never_shortens_the_log_i
     let whole = model(&ios);
     let mut furthest = Default::default();
     for count in 0..=ios.len() {
-        furthest = model(&ios[..count])
-            .entries
-            .last()
-            .map(|entry| entry.position())
-            .max(furthest);
+        furthest = model(&ios[..count]).entries.last().map(|entry| entry.position()).max(furthest);
     }
     let paths: Vec<_> = state.contents().into_keys().collect();
     assert!(paths.len() > 2, "several segments");
@@ -99,21 +95,12 @@ fn long_proof_every_flipped_byte_is_mended_or_known_and_never_shortens_the_log_i
                     Err(error) => panic!("{hint}: one byte is never too much: {error}"),
                 };
                 if recovered.suspect.is_none() {
-                    assert!(
-                        recovered == whole,
-                        "{hint}: something is missing, and nobody knows"
-                    );
+                    assert!(recovered == whole, "{hint}: something is missing, and nobody knows");
                     harmless += 1;
                     continue;
                 }
-                assert!(
-                    recovered.suspect <= furthest,
-                    "{hint}: more than was ever written"
-                );
-                assert!(
-                    recovered.suspect >= whole.entries.last().map(|entry| entry.position()),
-                    "{hint}"
-                );
+                assert!(recovered.suspect <= furthest, "{hint}: more than was ever written");
+                assert!(recovered.suspect >= whole.entries.last().map(|entry| entry.position()), "{hint}");
                 assert_eq!(recovered.hard_state, whole.hard_state, "{hint}");
                 let prefix = (0..ios.len()).any(|count| model(&ios[..count]).entries == recovered.entries);
                 assert!(prefix, "{hint}: what is left was never the log");
@@ -171,11 +158,7 @@ fn a_damaged_length_is_damage_and_not_the_end_of_the_file() {
         image.damage(&segment(1), |data| {
             data[length_at..length_at + 4].copy_from_slice(&length.to_le_bytes());
         });
-        assert_eq!(
-            open(&MemDisk::of(image.clone()), &options).unwrap().1,
-            model(&ios),
-            "by the copy"
-        );
+        assert_eq!(open(&MemDisk::of(image.clone()), &options).unwrap().1, model(&ios), "by the copy");
         // Without the copy of the header, it is unknown how much was acknowledged.
         let copy_at = at + header.extent_bytes(512) - 112;
         image.damage(&segment(1), |data| data[copy_at + 36] ^= 1);
@@ -197,11 +180,8 @@ fn damage_is_outlived_knowing_what_may_be_missing_and_the_damaged_files_are_kept
         let disk = MemDisk::of(image);
         let (mut wal, recovered, info) = open(&disk, &options).unwrap();
         let good = header.first_index as usize - 1;
-        let expected = Recovered {
-            suspect: Some(end(1, 9)),
-            hard_state: model(&ios).hard_state,
-            ..model(&ios[..good])
-        };
+        let expected =
+            Recovered { suspect: Some(end(1, 9)), hard_state: model(&ios).hard_state, ..model(&ios[..good]) };
         assert_eq!(recovered, expected, "segment {number}");
         assert_eq!(info.damage.unwrap().path, segment(number));
         for lost in number.. {
@@ -209,41 +189,19 @@ fn damage_is_outlived_knowing_what_may_be_missing_and_the_damaged_files_are_kept
                 break;
             };
             let kept = disk.state().contents();
-            let kept = kept
-                .iter()
-                .filter(|(path, _)| path.to_string_lossy().contains("damaged-"));
-            assert!(
-                kept.map(|(_, data)| data).any(|data| data == content),
-                "segment {lost} is kept"
-            );
+            let kept = kept.iter().filter(|(path, _)| path.to_string_lossy().contains("damaged-"));
+            assert!(kept.map(|(_, data)| data).any(|data| data == content), "segment {lost} is kept");
         }
         // The log goes on, still suspect after a restart, until it is trusted again.
-        let refilled: Vec<Io> = (1..)
-            .zip(&ios[good..])
-            .map(|(seq, io)| Io {
-                seq,
-                hard_state: None,
-                ..io.clone()
-            })
-            .collect();
+        let refilled: Vec<Io> =
+            (1..).zip(&ios[good..]).map(|(seq, io)| Io { seq, hard_state: None, ..io.clone() }).collect();
         for io in &refilled {
             commit(&mut wal, io).unwrap();
         }
         drop(wal);
         let (mut wal, recovered, info) = open(&disk, &options).unwrap();
-        assert_eq!(
-            (recovered.entries.len(), recovered.suspect, info.damage),
-            (9, Some(end(1, 9)), None)
-        );
-        commit(
-            &mut wal,
-            &Io {
-                seq: 1,
-                trusted: true,
-                ..Io::default()
-            },
-        )
-        .unwrap();
+        assert_eq!((recovered.entries.len(), recovered.suspect, info.damage), (9, Some(end(1, 9)), None));
+        commit(&mut wal, &Io { seq: 1, trusted: true, ..Io::default() }).unwrap();
         drop(wal);
         assert_eq!(open(&disk, &options).unwrap().1, model(&ios));
     }
@@ -286,11 +244,7 @@ fn damage_is_reported_with_file_byte_frame_and_entries() {
     assert_eq!(damage.offset_bytes, at as u64);
     assert_eq!(damage.frame, header.lsn);
     assert_eq!(damage.index_first, header.first_index);
-    assert_eq!(
-        damage.index_last,
-        Some(9),
-        "the last index that any frame speaks of"
-    );
+    assert_eq!(damage.index_last, Some(9), "the last index that any frame speaks of");
     let text = damage.to_string();
     for part in [
         "wal-000000000002.seg at byte 512, frame 2",
@@ -413,12 +367,10 @@ fn a_newest_segment_that_is_gone_is_missed_because_the_next_one_had_been_begun()
     let disk = MemDisk::of(written(&ios, &options));
     let last = disk.list(&dir()).unwrap().len() as u64;
     assert!(last >= 3);
-    disk.create(&dir().join(format!("wal-{:012}.tmp", last + 1)))
-        .unwrap();
+    disk.create(&dir().join(format!("wal-{:012}.tmp", last + 1))).unwrap();
     assert_eq!(open(&disk, &options).unwrap().1, model(&ios), "as it should be");
 
-    disk.create(&dir().join(format!("wal-{:012}.tmp", last + 1)))
-        .unwrap();
+    disk.create(&dir().join(format!("wal-{:012}.tmp", last + 1))).unwrap();
     disk.remove(&segment(last)).unwrap();
     let damage = damaged(disk.state(), &options);
     assert_eq!(damage.path, segment(last));
@@ -504,10 +456,7 @@ fn the_directory_of_another_node_is_refused_by_name() {
         "{error:?}"
     );
     let text = error.to_string();
-    assert!(
-        text.starts_with("this directory belongs to node1, not node2; use --data-dir"),
-        "{text}"
-    );
+    assert!(text.starts_with("this directory belongs to node1, not node2; use --data-dir"), "{text}");
     assert_eq!(disk.state().contents(), before);
     assert_eq!(open(&disk, &options).unwrap().1.entries.len(), 1);
 }
@@ -522,17 +471,7 @@ fn another_format_is_refused_by_number() {
         data[8..12].copy_from_slice(&crc.to_le_bytes());
     });
     let error = open(&MemDisk::of(state), &options).map(|_| ()).unwrap_err();
-    assert!(
-        matches!(
-            error,
-            WalError::Version {
-                found: 9,
-                supported: 2,
-                ..
-            }
-        ),
-        "{error:?}"
-    );
+    assert!(matches!(error, WalError::Version { found: 9, supported: 2, .. }), "{error:?}");
 }
 
 #[test]

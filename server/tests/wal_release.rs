@@ -14,40 +14,21 @@ fn released_segments_go_and_the_log_opens_without_them() {
     let ios: Vec<Io> = (1..=12).map(|seq| append(seq, &[seq as u8; 600])).collect();
     for released in 0..=12 {
         let disk = MemDisk::of(written(&ios, &options));
-        let snapshot = if released == 0 {
-            Position::default()
-        } else {
-            end(1, released)
-        };
+        let snapshot = if released == 0 { Position::default() } else { end(1, released) };
         let reopen = || Wal::open(Arc::new(disk.clone()), &dir(), options.clone(), snapshot).unwrap();
         let segments = disk.state().contents().len();
         let (mut wal, ..) = reopen();
         wal.release(released).unwrap();
         drop(wal);
         let (mut wal, recovered, info) = reopen();
-        assert_eq!(
-            (info.damage, recovered.suspect),
-            (None, None),
-            "released {released}"
-        );
+        assert_eq!((info.damage, recovered.suspect), (None, None), "released {released}");
         assert!(recovered.base.index <= released);
-        assert_eq!(
-            recovered.entries,
-            model(&ios).entries[recovered.base.index as usize..]
-        );
+        assert_eq!(recovered.entries, model(&ios).entries[recovered.base.index as usize..]);
         assert_eq!(recovered.hard_state, model(&ios).hard_state);
         if released >= 6 {
             assert!(disk.state().contents().len() < segments, "something was removed");
         }
-        commit(
-            &mut wal,
-            &Io {
-                seq: 1,
-                hard_state: None,
-                ..append(13, b"more")
-            },
-        )
-        .unwrap();
+        commit(&mut wal, &Io { seq: 1, hard_state: None, ..append(13, b"more") }).unwrap();
         drop(wal);
         assert_eq!(reopen().1.entries.last().map(|entry| entry.index), Some(13));
     }
@@ -62,10 +43,7 @@ fn a_disk_that_is_full_before_the_first_frame_of_a_segment_leaves_the_last_frame
     let disk = MemDisk::default();
     let (mut wal, ..) = open(&disk, &options).unwrap();
     ios.iter().for_each(|io| commit(&mut wal, io).unwrap());
-    disk.set_faults(Faults {
-        allocate_in: Some((1, ENOSPC)),
-        ..Faults::default()
-    });
+    disk.set_faults(Faults { allocate_in: Some((1, ENOSPC)), ..Faults::default() });
     assert!(commit(&mut wal, &append(4, &[4; 6000])).unwrap_err().is_full());
     wal.release(3).unwrap();
     let reopen = |disk: &MemDisk| Wal::open(Arc::new(disk.clone()), &dir(), options.clone(), end(1, 3));
@@ -76,10 +54,7 @@ fn a_disk_that_is_full_before_the_first_frame_of_a_segment_leaves_the_last_frame
     disk.set_faults(Faults::default());
     wal.commit().unwrap();
     wal.release(3).unwrap();
-    assert!(
-        !disk.state().contents().contains_key(&segment(1)),
-        "it goes once it is not the last"
-    );
+    assert!(!disk.state().contents().contains_key(&segment(1)), "it goes once it is not the last");
     drop(wal);
     assert_eq!(reopen(&disk).unwrap().1.entries.len(), 1);
 }
@@ -94,10 +69,7 @@ fn a_log_without_its_last_frame_is_not_believed_to_be_whole() {
     let disk = MemDisk::default();
     let (mut wal, ..) = open(&disk, &options).unwrap();
     (1..=3).for_each(|seq| commit(&mut wal, &append(seq, &[seq as u8; 600])).unwrap());
-    disk.set_faults(Faults {
-        allocate_in: Some((1, ENOSPC)),
-        ..Faults::default()
-    });
+    disk.set_faults(Faults { allocate_in: Some((1, ENOSPC)), ..Faults::default() });
     assert!(commit(&mut wal, &append(4, &[4; 6000])).unwrap_err().is_full());
     plant_here(&[Mutant::M53]);
     let released = wal.release(3);
@@ -119,17 +91,10 @@ fn a_log_that_begins_behind_every_snapshot_is_not_believed_to_be_whole() {
     drop(wal);
     // The snapshot is lost: the node has nothing, but it knows what it acknowledged.
     let (_, recovered, info) = open(&disk, &options).unwrap();
-    assert_eq!(
-        (recovered.base, recovered.entries.len()),
-        (Position::default(), 0)
-    );
+    assert_eq!((recovered.base, recovered.entries.len()), (Position::default(), 0));
     assert_eq!(recovered.suspect, Some(end(1, 12)));
     assert!(info.damage.is_some());
-    assert_eq!(
-        open(&disk, &options).unwrap().1,
-        recovered,
-        "and knows it the next time"
-    );
+    assert_eq!(open(&disk, &options).unwrap().1, recovered, "and knows it the next time");
 }
 
 #[test]
@@ -141,18 +106,11 @@ fn a_snapshot_that_the_log_does_not_reach_or_contradicts_replaces_it() {
         let reopen = || Wal::open(Arc::new(disk.clone()), &dir(), options.clone(), snapshot).unwrap();
         for _ in 0..2 {
             let (_, recovered, _) = reopen();
-            assert_eq!(
-                (recovered.base, recovered.entries.len(), recovered.suspect),
-                (snapshot, 0, None)
-            );
+            assert_eq!((recovered.base, recovered.entries.len(), recovered.suspect), (snapshot, 0, None));
         }
         let mut next = append(snapshot.index + 1, b"y");
         next.seq = 1;
-        next.entries = [server::raft::Entry {
-            term: 2,
-            ..next.entries[0].clone()
-        }]
-        .into();
+        next.entries = [server::raft::Entry { term: 2, ..next.entries[0].clone() }].into();
         next.hard_state = Some(server::raft::HardState { term: 2, vote: None });
         commit(&mut reopen().0, &next).unwrap();
         assert_eq!(reopen().1.entries.len(), 1);
@@ -172,27 +130,11 @@ fn configurations_resets_and_trust_are_read_back() {
     drop(wal);
     assert_eq!(open(&disk, &options).unwrap().1.entries, [entry]);
     let (mut wal, ..) = open(&disk, &options).unwrap();
-    let reset = Io {
-        seq: 1,
-        reset: Some(end(1, 40)),
-        ..append(41, b"behind")
-    };
-    commit(
-        &mut wal,
-        &Io {
-            hard_state: None,
-            ..reset
-        },
-    )
-    .unwrap();
+    let reset = Io { seq: 1, reset: Some(end(1, 40)), ..append(41, b"behind") };
+    commit(&mut wal, &Io { hard_state: None, ..reset }).unwrap();
     drop(wal);
-    let found = Wal::open(Arc::new(disk.clone()), &dir(), options.clone(), end(1, 40))
-        .unwrap()
-        .1;
-    assert_eq!(
-        (found.base, found.entries.len(), found.entries[0].index),
-        (end(1, 40), 1, 41)
-    );
+    let found = Wal::open(Arc::new(disk.clone()), &dir(), options.clone(), end(1, 40)).unwrap().1;
+    assert_eq!((found.base, found.entries.len(), found.entries[0].index), (end(1, 40), 1, 41));
 }
 
 /// A power cut at any moment of a release or a reset leaves the log as it was before or after.
@@ -205,15 +147,7 @@ fn a_power_cut_while_segments_are_released_leaves_the_log_whole() {
     let (mut wal, ..) = open(&disk, &options).unwrap();
     disk.record_images();
     wal.release(10).unwrap();
-    commit(
-        &mut wal,
-        &Io {
-            seq: 1,
-            hard_state: None,
-            ..append(13, b"more")
-        },
-    )
-    .unwrap();
+    commit(&mut wal, &Io { seq: 1, hard_state: None, ..append(13, b"more") }).unwrap();
     drop(wal);
     for state in disk.take_images() {
         for percent in [0, 30, 70, 100] {
@@ -257,9 +191,8 @@ fn options() -> WalOptions {
 
 /// A log of this many entries of which a snapshot holds the first six.
 fn without_beginning(entries: u64) -> MemDisk {
-    let ios: Vec<Io> = (1..=entries)
-        .map(|seq| append(seq, &vec![seq as u8; seq as usize * 211 % 900]))
-        .collect();
+    let ios: Vec<Io> =
+        (1..=entries).map(|seq| append(seq, &vec![seq as u8; seq as usize * 211 % 900])).collect();
     let disk = MemDisk::of(written(&ios, &options()));
     let (mut wal, ..) = open(&disk, &options()).unwrap();
     wal.release(6).unwrap();
@@ -274,12 +207,8 @@ fn misdirect_sectors(disk: &MemDisk, entries: u64) -> usize {
     let segments = state.contents().into_iter().filter(|(path, _)| !is_aside(path));
     let sectors = segments.flat_map(|(path, data)| {
         let frames = data[512..].chunks(512).map(<[u8]>::to_vec).zip(1..);
-        let frames: Vec<_> = frames
-            .filter(|(sector, _)| sector.iter().any(|byte| *byte != 0))
-            .collect();
-        frames
-            .into_iter()
-            .map(move |(sector, number)| (path.clone(), number * 512, sector))
+        let frames: Vec<_> = frames.filter(|(sector, _)| sector.iter().any(|byte| *byte != 0)).collect();
+        frames.into_iter().map(move |(sector, number)| (path.clone(), number * 512, sector))
     });
     let sectors: Vec<_> = sectors.collect();
     let mut known = 0;
@@ -302,8 +231,7 @@ fn misdirect_sectors(disk: &MemDisk, entries: u64) -> usize {
 
 /// Whether a file is one that was damaged and kept.
 fn is_aside(path: &Path) -> bool {
-    path.file_name()
-        .is_some_and(|name| name.to_string_lossy().starts_with("damaged-"))
+    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("damaged-"))
 }
 
 #[test]
@@ -320,8 +248,5 @@ fn the_only_copy_of_a_log_whose_snapshot_is_lost_is_refused_and_kept() {
     let refused = open(&disk, &alone).map(drop).unwrap_err();
     assert!(matches!(refused, WalError::Corrupt(_)), "{refused}");
     assert_eq!(disk.state().contents(), before);
-    assert!(
-        open(&disk, &options).unwrap().2.damage.is_some(),
-        "others have it"
-    );
+    assert!(open(&disk, &options).unwrap().2.damage.is_some(), "others have it");
 }

@@ -28,12 +28,7 @@ impl Running {
         let (report, reports) = channel();
         let handle = WalThread::start(wal, move |outcome| drop(report.send(outcome)));
         let ios = Vec::new();
-        Running {
-            disk,
-            handle,
-            reports,
-            ios,
-        }
+        Running { disk, handle, reports, ios }
     }
 
     /// Appends entries, of which about three fill a segment. Returns the last index.
@@ -117,10 +112,7 @@ fn on_a_full_disk_a_released_segment_is_removed_at_once() {
     const ENOSPC: i32 = 28;
     let mut log = Running::start();
     let last = log.append(40);
-    log.disk.set_faults(Faults {
-        allocate_in: Some((0, ENOSPC)),
-        ..Faults::default()
-    });
+    log.disk.set_faults(Faults { allocate_in: Some((0, ENOSPC)), ..Faults::default() });
     // Enough to use up the segment that was prepared, and to ask for another.
     let mut seq = last;
     testkit::eventually("the disk is full", || {
@@ -136,8 +128,6 @@ fn on_a_full_disk_a_released_segment_is_removed_at_once() {
     testkit::eventually("segments are removed", || {
         assert_eq!(spares(&log.disk), BTreeSet::new());
         let names = log.disk.list(&dir()).unwrap();
-        (names.len() + 5 < before)
-            .then_some(())
-            .ok_or(format!("{names:?}"))
+        (names.len() + 5 < before).then_some(()).ok_or(format!("{names:?}"))
     });
 }

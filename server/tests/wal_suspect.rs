@@ -14,19 +14,13 @@ fn options() -> server::wal::WalOptions {
 }
 
 fn voted() -> HardState {
-    HardState {
-        term: 1,
-        vote: Some(NodeId(7)),
-    }
+    HardState { term: 1, vote: Some(NodeId(7)) }
 }
 
 /// Entries 1 to `count`, one each in a frame that leaves no room for two more in a segment, and a vote with the first.
 fn log(count: u64) -> DiskState {
     let ios: Vec<Io> = (1..=count)
-        .map(|seq| Io {
-            hard_state: (seq == 1).then_some(voted()),
-            ..append(seq, &[seq as u8; 700])
-        })
+        .map(|seq| Io { hard_state: (seq == 1).then_some(voted()), ..append(seq, &[seq as u8; 700]) })
         .collect();
     written(&ios, &options())
 }
@@ -37,9 +31,7 @@ fn open_behind(disk: &MemDisk, snapshot: Position) -> Result<Opened, WalError> {
 
 /// The numbers of the existing segments.
 fn numbers(state: &DiskState) -> Vec<u64> {
-    (1..100)
-        .filter(|number| state.contents().contains_key(&segment(*number)))
-        .collect()
+    (1..100).filter(|number| state.contents().contains_key(&segment(*number))).collect()
 }
 
 /// A log that holds only its newest segment, with one frame in it, behind a snapshot.
@@ -116,11 +108,7 @@ fn comes_to_the_same_after_every_power_cut(damaged: DiskState, snapshot: Positio
             // The log can be written, crosses segments, and is found again.
             let last = wal_end(&found);
             for seq in 1..=6 {
-                let io = Io {
-                    seq,
-                    hard_state: None,
-                    ..append(last.index + seq, &[1; 700])
-                };
+                let io = Io { seq, hard_state: None, ..append(last.index + seq, &[1; 700]) };
                 commit(&mut wal, &Io { seq, ..io }).unwrap();
             }
             wal.release(last.index + 5).unwrap();
@@ -191,12 +179,7 @@ fn a_snapshot_of_a_term_that_the_log_had_not_heard_of_raises_the_term_without_a_
 fn what_was_truncated_below_the_first_segment_gives_the_base_its_own_term() {
     let disk = MemDisk::of(log(8));
     let (mut wal, ..) = open(&disk, &options()).unwrap();
-    let entry = |term, index| Entry {
-        term,
-        index,
-        payload: vec![9; 700].into(),
-        ..Entry::default()
-    };
+    let entry = |term, index| Entry { term, index, payload: vec![9; 700].into(), ..Entry::default() };
     let io = |seq, term, truncate_from, index| Io {
         seq,
         hard_state: Some(HardState { term, vote: None }),
@@ -217,9 +200,6 @@ fn what_was_truncated_below_the_first_segment_gives_the_base_its_own_term() {
     let (_, recovered, info) = open_behind(&disk, end(1, 7)).unwrap();
     assert_eq!(info.damage, None);
     let first = recovered.entries.first().unwrap().position();
-    assert!(
-        recovered.base.term == 1 && recovered.base.index + 1 == first.index,
-        "{recovered:?}"
-    );
+    assert!(recovered.base.term == 1 && recovered.base.index + 1 == first.index, "{recovered:?}");
     assert_eq!(wal_end(&recovered), end(3, 13));
 }

@@ -53,10 +53,7 @@ fn everything_that_queues_up_during_a_sync_becomes_one_group() {
     for seq in 2..=100 {
         handle.submit(append(seq, b"more"));
     }
-    assert!(
-        reports.try_recv().is_err(),
-        "nothing is acknowledged before its sync"
-    );
+    assert!(reports.try_recv().is_err(), "nothing is acknowledged before its sync");
     go_on.send(()).unwrap();
     assert_eq!(next(&reports).unwrap(), 1);
     at_sync.recv_timeout(DEADLINE).unwrap();
@@ -82,10 +79,7 @@ fn a_group_is_closed_when_it_is_large_enough() {
     let mut last = 0;
     while last < 50 {
         let seq = next(&reports).unwrap();
-        assert!(
-            seq - last <= 3,
-            "three requests exceed the limit: {last} to {seq}"
-        );
+        assert!(seq - last <= 3, "three requests exceed the limit: {last} to {seq}");
         last = seq;
     }
 }
@@ -130,10 +124,7 @@ fn a_failed_sync_poisons_the_log_and_is_reported_once() {
         handle.submit(append(seq, b"never"));
     }
     let locked = open(&disk, &options).map(|_| ()).unwrap_err();
-    assert!(
-        matches!(locked, WalError::Locked { .. }),
-        "still locked: {locked:?}"
-    );
+    assert!(matches!(locked, WalError::Locked { .. }), "still locked: {locked:?}");
     disk.before_sync(|_| false);
     handle.shutdown();
     assert!(reports.recv().is_err(), "nothing is reported after the failure");
@@ -153,14 +144,8 @@ fn a_failed_sync_poisons_the_log_and_is_reported_once() {
 fn a_poisoned_log_refuses_everything_even_if_the_disk_has_recovered() {
     let options = small(512, 64 << 10);
     for fault in [
-        Faults {
-            sync_in: Some(0),
-            ..Faults::default()
-        },
-        Faults {
-            write_in: Some((0, 5)),
-            ..Faults::default()
-        },
+        Faults { sync_in: Some(0), ..Faults::default() },
+        Faults { write_in: Some((0, 5)), ..Faults::default() },
     ] {
         let disk = MemDisk::default();
         let (mut wal, _, _) = open(&disk, &options).unwrap();
@@ -220,17 +205,11 @@ fn a_huge_request_is_written_in_groups_that_fit_into_ordinary_segments() {
     let lost = Wal::open(Arc::new(disk.clone()), &dir(), options.clone(), snapshot);
     drop(lost.unwrap());
     assert_eq!(open(&disk, &options).unwrap().1.suspect, Some(snapshot));
-    let entries: Vec<Entry> = (1..=60)
-        .map(|index| append(index, &[index as u8; 1000]).entries[0].clone())
-        .collect();
+    let entries: Vec<Entry> =
+        (1..=60).map(|index| append(index, &[index as u8; 1000]).entries[0].clone()).collect();
     let (handle, reports) = start(&disk, &options);
     disk.record_images();
-    handle.submit(Io {
-        seq: 1,
-        entries: entries.clone().into(),
-        trusted: true,
-        ..Io::default()
-    });
+    handle.submit(Io { seq: 1, entries: entries.clone().into(), trusted: true, ..Io::default() });
     assert_eq!(next(&reports).unwrap(), 1);
     assert!(handle.stats().syncs > 10, "{:?}", handle.stats());
     handle.shutdown();
@@ -241,11 +220,7 @@ fn a_huge_request_is_written_in_groups_that_fit_into_ordinary_segments() {
         .filter(|(path, _)| path.extension().is_some_and(|end| end == "seg"))
         .map(|(_, data)| data.len())
         .collect();
-    assert_eq!(
-        sizes,
-        BTreeSet::from([16 << 10]),
-        "no segment is larger than the others"
-    );
+    assert_eq!(sizes, BTreeSet::from([16 << 10]), "no segment is larger than the others");
 
     let mut rng = Rng::new(testkit::seed_or(31));
     let mut lengths = BTreeSet::new();
@@ -283,16 +258,11 @@ fn the_next_segment_is_filled_in_step_with_the_use_of_this_one_and_complete_befo
     let (handle, reports) = start(&disk, &options);
     // Seventeen twentieths of a segment.
     for seq in 1..=17 {
-        let io = Io {
-            seq,
-            ..append(seq + 1, &[1; (2 << 20) / 20])
-        };
+        let io = Io { seq, ..append(seq + 1, &[1; (2 << 20) / 20]) };
         handle.submit(io);
         assert_eq!(next(&reports).unwrap(), seq);
     }
-    until("the second is complete", || {
-        disk.state().contents().contains_key(&segment(2))
-    });
+    until("the second is complete", || disk.state().contents().contains_key(&segment(2)));
     handle.shutdown();
     assert_eq!(segments(), 2);
 }
@@ -303,18 +273,12 @@ fn without_a_thread_a_full_disk_is_named_and_the_same_group_can_be_tried_again()
     let options = small(512, 4 << 10);
     let disk = MemDisk::default();
     let (mut wal, _, _) = open(&disk, &options).unwrap();
-    disk.set_faults(Faults {
-        allocate_in: Some((0, ENOSPC)),
-        ..Faults::default()
-    });
+    disk.set_faults(Faults { allocate_in: Some((0, ENOSPC)), ..Faults::default() });
     let full = (1..=20).find(|seq| commit(&mut wal, &append(*seq, &[1; 400])).is_err());
     let error = wal.commit().unwrap_err();
     assert!(error.is_full(), "{error:?}");
     let text = error.to_string();
-    assert!(
-        text.contains("ENOSPC") && text.contains(dir().to_str().unwrap()),
-        "{text}"
-    );
+    assert!(text.contains("ENOSPC") && text.contains(dir().to_str().unwrap()), "{text}");
     disk.set_faults(Faults::default());
     wal.commit().unwrap();
     drop(wal);
@@ -328,10 +292,9 @@ fn a_request_that_breaks_the_rules_is_not_written() {
     gap.entries = append(3, b"x").entries;
     let mut late = append(2, b"x");
     late.seq = 5;
-    for (bad, expected) in [
-        (gap, Violation::Gap { found: 3, end: 1 }),
-        (late, Violation::SeqGap { expected: 2 }),
-    ] {
+    for (bad, expected) in
+        [(gap, Violation::Gap { found: 3, end: 1 }), (late, Violation::SeqGap { expected: 2 })]
+    {
         let disk = MemDisk::default();
         let (handle, reports) = start(&disk, &options);
         handle.submit(append(1, b"a"));
@@ -351,13 +314,7 @@ fn a_request_that_asks_for_nothing_is_acknowledged_in_its_turn() {
     let options = small(512, 64 << 10);
     let disk = MemDisk::default();
     let (handle, reports) = start(&disk, &options);
-    handle.submit(Io {
-        seq: 1,
-        hard_state: None,
-        truncate_from: None,
-        entries: [].into(),
-        ..Io::default()
-    });
+    handle.submit(Io { seq: 1, hard_state: None, truncate_from: None, entries: [].into(), ..Io::default() });
     assert_eq!(next(&reports).unwrap(), 1);
     assert_eq!(handle.stats().syncs, 0);
 }

@@ -2,11 +2,7 @@
 //!
 //! This is the worst case for a checker that searches. The time of the exact check should grow little faster than the history.
 
-#[allow(
-    dead_code,
-    clippy::unwrap_used,
-    reason = "written for tests, which use all of it"
-)]
+#[allow(dead_code, clippy::unwrap_used, reason = "written for tests, which use all of it")]
 #[path = "../tests/support/mod.rs"]
 mod support;
 
@@ -33,20 +29,8 @@ fn one_key(criterion: &mut Criterion) {
         let history = simulate(simulation, 1);
         group.throughput(Throughput::Elements(operations as u64));
         for (name, options) in [
-            (
-                "linearizable",
-                Options {
-                    index_order: false,
-                    ..Options::default()
-                },
-            ),
-            (
-                "index-order",
-                Options {
-                    linearizable: false,
-                    ..Options::default()
-                },
-            ),
+            ("linearizable", Options { index_order: false, ..Options::default() }),
+            ("index-order", Options { linearizable: false, ..Options::default() }),
         ] {
             assert_eq!(outcome(&check_history(&history.events, &options)), Outcome::Pass);
             group.bench_function(BenchmarkId::new(name, operations), |bencher| {

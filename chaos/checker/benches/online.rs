@@ -3,11 +3,7 @@
 //! It must stay below a microsecond. Histories are short, so that events are in the processor cache, as in a run, where each event has
 //! just been created.
 
-#[allow(
-    dead_code,
-    clippy::unwrap_used,
-    reason = "written for tests, which use all of it"
-)]
+#[allow(dead_code, clippy::unwrap_used, reason = "written for tests, which use all of it")]
 #[path = "../tests/support/mod.rs"]
 mod support;
 
@@ -37,9 +33,7 @@ fn follow(criterion: &mut Criterion) {
             bencher.iter(|| {
                 let mut order = IndexOrder::default();
                 for event in &events {
-                    order
-                        .follow(black_box(event))
-                        .expect("the simulated store is linearizable");
+                    order.follow(black_box(event)).expect("the simulated store is linearizable");
                 }
                 order
             });

@@ -47,12 +47,7 @@ fn main() -> Result<()> {
         ("lists-with-lost-updates", Isolation::StrongReadCommitted, false),
         ("registers", Isolation::StrictSerializable, true),
     ] {
-        let workload = Workload {
-            transactions,
-            level: model.level(),
-            has_registers,
-            seed: 1,
-        };
+        let workload = Workload { transactions, level: model.level(), has_registers, seed: 1 };
         let path = std::env::temp_dir().join(format!("checker-{}-{name}.edn", std::process::id()));
         let done = write(&path, workload).and_then(|()| measure(&mut criterion, name, &path, model));
         fs::remove_file(&path)?;

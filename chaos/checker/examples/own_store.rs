@@ -18,10 +18,7 @@ struct Store {
 
 impl Store {
     fn new(cached: bool) -> Store {
-        Store {
-            values: Values::default(),
-            cache: cached.then(Values::default),
-        }
+        Store { values: Values::default(), cache: cached.then(Values::default) }
     }
 
     fn put(&self, key: &'static str, value: u32) {

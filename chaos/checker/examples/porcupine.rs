@@ -8,11 +8,7 @@
 //! Both checkers use all processors that they may; `taskset` leaves them one. A time is the median of five checks, and starts with the
 //! events in memory. Porcupine gives up after ten seconds.
 
-#[allow(
-    dead_code,
-    clippy::unwrap_used,
-    reason = "written for tests, which use all of it"
-)]
+#[allow(dead_code, clippy::unwrap_used, reason = "written for tests, which use all of it")]
 #[path = "../tests/support/mod.rs"]
 mod support;
 
@@ -70,11 +66,7 @@ fn build_porcupine(folder: &Path) -> Result<PathBuf, Box<dyn Error>> {
                 "cannot run `go`, which builds porcupine; is Go installed? See https://go.dev/dl ({error})"
             )
         })?;
-    if status.success() {
-        Ok(program)
-    } else {
-        Err("`go build` failed".into())
-    }
+    if status.success() { Ok(program) } else { Err("`go build` failed".into()) }
 }
 
 /// The histories, and what is special about them. Those that may take porcupine exponential time are short, because its memory grows with
@@ -91,14 +83,8 @@ fn histories() -> [(&'static str, Vec<Event>); 11] {
     };
     let (few, many) = (register(5_000, 5), register(1_000, 50));
     let swaps = Simulation { swaps: true, ..few };
-    let keys = Simulation {
-        keys: 100,
-        ..register(100_000, 50)
-    };
-    let unknown = |unknown| Simulation {
-        unknown,
-        ..register(1_000, 5)
-    };
+    let keys = Simulation { keys: 100, ..register(100_000, 50) };
+    let unknown = |unknown| Simulation { unknown, ..register(1_000, 5) };
     let events = |simulation| simulate(simulation, SEED).events;
     [
         ("5 clients", events(few)),
@@ -108,10 +94,7 @@ fn histories() -> [(&'static str, Vec<Event>); 11] {
         ("5 clients, a stale read", with_stale_read(events(few))),
         ("5 clients, 1% unknown outcomes", events(unknown(0.01))),
         ("5 clients, 10% unknown outcomes", events(unknown(0.1))),
-        (
-            "5 clients, 10% unknown outcomes, a stale read",
-            with_stale_read(events(unknown(0.1))),
-        ),
+        ("5 clients, 10% unknown outcomes, a stale read", with_stale_read(events(unknown(0.1)))),
         ("50 clients", events(many)),
         ("50 clients, a stale read", with_stale_read(events(many))),
         ("50 clients, 100 keys", events(keys)),
@@ -134,9 +117,7 @@ fn with_stale_read(mut events: Vec<Event>) -> Vec<Event> {
     let succeeded = |event: &Event, f| event.kind == EventKind::Ok && event.f == f;
     let middle = events.len() / 2;
     let first = events.iter().position(|event| succeeded(event, Function::Write));
-    let read = events[middle..]
-        .iter()
-        .position(|event| succeeded(event, Function::Read));
+    let read = events[middle..].iter().position(|event| succeeded(event, Function::Read));
     let (first, read) = first.zip(read).expect("half of the operations are reads");
     events[middle + read].value = events[first].value.clone();
     events
@@ -163,10 +144,7 @@ fn check(events: &[Event]) -> (Duration, CheckStatus) {
 }
 
 fn check_with_porcupine(program: &Path, file: &Path) -> Result<(Duration, CheckStatus), Box<dyn Error>> {
-    let output = Command::new(program)
-        .arg(file)
-        .stderr(Stdio::inherit())
-        .output()?;
+    let output = Command::new(program).arg(file).stderr(Stdio::inherit()).output()?;
     let line = String::from_utf8(output.stdout)?;
     let verdict = line.trim_end().split_once(' ');
     let (verdict, nanoseconds) = verdict.ok_or_else(|| format!("porcupine failed: {}", output.status))?;

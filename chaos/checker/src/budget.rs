@@ -42,8 +42,7 @@ impl Budget {
     /// The budget of a key with this many operations, after `taken` steps of earlier keys.
     pub(super) fn allowed(&self, operations: usize, taken: usize) -> usize {
         if self.is_spent(taken) {
-            self.per_key
-                .min(FREE_STEPS_PER_OPERATION.saturating_mul(operations))
+            self.per_key.min(FREE_STEPS_PER_OPERATION.saturating_mul(operations))
         } else {
             self.per_key
         }

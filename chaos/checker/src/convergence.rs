@@ -21,14 +21,12 @@ pub fn converges(samples: &[NodeSample], nodes: &[String], from: Nanos, within: 
     }
     let has_digest = latest.values().any(|sample| sample.digest.is_some());
     let (status, lead) = match after.last() {
-        Some(_) if !has_digest && latest.values().any(|sample| sample.is_answer()) => (
-            CheckStatus::Inconclusive,
-            String::from("no node reported a digest of its state"),
-        ),
-        Some(_) if lacks_digest(&latest, nodes) => (
-            CheckStatus::Inconclusive,
-            String::from("not every node reported a digest of its state"),
-        ),
+        Some(_) if !has_digest && latest.values().any(|sample| sample.is_answer()) => {
+            (CheckStatus::Inconclusive, String::from("no node reported a digest of its state"))
+        }
+        Some(_) if lacks_digest(&latest, nodes) => {
+            (CheckStatus::Inconclusive, String::from("not every node reported a digest of its state"))
+        }
         last => no_agreement(last.is_some_and(|last| last.time >= deadline), within),
     };
     CheckName::Converges.check(status, lead + &describe_all(&latest, nodes))
@@ -71,10 +69,9 @@ pub fn converges_while_others_write(
         sample.is_some_and(|sample| sample.is_answer() && sample.applied >= committed)
     };
     let (status, lead) = match states.iter().find(|(_, reported)| differ(reported)) {
-        Some((index, _)) => (
-            CheckStatus::Liveness,
-            format!("different states were reported for index {index}"),
-        ),
+        Some((index, _)) => {
+            (CheckStatus::Liveness, format!("different states were reported for index {index}"))
+        }
         // The states may differ only because others go on writing.
         None if nodes.iter().all(has_load) => (
             CheckStatus::Inconclusive,
@@ -107,15 +104,9 @@ fn agreement(nodes: &[String], index: u64, after: Nanos) -> Check {
 /// The result if nodes differ, and its reason. It is a liveness failure only if they `had_time` until the deadline.
 fn no_agreement(had_time: bool, within: Nanos) -> (CheckStatus, String) {
     if had_time {
-        (
-            CheckStatus::Liveness,
-            format!("no convergence within {}", seconds(within)),
-        )
+        (CheckStatus::Liveness, format!("no convergence within {}", seconds(within)))
     } else {
-        (
-            CheckStatus::Inconclusive,
-            String::from("sampling stopped before the deadline"),
-        )
+        (CheckStatus::Inconclusive, String::from("sampling stopped before the deadline"))
     }
 }
 

@@ -40,9 +40,7 @@ pub fn data_type(history: &History, name: Option<&str>) -> Result<&'static str, 
         None => infer(history),
         Some(name) => {
             let known = models::NAMES.iter().find(|known| **known == name);
-            known.copied().ok_or_else(|| TypeMismatch::Unknown {
-                name: name.to_owned(),
-            })?
+            known.copied().ok_or_else(|| TypeMismatch::Unknown { name: name.to_owned() })?
         }
     };
     let mismatch = |(number, operation)| {
@@ -96,22 +94,12 @@ fn infer(history: &History) -> &'static str {
     let only_reads = !usage.appends && !usage.adds && !usage.others;
     match usage {
         // An absent set reads as absent, but a counter always has a value after an add.
-        Usage {
-            adds: true,
-            values: true,
-            lists: false,
-            ..
-        } => "counter",
+        Usage { adds: true, values: true, lists: false, .. } => "counter",
         Usage { adds: true, .. } => "set",
         Usage { lists: true, .. } => "list",
         // In porcupine's model, keys start as an empty text. It has no compare-and-swap.
         _ if !usage.swaps && history.begins_with_empty_texts() => "text",
-        Usage {
-            appends: true,
-            values,
-            others,
-            ..
-        } => {
+        Usage { appends: true, values, others, .. } => {
             if values || others {
                 "text"
             } else {
@@ -119,11 +107,7 @@ fn infer(history: &History) -> &'static str {
             }
         }
         // Registers are initially absent, not 0.
-        Usage {
-            values: true,
-            not_zero: false,
-            ..
-        } if only_reads => "counter",
+        Usage { values: true, not_zero: false, .. } if only_reads => "counter",
         _ => "register",
     }
 }
@@ -132,15 +116,9 @@ fn infer(history: &History) -> &'static str {
 fn why_unsupported(history: &History, operation: &Operation, data_type: &str) -> Option<&'static str> {
     use Function::{Acquire, Add, Append, Cas, Delete, Read, Release, Write};
     let (functions, why): (&[Function], _) = match data_type {
-        "register" => (
-            &[Read, Write, Cas, Delete],
-            "it supports read, write, cas and delete",
-        ),
+        "register" => (&[Read, Write, Cas, Delete], "it supports read, write, cas and delete"),
         "list" => (&[Read, Append], "it supports read and append"),
-        "text" => (
-            &[Read, Write, Append, Delete],
-            "it supports read, write, append and delete",
-        ),
+        "text" => (&[Read, Write, Append, Delete], "it supports read, write, append and delete"),
         "set" => (&[Read, Add, Delete], "it supports read, add and delete"),
         "counter" => (&[Read, Add], "it supports read and add"),
         _ => (&[Acquire, Release], "it supports acquire and release"),
@@ -149,11 +127,7 @@ fn why_unsupported(history: &History, operation: &Operation, data_type: &str) ->
         return Some(why);
     }
     let has_answer = operation.f == Read && operation.outcome == EventKind::Ok;
-    let is_number = |value| {
-        history
-            .value(value)
-            .is_none_or(|text| text.parse::<i64>().is_ok())
-    };
+    let is_number = |value| history.value(value).is_none_or(|text| text.parse::<i64>().is_ok());
     match data_type {
         "register" | "text" | "counter" if has_answer && operation.is_list => {
             Some("its reads return one value")

@@ -34,17 +34,11 @@ pub(super) fn contradiction(writes: &UniqueWrites<'_>, mut found: Contradiction)
     }
     if let Contradiction::Conflict { older, newer } = &mut found {
         let accused = by_end[passing];
-        if older
-            .first_to_end
-            .is_some_and(|first| !are_in_one_chain(writes, first as usize, accused))
-        {
+        if older.first_to_end.is_some_and(|first| !are_in_one_chain(writes, first as usize, accused)) {
             std::mem::swap(older, newer);
         }
         // Otherwise it has observed an open compare-and-swap that began too late.
-        if newer
-            .first_to_end
-            .is_some_and(|first| ops[first as usize].end < ops[accused].start)
-        {
+        if newer.first_to_end.is_some_and(|first| ops[first as usize].end < ops[accused].start) {
             older.last_to_start = Some(accused as u32);
         }
     }

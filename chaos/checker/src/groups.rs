@@ -34,13 +34,8 @@ impl<T: Copy + Default> Groups<T> {
     ///
     /// With 2³² items or more.
     pub(crate) fn collect(count: usize, mut fill: impl FnMut(&mut Filler<T>)) -> Groups<T> {
-        let mut filler = Filler {
-            groups: Groups {
-                starts: vec![0; count + 1],
-                items: Vec::new(),
-            },
-            is_counting: true,
-        };
+        let mut filler =
+            Filler { groups: Groups { starts: vec![0; count + 1], items: Vec::new() }, is_counting: true };
         fill(&mut filler);
         // Each count becomes the start of its group, one place too far. Storing the items moves it on to the start of the next group.
         let mut total = 0_u32;
@@ -130,14 +125,10 @@ mod tests {
             }
         });
         let texts = |groups: &Groups<char>| -> Vec<String> {
-            (0..groups.count() as u32)
-                .map(|group| groups.of(group).iter().collect())
-                .collect()
+            (0..groups.count() as u32).map(|group| groups.of(group).iter().collect()).collect()
         };
         assert_eq!(texts(&groups), ["b", "", "ace", "d"]);
-        groups.retain(&[1, 2, 3], |_, item| {
-            (item != 'c').then(|| item.to_ascii_uppercase())
-        });
+        groups.retain(&[1, 2, 3], |_, item| (item != 'c').then(|| item.to_ascii_uppercase()));
         assert_eq!(texts(&groups), ["", "AE", "D"]);
     }
 }

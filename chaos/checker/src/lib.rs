@@ -127,10 +127,7 @@ impl Default for Options {
 /// assert!(check.detail.contains("the store returned 1 at"), "{}", check.detail);
 /// ```
 pub fn check_linearizable(history: &History) -> Check {
-    let options = Options {
-        index_order: false,
-        ..Options::default()
-    };
+    let options = Options { index_order: false, ..Options::default() };
     let mut checks = check(history, &options);
     checks.pop().expect("every requested check has a result")
 }
@@ -171,16 +168,9 @@ pub fn check(history: &History, options: &Options) -> Vec<Check> {
             return vec![CheckName::History.check(CheckStatus::Inconclusive, detail)];
         }
     };
-    let initial = options
-        .initial
-        .as_ref()
-        .and_then(|given| history.initial_value(given));
+    let initial = options.initial.as_ref().and_then(|given| history.initial_value(given));
     let initial = initial.as_deref();
-    let parameters = Parameters {
-        data_type,
-        initial,
-        budget: options.search_budget,
-    };
+    let parameters = Parameters { data_type, initial, budget: options.search_budget };
     // The other checks assume that every change replaces the whole value.
     let is_register = data_type == "register";
     let index_order = || (is_register && options.index_order).then(|| index::check(history, initial));
@@ -229,11 +219,7 @@ pub fn verdict(checks: Vec<Check>) -> Verdict {
             None => format!("{}: {}", check.name, check.detail),
         },
     };
-    Verdict {
-        outcome,
-        reason,
-        checks,
-    }
+    Verdict { outcome, reason, checks }
 }
 
 /// The suffix for the reason of a pass: `; not checked: …`, or nothing if no check was skipped.

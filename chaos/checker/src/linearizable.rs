@@ -76,11 +76,7 @@ fn summary(
         );
     }
     if !was_anything_answered {
-        return (
-            CheckStatus::Inconclusive,
-            String::from("no operation succeeded"),
-            None,
-        );
+        return (CheckStatus::Inconclusive, String::from("no operation succeeded"), None);
     }
     let searched = |result: &&KeyResult| matches!(result, KeyResult::Linearizable { searched: true });
     let how = match results.iter().filter(searched).count() {
@@ -99,10 +95,7 @@ fn first_undecided<'a>(history: &'a History, results: &'a [KeyResult]) -> Option
 
 /// The time of the last event of a witness.
 fn complete_at(witness: &Witness) -> (u64, &str) {
-    let ends = witness
-        .operations
-        .iter()
-        .map(|(began, ended)| ended.as_ref().unwrap_or(began).time);
+    let ends = witness.operations.iter().map(|(began, ended)| ended.as_ref().unwrap_or(began).time);
     (ends.max().unwrap_or(0), &witness.key)
 }
 
@@ -119,10 +112,7 @@ pub(super) struct Parameters<'a> {
 /// Checks all keys in parallel. The results do not depend on the number of threads.
 pub(super) fn check_keys(history: &History, parameters: Parameters<'_>) -> Vec<KeyResult> {
     let keys = OperationsByKey::new(history);
-    let workers = thread::available_parallelism()
-        .map_or(1, |count| count.get())
-        .min(keys.keys())
-        .max(1);
+    let workers = thread::available_parallelism().map_or(1, |count| count.get()).min(keys.keys()).max(1);
     let budget = Budget::new(parameters.budget);
     let work = || {
         let mut results = Vec::new();
@@ -134,10 +124,8 @@ pub(super) fn check_keys(history: &History, parameters: Parameters<'_>) -> Vec<K
                 return results;
             }
             let operations = keys.of(key);
-            let parameters = Parameters {
-                budget: budget.allowed(operations.len(), taken_before),
-                ..parameters
-            };
+            let parameters =
+                Parameters { budget: budget.allowed(operations.len(), taken_before), ..parameters };
             let check_one = || match parameters.data_type {
                 "register" => {
                     let register = Register::new(history, operations, &mut numbers);
@@ -168,9 +156,7 @@ pub(super) fn check_keys(history: &History, parameters: Parameters<'_>) -> Vec<K
         taken_before = taken_before.saturating_add(taken);
         // This search started before earlier ones had finished, and took steps that were not left.
         if is_spent && (taken > 0 || matches!(result, KeyResult::Unknown(_))) {
-            KeyResult::Unknown(format!(
-                "the searches on earlier keys spent the budget; {RAISE_BUDGET}"
-            ))
+            KeyResult::Unknown(format!("the searches on earlier keys spent the budget; {RAISE_BUDGET}"))
         } else {
             result
         }
@@ -183,16 +169,11 @@ pub(super) const RAISE_BUDGET: &str =
     "try again with a larger `Options::search_budget`, or `chaos check` with a larger --budget";
 
 fn check_key(history: &History, key: usize, register: &Register, parameters: Parameters<'_>) -> KeyResult {
-    let explainer = Explainer {
-        history,
-        key: history.key(key as u32),
-        register,
-    };
+    let explainer = Explainer { history, key: history.key(key as u32), register };
     let never_written = unwritten(register);
     let broken = |mut witness: Witness| {
-        if let Some(seen_by) = never_written
-            .or_else(|| early_observer(register))
-            .filter(|_| parameters.initial.is_none())
+        if let Some(seen_by) =
+            never_written.or_else(|| early_observer(register)).filter(|_| parameters.initial.is_none())
         {
             witness.sentence += &explainer.initial_value_hint(seen_by);
         }
@@ -222,11 +203,8 @@ fn check_key(history: &History, key: usize, register: &Register, parameters: Par
             {
                 let register = &others;
                 return broken(
-                    Explainer {
-                        register,
-                        ..explainer
-                    }
-                    .contradiction(&earliest::contradiction(&writes, contradiction)),
+                    Explainer { register, ..explainer }
+                        .contradiction(&earliest::contradiction(&writes, contradiction)),
                 );
             }
             "a failed compare-and-swap does not report the value that it found"

@@ -35,26 +35,19 @@ fn find(history: &History, final_reads_from: Nanos, initial: Option<&str>) -> Lo
     let (keys, mut numbers) = (OperationsByKey::new(history), ValueNumbers::new(history, initial));
     for key in 0..keys.keys() {
         let register = Register::new(history, keys.of(key), &mut numbers);
-        Key {
-            history,
-            key: history.key(key as u32),
-            ops: &register.ops,
-        }
-        .check_writes(&register, final_reads_from, &mut found);
+        Key { history, key: history.key(key as u32), ops: &register.ops }.check_writes(
+            &register,
+            final_reads_from,
+            &mut found,
+        );
     }
-    found
-        .lost
-        .sort_by_key(|witness| (witness.key.clone(), acknowledged_at(witness)));
+    found.lost.sort_by_key(|witness| (witness.key.clone(), acknowledged_at(witness)));
     found.unread.sort();
     found
 }
 
 fn acknowledged_at(witness: &Witness) -> Nanos {
-    witness
-        .operations
-        .first()
-        .and_then(|(_, ended)| ended.as_ref())
-        .map_or(0, |ended| ended.time)
+    witness.operations.first().and_then(|(_, ended)| ended.as_ref()).map_or(0, |ended| ended.time)
 }
 
 /// The check `lost_writes`.
@@ -70,26 +63,15 @@ pub(super) fn check(history: &History, final_reads_from: Nanos, initial: Option<
         (CheckStatus::Violation, detail)
     } else if !found.unread.is_empty() {
         let keys = list(found.unread.iter().map(String::as_str), ", ", " ");
-        (
-            CheckStatus::Inconclusive,
-            format!("no successful final read: {keys}"),
-        )
+        (CheckStatus::Inconclusive, format!("no successful final read: {keys}"))
     } else if found.judged == 0 {
-        (
-            CheckStatus::Inconclusive,
-            String::from("no write was acknowledged"),
-        )
+        (CheckStatus::Inconclusive, String::from("no write was acknowledged"))
     } else {
         let writes = count(found.judged, "acknowledged write");
         let detail = format!("{writes}, all found or overwritten");
         (CheckStatus::Pass, detail)
     };
-    Check {
-        name: CheckName::LostWrites.to_string(),
-        status,
-        detail,
-        witness: found.lost.into_iter().next(),
-    }
+    Check { name: CheckName::LostWrites.to_string(), status, detail, witness: found.lost.into_iter().next() }
 }
 
 /// The first texts with `separator` between them, and how many more there are after `last_separator`.
@@ -110,15 +92,8 @@ struct Key<'a> {
 impl Key<'_> {
     fn check_writes(&self, register: &Register, final_reads_from: Nanos, found: &mut LostWrites) {
         let from = i64::try_from(final_reads_from).unwrap_or(i64::MAX);
-        let acknowledged = || {
-            self.ops
-                .iter()
-                .filter(|op| op.action.written().is_some() && !op.is_unknown())
-        };
-        let reads = self
-            .ops
-            .iter()
-            .filter(|op| matches!(op.action, Action::Read(_)) && op.start >= from);
+        let acknowledged = || self.ops.iter().filter(|op| op.action.written().is_some() && !op.is_unknown());
+        let reads = self.ops.iter().filter(|op| matches!(op.action, Action::Read(_)) && op.start >= from);
         // A failed compare-and-swap is not one of the final reads.
         let reads =
             reads.filter(|op| self.history.operations()[op.operation as usize].outcome == EventKind::Ok);
@@ -138,10 +113,7 @@ impl Key<'_> {
             .collect();
         // A failed write that has taken effect is not linearizable. But what it has overwritten is not lost.
         let operation = |number: u32| &self.history.operations()[number as usize];
-        let failed = register
-            .failed
-            .get(&value)
-            .filter(|_| sources.is_empty() && value != ABSENT);
+        let failed = register.failed.get(&value).filter(|_| sources.is_empty() && value != ABSENT);
         let failed_at = failed.and_then(|failed| operation(*failed).end());
         for op in acknowledged().filter(|op| op.end < last.start) {
             let is_overwritten = failed_at.is_some_and(|at| operation(op.operation).start <= at);
@@ -188,11 +160,7 @@ impl Key<'_> {
         );
         let source = sources.first().map(|source| self.both_ends(source));
         let operations = [Some((began, ended)), source, Some(self.both_ends(last))];
-        Witness {
-            key: self.key.to_owned(),
-            sentence,
-            operations: operations.into_iter().flatten().collect(),
-        }
+        Witness { key: self.key.to_owned(), sentence, operations: operations.into_iter().flatten().collect() }
     }
 
     fn both_ends(&self, op: &Op) -> (Event, Option<Event>) {

@@ -44,10 +44,9 @@ fn possible_values<'a>(
 pub(super) fn without_impossible_swaps(register: &Register) -> Vec<Op> {
     let values = possible_values(register.ops.iter(), Op::is_unknown);
     let possible = |op: &Op| match op.action {
-        Action::Swap(from, to) if op.is_unknown() && (from == to || !values.contains(&from)) => Op {
-            action: Action::Swap(ABSENT, ABSENT),
-            ..*op
-        },
+        Action::Swap(from, to) if op.is_unknown() && (from == to || !values.contains(&from)) => {
+            Op { action: Action::Swap(ABSENT, ABSENT), ..*op }
+        }
         _ => *op,
     };
     register.ops.iter().map(possible).collect()
@@ -74,10 +73,7 @@ impl Ops<'_> {
             *writers.entry(value).or_default() += 1;
         }
         let lacks_source = |op: &Op| {
-            let observed = op
-                .action
-                .observed()
-                .filter(|value| *value != ABSENT && !op.is_unknown());
+            let observed = op.action.observed().filter(|value| *value != ABSENT && !op.is_unknown());
             observed.is_some_and(|value| {
                 writers.get(&value).copied().unwrap_or(0) == usize::from(op.action.written() == Some(value))
             })
@@ -96,10 +92,7 @@ impl Ops<'_> {
     pub(super) fn first_change_after(self, time: i64, number: usize) -> usize {
         let is_late = |op: &Op| !op.is_unknown() && op.start > time;
         let earlier = self.ancestry(number).skip(1);
-        earlier
-            .take_while(|other| is_late(&self.0[*other]))
-            .last()
-            .unwrap_or(number)
+        earlier.take_while(|other| is_late(&self.0[*other])).last().unwrap_or(number)
     }
 
     /// Adds the sources of the observed values, nearest first. Returns false if there is no room for all.
@@ -126,12 +119,8 @@ impl Ops<'_> {
                 chosen.extend(&near[1..=last]);
             }
         }
-        let mut open = Vec::from_iter(
-            chosen
-                .iter()
-                .copied()
-                .filter(|number| !self.has_source(chosen, *number)),
-        );
+        let mut open =
+            Vec::from_iter(chosen.iter().copied().filter(|number| !self.has_source(chosen, *number)));
         open.sort_by_key(|number| self.0[*number].action.observed());
         open.dedup_by_key(|number| self.0[*number].action.observed());
         open
@@ -141,13 +130,8 @@ impl Ops<'_> {
     pub(super) fn around(self, stuck: usize, usual: &[usize]) -> Option<Vec<usize>> {
         // If no write of the whole history leads to an acknowledged compare-and-swap, a proof cannot show one.
         let reachable = possible_values(self.0.iter(), |_| true);
-        let needs_source = |op: &Op| {
-            op.is_unknown()
-                || op
-                    .action
-                    .observed()
-                    .is_some_and(|value| reachable.contains(&value))
-        };
+        let needs_source =
+            |op: &Op| op.is_unknown() || op.action.observed().is_some_and(|value| reachable.contains(&value));
         let is_proof = |chosen: &[usize]| {
             self.impossible_values(chosen, needs_source).is_empty() && self.get_stuck_at(chosen, stuck)
         };
@@ -169,19 +153,13 @@ impl Ops<'_> {
             }
             window
         };
-        let mut windows = [WINDOW_MAX / 8, WINDOW_MAX / 2, WINDOW_MAX]
-            .into_iter()
-            .map(with_sources);
+        let mut windows = [WINDOW_MAX / 8, WINDOW_MAX / 2, WINDOW_MAX].into_iter().map(with_sources);
         let mut chosen = windows.find(|window| is_proof(window))?;
         // The last operation that may have written the observed value stays. Without it, the rest would prove something else.
         let kept = [Some(stuck), self.source(stuck)];
         loop {
             let before = chosen.len();
-            for number in chosen
-                .clone()
-                .into_iter()
-                .filter(|number| !kept.contains(&Some(*number)))
-            {
+            for number in chosen.clone().into_iter().filter(|number| !kept.contains(&Some(*number))) {
                 let others = Vec::from_iter(chosen.iter().copied().filter(|other| *other != number));
                 if is_proof(&others) {
                     chosen = others;
@@ -232,11 +210,7 @@ impl Ops<'_> {
     /// Whether an operation has observed nothing, the initial value, or a value that another of the chosen ones writes.
     fn has_source(self, chosen: &[usize], number: usize) -> bool {
         let observed = self.0[number].action.observed();
-        let is_written = |value| {
-            chosen
-                .iter()
-                .any(|other| *other != number && self.writes(*other, value))
-        };
+        let is_written = |value| chosen.iter().any(|other| *other != number && self.writes(*other, value));
         observed.is_none_or(|value| value == ABSENT || is_written(value))
     }
 

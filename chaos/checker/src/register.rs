@@ -74,11 +74,7 @@ impl Op {
 
     /// Converts the operation for the search.
     pub(super) fn call(&self) -> Call<Action> {
-        Call {
-            start: self.start,
-            end: self.end,
-            op: self.action,
-        }
+        Call { start: self.start, end: self.end, op: self.action }
     }
 }
 
@@ -147,21 +143,16 @@ impl ValueNumbers {
         let start = match initial {
             None => ABSENT,
             // An initial value that never occurs in the history differs from all others.
-            Some(text) => all
-                .into_iter()
-                .find(|value| history.value(*value) == Some(text))
-                .unwrap_or(NOT_REPORTED),
+            Some(text) => {
+                all.into_iter().find(|value| history.value(*value) == Some(text)).unwrap_or(NOT_REPORTED)
+            }
         };
         // With a single key, values keep their numbers.
         let own = match history.keys() {
             1 if start == ABSENT => Vec::new(),
             _ => vec![0; history.values()],
         };
-        ValueNumbers {
-            start,
-            own,
-            used: Vec::new(),
-        }
+        ValueNumbers { start, own, used: Vec::new() }
     }
 
     fn of(&mut self, value: ValueId) -> ValueId {
@@ -199,17 +190,12 @@ impl Register {
     /// a read of that value. Other failed ones are ignored, unless [`History::is_mismatch`] shows that they found another value. Of failed
     /// writes only the value is kept.
     pub(super) fn new(history: &History, operations: &[u32], numbers: &mut ValueNumbers) -> Self {
-        let mut register = Register {
-            ops: Vec::with_capacity(operations.len()),
-            values: 0,
-            failed: HashMap::default(),
-        };
+        let mut register =
+            Register { ops: Vec::with_capacity(operations.len()), values: 0, failed: HashMap::default() };
         let all = history.operations();
         // A register with an initial value that is never deleted is never absent, so nil means that the result was not recorded.
         let is_never_absent = numbers.start != ABSENT
-            && operations
-                .iter()
-                .all(|number| all[*number as usize].f != Function::Delete);
+            && operations.iter().all(|number| all[*number as usize].f != Function::Delete);
         for &number in operations {
             let operation = &all[number as usize];
             if is_never_absent && operation.f == Function::Read && operation.result == ABSENT {
@@ -240,25 +226,17 @@ impl Register {
 
     /// A copy without the failed compare-and-swaps that do not report the value they found.
     pub(super) fn without_mismatches(&self) -> Register {
-        let others = self
-            .ops
-            .iter()
-            .filter(|op| !matches!(op.action, Action::Mismatch(_)));
-        Register {
-            ops: others.copied().collect(),
-            values: self.values,
-            failed: self.failed.clone(),
-        }
+        let others = self.ops.iter().filter(|op| !matches!(op.action, Action::Mismatch(_)));
+        Register { ops: others.copied().collect(), values: self.values, failed: self.failed.clone() }
     }
 
     fn action(&mut self, history: &History, number: u32, numbers: &mut ValueNumbers) -> Option<Action> {
         let operation = &history.operations()[number as usize];
         let attempted = match operation.f {
             Function::Read => None,
-            Function::Cas => Some(Action::Swap(
-                numbers.of(operation.argument),
-                numbers.of(operation.new_value),
-            )),
+            Function::Cas => {
+                Some(Action::Swap(numbers.of(operation.argument), numbers.of(operation.new_value)))
+            }
             Function::Delete => Some(Action::Write(numbers.of(ABSENT))),
             _ => Some(Action::Write(numbers.of(operation.argument))),
         };

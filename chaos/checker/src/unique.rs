@@ -34,11 +34,7 @@ pub(super) enum Ambiguous {
 
 /// Makes the written values of a key unique.
 pub(super) fn unique_writes(register: &Register) -> Result<UniqueWrites<'_>, Ambiguous> {
-    if register
-        .ops
-        .iter()
-        .any(|op| matches!(op.action, Action::Mismatch(_)))
-    {
+    if register.ops.iter().any(|op| matches!(op.action, Action::Mismatch(_))) {
         return Err(Ambiguous::Unreported);
     }
     let mut written = vec![false; register.values as usize];
@@ -55,9 +51,7 @@ pub(super) fn unique_writes(register: &Register) -> Result<UniqueWrites<'_>, Amb
             by_index: false,
         });
     }
-    Tombstones::of(register)
-        .and_then(|tombstones| tombstones.apply(register))
-        .ok_or(Ambiguous::Deletes)
+    Tombstones::of(register).and_then(|tombstones| tombstones.apply(register)).ok_or(Ambiguous::Deletes)
 }
 
 /// A position in the order of indexes. An entry with index `i` is at `2 i`. The position just before it, `2 i - 1`, is for a delete
@@ -97,10 +91,7 @@ impl Tombstones {
         for op in &register.ops {
             let action = tombstones.assign_value(op)?;
             tombstones.actions.push(action);
-            let value = action
-                .written()
-                .or(action.observed())
-                .filter(|value| *value != ABSENT);
+            let value = action.written().or(action.observed()).filter(|value| *value != ABSENT);
             tombstones.index_of.extend(value.zip(op.index));
         }
         tombstones.infer_replaced_indexes();
@@ -110,9 +101,7 @@ impl Tombstones {
             return None;
         }
         // Deletes of unknown outcome differ only in their start, so the earliest one gets the lowest position.
-        tombstones
-            .deletes
-            .extend(unmatched.into_iter().zip(tombstones.unknown.iter().copied()));
+        tombstones.deletes.extend(unmatched.into_iter().zip(tombstones.unknown.iter().copied()));
         Some(tombstones)
     }
 
@@ -126,8 +115,7 @@ impl Tombstones {
         self.values += 1;
         self.first_start = self.first_start.min(op.start);
         if op.is_unknown() {
-            self.unknown
-                .extend((op.action == Action::Write(ABSENT)).then_some(fresh));
+            self.unknown.extend((op.action == Action::Write(ABSENT)).then_some(fresh));
         } else if let Some(index) = op.index
             && self.deletes.insert(position(index), fresh).is_some()
         {
@@ -145,10 +133,7 @@ impl Tombstones {
             return;
         }
         let reported: BTreeSet<u64> = reads().filter_map(|op| op.index).collect();
-        let values = self
-            .index_of
-            .iter()
-            .filter(|(value, _)| **value < register.values);
+        let values = self.index_of.iter().filter(|(value, _)| **value < register.values);
         let first_value = values.map(|(_, index)| *index).min().unwrap_or(u64::MAX);
         let first_seen = reported.range(1..).next().copied().unwrap_or(u64::MAX);
         let first_change = first_value.min(first_seen);
@@ -191,13 +176,9 @@ impl Tombstones {
     /// before a compare-and-swap that found the key absent although the last known change before it was not a delete.
     fn unmatched(&self, register: &Register) -> BTreeSet<Position> {
         let reads = register.ops.iter().filter(|op| op.action == Action::Read(ABSENT));
-        let reported = reads
-            .filter_map(|op| op.index)
-            .filter(|index| *index > 0)
-            .map(position);
-        let mut unmatched: BTreeSet<Position> = reported
-            .filter(|position| !self.deletes.contains_key(position))
-            .collect();
+        let reported = reads.filter_map(|op| op.index).filter(|index| *index > 0).map(position);
+        let mut unmatched: BTreeSet<Position> =
+            reported.filter(|position| !self.deletes.contains_key(position)).collect();
         let deletes: BTreeSet<Position> = self.deletes.keys().chain(&unmatched).copied().collect();
         let reported = self.index_of.values().map(|index| position(*index));
         let changes: BTreeSet<Position> = reported.chain(deletes.iter().copied()).collect();
@@ -224,11 +205,7 @@ impl Tombstones {
                 other => other,
             };
         }
-        Some(UniqueWrites {
-            ops: Cow::Owned(ops),
-            values: self.values,
-            by_index: true,
-        })
+        Some(UniqueWrites { ops: Cow::Owned(ops), values: self.values, by_index: true })
     }
 
     /// A read returns the index of the change that it observed; 0 if there was none.
@@ -270,11 +247,7 @@ mod tests {
             end: 10 * time + 5,
             index: Some(*index),
         });
-        Register {
-            ops: ops.collect(),
-            values: 3,
-            failed: HashMap::default(),
-        }
+        Register { ops: ops.collect(), values: 3, failed: HashMap::default() }
     }
 
     #[test]
@@ -298,19 +271,9 @@ mod tests {
     #[test]
     fn a_delete_of_an_absent_key_with_an_index_needs_no_search() {
         // The first read observes the state before the concurrent delete.
-        let at = |start, end, action, index| Op {
-            operation: 0,
-            action,
-            start,
-            end,
-            index: Some(index),
-        };
+        let at = |start, end, action, index| Op { operation: 0, action, start, end, index: Some(index) };
         let decided = |ops: Vec<Op>| {
-            let register = Register {
-                ops,
-                values: 3,
-                failed: HashMap::default(),
-            };
+            let register = Register { ops, values: 3, failed: HashMap::default() };
             zones::check(&unique_writes(&register).unwrap()).is_ok()
         };
         // A delete that was observed, and a later one of the absent key that was not.
@@ -328,11 +291,7 @@ mod tests {
             at(25, 30, Action::Swap(ABSENT, 1), 5),
             at(35, 40, Action::Write(ABSENT), 7),
         ]));
-        let unknown_delete = Op {
-            end: NEVER,
-            index: None,
-            ..at(60, 0, Action::Write(ABSENT), 0)
-        };
+        let unknown_delete = Op { end: NEVER, index: None, ..at(60, 0, Action::Write(ABSENT), 0) };
         assert!(decided(vec![
             at(0, 20, Action::Read(ABSENT), 0),
             at(10, 15, Action::Write(ABSENT), 3),

@@ -12,11 +12,7 @@ const VALUE_CHARS_MAX: usize = 40;
 
 /// A time in a message: `14.0 s`, or `event 12` if the history has no clock.
 pub(super) fn display_time(history: &History, time: Nanos) -> String {
-    if history.has_clock() {
-        seconds(time)
-    } else {
-        format!("event {time}")
-    }
+    if history.has_clock() { seconds(time) } else { format!("event {time}") }
 }
 
 /// `14.0 s`, to the microsecond, and to the nanosecond in the first millisecond.
@@ -26,11 +22,7 @@ pub(super) fn seconds(time: Nanos) -> String {
         _ => format!("{}.{:06}", time / 1_000_000_000, time % 1_000_000_000 / 1000),
     };
     let cut = text.trim_end_matches('0');
-    if cut.ends_with('.') {
-        format!("{cut}0 s")
-    } else {
-        format!("{cut} s")
-    }
+    if cut.ends_with('.') { format!("{cut}0 s") } else { format!("{cut} s") }
 }
 
 /// A value in a message.
@@ -89,9 +81,7 @@ impl<'a> Explainer<'a> {
             display_time(self.history, when)
         );
         let mut witness = self.witness(sentence, &[seen_by]);
-        witness
-            .operations
-            .insert(0, self.history.both_ends(*failed as usize));
+        witness.operations.insert(0, self.history.both_ends(*failed as usize));
         witness
     }
 
@@ -103,12 +93,7 @@ impl<'a> Explainer<'a> {
         let is_source = |op: &Op| {
             is_write(op) && op.action.written() == observer.action.observed() && op.start <= observer.end
         };
-        let is_written = |value| {
-            self.register
-                .ops
-                .iter()
-                .any(|op| op.action.written() == Some(value))
-        };
+        let is_written = |value| self.register.ops.iter().any(|op| op.action.written() == Some(value));
         let is_failed_for_good = |value| self.register.failed.contains_key(&value) && !is_written(value);
         // The hint names options of `chaos check`, so it is only for histories from files.
         if self.history.format.is_none()
@@ -124,11 +109,7 @@ impl<'a> Explainer<'a> {
             value => {
                 let value = display_value(value);
                 // A shell would remove the quotes of a text, and split a collection.
-                let quote = if value.starts_with(['"', '[', '{', '#']) {
-                    "'"
-                } else {
-                    ""
-                };
+                let quote = if value.starts_with(['"', '[', '{', '#']) { "'" } else { "" };
                 format!("; if it is the initial value, use --initial {quote}{value}{quote}")
             }
         }
@@ -150,25 +131,16 @@ impl<'a> Explainer<'a> {
             .filter(|other| tells(&ops[*other]) && ops[*other].end < op.start)
             .max_by_key(|other| ops[*other].end);
         let is_delete = |other: &Op| other.action == Action::Write(ABSENT) && other.start <= op.end;
-        let delete = ops
-            .iter()
-            .rposition(is_delete)
-            .filter(|_| op.action.observed() == Some(ABSENT));
+        let delete = ops.iter().rposition(is_delete).filter(|_| op.action.observed() == Some(ABSENT));
         let source = Ops(&ops).source(number).or(delete);
-        let usual: Vec<usize> = [source, latest_before, Some(number)]
-            .into_iter()
-            .flatten()
-            .collect();
+        let usual: Vec<usize> = [source, latest_before, Some(number)].into_iter().flatten().collect();
         let proof = Ops(&ops).around(number, &usual);
         let although = latest_before
             .filter(|other| proof.as_ref().is_none_or(|proof| proof.contains(other)))
             .filter(|other| op.action.contradicts(self.register.ops[*other].action))
             .map(|other| format!(", although {}", self.had_completed(other)))
             .unwrap_or_default();
-        let sentence = format!(
-            "{}{although}; no linearization allows that",
-            self.returned(number)
-        );
+        let sentence = format!("{}{although}; no linearization allows that", self.returned(number));
         match proof {
             Some(proof) => self.of_operations(sentence, proof),
             None => self.of_operations(sentence + INCOMPLETE, usual),
@@ -197,11 +169,7 @@ impl<'a> Explainer<'a> {
                 )
             }
             Action::Write(_) | Action::Swap(..) | Action::Mismatch(_) => {
-                format!(
-                    "{} although {}",
-                    self.had_completed(later),
-                    self.only_began(earlier)
-                )
+                format!("{} although {}", self.had_completed(later), self.only_began(earlier))
             }
         };
         // The compare-and-swap between the two, if there is only one.
@@ -217,10 +185,7 @@ impl<'a> Explainer<'a> {
     }
 
     fn cycle(&self, swaps: &[usize]) -> Witness {
-        let steps: Vec<String> = swaps
-            .iter()
-            .map(|number| display_value(self.observed(*number)))
-            .collect();
+        let steps: Vec<String> = swaps.iter().map(|number| display_value(self.observed(*number))).collect();
         let sentence = format!(
             "compare-and-swaps form a cycle ({} → {}), but none of these values was written otherwise",
             steps.join(" → "),
@@ -244,26 +209,12 @@ impl<'a> Explainer<'a> {
         let first = first.zip(began).map(|(first, began)| {
             let is_swap = |number: &usize| matches!(self.register.ops[*number].action, Action::Swap(..));
             let mut swaps = ops.ancestry(late).skip(1).filter(is_swap);
-            swaps
-                .find(|swap| end_of(*swap) < self.register.ops[began].start)
-                .unwrap_or(first)
+            swaps.find(|swap| end_of(*swap) < self.register.ops[began].start).unwrap_or(first)
         });
-        let mut sentence = format!(
-            "{} although {}",
-            self.returned(late),
-            self.had_completed(acknowledged)
-        );
+        let mut sentence = format!("{} although {}", self.returned(late), self.had_completed(acknowledged));
         if let (Some(first), Some(began)) = (first, began) {
-            let link = if end_of(first) < end_of(acknowledged) {
-                "before that"
-            } else {
-                "also"
-            };
-            sentence += &format!(
-                "; {link}, {}, and {}",
-                self.had_completed(first),
-                self.only_began(began)
-            );
+            let link = if end_of(first) < end_of(acknowledged) { "before that" } else { "also" };
+            sentence += &format!("; {link}, {}, and {}", self.had_completed(first), self.only_began(began));
         }
         let all = [first, began, Some(acknowledged), Some(late)];
         self.witness(sentence, &all.into_iter().flatten().collect::<Vec<_>>())
@@ -273,9 +224,7 @@ impl<'a> Explainer<'a> {
     /// so one that observed its effect comes first. The writes of all observed values follow, if there is room for all.
     fn witness(&self, mut sentence: String, numbers: &[usize]) -> Witness {
         let is_unknown = |number: &usize| self.register.ops[*number].is_unknown();
-        let proofs = numbers
-            .iter()
-            .filter_map(|number| self.proof(*number, &mut Vec::new()));
+        let proofs = numbers.iter().filter_map(|number| self.proof(*number, &mut Vec::new()));
         let mut chosen: Vec<usize> = Vec::new();
         for number in proofs.chain(numbers.iter().copied().filter(is_unknown)) {
             if !chosen.contains(&number) && chosen.len() < OPERATIONS_MAX {
@@ -300,10 +249,8 @@ impl<'a> Explainer<'a> {
     }
 
     fn of_operations(&self, sentence: String, chosen: Vec<usize>) -> Witness {
-        let mut operations: Vec<u32> = chosen
-            .into_iter()
-            .map(|number| self.register.ops[number].operation)
-            .collect();
+        let mut operations: Vec<u32> =
+            chosen.into_iter().map(|number| self.register.ops[number].operation).collect();
         operations.sort_unstable();
         operations.dedup();
         Witness {
@@ -335,13 +282,7 @@ impl<'a> Explainer<'a> {
         known.or_else(|| {
             let unknown = observers.into_iter();
             unknown
-                .filter_map(|number| {
-                    if tried.contains(&number) {
-                        None
-                    } else {
-                        self.proof(number, tried)
-                    }
-                })
+                .filter_map(|number| if tried.contains(&number) { None } else { self.proof(number, tried) })
                 .next()
         })
     }
@@ -389,10 +330,7 @@ impl<'a> Explainer<'a> {
             Some(ended) => format!("at {ended} (invoked at {began})"),
             None => format!("some time after {began}"),
         };
-        let (observed, written) = (
-            display_value(self.observed(number)),
-            display_value(self.written(number)),
-        );
+        let (observed, written) = (display_value(self.observed(number)), display_value(self.written(number)));
         match op.action {
             Action::Read(_) => format!("{who} returned {observed} {when}"),
             Action::Swap(..) => format!("{who} replaced {observed} by {written} {when}"),
@@ -403,9 +341,7 @@ impl<'a> Explainer<'a> {
 
     /// Describes an operation that had completed before.
     fn had_completed(&self, number: usize) -> String {
-        let when = self
-            .ended(number)
-            .map_or_else(String::new, |when| format!(" at {when}"));
+        let when = self.ended(number).map_or_else(String::new, |when| format!(" at {when}"));
         let (observed, written) = (self.observed(number), self.written(number));
         match self.register.ops[number].action {
             Action::Read(_) => format!("{} was read{when}", display_value(observed)),
@@ -426,10 +362,9 @@ impl<'a> Explainer<'a> {
         let (observed, written) = (self.observed(number), self.written(number));
         match self.register.ops[number].action {
             Action::Read(_) => format!("a read of {} only began at {when}", display_value(observed)),
-            Action::Mismatch(_) => format!(
-                "the failed compare-and-swap from {} only began at {when}",
-                display_value(observed)
-            ),
+            Action::Mismatch(_) => {
+                format!("the failed compare-and-swap from {} only began at {when}", display_value(observed))
+            }
             Action::Swap(..) => format!(
                 "the compare-and-swap from {} to {} only began at {when}",
                 display_value(observed),
@@ -448,15 +383,8 @@ mod tests {
     #[test]
     fn times_have_no_trailing_zeros() {
         let times = [0, 4, 1_500, 999_999, 1_000_000, 14_000_000_000, 14_000_001_999];
-        let expected = [
-            "0.0 s",
-            "0.000000004 s",
-            "0.0000015 s",
-            "0.000999999 s",
-            "0.001 s",
-            "14.0 s",
-            "14.000001 s",
-        ];
+        let expected =
+            ["0.0 s", "0.000000004 s", "0.0000015 s", "0.000999999 s", "0.001 s", "14.0 s", "14.000001 s"];
         assert_eq!(times.map(seconds), expected);
     }
 }

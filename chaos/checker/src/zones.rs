@@ -39,11 +39,9 @@ impl Contradiction {
             Contradiction::LostUpdate { swaps } => swaps.to_vec(),
             Contradiction::OutOfOrder { earlier, later } => vec![*earlier, *later],
             Contradiction::Cycle { swaps } => swaps.clone(),
-            Contradiction::Conflict { older, newer } => [ends(older), ends(newer)]
-                .into_iter()
-                .flatten()
-                .flatten()
-                .collect(),
+            Contradiction::Conflict { older, newer } => {
+                [ends(older), ends(newer)].into_iter().flatten().flatten().collect()
+            }
         }
     }
 }
@@ -59,18 +57,9 @@ pub(super) struct Zone {
 
 impl Zone {
     /// The zone of the initial value, before every operation.
-    const BEFORE_ALL: Zone = Zone {
-        first_end: -1,
-        last_start: -1,
-        first_to_end: None,
-        last_to_start: None,
-    };
-    const EMPTY: Zone = Zone {
-        first_end: NEVER,
-        last_start: i64::MIN,
-        first_to_end: None,
-        last_to_start: None,
-    };
+    const BEFORE_ALL: Zone = Zone { first_end: -1, last_start: -1, first_to_end: None, last_to_start: None };
+    const EMPTY: Zone =
+        Zone { first_end: NEVER, last_start: i64::MIN, first_to_end: None, last_to_start: None };
 
     fn is_forward(&self) -> bool {
         self.first_end < self.last_start
@@ -159,13 +148,7 @@ impl<'a> Graph<'a> {
         }
         reader_start.rotate_right(1);
         reader_start[0] = 0;
-        Ok(Graph {
-            ops,
-            relevant,
-            replaced_by,
-            readers,
-            reader_start,
-        })
+        Ok(Graph { ops, relevant, replaced_by, readers, reader_start })
     }
 
     fn readers_of(&self, value: ValueId) -> &[u32] {
@@ -183,11 +166,7 @@ impl<'a> Graph<'a> {
     fn chain(&self, head: Option<u32>, value: ValueId, zones: &mut Zones) -> Result<usize, Contradiction> {
         let mut walk = ChainWalk {
             ops: self.ops,
-            zone: if head.is_some() {
-                Zone::EMPTY
-            } else {
-                Zone::BEFORE_ALL
-            },
+            zone: if head.is_some() { Zone::EMPTY } else { Zone::BEFORE_ALL },
             length: 0,
         };
         if let Some(head) = head {
@@ -230,11 +209,7 @@ impl<'a> Graph<'a> {
             .find(|number| self.relevant[*number] && is_swap(*number) && !reached[*number])
             .expect("an operation in no chain is in a cycle of compare-and-swaps, or reads from one");
         let after = |swap: usize| {
-            self.ops[swap]
-                .action
-                .written()
-                .and_then(|to| self.swap_of(to))
-                .map(|(swap, _)| swap as usize)
+            self.ops[swap].action.written().and_then(|to| self.swap_of(to)).map(|(swap, _)| swap as usize)
         };
         let swaps = std::iter::successors(Some(start), |swap| after(*swap).filter(|next| *next != start));
         let swaps = swaps.collect();
@@ -283,15 +258,9 @@ impl ChainWalk<'_> {
     fn block(&mut self, block: &[u32]) -> Result<(), Contradiction> {
         let (before, latest) = (self.zone.last_start, self.zone.last_to_start);
         if let Some(latest) = latest
-            && let Some(later) = block
-                .iter()
-                .copied()
-                .find(|number| self.ops[*number as usize].end < before)
+            && let Some(later) = block.iter().copied().find(|number| self.ops[*number as usize].end < before)
         {
-            return Err(Contradiction::OutOfOrder {
-                earlier: latest as usize,
-                later: later as usize,
-            });
+            return Err(Contradiction::OutOfOrder { earlier: latest as usize, later: later as usize });
         }
         for &number in block {
             self.zone.add(number, &self.ops[number as usize]);
@@ -307,17 +276,10 @@ impl ChainWalk<'_> {
 /// zone conflicts with a forward one that contains it. The forward zones are disjoint by then, so only the last one that starts before
 /// the backward zone can contain it.
 fn find_conflict(zones: Zones) -> Result<(), Contradiction> {
-    let Zones {
-        mut forward,
-        backward,
-    } = zones;
+    let Zones { mut forward, backward } = zones;
     forward.sort_unstable_by_key(|zone| (zone.first_end, zone.last_start));
-    let overlapping = forward
-        .windows(2)
-        .filter(|pair| pair[1].first_end < pair[0].last_start);
-    let found = overlapping
-        .map(|pair| conflict_between(pair[0], pair[1]))
-        .min_by_key(conflict_time);
+    let overlapping = forward.windows(2).filter(|pair| pair[1].first_end < pair[0].last_start);
+    let found = overlapping.map(|pair| conflict_between(pair[0], pair[1])).min_by_key(conflict_time);
     if let Some(found) = found {
         return Err(found);
     }

@@ -58,30 +58,14 @@ fn nodes_converge_if_all_reach_the_same_state_in_time() {
     finds(&within(10), CheckStatus::Pass, "5.0 s after the load");
     finds(&within(4), CheckStatus::Liveness, "n3 has applied 7 (cc)");
     finds(&within(2), CheckStatus::Liveness, "n3 is down");
-    let cut = samples(text)
-        .into_iter()
-        .filter(|sample| sample.time < 15 * SECOND)
-        .collect::<Vec<_>>();
+    let cut = samples(text).into_iter().filter(|sample| sample.time < 15 * SECOND).collect::<Vec<_>>();
     let undecided = converges(&cut, &three(), 10 * SECOND, 10 * SECOND);
-    finds(
-        &undecided,
-        CheckStatus::Inconclusive,
-        "sampling stopped before the deadline",
-    );
-    let missing = converges(
-        &samples(text),
-        &["n1".into(), "n4".into()],
-        10 * SECOND,
-        5 * SECOND,
-    );
+    finds(&undecided, CheckStatus::Inconclusive, "sampling stopped before the deadline");
+    let missing = converges(&samples(text), &["n1".into(), "n4".into()], 10 * SECOND, 5 * SECOND);
     finds(&missing, CheckStatus::Liveness, "n4 was not sampled");
     let text = text.replace("15 n3 follower 2 9 9 aa w", "15 n3 follower 2 9 9 - w");
     let unknown = converges(&samples(&text), &three(), 10 * SECOND, 10 * SECOND);
-    finds(
-        &unknown,
-        CheckStatus::Inconclusive,
-        "not every node reported a digest",
-    );
+    finds(&unknown, CheckStatus::Inconclusive, "not every node reported a digest");
 }
 
 /// The applied indexes are never equal, and no digest belongs to one of them.
@@ -129,31 +113,18 @@ fn a_node_that_lags_behind_the_load_does_not_converge() {
                 20 n1 leader   2 60 60 - x
                 20 n2 follower 2 60 59 - y
                 20 n3 follower 2 7  7  - z";
-    finds(
-        &shared(text),
-        CheckStatus::Liveness,
-        "n3 has applied 7 (no digest)",
-    );
+    finds(&shared(text), CheckStatus::Liveness, "n3 has applied 7 (no digest)");
 }
 
 #[test]
 fn nodes_with_different_states_at_an_index_do_not_converge() {
     let text = BUSY.replace("z compared=12:bb", "z compared=12:cc");
-    finds(
-        &shared(&text),
-        CheckStatus::Liveness,
-        "different states were reported for index 12",
-    );
+    finds(&shared(&text), CheckStatus::Liveness, "different states were reported for index 12");
 }
 
 #[test]
 fn the_most_severe_check_decides() {
-    let check = |name: &str, status| Check {
-        name: name.into(),
-        status,
-        detail: "why".into(),
-        witness: None,
-    };
+    let check = |name: &str, status| Check { name: name.into(), status, detail: "why".into(), witness: None };
     let pass = check("a", CheckStatus::Pass);
     let undecided = check("b", CheckStatus::Inconclusive);
     let liveness = check("c", CheckStatus::Liveness);
@@ -163,10 +134,7 @@ fn the_most_severe_check_decides() {
     assert_eq!(outcome(&[undecided.clone(), pass.clone()]), Outcome::Inconclusive);
     assert_eq!(outcome(&[liveness.clone(), undecided.clone()]), Outcome::Liveness);
     let verdict = verdict(vec![pass, undecided, violation, liveness]);
-    assert_eq!(
-        (verdict.outcome, verdict.reason.as_str()),
-        (Outcome::Violation, "d: why")
-    );
+    assert_eq!((verdict.outcome, verdict.reason.as_str()), (Outcome::Violation, "d: why"));
     assert_eq!(verdict.checks.len(), 4);
     assert_eq!(Role::Down, samples("1 n1 down 0 0 0 - -")[0].role);
 }

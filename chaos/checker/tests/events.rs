@@ -17,11 +17,7 @@ fn refused(events: &[Event]) -> HistoryError {
     let error = History::new(events).unwrap_err();
     let checks = check_history(events, &Options::default());
     assert_eq!(outcome(&checks), Outcome::Inconclusive);
-    assert!(
-        checks[0].detail.contains(&error.to_string()),
-        "{}",
-        checks[0].detail
-    );
+    assert!(checks[0].detail.contains(&error.to_string()), "{}", checks[0].detail);
     error
 }
 
@@ -50,103 +46,30 @@ fn operations_are_paired_by_process() {
 #[test]
 fn invalid_histories_are_rejected() {
     let lone = [write(1, Invoke, "a", 1), write(2, Done, "a", 2)];
-    assert_eq!(
-        refused(&lone),
-        HistoryError::CompletionWithoutInvocation { event: 2, process: 2 }
-    );
-    let twice = [
-        write(1, Invoke, "a", 1),
-        write(1, Done, "a", 2),
-        write(1, Done, "a", 3),
-    ];
-    assert_eq!(
-        refused(&twice),
-        HistoryError::CompletionWithoutInvocation { event: 3, process: 1 }
-    );
+    assert_eq!(refused(&lone), HistoryError::CompletionWithoutInvocation { event: 2, process: 2 });
+    let twice = [write(1, Invoke, "a", 1), write(1, Done, "a", 2), write(1, Done, "a", 3)];
+    assert_eq!(refused(&twice), HistoryError::CompletionWithoutInvocation { event: 3, process: 1 });
     let open = [write(1, Invoke, "a", 1), write(1, Invoke, "b", 2)];
-    assert_eq!(
-        refused(&open),
-        HistoryError::TwoOpen {
-            event: 2,
-            process: 1,
-            open: 1
-        }
-    );
-    let reused = [
-        write(1, Invoke, "a", 1),
-        write(1, Info, "a", 2),
-        write(1, Invoke, "b", 3),
-    ];
-    assert_eq!(
-        refused(&reused),
-        HistoryError::ReusedAfterInfo {
-            event: 3,
-            process: 1,
-            unknown: 2
-        }
-    );
+    assert_eq!(refused(&open), HistoryError::TwoOpen { event: 2, process: 1, open: 1 });
+    let reused = [write(1, Invoke, "a", 1), write(1, Info, "a", 2), write(1, Invoke, "b", 3)];
+    assert_eq!(refused(&reused), HistoryError::ReusedAfterInfo { event: 3, process: 1, unknown: 2 });
     let back = [write(1, Invoke, "a", 5), write(1, Done, "a", 4)];
-    assert_eq!(
-        refused(&back),
-        HistoryError::TimeBackwards {
-            event: 2,
-            process: 1,
-            before: 5,
-            after: 4
-        }
-    );
-    let back = [
-        write(1, Invoke, "a", 5),
-        write(1, Done, "a", 6),
-        write(1, Invoke, "b", 5),
-    ];
-    assert_eq!(
-        refused(&back),
-        HistoryError::TimeBackwards {
-            event: 3,
-            process: 1,
-            before: 6,
-            after: 5
-        }
-    );
+    assert_eq!(refused(&back), HistoryError::TimeBackwards { event: 2, process: 1, before: 5, after: 4 });
+    let back = [write(1, Invoke, "a", 5), write(1, Done, "a", 6), write(1, Invoke, "b", 5)];
+    assert_eq!(refused(&back), HistoryError::TimeBackwards { event: 3, process: 1, before: 6, after: 5 });
     let other = [write(1, Invoke, "a", 5), write(1, Done, "b", 6)];
-    assert_eq!(
-        refused(&other),
-        HistoryError::Mismatch {
-            event: 2,
-            process: 1,
-            began: 1
-        }
-    );
+    assert_eq!(refused(&other), HistoryError::Mismatch { event: 2, process: 1, began: 1 });
     let shape = [event(1, Invoke, Function::Cas, Value::One("a".into()), 1)];
-    assert_eq!(
-        refused(&shape),
-        HistoryError::ValueShape {
-            event: 1,
-            function: "cas"
-        }
-    );
+    assert_eq!(refused(&shape), HistoryError::ValueShape { event: 1, function: "cas" });
     let late = [write(1, Invoke, "a", u64::MAX)];
-    assert_eq!(
-        refused(&late),
-        HistoryError::TimeTooLarge {
-            event: 1,
-            time: u64::MAX
-        }
-    );
+    assert_eq!(refused(&late), HistoryError::TimeTooLarge { event: 1, time: u64::MAX });
 }
 
 #[test]
 fn a_history_without_completions_is_inconclusive() {
-    assert_eq!(
-        outcome(&check_history(&[], &Options::default())),
-        Outcome::Inconclusive
-    );
+    assert_eq!(outcome(&check_history(&[], &Options::default())), Outcome::Inconclusive);
     let unknown = [write(1, Invoke, "a", 1)];
-    let options = Options {
-        final_reads_from: Some(10),
-        ..Options::default()
-    };
+    let options = Options { final_reads_from: Some(10), ..Options::default() };
     let checks = check_history(&unknown, &options);
     assert_eq!(outcome(&checks), Outcome::Inconclusive);
     assert_eq!(checks.len(), 2, "{checks:?}");
@@ -155,19 +78,12 @@ fn a_history_without_completions_is_inconclusive() {
 #[test]
 fn a_key_without_a_final_read_makes_lost_writes_inconclusive() {
     let mut failed_read = event(2, Invoke, Function::Read, Value::Absent, 10);
-    let mut events = vec![
-        write(1, Invoke, "a", 1),
-        write(1, Done, "a", 2),
-        failed_read.clone(),
-    ];
+    let mut events = vec![write(1, Invoke, "a", 1), write(1, Done, "a", 2), failed_read.clone()];
     (failed_read.kind, failed_read.time) = (Fail, 11);
     events.push(failed_read);
     let found = lost_writes(&History::new(&events).unwrap(), 10);
     assert_eq!((found.unread, found.lost.len()), (vec![String::from("k")], 0));
-    let options = Options {
-        final_reads_from: Some(10),
-        ..Options::default()
-    };
+    let options = Options { final_reads_from: Some(10), ..Options::default() };
     let checks = check_history(&events, &options);
     assert_eq!(outcome(&checks), Outcome::Inconclusive);
     assert!(checks[1].detail.contains("final read: k"), "{}", checks[1].detail);
@@ -192,11 +108,7 @@ fn the_index_checker_reports_a_violation_at_once() {
     order.invoke(3, &event(3, Invoke, Function::Read, Value::Absent, 7));
     let fault = order.complete(3, &answer(3, seen("a", 8))).unwrap_err();
     assert_eq!(fault.operations, [2, 3]);
-    assert!(
-        fault.sentence.contains("after index 5 had been returned"),
-        "{}",
-        fault.sentence
-    );
+    assert!(fault.sentence.contains("after index 5 had been returned"), "{}", fault.sentence);
     assert_eq!((order.checked, order.unchecked), (4, 0));
     // Responses without an index are only counted.
     order.invoke(4, &event(3, Invoke, Function::Read, Value::Absent, 9));

@@ -7,9 +7,7 @@ use checker::history::{Event, Value};
 use record::EventKind;
 
 fn file(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/histories/formats")
-        .join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/histories/formats").join(name)
 }
 
 /// Reads the events and, separately, their times, which not all formats have. A completion of unknown outcome may omit its value.
@@ -23,10 +21,7 @@ fn read(name: &str) -> (Vec<String>, Vec<Option<u64>>, Summary) {
         events.push(format!("{event:?}"));
         Ok::<_, ReadError>(())
     };
-    let summary = read::open(&file(name), None)
-        .unwrap()
-        .for_each(|_, _| {}, take)
-        .unwrap();
+    let summary = read::open(&file(name), None).unwrap().for_each(|_, _| {}, take).unwrap();
     (events, times, summary)
 }
 
@@ -49,16 +44,8 @@ fn the_same_history_in_every_format() {
     for (name, format, summary_text) in others {
         let (events, its_times, summary) = read(name);
         assert_eq!(events, expected, "{name}");
-        assert_eq!(
-            (summary.format, summary.to_string().as_str()),
-            (Some(format), summary_text),
-            "{name}"
-        );
-        let timed = if format == Format::Edn {
-            times.clone()
-        } else {
-            vec![None; 8]
-        };
+        assert_eq!((summary.format, summary.to_string().as_str()), (Some(format), summary_text), "{name}");
+        let timed = if format == Format::Edn { times.clone() } else { vec![None; 8] };
         assert_eq!(its_times, timed, "{name}");
     }
 }

@@ -12,13 +12,9 @@ use record::{Check, Outcome};
 const FINAL_READS_FROM: u64 = 100_000_000_000;
 
 fn histories(kind: &str) -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/histories")
-        .join(kind);
-    let mut files: Vec<PathBuf> = std::fs::read_dir(folder)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/histories").join(kind);
+    let mut files: Vec<PathBuf> =
+        std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "jsonl"));
     files.sort();
     files
@@ -28,10 +24,8 @@ fn check(file: &Path) -> Vec<Check> {
     let (history, _) = load(file, None, |_, _| {}).unwrap();
     let mut operations = history.operations().iter();
     let has_final_reads = operations.any(|operation| operation.start >= FINAL_READS_FROM);
-    let options = Options {
-        final_reads_from: has_final_reads.then_some(FINAL_READS_FROM),
-        ..Options::default()
-    };
+    let options =
+        Options { final_reads_from: has_final_reads.then_some(FINAL_READS_FROM), ..Options::default() };
     checker::check(&history, &options)
 }
 
@@ -40,13 +34,8 @@ fn report(checks: &[Check]) -> String {
     for check in checks {
         text += &format!("{} {:?}: {}\n", check.name, check.status, check.detail);
         for (began, ended) in check.witness.iter().flat_map(|witness| &witness.operations) {
-            let ended = ended
-                .as_ref()
-                .map_or(String::from("never"), |ended| format!("{:?}", ended.kind));
-            text += &format!(
-                "  process {} {:?} {:?} {ended}\n",
-                began.process, began.f, began.value
-            );
+            let ended = ended.as_ref().map_or(String::from("never"), |ended| format!("{:?}", ended.kind));
+            text += &format!("  process {} {:?} {:?} {ended}\n", began.process, began.f, began.value);
         }
     }
     text
@@ -58,13 +47,7 @@ fn valid_histories_pass() {
     assert!(files.len() >= 10, "only {} histories", files.len());
     for file in files {
         let checks = check(&file);
-        assert_eq!(
-            outcome(&checks),
-            Outcome::Pass,
-            "{}:\n{}",
-            file.display(),
-            report(&checks)
-        );
+        assert_eq!(outcome(&checks), Outcome::Pass, "{}:\n{}", file.display(), report(&checks));
     }
 }
 
@@ -76,12 +59,7 @@ fn violations_have_the_expected_descriptions() {
     for file in files {
         let checks = check(&file);
         let found = report(&checks);
-        assert_eq!(
-            outcome(&checks),
-            Outcome::Violation,
-            "{}:\n{found}",
-            file.display()
-        );
+        assert_eq!(outcome(&checks), Outcome::Violation, "{}:\n{found}", file.display());
         for check in &checks {
             let operations = check.witness.iter().map(|witness| witness.operations.len());
             assert!(
@@ -96,10 +74,7 @@ fn violations_have_the_expected_descriptions() {
         }
         let stored = std::fs::read_to_string(&golden).unwrap_or_default();
         if stored != found {
-            different.push(format!(
-                "--- {}, stored:\n{stored}--- found:\n{found}",
-                file.display()
-            ));
+            different.push(format!("--- {}, stored:\n{stored}--- found:\n{found}", file.display()));
         }
     }
     assert!(different.is_empty(), "{}", different.join("\n"));

@@ -14,9 +14,7 @@ use testkit::seed;
 fn first_fault(events: &[Event]) -> Option<(usize, IndexFault)> {
     let mut order = IndexOrder::default();
     let faults = events.iter().map(|event| order.follow(event).err());
-    faults
-        .enumerate()
-        .find_map(|(at, fault)| fault.map(|fault| (at, fault)))
+    faults.enumerate().find_map(|(at, fault)| fault.map(|fault| (at, fault)))
 }
 
 fn json_lines(events: &[Event]) -> String {
@@ -26,11 +24,7 @@ fn json_lines(events: &[Event]) -> String {
 
 /// The result of only the index check, or only the linearizability check.
 fn verdict(events: &[Event], index_order: bool) -> Outcome {
-    let options = Options {
-        linearizable: !index_order,
-        index_order,
-        ..Options::default()
-    };
+    let options = Options { linearizable: !index_order, index_order, ..Options::default() };
     outcome(&check_history(events, &options))
 }
 
@@ -52,11 +46,7 @@ fn a_correct_store_passes() {
     for _ in 0..3000 {
         let history = simulate(any_simulation(&mut rng), rng.random());
         if let Some((at, fault)) = first_fault(&history.events) {
-            panic!(
-                "false alarm: {}\n{}",
-                fault.sentence,
-                json_lines(&history.events[..=at])
-            );
+            panic!("false alarm: {}\n{}", fault.sentence, json_lines(&history.events[..=at]));
         }
     }
 }
@@ -107,12 +97,7 @@ fn corrupted_histories_get_the_same_result_online_and_offline_and_those_that_pas
         }
         let fault = first_fault(&events);
         let after = verdict(&events, true);
-        assert_eq!(
-            fault.is_some(),
-            after == Outcome::Violation,
-            "{fault:?}\n{}",
-            json_lines(&events)
-        );
+        assert_eq!(fault.is_some(), after == Outcome::Violation, "{fault:?}\n{}", json_lines(&events));
         match fault {
             Some(_) => violations += 1,
             None => {
@@ -127,10 +112,7 @@ fn corrupted_histories_get_the_same_result_online_and_offline_and_those_that_pas
         }
     }
     println!("{violations} violations, {passed} passed");
-    assert!(
-        violations > 1000 && passed > 1000,
-        "one-sided: {violations} violations, {passed} passed"
-    );
+    assert!(violations > 1000 && passed > 1000, "one-sided: {violations} violations, {passed} passed");
 }
 
 /// Parses a history of one key, with one event per nanosecond. `PROCESS w VALUE`, `PROCESS c EXPECTED NEW`, `PROCESS r` and `PROCESS d`
@@ -204,67 +186,31 @@ fn every_kind_of_violation_is_caught_at_once() {
             "1 w a, 1 ok 3, 1 w b, 1 ok 5, 2 r, 2 ok 3 a",
             "n2 returned index 3 at 0.000000006 s and a for a read invoked after index 5",
         ),
-        (
-            "1 w a, 1 ok 3, 2 r, 2 ok 0 -",
-            "and absent for a read invoked after index 3",
-        ),
-        (
-            "1 w a, 1 ok 5, 1 w b, 1 ok 4",
-            "for a write invoked after index 5",
-        ),
-        (
-            "1 w a, 2 w b, 1 ok 5, 2 ok 5",
-            "which had been returned for another write",
-        ),
-        (
-            "1 w a, 2 w b, 1 ok 5, 3 r, 3 ok 5 b",
-            "which had been returned with another value",
-        ),
-        (
-            "1 w a, 2 r, 2 ok 5 a, 3 r, 3 ok 6 a",
-            "the same value had been returned with index 5",
-        ),
-        (
-            "1 w a, 1 ok 5, 2 r, 2 ok 6 x",
-            "and x, which no client had tried to write",
-        ),
+        ("1 w a, 1 ok 3, 2 r, 2 ok 0 -", "and absent for a read invoked after index 3"),
+        ("1 w a, 1 ok 5, 1 w b, 1 ok 4", "for a write invoked after index 5"),
+        ("1 w a, 2 w b, 1 ok 5, 2 ok 5", "which had been returned for another write"),
+        ("1 w a, 2 w b, 1 ok 5, 3 r, 3 ok 5 b", "which had been returned with another value"),
+        ("1 w a, 2 r, 2 ok 5 a, 3 r, 3 ok 6 a", "the same value had been returned with index 5"),
+        ("1 w a, 1 ok 5, 2 r, 2 ok 6 x", "and x, which no client had tried to write"),
         // The value was dropped by then, but the violation is still found.
         (
             "1 w a, 1 ok 5, 1 w b, 1 ok 6, 2 r, 2 ok 7 a",
             "and a, which no client had tried to write, or which had already been overwritten",
         ),
         // An old leader returns a value whose write was invoked after a higher index had been returned.
-        (
-            "3 r, 1 w a, 1 ok 5, 2 w b, 3 ok 4 b",
-            "whose write was invoked after index 5",
-        ),
+        ("3 r, 1 w a, 1 ok 5, 2 w b, 3 ok 4 b", "whose write was invoked after index 5"),
         ("1 w a, 2 r, 2 ok 5 a, 1 fail", "a write failed at"),
-        (
-            "1 w a, 1 fail, 2 r, 2 ok 5 a",
-            "which no client had tried to write",
-        ),
+        ("1 w a, 1 fail, 2 r, 2 ok 5 a", "which no client had tried to write"),
         // Lost updates.
-        (
-            "1 w a, 1 ok 3, 1 c a b, 2 c a c, 1 ok 4, 2 ok 5",
-            "that another one had replaced at index 4",
-        ),
-        (
-            "1 w a, 1 ok 3, 1 c a b, 2 w c, 2 ok 4, 1 ok 5",
-            "of a value that had been overwritten",
-        ),
+        ("1 w a, 1 ok 3, 1 c a b, 2 c a c, 1 ok 4, 2 ok 5", "that another one had replaced at index 4"),
+        ("1 w a, 1 ok 3, 1 c a b, 2 w c, 2 ok 4, 1 ok 5", "of a value that had been overwritten"),
         (
             "1 w a, 1 ok 3, 1 c a b, 2 w c, 1 ok 5, 2 ok 4",
             "between a value and the compare-and-swap at index 5",
         ),
-        (
-            "1 c - a, 2 c - b, 1 ok 3, 2 ok 4",
-            "that expected an absent key, but index 3 had a value",
-        ),
+        ("1 c - a, 2 c - b, 1 ok 3, 2 ok 4", "that expected an absent key, but index 3 had a value"),
         ("1 c - a, 2 w b, 1 ok 4, 2 ok 3", "created the key at index 4"),
-        (
-            "1 c x a, 1 ok 3",
-            "of a value that had been overwritten or never written",
-        ),
+        ("1 c x a, 1 ok 3", "of a value that had been overwritten or never written"),
         // The compare-and-swap has an unknown outcome, but its value was read.
         (
             "1 w a, 1 ok 3, 1 c a b, 2 c a c, 1 info, 2 ok 4, 3 r, 3 ok 5 b",
@@ -316,8 +262,5 @@ fn memory_does_not_grow_with_the_history() {
         remembered.max().unwrap()
     };
     let (short, long) = (most(1000), most(50_000));
-    assert!(
-        long < 2 * short,
-        "{short} entries in memory after 1000 operations, {long} after 50 000"
-    );
+    assert!(long < 2 * short, "{short} entries in memory after 1000 operations, {long} after 50 000");
 }

@@ -35,14 +35,9 @@ fn pairs(events: &[Event], f: Function, kind: EventKind) -> Vec<OperationEvents>
 }
 
 fn failed_checks(history: &Simulated) -> HashSet<String> {
-    let options = Options {
-        final_reads_from: Some(history.final_reads_from),
-        ..Options::default()
-    };
+    let options = Options { final_reads_from: Some(history.final_reads_from), ..Options::default() };
     let checks = check_history(&history.events, &options);
-    let broken = checks
-        .into_iter()
-        .filter(|check| check.status == CheckStatus::Violation);
+    let broken = checks.into_iter().filter(|check| check.status == CheckStatus::Violation);
     broken.map(|check| check.name).collect()
 }
 
@@ -57,10 +52,7 @@ fn overwritten_write(
     let reads = pairs(events, Function::Read, EventKind::Ok);
     let time = |number: usize| events[number].time;
     let mut found = Vec::new();
-    for read in reads
-        .iter()
-        .filter(|read| (time(read.began) >= history.final_reads_from) == is_final_read)
-    {
+    for read in reads.iter().filter(|read| (time(read.began) >= history.final_reads_from) == is_final_read) {
         let before = |other: &&OperationEvents| {
             events[other.began].key == events[read.began].key && time(other.ended) < time(read.began)
         };
@@ -141,9 +133,7 @@ fn failed_write_read(history: &mut Simulated, rng: &mut ChaCha8Rng) -> bool {
     let Some(failed) = failed.choose(rng) else {
         return false;
     };
-    let same_key = reads
-        .iter()
-        .filter(|read| events[read.began].key == events[failed.began].key);
+    let same_key = reads.iter().filter(|read| events[read.began].key == events[failed.began].key);
     let Some(read) = same_key.collect::<Vec<_>>().choose(rng).copied().copied() else {
         return false;
     };
@@ -157,9 +147,7 @@ fn lost_update(history: &mut Simulated, rng: &mut ChaCha8Rng) -> bool {
     let swaps = pairs(events, Function::Cas, EventKind::Ok);
     let mut found = Vec::new();
     for (n, first) in swaps.iter().enumerate() {
-        let second = swaps[n + 1..]
-            .iter()
-            .find(|second| events[second.began].key == events[first.began].key);
+        let second = swaps[n + 1..].iter().find(|second| events[second.began].key == events[first.began].key);
         found.extend(second.map(|second| (*first, *second)));
     }
     let Some((first, second)) = found.choose(rng).copied() else {
@@ -247,20 +235,12 @@ fn caught_every_time(simulation: Simulation, corrupt: Corruption, checks: &[&str
 
 #[test]
 fn a_stale_read_is_caught() {
-    caught_every_time(
-        Simulation::default(),
-        stale_read,
-        &["linearizable", "index_order"],
-    );
+    caught_every_time(Simulation::default(), stale_read, &["linearizable", "index_order"]);
 }
 
 #[test]
 fn a_lost_write_is_caught() {
-    caught_every_time(
-        Simulation::default(),
-        lost_write,
-        &["linearizable", "lost_writes", "index_order"],
-    );
+    caught_every_time(Simulation::default(), lost_write, &["linearizable", "lost_writes", "index_order"]);
 }
 
 #[test]
@@ -274,11 +254,7 @@ fn a_store_that_lost_everything_is_caught() {
 
 #[test]
 fn swapped_values_are_caught() {
-    caught_every_time(
-        Simulation::default(),
-        swapped_values,
-        &["linearizable", "index_order"],
-    );
+    caught_every_time(Simulation::default(), swapped_values, &["linearizable", "index_order"]);
 }
 
 #[test]
@@ -303,10 +279,7 @@ fn a_repeated_index_is_caught() {
 
 #[test]
 fn stale_reads_and_lost_writes_are_caught_in_histories_with_deletes() {
-    let simulation = Simulation {
-        deletes: true,
-        ..Simulation::default()
-    };
+    let simulation = Simulation { deletes: true, ..Simulation::default() };
     caught_every_time(simulation, stale_read, &["linearizable", "index_order"]);
     caught_every_time(simulation, lost_write, &["linearizable", "index_order"]);
 }
@@ -325,11 +298,7 @@ fn the_checks_work_without_indexes() {
         &["linearizable"],
     );
     let checks = &["linearizable", "lost_writes"];
-    caught_every_time(
-        simulation,
-        |history, rng| without_indexes(lost_write, history, rng),
-        checks,
-    );
+    caught_every_time(simulation, |history, rng| without_indexes(lost_write, history, rng), checks);
 }
 
 #[test]
@@ -348,18 +317,11 @@ fn long_correct_histories_pass() {
             ..Simulation::default()
         };
         let mut history = simulate(simulation, seed.wrapping_add(number));
-        let options = Options {
-            final_reads_from: Some(history.final_reads_from),
-            ..Options::default()
-        };
+        let options = Options { final_reads_from: Some(history.final_reads_from), ..Options::default() };
         let checks = check_history(&history.events, &options);
         assert_eq!(outcome(&checks), Outcome::Pass, "{checks:#?}");
         assert_eq!(checks.len(), 3);
-        assert!(
-            !checks[0].detail.contains("search"),
-            "not decided exactly: {}",
-            checks[0].detail
-        );
+        assert!(!checks[0].detail.contains("search"), "not decided exactly: {}", checks[0].detail);
         if !deletes {
             history.events.iter_mut().for_each(|event| event.index = None);
             let checks = check_history(&history.events, &options);
@@ -371,11 +333,7 @@ fn long_correct_histories_pass() {
 
 #[test]
 fn deletes_without_indexes_are_checked_by_search() {
-    let simulation = Simulation {
-        operations: 1500,
-        deletes: true,
-        ..Simulation::default()
-    };
+    let simulation = Simulation { operations: 1500, deletes: true, ..Simulation::default() };
     let mut history = simulate(simulation, seed());
     history.events.iter_mut().for_each(|event| event.index = None);
     let checks = check_history(&history.events, &Options::default());
@@ -385,21 +343,12 @@ fn deletes_without_indexes_are_checked_by_search() {
 
 #[test]
 fn results_are_deterministic() {
-    let mut history = simulate(
-        Simulation {
-            keys: 8,
-            ..Simulation::default()
-        },
-        seed(),
-    );
+    let mut history = simulate(Simulation { keys: 8, ..Simulation::default() }, seed());
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for _ in 0..5 {
         stale_read(&mut history, &mut rng);
     }
-    let options = Options {
-        final_reads_from: Some(history.final_reads_from),
-        ..Options::default()
-    };
+    let options = Options { final_reads_from: Some(history.final_reads_from), ..Options::default() };
     let first = check_history(&history.events, &options);
     for _ in 0..10 {
         assert_eq!(check_history(&history.events, &options), first);

@@ -5,11 +5,7 @@ use checker::{Check, check_linearizable, verdict};
 
 fn event(process: usize, kind: &str, operation: &str) -> String {
     let (f, value) = operation.split_once(' ').unwrap();
-    let value = if (f, kind) == ("read", "invoke") {
-        "nil"
-    } else {
-        value
-    };
+    let value = if (f, kind) == ("read", "invoke") { "nil" } else { value };
     format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
 }
 
@@ -18,11 +14,7 @@ fn check(rounds: &str) -> Check {
     let (mut text, mut first) = (String::new(), 0);
     for round in rounds.split("; ") {
         for kind in ["invoke", "ok"] {
-            text.extend(
-                (first..)
-                    .zip(round.split(" | "))
-                    .map(|(process, one)| event(process, kind, one)),
-            );
+            text.extend((first..).zip(round.split(" | ")).map(|(process, one)| event(process, kind, one)));
         }
         first += round.split(" | ").count();
     }
@@ -36,10 +28,7 @@ fn assert_proof(rounds: &str, words: &str, shown: &[u64]) {
     let witness = check(rounds).witness.unwrap();
     println!("{}", witness.sentence);
     assert!(witness.sentence.contains(words), "{rounds}");
-    let processes = witness
-        .operations
-        .iter()
-        .map(|(invocation, _)| invocation.process);
+    let processes = witness.operations.iter().map(|(invocation, _)| invocation.process);
     assert_eq!(Vec::from_iter(processes), shown, "{rounds}");
 }
 
@@ -53,11 +42,7 @@ fn the_wrong_element_is_named() {
     assert_proof("add 1; read #{1 2}", "with 2, which was never added", &[0, 1]);
     assert_proof("read #{1}; add 1", "with 1, whose add only began", &[0, 1]);
     assert_proof("add 1; delete 1; read #{1}", "with 1, whose delete", &[0, 1, 2]);
-    assert_proof(
-        "add 1 | add 2 | read #{1} | read #{2}",
-        "with 2 but without 1",
-        &[0, 1, 2, 3],
-    );
+    assert_proof("add 1 | add 2 | read #{1} | read #{2}", "with 2 but without 1", &[0, 1, 2, 3]);
     assert_proof("append 1; append 2; read [2 1]", "with 2 before 1", &[0, 1, 2]);
     assert_proof("append 1; read [1 1]", "2 occurrences of 1", &[0, 1]);
     assert_proof(
@@ -99,11 +84,7 @@ fn a_long_chain_of_swaps_is_cut_to_its_core() {
     let chain = format!("write 0; {}", forty(|from| format!("cas [{from} {}]", from + 1)));
     assert_proof(&format!("{chain}; read 39"), "starts from 39:", &[40, 41]);
     assert_proof(&format!("{chain}; cas [30 99]"), "starts from 30:", &[31, 41]);
-    assert_proof(
-        &format!("{chain}; write 99; read 40"),
-        "starts from 39:",
-        &[40, 41, 42],
-    );
+    assert_proof(&format!("{chain}; write 99; read 40"), "starts from 39:", &[40, 41, 42]);
 }
 
 #[test]

@@ -12,10 +12,7 @@ fn expect(status: CheckStatus, words: &str, run: impl FnOnce(&mut Client, &mut C
     let recorder = Recorder::new();
     run(&mut recorder.client(), &mut recorder.client());
     let check = check_linearizable(&recorder.history());
-    assert!(
-        check.status == status && check.detail.contains(words),
-        "{check:?}"
-    );
+    assert!(check.status == status && check.detail.contains(words), "{check:?}");
 }
 
 #[test]
@@ -38,14 +35,10 @@ fn a_write_without_a_response_may_take_effect_late_or_never() {
 
 #[test]
 fn a_failed_write_is_never_read() {
-    expect(
-        CheckStatus::Violation,
-        "the value of a write that had failed",
-        |a, b| {
-            a.write("x", 1).fail();
-            b.read("x").ok(Some(1));
-        },
-    );
+    expect(CheckStatus::Violation, "the value of a write that had failed", |a, b| {
+        a.write("x", 1).fail();
+        b.read("x").ok(Some(1));
+    });
 }
 
 #[test]
@@ -80,16 +73,12 @@ fn every_data_type_can_be_recorded() {
             a.read("counter").ok(Some(last));
         });
     }
-    expect(
-        CheckStatus::Violation,
-        "although process 0 had held it",
-        |a, b| {
-            a.acquire("lock").ok();
-            a.release("lock").ok();
-            a.acquire("lock").ok();
-            b.acquire("lock").ok();
-        },
-    );
+    expect(CheckStatus::Violation, "although process 0 had held it", |a, b| {
+        a.acquire("lock").ok();
+        a.release("lock").ok();
+        a.acquire("lock").ok();
+        b.acquire("lock").ok();
+    });
 }
 
 /// A history that is taken during the load has every write that a read in it observed.

@@ -21,34 +21,18 @@ type Variant = (&'static str, fn(&str) -> Vec<u8>);
 
 const ENCODINGS: [Variant; 7] = [
     ("a byte order mark", |text| format!("\u{feff}{text}").into_bytes()),
-    ("Windows line ends", |text| {
-        text.replace('\n', "\r\n").into_bytes()
-    }),
+    ("Windows line ends", |text| text.replace('\n', "\r\n").into_bytes()),
     ("old Mac line ends", |text| text.replace('\n', "\r").into_bytes()),
     ("mixed line ends", mixed),
-    ("PowerShell's `>`", |text| {
-        utf16(
-            &format!("\u{feff}{}", text.replace('\n', "\r\n")),
-            u16::to_le_bytes,
-        )
-    }),
-    ("UTF-16 BE with a mark", |text| {
-        utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)
-    }),
+    ("PowerShell's `>`", |text| utf16(&format!("\u{feff}{}", text.replace('\n', "\r\n")), u16::to_le_bytes)),
+    ("UTF-16 BE with a mark", |text| utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
     ("UTF-16 LE without a mark", |text| utf16(text, u16::to_le_bytes)),
 ];
 
 const SPELLINGS: [Variant; 2] = [
-    ("blanks and empty lines", |text| {
-        text.replace('\n', " \t\n\n").into_bytes()
-    }),
+    ("blanks and empty lines", |text| text.replace('\n', " \t\n\n").into_bytes()),
     ("capitals", |text| {
-        let words = [
-            ("invoke", "Invoke"),
-            ("ok", "OK"),
-            ("write", "Write"),
-            ("nil", "NIL"),
-        ];
+        let words = [("invoke", "Invoke"), ("ok", "OK"), ("write", "Write"), ("nil", "NIL")];
         let capitals = words.iter().fold(text.to_owned(), |text, (small, large)| {
             let text = text.replace(&format!(":{small}"), &format!(":{large}"));
             let text = text.replace(&format!("\"{small}\""), &format!("\"{large}\""));
@@ -84,11 +68,8 @@ fn read(contents: &[u8]) -> Result<(Vec<String>, Summary), String> {
         Ok::<_, ReadError>(())
     };
     let summary = read::open(file.path(), None).unwrap().for_each(|_, _| {}, take);
-    let summary = summary.map_err(|error| {
-        error
-            .to_string()
-            .replace(file.path().to_str().unwrap(), "history")
-    })?;
+    let summary =
+        summary.map_err(|error| error.to_string().replace(file.path().to_str().unwrap(), "history"))?;
     Ok((events, summary))
 }
 
@@ -102,11 +83,7 @@ fn every_variant_has_the_events_of_the_clean_file() {
             // This log ends in a value that may be incomplete.
             if name != "history.txt" {
                 let found = read(&save(text.trim_end()));
-                assert_eq!(
-                    found.as_ref(),
-                    Ok(&clean),
-                    "{name} with {variant}, without its last line end"
-                );
+                assert_eq!(found.as_ref(), Ok(&clean), "{name} with {variant}, without its last line end");
             }
         }
     }
@@ -134,11 +111,7 @@ fn a_truncated_file_is_recognised_in_every_encoding() {
     for (name, text) in FILES.into_iter().filter(|(name, _)| *name != "jepsen.log") {
         let cut = &text[..text.trim_end().len() - 12];
         let expected = read(cut.as_bytes()).unwrap();
-        assert_eq!(
-            (expected.0.len(), expected.1.cut_short.is_some()),
-            (7, true),
-            "{name}"
-        );
+        assert_eq!((expected.0.len(), expected.1.cut_short.is_some()), (7, true), "{name}");
         for (variant, save) in ENCODINGS {
             let bytes = save(cut);
             assert_eq!(read(&bytes).as_ref(), Ok(&expected), "{name} with {variant}");
@@ -160,10 +133,7 @@ fn no_break_spaces_separate_or_are_named() {
     }
     let json = FILES[0].1.replace(",\"time\":20", ",\u{a0}\"time\":20");
     let error = read(json.as_bytes()).unwrap_err();
-    assert_eq!(
-        error,
-        "history:3:59: a no-break space; replace it with a usual one"
-    );
+    assert_eq!(error, "history:3:59: a no-break space; replace it with a usual one");
     let quoted = FILES[0].1.replace("\"x\"", "\"x\u{a0}\"");
     assert!(read(quoted.as_bytes()).unwrap().0[0].contains("x\\u{a0}"));
 }

@@ -74,11 +74,7 @@ fn expect(status: CheckStatus, form: Form, steps: &[Step<'_>], initial: Option<&
     let check = |history: &History| -> Check { checker::check(history, &options).remove(0) };
     let history = loaded(&file(form, steps));
     let found = check(&history);
-    assert_eq!(
-        found.status, status,
-        "{form:?} {steps:?} {initial:?}: {}",
-        found.detail
-    );
+    assert_eq!(found.status, status, "{form:?} {steps:?} {initial:?}: {}", found.detail);
     if initial.is_none() {
         let export = exported(&history);
         assert_eq!(check(&loaded(&export)).status, status, "{form:?}: {export}");
@@ -89,33 +85,19 @@ fn expect(status: CheckStatus, form: Form, steps: &[Step<'_>], initial: Option<&
 #[track_caller]
 fn write_and_read(status: CheckStatus, form: Form, written: &str, read: &str) -> String {
     // The first line of a file is never scanned.
-    expect(
-        status,
-        form,
-        &[
-            ("write", "0", written),
-            ("write", "1", written),
-            ("read", "1", read),
-        ],
-        None,
-    )
+    expect(status, form, &[("write", "0", written), ("write", "1", written), ("read", "1", read)], None)
 }
 
 #[test]
 fn a_text_is_not_what_it_spells_and_the_sentence_has_both_forms() {
     let everywhere = [("4", "number"), ("-1.5", "number"), ("true", "boolean")];
     let cases = all_forms().flat_map(|form| everywhere.map(|case| (form, case)));
-    let in_edn = EDN
-        .into_iter()
-        .flat_map(|form| [(form, (":a", "keyword")), (form, ("a", "value"))]);
+    let in_edn = EDN.into_iter().flat_map(|form| [(form, (":a", "keyword")), (form, ("a", "value"))]);
     for (form, (literal, name)) in cases.chain(in_edn) {
         let text = format!("\"{literal}\"");
         for (written, read) in [(literal, text.as_str()), (&text, literal)] {
             let sentence = write_and_read(CheckStatus::Violation, form, written, read);
-            assert!(
-                sentence.contains(&format!("returned {read} at")),
-                "{form:?}: {sentence}"
-            );
+            assert!(sentence.contains(&format!("returned {read} at")), "{form:?}: {sentence}");
             assert!(
                 sentence.contains(&format!("; the text {text} is not the {name} {literal}")),
                 "{form:?}: {sentence}"
@@ -139,38 +121,17 @@ fn no_value_is_not_the_text_nil() {
 
 #[test]
 fn equal_values_may_be_spelt_differently() {
-    let everywhere = [
-        ("1.5", "1.50"),
-        ("1.5", "15e-1"),
-        ("0", "-0"),
-        ("0.0", "-0.0"),
-        ("\"a\"", "\"\\u0061\""),
-    ];
+    let everywhere =
+        [("1.5", "1.50"), ("1.5", "15e-1"), ("0", "-0"), ("0.0", "-0.0"), ("\"a\"", "\"\\u0061\"")];
     let large = format!("1{}", "0".repeat(50));
-    let json = [
-        ("4", "4.0"),
-        ("400", "4E+2"),
-        ("0.04", "4e-2"),
-        (&large, "1e50"),
-        ("1e-50", "10e-51"),
-    ];
-    let edn = [
-        ("4", "+4"),
-        ("4", "4N"),
-        ("1.5M", "1.50M"),
-        ("\\a", "\\u0061"),
-        ("#uuid \"AB\"", "#uuid\"ab\""),
-    ];
+    let json = [("4", "4.0"), ("400", "4E+2"), ("0.04", "4e-2"), (&large, "1e50"), ("1e-50", "10e-51")];
+    let edn =
+        [("4", "+4"), ("4", "4N"), ("1.5M", "1.50M"), ("\\a", "\\u0061"), ("#uuid \"AB\"", "#uuid\"ab\"")];
     for form in all_forms() {
         let own = if JSON.contains(&form) { json } else { edn };
         for (one, other) in everywhere.into_iter().chain(own) {
             write_and_read(CheckStatus::Pass, form, one, other);
-            expect(
-                CheckStatus::Pass,
-                form,
-                &[("write", one, "7"), ("read", other, "7")],
-                None,
-            );
+            expect(CheckStatus::Pass, form, &[("write", one, "7"), ("read", other, "7")], None);
         }
     }
 }
@@ -194,12 +155,8 @@ fn similar_values_stay_different() {
             write_and_read(CheckStatus::Pass, form, other, other);
         }
     }
-    let steps = [
-        ("write", "0", "4"),
-        ("write", "0", "\"4\""),
-        ("write", "0", r#""\"4\"""#),
-        ("read", "0", "\"4\""),
-    ];
+    let steps =
+        [("write", "0", "4"), ("write", "0", "\"4\""), ("write", "0", r#""\"4\"""#), ("read", "0", "\"4\"")];
     expect(CheckStatus::Violation, Form::Edn, &steps, None);
 }
 
@@ -239,18 +196,8 @@ fn every_data_type_tells_numbers_from_texts() {
             expect(Pass, form, &steps, None);
         }
         if form != Form::Porcupine {
-            expect(
-                Violation,
-                form,
-                &[("write", "0", "1"), ("cas", "0", "[\"1\",2]")],
-                None,
-            );
-            expect(
-                Pass,
-                form,
-                &[("write", "0", "\"1\""), ("cas", "0", "[\"1\",2]")],
-                None,
-            );
+            expect(Violation, form, &[("write", "0", "1"), ("cas", "0", "[\"1\",2]")], None);
+            expect(Pass, form, &[("write", "0", "\"1\""), ("cas", "0", "[\"1\",2]")], None);
         }
     }
 }
@@ -273,29 +220,15 @@ fn the_initial_value_is_written_as_in_the_file() {
             (Pass, "\"0\"", "\"0\"", "\"1\""),
             (Violation, "0.0", "\"0\"", "\"1\""),
         ] {
-            let sentence = expect(
-                status,
-                form,
-                &[("read", "0", read), ("write", "0", written)],
-                Some(initial),
-            );
+            let sentence =
+                expect(status, form, &[("read", "0", read), ("write", "0", written)], Some(initial));
             let has_both = sentence.contains("the text \"0\" is not the number 0");
             assert_eq!(has_both, status == Violation && written == "1", "{sentence}");
         }
         // With an initial value, this read would count as not recorded.
-        expect(
-            Violation,
-            form,
-            &[("write", "0", "1"), ("read", "0", nothing)],
-            Some(nothing),
-        );
+        expect(Violation, form, &[("write", "0", "1"), ("read", "0", nothing)], Some(nothing));
     }
-    let sentence = expect(
-        Violation,
-        Form::Edn,
-        &[("read", "0", "\"0\""), ("write", "0", "1")],
-        None,
-    );
+    let sentence = expect(Violation, Form::Edn, &[("read", "0", "\"0\""), ("write", "0", "1")], None);
     assert!(sentence.contains("use --initial '\"0\"'"), "{sentence}");
 }
 

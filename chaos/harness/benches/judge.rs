@@ -27,10 +27,8 @@ fn record(minutes: u32, folder: &Path) {
         keep_data: false,
         keep_going: false,
     };
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .expect("a runtime starts");
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime starts");
     let (_interrupter, interrupt) = tokio::sync::watch::channel(false);
     let executed = runtime.block_on(run(None, &scenario, &options, interrupt, &|_| {}));
     let verdict = executed.verdict().expect("the run is recorded");
@@ -44,9 +42,7 @@ fn judge(c: &mut Criterion) {
     for minutes in [1, 10] {
         let folder = tempfile::tempdir().expect("there is a temporary directory");
         record(minutes, folder.path());
-        group.bench_function(format!("{minutes} min"), |b| {
-            b.iter(|| verdict_of_folder(folder.path()))
-        });
+        group.bench_function(format!("{minutes} min"), |b| b.iter(|| verdict_of_folder(folder.path())));
     }
     group.finish();
 }

@@ -48,10 +48,7 @@ enum Expected {
 
 macro_rules! included {
     ($name:literal) => {
-        Included {
-            name: $name,
-            text: include_str!(concat!("../../gallery/", $name, ".yaml")),
-        }
+        Included { name: $name, text: include_str!(concat!("../../gallery/", $name, ".yaml")) }
     };
 }
 
@@ -89,11 +86,8 @@ const LOST_UPDATE: Problem = Problem {
     proof: None,
 };
 /// A replica stays behind the others.
-const BEHIND: Problem = Problem {
-    checks: &[CheckName::Converges],
-    verdict: "liveness converges=liveness",
-    proof: None,
-};
+const BEHIND: Problem =
+    Problem { checks: &[CheckName::Converges], verdict: "liveness converges=liveness", proof: None };
 /// A lock expires early, and gets a second holder. Setting the clock right again may delay other expiries.
 const TWO_HOLDERS: Problem = Problem {
     checks: &[CheckName::MutualExclusion],
@@ -119,11 +113,8 @@ const NO_START: Problem = Problem {
     proof: None,
 };
 /// A lock outlasts its TTL.
-const OVERDUE: Problem = Problem {
-    checks: &[CheckName::LockExpiry],
-    verdict: "liveness lock_expiry=liveness",
-    proof: None,
-};
+const OVERDUE: Problem =
+    Problem { checks: &[CheckName::LockExpiry], verdict: "liveness lock_expiry=liveness", proof: None };
 
 /// Transactions show this anomaly, which their isolation level allows.
 const fn not_isolated(proof: &'static str) -> Problem {
@@ -199,12 +190,7 @@ const RARE: &[Included] = &[
 
 /// All scenarios of the gallery.
 pub(crate) fn scenarios() -> impl Iterator<Item = &'static Included> {
-    ENTRIES
-        .iter()
-        .map(|entry| &entry.included)
-        .chain(RARE)
-        .chain(OF_WORKLOADS)
-        .chain(ON_REQUEST)
+    ENTRIES.iter().map(|entry| &entry.included).chain(RARE).chain(OF_WORKLOADS).chain(ON_REQUEST)
 }
 
 /// A run of an entry.
@@ -242,10 +228,7 @@ impl Entry {
     /// The verdict that is expected of this version.
     fn pattern(&self, version: Option<&str>) -> Pattern {
         if self.expected.holds(version) {
-            self.problem
-                .verdict
-                .parse()
-                .expect("a test parses all patterns of the gallery")
+            self.problem.verdict.parse().expect("a test parses all patterns of the gallery")
         } else {
             Pattern::pass()
         }
@@ -260,9 +243,7 @@ impl Entry {
     /// runs are retries.
     pub(crate) fn judge(&self, version: Option<&str>, seen: &[Signature], planned: u32) -> GalleryJudgement {
         let expected = self.pattern(version);
-        let mismatch = seen
-            .iter()
-            .find(|seen| !expected.matches(seen) && !seen.is_pass());
+        let mismatch = seen.iter().find(|seen| !expected.matches(seen) && !seen.is_pass());
         let matches = seen.iter().filter(|seen| expected.matches(seen)).count() as u32;
         let runs = seen.len() as u32;
         GalleryJudgement {
@@ -290,12 +271,7 @@ impl Entry {
         let checks: Vec<(&GalleryRun<'_>, &Check)> = checks.collect();
         let found: Vec<_> = checks.iter().filter(|(_, check)| is_found(check)).collect();
         let seconds: Vec<f64> = found.iter().filter_map(|(_, check)| proven_at(check)).collect();
-        let first = found
-            .first()
-            .copied()
-            .or(checks.first())
-            .map(|(run, _)| *run)
-            .or(runs.first());
+        let first = found.first().copied().or(checks.first()).map(|(run, _)| *run).or(runs.first());
         // An anomaly beside a liveness violation is another matter.
         let anomaly = found
             .first()
@@ -352,9 +328,7 @@ impl Expected {
         let Expected::In(series) = self else {
             return matches!(self, Expected::Always | Expected::AlwaysWith(_));
         };
-        series
-            .iter()
-            .any(|range| versions(range).contains(version.unwrap_or_default()))
+        series.iter().any(|range| versions(range).contains(version.unwrap_or_default()))
     }
 }
 
@@ -365,17 +339,12 @@ fn versions(range: &str) -> Versions {
 /// Whether the run was conclusive, so that the absence of the problem counts.
 fn is_decided(verdict: &Verdict) -> bool {
     let is_inconclusive = |check: &Check| check.status == CheckStatus::Inconclusive;
-    !matches!(
-        verdict.outcome,
-        Outcome::Interrupted | Outcome::Inconclusive | Outcome::Error
-    ) && !verdict.checks.iter().any(is_inconclusive)
+    !matches!(verdict.outcome, Outcome::Interrupted | Outcome::Inconclusive | Outcome::Error)
+        && !verdict.checks.iter().any(is_inconclusive)
 }
 
 fn is_found(check: &Check) -> bool {
-    matches!(
-        check.status,
-        CheckStatus::Violation | CheckStatus::Liveness | CheckStatus::NotPromised
-    )
+    matches!(check.status, CheckStatus::Violation | CheckStatus::Liveness | CheckStatus::NotPromised)
 }
 
 /// When the last operation of the proof ended, in seconds since the start of the load.
@@ -403,21 +372,15 @@ mod tests {
             let [shown, control] = [pair[0], pair[1]].map(|entry| entry.scenario().unwrap());
             assert_eq!(pair[1].expected, Expected::Never);
             assert_ne!((shown.faults, shown.episodes), (control.faults, control.episodes));
-            assert_eq!(
-                (shown.cluster, shown.workload),
-                (control.cluster, control.workload)
-            );
+            assert_eq!((shown.cluster, shown.workload), (control.cluster, control.workload));
         }
-        let (by_version, by_settings): (Vec<&Entry>, Vec<&Entry>) = others
-            .into_iter()
-            .partition(|entry| matches!(entry.expected, Expected::In(_)));
+        let (by_version, by_settings): (Vec<&Entry>, Vec<&Entry>) =
+            others.into_iter().partition(|entry| matches!(entry.expected, Expected::In(_)));
         for entry in by_version {
             entry.scenario().unwrap();
         }
         for pair in by_settings.chunks(2) {
-            let [shown, prevented] = pair else {
-                panic!("an entry without its counterpart")
-            };
+            let [shown, prevented] = pair else { panic!("an entry without its counterpart") };
             assert!(shown.expected.holds(None) && !prevented.expected.holds(None));
             assert_eq!(shown.problem, prevented.problem);
             let [shown, prevented] = [shown, prevented].map(|entry| entry.scenario().unwrap());
@@ -434,9 +397,8 @@ mod tests {
     fn every_file_of_the_folder_is_built_in() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../gallery");
         let files = std::fs::read_dir(folder).unwrap();
-        let files: BTreeSet<String> = files
-            .map(|file| file.unwrap().file_name().into_string().unwrap())
-            .collect();
+        let files: BTreeSet<String> =
+            files.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
         let names = scenarios().map(|one| one.load(None).unwrap().name.value);
         let included: BTreeSet<String> = names.map(|name| format!("{name}.yaml")).collect();
         assert_eq!(included, files);
@@ -460,11 +422,7 @@ mod tests {
     #[test]
     fn a_cell_tells_liveness_from_safety_as_its_runs_do() {
         for Problem { checks, verdict, .. } in ENTRIES.iter().map(|entry| &entry.problem) {
-            let cell = GalleryCell {
-                check: checks[0].to_string(),
-                found: 1,
-                ..GalleryCell::default()
-            };
+            let cell = GalleryCell { check: checks[0].to_string(), found: 1, ..GalleryCell::default() };
             let is_liveness = cell.verdict() == Some(Outcome::Liveness.name());
             assert_eq!(is_liveness, verdict.starts_with("liveness"), "{verdict}");
         }
@@ -472,9 +430,7 @@ mod tests {
 
     #[test]
     fn only_an_expected_outage_needs_the_machine_for_itself() {
-        let entries = ENTRIES
-            .iter()
-            .filter(|entry| entry.expects_missed_deadline(Some("3.4.23")));
+        let entries = ENTRIES.iter().filter(|entry| entry.expects_missed_deadline(Some("3.4.23")));
         assert_eq!(
             Vec::from_iter(entries.map(|entry| entry.included.name)),
             ["etcd-lease-jump", "postgres-clock-jump"]
@@ -515,11 +471,7 @@ mod tests {
             let seen: Vec<Signature> = seen.into_iter().map(Signature::written).collect();
             let again = entry.is_tried_again(None, seen.len() as u64, seen.last().unwrap());
             let judgement = entry.judge(None, &seen, planned);
-            assert_eq!(
-                (judgement.as_expected, again),
-                (Some(as_expected), is_tried_again),
-                "{seen:?}"
-            );
+            assert_eq!((judgement.as_expected, again), (Some(as_expected), is_tried_again), "{seen:?}");
         }
     }
 
@@ -533,11 +485,8 @@ mod tests {
                 .into_iter()
                 .collect(),
         };
-        let verdicts = [
-            verdict(Some(CheckStatus::NotPromised)),
-            verdict(Some(CheckStatus::Pass)),
-            verdict(None),
-        ];
+        let verdicts =
+            [verdict(Some(CheckStatus::NotPromised)), verdict(Some(CheckStatus::Pass)), verdict(None)];
         let runs = verdicts.iter().map(|verdict| GalleryRun {
             anomalies: Vec::new(),
             verdict,
@@ -546,9 +495,7 @@ mod tests {
         });
         let runs: Vec<GalleryRun<'_>> = runs.collect();
         let mut entries = ENTRIES.iter();
-        let entry = entries
-            .find(|entry| entry.included.name.contains("redis"))
-            .unwrap();
+        let entry = entries.find(|entry| entry.included.name.contains("redis")).unwrap();
         let scenario = entry.scenario().unwrap();
         let cell = entry.evaluate(&scenario, Some("7".to_owned()), &runs);
         assert_eq!((cell.runs, cell.found), (2, 1));
@@ -569,18 +516,10 @@ mod tests {
         };
         for (name, found) in [("redis-failover", 0), ("redis-failover-wait", 1)] {
             let entry = ENTRIES.iter().find(|entry| entry.included.name == name).unwrap();
-            let run = GalleryRun {
-                anomalies: Vec::new(),
-                verdict: &verdict,
-                command: &[],
-                folder: String::new(),
-            };
+            let run =
+                GalleryRun { anomalies: Vec::new(), verdict: &verdict, command: &[], folder: String::new() };
             let cell = entry.evaluate(&entry.scenario().unwrap(), Some("7".to_owned()), &[run]);
-            assert_eq!(
-                (cell.found, cell.is_as_expected()),
-                (found, Some(false)),
-                "{name}"
-            );
+            assert_eq!((cell.found, cell.is_as_expected()), (found, Some(false)), "{name}");
         }
     }
 
@@ -591,10 +530,7 @@ mod tests {
         let entry = entry.unwrap();
         let scenario = entry.scenario().unwrap();
         let old = entry.obstacle(&scenario, Some("2.9.10")).unwrap();
-        assert!(
-            old.contains("needs version 2.10.0") && old.contains("PATH"),
-            "{old}"
-        );
+        assert!(old.contains("needs version 2.10.0") && old.contains("PATH"), "{old}");
         assert_eq!(entry.obstacle(&scenario, Some("2.10.0")), None);
     }
 }

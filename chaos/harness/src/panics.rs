@@ -30,9 +30,7 @@ impl Panic {
     fn of(payload: &(dyn Any + Send)) -> Panic {
         let text = payload.downcast_ref::<String>().map(String::as_str);
         let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
-        Panic {
-            message: edges::secrets::mask_known(text.unwrap_or("no message")),
-        }
+        Panic { message: edges::secrets::mask_known(text.unwrap_or("no message")) }
     }
 }
 

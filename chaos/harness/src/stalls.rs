@@ -64,27 +64,19 @@ impl StallMonitor {
         let (stop, stopped) = channel();
         let progress = SharedProgress::new(clock, INTERVAL);
         let noted = progress.clone();
-        let (statistics, mut starvation) = (
-            File::open("/proc/thread-self/schedstat").ok(),
-            Starvation::default(),
-        );
+        let (statistics, mut starvation) =
+            (File::open("/proc/thread-self/schedstat").ok(), Starvation::default());
         let monitor = move || {
             while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 step();
                 noted.note();
                 let waited = statistics.as_ref().and_then(run_queue_time);
-                noted
-                    .lock()
-                    .stalls
-                    .extend(waited.and_then(|waited| starvation.follow(clock.now(), waited)));
+                noted.lock().stalls.extend(waited.and_then(|waited| starvation.follow(clock.now(), waited)));
             }
         };
         let thread = thread::Builder::new().name("chaos-stalls".into());
         thread.spawn(monitor).ok()?;
-        Some(StallMonitor {
-            progress,
-            _stop: stop,
-        })
+        Some(StallMonitor { progress, _stop: stop })
     }
 
     /// All stalls so far, including one that still lasts.
@@ -96,10 +88,8 @@ impl StallMonitor {
     pub(crate) fn past_stalls(&self) -> Vec<PastStall> {
         let (stalls, now) = (self.stalls(), self.progress.clock.now());
         let ago = |time: Nanos| Duration::from_nanos(now - time);
-        let stalls = stalls.into_iter().map(|stall| PastStall {
-            began: ago(stall.from),
-            ended: ago(stall.to),
-        });
+        let stalls =
+            stalls.into_iter().map(|stall| PastStall { began: ago(stall.from), ended: ago(stall.to) });
         stalls.collect()
     }
 }
@@ -108,12 +98,7 @@ impl StallMonitor {
 fn run_queue_time(statistics: &File) -> Option<Nanos> {
     let mut text = [0; 64];
     let length = statistics.read_at(&mut text, 0).ok()?;
-    str::from_utf8(&text[..length])
-        .ok()?
-        .split(' ')
-        .nth(1)?
-        .parse()
-        .ok()
+    str::from_utf8(&text[..length]).ok()?.split(' ').nth(1)?.parse().ok()
 }
 
 /// The start of the present window, and for how long the thread had waited until then.
@@ -147,10 +132,7 @@ pub(crate) struct SharedProgress {
 
 impl SharedProgress {
     pub(crate) fn new(clock: RunClock, interval: Duration) -> SharedProgress {
-        SharedProgress {
-            clock,
-            progress: Arc::new(Mutex::new(Progress::new(clock.now(), interval))),
-        }
+        SharedProgress { clock, progress: Arc::new(Mutex::new(Progress::new(clock.now(), interval))) }
     }
 
     /// Records a heartbeat, and returns the stall that it has ended.
@@ -180,11 +162,7 @@ struct Progress {
 
 impl Progress {
     fn new(now: Nanos, interval: Duration) -> Progress {
-        Progress {
-            last: now,
-            interval,
-            stalls: Vec::new(),
-        }
+        Progress { last: now, interval, stalls: Vec::new() }
     }
 
     /// Records a heartbeat, and returns the stall that it has ended.
@@ -198,10 +176,7 @@ impl Progress {
     /// The stall since the last heartbeat, if there is one.
     fn stall(&self, now: Nanos) -> Option<Stall> {
         let late = Duration::from_nanos(now.saturating_sub(self.last)).saturating_sub(self.interval);
-        (late >= STALL_MIN).then_some(Stall {
-            from: self.last,
-            to: now,
-        })
+        (late >= STALL_MIN).then_some(Stall { from: self.last, to: now })
     }
 }
 
@@ -230,10 +205,7 @@ mod tests {
     fn a_stall_is_as_long_as_an_election_timeout() {
         let mut progress = Progress::new(100 * MS, INTERVAL);
         assert_eq!(progress.note(400 * MS), None);
-        let expected = Stall {
-            from: 400 * MS,
-            to: 1300 * MS,
-        };
+        let expected = Stall { from: 400 * MS, to: 1300 * MS };
         assert_eq!(progress.stall(1300 * MS), Some(expected), "even while it lasts");
         assert_eq!(progress.note(1300 * MS), Some(expected));
         assert_eq!(progress.stalls, [expected]);
@@ -249,9 +221,7 @@ mod tests {
         });
         let monitor = monitor.unwrap();
         thread::sleep(INTERVAL + STALL_MIN);
-        let [stall] = monitor.past_stalls()[..] else {
-            panic!("it has stalled once")
-        };
+        let [stall] = monitor.past_stalls()[..] else { panic!("it has stalled once") };
         assert!(stall.began >= stall.ended + STALL_MIN, "{stall:?}");
         drop(release);
     }
@@ -260,16 +230,9 @@ mod tests {
     fn only_a_second_almost_without_a_processor_is_a_stall() {
         let mut starvation = Starvation::default();
         let readings = [(0, 7000), (500, 7500), (1000, 7800), (2000, 8750), (3000, 8800)];
-        let stalls = readings
-            .into_iter()
-            .filter_map(|(now, waited)| starvation.follow(now * MS, waited * MS));
-        assert_eq!(
-            Vec::from_iter(stalls),
-            [Stall {
-                from: 1000 * MS,
-                to: 2000 * MS
-            }]
-        );
+        let stalls =
+            readings.into_iter().filter_map(|(now, waited)| starvation.follow(now * MS, waited * MS));
+        assert_eq!(Vec::from_iter(stalls), [Stall { from: 1000 * MS, to: 2000 * MS }]);
         let file = tempfile::tempfile().unwrap();
         file.write_all_at(b"900 77 3\n", 0).unwrap();
         assert_eq!(run_queue_time(&file), Some(77));
@@ -277,16 +240,8 @@ mod tests {
 
     #[test]
     fn machines_that_stall_together_count_once() {
-        let stall = |from, to| Stall {
-            from: from * MS,
-            to: to * MS,
-        };
-        let stalls = [
-            stall(3000, 4000),
-            stall(100, 1000),
-            stall(500, 1200),
-            stall(600, 700),
-        ];
+        let stall = |from, to| Stall { from: from * MS, to: to * MS };
+        let stalls = [stall(3000, 4000), stall(100, 1000), stall(500, 1200), stall(600, 700)];
         assert_eq!(stalled(&stalls, 900 * MS, 5000 * MS), 1300 * MS);
         assert_eq!(stalled(&stalls, 0, 3500 * MS), 1600 * MS);
         assert_eq!(stalled(&stalls, 1200 * MS, 2000 * MS), 0);

@@ -58,10 +58,8 @@ impl Collection {
         command: Vec<String>,
         started_at: String,
     ) -> Self {
-        let named = |scenario: &String| ScenarioRuns {
-            scenario: scenario.clone(),
-            ..ScenarioRuns::default()
-        };
+        let named =
+            |scenario: &String| ScenarioRuns { scenario: scenario.clone(), ..ScenarioRuns::default() };
         Collection {
             suite: Suite {
                 schema: SCHEMA_VERSION,
@@ -136,10 +134,7 @@ fn findings(verdict: &Verdict) -> Vec<Finding> {
     });
     found
         .into_iter()
-        .map(|check| Finding {
-            check: check.name.clone(),
-            detail: check.detail.clone(),
-        })
+        .map(|check| Finding { check: check.name.clone(), detail: check.detail.clone() })
         .collect()
 }
 
@@ -162,9 +157,7 @@ impl Measured {
             new_leader: over_runs(Recovery::to_new_leader, median),
             first_write: over_runs(Recovery::to_first_write, median),
             throughput_back: over_runs(Recovery::to_throughput, median),
-            lost_operations: over_runs(LOST_OPERATIONS, |lost| {
-                (!lost.is_empty()).then(|| lost.iter().sum())
-            }),
+            lost_operations: over_runs(LOST_OPERATIONS, |lost| (!lost.is_empty()).then(|| lost.iter().sum())),
         }
     }
 
@@ -178,10 +171,8 @@ impl Measured {
         }
         let fault_runs = |number: usize, fault: &String| {
             let over_runs = |metric: Metric| {
-                let recoveries = self
-                    .runs
-                    .iter()
-                    .filter_map(|(_, recoveries)| recoveries.get(number)?.as_ref());
+                let recoveries =
+                    self.runs.iter().filter_map(|(_, recoveries)| recoveries.get(number)?.as_ref());
                 median_of_runs(recoveries.filter_map(metric))
             };
             FaultRuns {
@@ -194,10 +185,7 @@ impl Measured {
                 },
             }
         };
-        plan.iter()
-            .enumerate()
-            .map(|(number, fault)| fault_runs(number, fault))
-            .collect()
+        plan.iter().enumerate().map(|(number, fault)| fault_runs(number, fault)).collect()
     }
 }
 
@@ -284,10 +272,7 @@ mod tests {
         assert_eq!(summary.recovery.throughput_back, None);
         let faults = &summary.faults;
         assert_eq!((faults.len(), faults[2].fault.as_str()), (3, "c"));
-        assert_eq!(
-            faults[0].recovery.new_leader.unwrap().value,
-            Some(3 * SECOND + SECOND / 2)
-        );
+        assert_eq!(faults[0].recovery.new_leader.unwrap().value, Some(3 * SECOND + SECOND / 2));
         assert_eq!(faults[2].recovery.new_leader, None);
     }
 
@@ -315,10 +300,7 @@ mod tests {
         add(&mut collection, &[], &[], Outcome::Error);
         let suite = collection.suite();
         assert!(suite.scenarios[0].faults.is_empty());
-        assert_eq!(
-            suite.scenarios[0].recovery.new_leader.unwrap().value,
-            Some(2 * SECOND)
-        );
+        assert_eq!(suite.scenarios[0].recovery.new_leader.unwrap().value, Some(2 * SECOND));
         assert_eq!((suite.scenarios[0].runs(), suite.scenarios[0].passed()), (3, 1));
         assert_eq!(suite.worst(), Outcome::Violation);
         assert_eq!(suite.runs[1].number, 2);

@@ -22,9 +22,7 @@ pub struct Symptom {
 impl Symptom {
     /// Whether a crash state has failed, which is no matter of an episode.
     pub(crate) fn is_of_crash_state(&self) -> bool {
-        self.checks
-            .first()
-            .is_some_and(|check| *check == record::CheckName::CrashStates)
+        self.checks.first().is_some_and(|check| *check == record::CheckName::CrashStates)
     }
 
     /// The signature of a verdict.
@@ -40,10 +38,7 @@ impl Symptom {
             // The check `online` only reports that another check has stopped the run.
             checks.retain(|name| *name != CheckName::Online);
         }
-        Symptom {
-            outcome: verdict.outcome,
-            checks,
-        }
+        Symptom { outcome: verdict.outcome, checks }
     }
 
     /// Whether the store violated safety or liveness.
@@ -74,11 +69,7 @@ fn status(outcome: Outcome) -> Option<CheckStatus> {
 impl fmt::Display for Symptom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.outcome.name())?;
-        if self.checks.is_empty() {
-            Ok(())
-        } else {
-            write!(f, " ({})", self.checks.join(", "))
-        }
+        if self.checks.is_empty() { Ok(()) } else { write!(f, " ({})", self.checks.join(", ")) }
     }
 }
 
@@ -122,12 +113,7 @@ impl fmt::Display for Rate {
         write!(f, "{} of {}", self.shown, record::format::count(self.runs, "run"))?;
         match self.interval() {
             Some(Interval { low, high }) if self.runs > 1 => {
-                write!(
-                    f,
-                    " (95 % interval {:.0} % to {:.0} %)",
-                    low * 100.0,
-                    high * 100.0
-                )
+                write!(f, " (95 % interval {:.0} % to {:.0} %)", low * 100.0, high * 100.0)
             }
             _ => Ok(()),
         }
@@ -153,11 +139,7 @@ mod tests {
 
     fn verdict(outcome: Outcome, checks: &[(&str, CheckStatus)]) -> Verdict {
         let check = |(name, status): &(&str, CheckStatus)| Check::new(name, *status, String::new());
-        Verdict {
-            outcome,
-            reason: String::new(),
-            checks: checks.iter().map(check).collect(),
-        }
+        Verdict { outcome, reason: String::new(), checks: checks.iter().map(check).collect() }
     }
 
     use CheckStatus::{Inconclusive, Liveness, Pass, Violation};
@@ -176,17 +158,9 @@ mod tests {
         let symptom = Symptom::of(&found);
         assert_eq!(symptom.to_string(), "violation (lost_writes)");
         for (outcome, checks, same) in [
-            (
-                Outcome::Violation,
-                vec![("lost_writes", Violation), ("linearizable", Violation)],
-                true,
-            ),
+            (Outcome::Violation, vec![("lost_writes", Violation), ("linearizable", Violation)], true),
             // Another check stopped the run.
-            (
-                Outcome::Violation,
-                vec![("online", Violation), ("log_matching", Violation)],
-                false,
-            ),
+            (Outcome::Violation, vec![("online", Violation), ("log_matching", Violation)], false),
             (Outcome::Inconclusive, vec![("lost_writes", Inconclusive)], false),
             (Outcome::Pass, vec![("lost_writes", Pass)], false),
             (Outcome::Error, vec![], false),

@@ -86,10 +86,7 @@ impl Chain {
     }
 
     pub(super) fn push(&mut self, payload: Payload, now: Instant) {
-        let item = Item {
-            arrived_at: now,
-            payload,
-        };
+        let item = Item { arrived_at: now, payload };
         self.held_bytes += item.len() as u64;
         self.queues[0].push_back(item);
     }
@@ -119,11 +116,8 @@ impl Chain {
         }
         self.held_bytes -= self.dropped_bytes - dropped_before;
         // A deadline in the past belongs to a stage that waits for room, not for the clock.
-        let due_times = self
-            .stages
-            .iter()
-            .zip(&self.queues)
-            .filter_map(|(stage, inbox)| stage.wake_at(inbox));
+        let due_times =
+            self.stages.iter().zip(&self.queues).filter_map(|(stage, inbox)| stage.wake_at(inbox));
         due_times.filter(|due| *due > now).min()
     }
 
@@ -131,26 +125,18 @@ impl Chain {
     pub(super) fn apply<'a>(&mut self, toxics: impl Iterator<Item = &'a Arc<InstalledToxic>>, now: Instant) {
         let toxics: Vec<_> = toxics.collect();
         for index in (0..self.stages.len()).rev() {
-            if !toxics
-                .iter()
-                .any(|installed| installed.id == self.stages[index].installed.id)
-            {
+            if !toxics.iter().any(|installed| installed.id == self.stages[index].installed.id) {
                 self.remove(index, now);
             }
         }
         for installed in toxics {
-            match self
-                .stages
-                .iter()
-                .position(|stage| stage.installed.id == installed.id)
-            {
+            match self.stages.iter().position(|stage| stage.installed.id == installed.id) {
                 Some(index) if self.stages[index].installed.revision != installed.revision => {
                     self.update(index, installed, now);
                 }
                 Some(_) => {}
                 None => {
-                    self.stages
-                        .push(Stage::new(Arc::clone(installed), &self.seed, now));
+                    self.stages.push(Stage::new(Arc::clone(installed), &self.seed, now));
                     // Insert the queue before the ready bytes: they have passed all earlier toxics, and predate this
                     // one.
                     self.queues.insert(self.queues.len() - 1, VecDeque::new());
@@ -174,10 +160,7 @@ impl Chain {
         let out = &mut self.queues[self.stages.len()];
         self.front_written_bytes += len;
         self.held_bytes -= len as u64;
-        if out
-            .front()
-            .is_some_and(|item| item.len() == self.front_written_bytes)
-        {
+        if out.front().is_some_and(|item| item.len() == self.front_written_bytes) {
             out.pop_front();
             self.front_written_bytes = 0;
         }
@@ -195,10 +178,7 @@ impl Chain {
         let next = &mut self.queues[index];
         next.extend(held);
         if let Some(end) = stage.end_on_removal() {
-            next.push_back(Item {
-                arrived_at: now,
-                payload: Payload::End(end),
-            });
+            next.push_back(Item { arrived_at: now, payload: Payload::End(end) });
         }
     }
 

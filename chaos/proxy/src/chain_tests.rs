@@ -12,10 +12,7 @@ use super::seed::ConnectionSeed;
 use super::stage::{InstalledToxic, LATENCY_CHUNKS_MAX, Payload, StreamEnd};
 use super::{Stream, Toxic, ToxicKind};
 
-const LATENCY_100: ToxicKind = ToxicKind::Latency {
-    latency_ms: 100,
-    jitter_ms: 0,
-};
+const LATENCY_100: ToxicKind = ToxicKind::Latency { latency_ms: 100, jitter_ms: 0 };
 const DROP_ALL: ToxicKind = ToxicKind::Timeout { timeout_ms: 0 };
 
 /// An output and its time, in milliseconds since the start.
@@ -39,18 +36,8 @@ impl TestChain {
     }
 
     fn seeded(kinds: &[ToxicKind], toxicity: f32, seed: u64, connection: u64) -> Self {
-        let chain = Chain::new(ConnectionSeed {
-            seed,
-            proxy: 7,
-            connection,
-        });
-        let mut test = Self {
-            start: Instant::now(),
-            chain,
-            toxics: Vec::new(),
-            last_id: 0,
-            out: Vec::new(),
-        };
+        let chain = Chain::new(ConnectionSeed { seed, proxy: 7, connection });
+        let mut test = Self { start: Instant::now(), chain, toxics: Vec::new(), last_id: 0, out: Vec::new() };
         for kind in kinds {
             test.add(*kind, toxicity);
         }
@@ -65,9 +52,7 @@ impl TestChain {
     fn add(&mut self, kind: ToxicKind, toxicity: f32) {
         self.last_id += 1;
         let name = format!("t{}", self.last_id);
-        let toxic = Toxic::new(Stream::Upstream, kind)
-            .named(name)
-            .with_toxicity(toxicity);
+        let toxic = Toxic::new(Stream::Upstream, kind).named(name).with_toxicity(toxicity);
         self.toxics.push(Arc::new(InstalledToxic {
             toxic,
             id: self.last_id,
@@ -79,16 +64,9 @@ impl TestChain {
     fn change(&mut self, index: usize, kind: ToxicKind, ms: u64) {
         self.last_id += 1;
         let old = &self.toxics[index];
-        let toxic = Toxic {
-            kind,
-            ..old.toxic.clone()
-        };
-        self.toxics[index] = Arc::new(InstalledToxic {
-            toxic,
-            id: old.id,
-            revision: self.last_id,
-            budget: None,
-        });
+        let toxic = Toxic { kind, ..old.toxic.clone() };
+        self.toxics[index] =
+            Arc::new(InstalledToxic { toxic, id: old.id, revision: self.last_id, budget: None });
         self.apply(ms);
     }
 
@@ -168,10 +146,7 @@ fn without_toxics_bytes_may_bypass_the_chain() {
     assert!(test.chain.is_plain());
     test.push(3, b"x");
     test.end(4);
-    assert_eq!(
-        test.out,
-        [Out::Bytes(3, b"x".to_vec()), Out::End(4, StreamEnd::Eof)]
-    );
+    assert_eq!(test.out, [Out::Bytes(3, b"x".to_vec()), Out::End(4, StreamEnd::Eof)]);
 }
 
 #[test]
@@ -183,11 +158,7 @@ fn latency_delays_each_chunk_and_keeps_pipelining() {
     test.end(99);
     test.run(99);
     let expected: Vec<_> = (0..20).map(|ms| 100 + ms * 5).chain([199]).collect();
-    assert_eq!(
-        test.times(),
-        expected,
-        "each chunk takes 100 ms, even with twenty in flight"
-    );
+    assert_eq!(test.times(), expected, "each chunk takes 100 ms, even with twenty in flight");
 }
 
 #[test]
@@ -201,10 +172,7 @@ fn two_latencies_add_up() {
 #[test]
 fn jitter_stays_in_range_keeps_the_order_and_follows_the_seed() {
     let times = |seed, connection| {
-        let kind = ToxicKind::Latency {
-            latency_ms: 50,
-            jitter_ms: 20,
-        };
+        let kind = ToxicKind::Latency { latency_ms: 50, jitter_ms: 20 };
         let mut test = TestChain::seeded(&[kind], 1.0, seed, connection);
         for at in 0..50_u64 {
             let ms = at * 1000;
@@ -215,10 +183,7 @@ fn jitter_stays_in_range_keeps_the_order_and_follows_the_seed() {
         test.times()
     };
     let first = times(1, 0);
-    assert!(
-        first.iter().all(|ms| (30..=70).contains(&(ms % 1000))),
-        "{first:?}"
-    );
+    assert!(first.iter().all(|ms| (30..=70).contains(&(ms % 1000))), "{first:?}");
     assert_eq!(first, times(1, 0), "the same seed must give the same delays");
     assert_ne!(first, times(2, 0), "another seed must give other delays");
     assert_ne!(first, times(1, 1), "another connection must have other delays");
@@ -226,10 +191,7 @@ fn jitter_stays_in_range_keeps_the_order_and_follows_the_seed() {
 
 #[test]
 fn jitter_above_the_latency_never_gives_a_negative_delay() {
-    let mut test = TestChain::new(&[ToxicKind::Latency {
-        latency_ms: 1,
-        jitter_ms: 10,
-    }]);
+    let mut test = TestChain::new(&[ToxicKind::Latency { latency_ms: 1, jitter_ms: 10 }]);
     for at in 0..100 {
         test.push(at * 100, b"x");
         test.run(at * 100);
@@ -239,10 +201,7 @@ fn jitter_above_the_latency_never_gives_a_negative_delay() {
 
 #[test]
 fn removing_a_jam_delivers_the_backlog_in_order() {
-    let mut test = TestChain::new(&[ToxicKind::Latency {
-        latency_ms: 3_600_000,
-        jitter_ms: 0,
-    }]);
+    let mut test = TestChain::new(&[ToxicKind::Latency { latency_ms: 3_600_000, jitter_ms: 0 }]);
     test.push(0, b"ab");
     test.push(10, b"c");
     test.end(20);
@@ -251,21 +210,14 @@ fn removing_a_jam_delivers_the_backlog_in_order() {
     test.remove(0, 5000);
     assert_eq!(
         test.out,
-        [
-            Out::Bytes(5000, b"ab".to_vec()),
-            Out::Bytes(5000, b"c".to_vec()),
-            Out::End(5000, StreamEnd::Eof)
-        ]
+        [Out::Bytes(5000, b"ab".to_vec()), Out::Bytes(5000, b"c".to_vec()), Out::End(5000, StreamEnd::Eof)]
     );
     assert_eq!((test.chain.held_bytes(), test.chain.dropped_bytes()), (0, 0));
 }
 
 #[test]
 fn a_full_latency_stage_stops_reading() {
-    let mut test = TestChain::new(&[ToxicKind::Latency {
-        latency_ms: 3_600_000,
-        jitter_ms: 0,
-    }]);
+    let mut test = TestChain::new(&[ToxicKind::Latency { latency_ms: 3_600_000, jitter_ms: 0 }]);
     for _ in 0..LATENCY_CHUNKS_MAX {
         assert!(test.chain.has_room());
         test.push(0, b"x");
@@ -275,18 +227,12 @@ fn a_full_latency_stage_stops_reading() {
 
 #[test]
 fn changing_the_latency_releases_the_first_chunk_and_delays_the_rest_anew() {
-    let mut test = TestChain::new(&[ToxicKind::Latency {
-        latency_ms: 3_600_000,
-        jitter_ms: 0,
-    }]);
+    let mut test = TestChain::new(&[ToxicKind::Latency { latency_ms: 3_600_000, jitter_ms: 0 }]);
     test.push(0, b"a");
     test.push(0, b"b");
     test.change(0, LATENCY_100, 50);
     test.run(50);
-    assert_eq!(
-        test.out,
-        [Out::Bytes(50, b"a".to_vec()), Out::Bytes(100, b"b".to_vec())]
-    );
+    assert_eq!(test.out, [Out::Bytes(50, b"a".to_vec()), Out::Bytes(100, b"b".to_vec())]);
 }
 
 #[test]
@@ -295,15 +241,8 @@ fn bandwidth_limits_the_rate() {
     test.push(0, &[1; 8000]);
     test.end(0);
     let done = test.run(0);
-    assert!(
-        (800..=801).contains(&done),
-        "8000 bytes at 10 KB/s took {done} ms"
-    );
-    assert_eq!(
-        test.times()[..3],
-        [100, 200, 300],
-        "a big chunk must arrive in parts, 100 ms apart"
-    );
+    assert!((800..=801).contains(&done), "8000 bytes at 10 KB/s took {done} ms");
+    assert_eq!(test.times()[..3], [100, 200, 300], "a big chunk must arrive in parts, 100 ms apart");
     assert_eq!(test.bytes().len(), 8000);
 }
 
@@ -337,10 +276,7 @@ fn slow_close_delays_only_the_end() {
     test.push(0, b"x");
     test.end(10);
     test.run(10);
-    assert_eq!(
-        test.out,
-        [Out::Bytes(0, b"x".to_vec()), Out::End(310, StreamEnd::Eof)]
-    );
+    assert_eq!(test.out, [Out::Bytes(0, b"x".to_vec()), Out::End(310, StreamEnd::Eof)]);
 }
 
 #[test]
@@ -349,11 +285,7 @@ fn timeout_drops_everything_and_then_closes() {
     test.push(0, b"lost");
     test.push(200, b"too");
     test.run(200);
-    assert_eq!(
-        test.out,
-        [Out::End(250, StreamEnd::Close)],
-        "data must not postpone the close"
-    );
+    assert_eq!(test.out, [Out::End(250, StreamEnd::Close)], "data must not postpone the close");
     assert_eq!((test.chain.held_bytes(), test.chain.dropped_bytes()), (0, 7));
 }
 
@@ -380,18 +312,9 @@ fn reset_starts_its_delay_at_the_first_bytes() {
 
 #[test]
 fn slicer_keeps_every_byte_and_the_size_limits() {
-    for (average, variation, len) in [
-        (10, 3, 1000),
-        (1, 0, 77),
-        (0, 0, 5),
-        (100, 200, 5000),
-        (5, 1000, 4),
-    ] {
-        let kind = ToxicKind::Slicer {
-            average_size_bytes: average,
-            size_variation_bytes: variation,
-            delay_us: 0,
-        };
+    for (average, variation, len) in [(10, 3, 1000), (1, 0, 77), (0, 0, 5), (100, 200, 5000), (5, 1000, 4)] {
+        let kind =
+            ToxicKind::Slicer { average_size_bytes: average, size_variation_bytes: variation, delay_us: 0 };
         let mut test = TestChain::new(&[kind]);
         let bytes: Vec<u8> = (0..len).map(|at| at as u8).collect();
         test.push(0, &bytes);
@@ -412,11 +335,7 @@ fn slicer_keeps_every_byte_and_the_size_limits() {
 
 #[test]
 fn slicer_pauses_between_pieces() {
-    let kind = ToxicKind::Slicer {
-        average_size_bytes: 1,
-        size_variation_bytes: 0,
-        delay_us: 10_000,
-    };
+    let kind = ToxicKind::Slicer { average_size_bytes: 1, size_variation_bytes: 0, delay_us: 10_000 };
     let mut test = TestChain::new(&[kind]);
     test.push(0, b"abcd");
     test.run(0);
@@ -447,10 +366,7 @@ fn a_latency_after_a_data_limit_delays_the_close_too() {
     let mut test = TestChain::new(&[ToxicKind::LimitData { bytes: 2 }, LATENCY_100]);
     test.push(0, b"abc");
     test.run(0);
-    assert_eq!(
-        test.out,
-        [Out::Bytes(100, b"ab".to_vec()), Out::End(100, StreamEnd::Close)]
-    );
+    assert_eq!(test.out, [Out::Bytes(100, b"ab".to_vec()), Out::End(100, StreamEnd::Close)]);
 }
 
 #[test]
@@ -470,20 +386,14 @@ fn toxicity_affects_its_share_of_connections_and_follows_the_seed() {
     };
     let first = affected(5);
     let share = first.iter().filter(|lost| **lost).count();
-    assert!(
-        (230..=370).contains(&share),
-        "{share} of 1000 connections at a toxicity of 0.3"
-    );
+    assert!((230..=370).contains(&share), "{share} of 1000 connections at a toxicity of 0.3");
     assert_eq!(first, affected(5));
     assert_ne!(first, affected(6));
 }
 
 #[test]
 fn removing_a_toxic_from_the_middle_keeps_the_order() {
-    let jam = ToxicKind::Latency {
-        latency_ms: 3_600_000,
-        jitter_ms: 0,
-    };
+    let jam = ToxicKind::Latency { latency_ms: 3_600_000, jitter_ms: 0 };
     let mut test = TestChain::new(&[LATENCY_100, jam, LATENCY_100]);
     test.push(0, b"a");
     test.write_ready(100);

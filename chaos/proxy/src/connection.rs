@@ -77,10 +77,7 @@ impl Drop for ConnectionGuard<'_> {
 
 /// Forwards one accepted connection until it ends. `number` counts the connections of this proxy.
 pub(super) async fn forward_connection(mut client: TcpStream, context: Arc<ProxyContext>, number: u64) {
-    let mut guard = ConnectionGuard {
-        counters: &context.counters,
-        cut: true,
-    };
+    let mut guard = ConnectionGuard { counters: &context.counters, cut: true };
     // Like Toxiproxy, accept the client before connecting upstream.
     let mut server = match TcpStream::connect(&context.upstream).await {
         Ok(server) => server,
@@ -133,11 +130,7 @@ struct Pump<'a> {
 
 impl<'a> Pump<'a> {
     fn new(context: &ProxyContext, silence: &'a Silence, stream: Stream, number: u64) -> Self {
-        let origin = ConnectionSeed {
-            seed: context.seed,
-            proxy: context.proxy,
-            connection: number,
-        };
+        let origin = ConnectionSeed { seed: context.seed, proxy: context.proxy, connection: number };
         let mut pump = Self {
             stream,
             silence,
@@ -208,32 +201,22 @@ impl<'a> Pump<'a> {
                 Ok(len) => sent = len,
                 Err(error) => result = Err(error),
             }
-            self.counters
-                .stream(self.stream)
-                .forwarded
-                .fetch_add(sent as u64, Relaxed);
+            self.counters.stream(self.stream).forwarded.fetch_add(sent as u64, Relaxed);
         }
         if sent < bytes.len() {
-            self.chain
-                .push(Payload::Data(bytes[sent..].to_vec()), Instant::now());
+            self.chain.push(Payload::Data(bytes[sent..].to_vec()), Instant::now());
         }
         result
     }
 
     fn record_written(&mut self, len: usize) {
         self.chain.consume(len);
-        self.counters
-            .stream(self.stream)
-            .forwarded
-            .fetch_add(len as u64, Relaxed);
+        self.counters.stream(self.stream).forwarded.fetch_add(len as u64, Relaxed);
     }
 
     fn apply_toxics(&mut self) {
         let toxics = Arc::clone(&self.changes.borrow_and_update());
-        let of_stream = toxics
-            .toxics
-            .iter()
-            .filter(|installed| installed.toxic.stream == self.stream);
+        let of_stream = toxics.toxics.iter().filter(|installed| installed.toxic.stream == self.stream);
         let now = Instant::now();
         self.chain.apply(of_stream, now);
         self.chain.step(now);
@@ -248,9 +231,7 @@ impl<'a> Pump<'a> {
         }
         let waited = self.chain.waited_byte_us();
         let counters = self.counters.stream(self.stream);
-        counters
-            .waited
-            .fetch_add(waited.wrapping_sub(self.reported_waited), Relaxed);
+        counters.waited.fetch_add(waited.wrapping_sub(self.reported_waited), Relaxed);
         self.reported_waited = waited;
         let (held, dropped) = (self.chain.held_bytes(), self.chain.dropped_bytes());
         if (held, dropped) != (self.reported_held, self.reported_dropped) {
@@ -260,13 +241,9 @@ impl<'a> Pump<'a> {
 
     fn update_byte_counters(&mut self, held: u64, dropped: u64) {
         let counters = self.counters.stream(self.stream);
-        counters
-            .dropped
-            .fetch_add(dropped - self.reported_dropped, Relaxed);
+        counters.dropped.fetch_add(dropped - self.reported_dropped, Relaxed);
         // Adding a negative difference wraps around to the correct result.
-        counters
-            .held
-            .fetch_add(held.wrapping_sub(self.reported_held), Relaxed);
+        counters.held.fetch_add(held.wrapping_sub(self.reported_held), Relaxed);
         (self.reported_held, self.reported_dropped) = (held, dropped);
     }
 }

@@ -72,12 +72,8 @@ impl Counters {
             waited_byte_us: now.waited_byte_us.saturating_sub(before.waited_byte_us),
         };
         Self {
-            connections_accepted: self
-                .connections_accepted
-                .saturating_sub(earlier.connections_accepted),
-            connections_refused: self
-                .connections_refused
-                .saturating_sub(earlier.connections_refused),
+            connections_accepted: self.connections_accepted.saturating_sub(earlier.connections_accepted),
+            connections_refused: self.connections_refused.saturating_sub(earlier.connections_refused),
             connections_closed: self.connections_closed.saturating_sub(earlier.connections_closed),
             connections_cut: self.connections_cut.saturating_sub(earlier.connections_cut),
             upstream: stream(&self.upstream, &earlier.upstream),

@@ -48,19 +48,12 @@ pub(super) async fn resolve(listen: &str) -> io::Result<SocketAddr> {
         listen => listen.to_owned(),
     };
     lookup_host(&listen).await?.next().ok_or_else(|| {
-        io::Error::new(
-            io::ErrorKind::NotFound,
-            format!("`{listen}` does not resolve to an address"),
-        )
+        io::Error::new(io::ErrorKind::NotFound, format!("`{listen}` does not resolve to an address"))
     })
 }
 
 fn bind(addr: SocketAddr) -> io::Result<TcpSocket> {
-    let socket = if addr.is_ipv4() {
-        TcpSocket::new_v4()?
-    } else {
-        TcpSocket::new_v6()?
-    };
+    let socket = if addr.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     // Connections closed a moment ago may still be in TIME_WAIT on this port.
     socket.set_reuseaddr(true)?;
     socket.bind(addr)?;
@@ -79,10 +72,7 @@ impl ProxyListener {
         };
         let listener = socket.listen(ACCEPT_BACKLOG)?;
         let (stop, stopped) = oneshot::channel();
-        *self = Self::Open {
-            stop,
-            task: tokio::spawn(accept(listener, context, stopped)),
-        };
+        *self = Self::Open { stop, task: tokio::spawn(accept(listener, context, stopped)) };
         Ok(())
     }
 
@@ -94,9 +84,7 @@ impl ProxyListener {
                 if let Err(error) = task.await {
                     tracing::warn!(%addr, %error, "a proxy's accept loop failed");
                 }
-                *self = Self::Closed {
-                    reserved: bind(addr).ok(),
-                };
+                *self = Self::Closed { reserved: bind(addr).ok() };
             }
             closed => *self = closed,
         }
@@ -135,9 +123,7 @@ mod tests {
     #[tokio::test]
     async fn a_closed_listener_keeps_its_port_when_it_is_closed_again() {
         let (socket, addr) = reserve_port("127.0.0.1:0").await.unwrap();
-        let mut listener = ProxyListener::Closed {
-            reserved: Some(socket),
-        };
+        let mut listener = ProxyListener::Closed { reserved: Some(socket) };
         listener.close(addr).await;
         assert!(matches!(listener, ProxyListener::Closed { reserved: Some(_) }));
     }

@@ -46,22 +46,14 @@ impl State {
         if self.closed {
             return Err(ProxyError::ShutDown);
         }
-        self.entries
-            .get_mut(name)
-            .ok_or_else(|| ProxyError::ProxyNotFound {
-                proxy: name.to_owned(),
-            })
+        self.entries.get_mut(name).ok_or_else(|| ProxyError::ProxyNotFound { proxy: name.to_owned() })
     }
 }
 
 impl Registry {
     /// An empty registry. Its proxies admit these callers, and draw all random numbers from `seed`.
     pub fn new(callers: Callers, seed: u64) -> Self {
-        Self {
-            seed,
-            callers,
-            state: Mutex::new(State::default()),
-        }
+        Self { seed, callers, state: Mutex::new(State::default()) }
     }
 
     /// The traffic counters of a proxy since it was created.
@@ -78,11 +70,7 @@ impl Registry {
 
     async fn open_state(&self) -> Result<MutexGuard<'_, State>, ProxyError> {
         let state = self.state.lock().await;
-        if state.closed {
-            Err(ProxyError::ShutDown)
-        } else {
-            Ok(state)
-        }
+        if state.closed { Err(ProxyError::ShutDown) } else { Ok(state) }
     }
 
     /// Creates a proxy.
@@ -95,9 +83,7 @@ impl Registry {
     ) -> Result<ProxyInfo, ProxyError> {
         let mut state = self.open_state().await?;
         if state.entries.contains_key(name) {
-            return Err(ProxyError::ProxyExists {
-                proxy: name.to_owned(),
-            });
+            return Err(ProxyError::ProxyExists { proxy: name.to_owned() });
         }
         let mut entry = ProxyEntry::new(self, name, listen, upstream).await?;
         if enabled {
@@ -117,9 +103,7 @@ impl Registry {
         enabled: bool,
     ) -> Result<ProxyInfo, ProxyError> {
         if let Ok(existing) = self.proxy(name).await {
-            let same_listen = resolve(listen)
-                .await
-                .is_ok_and(|addr| addr.to_string() == existing.listen);
+            let same_listen = resolve(listen).await.is_ok_and(|addr| addr.to_string() == existing.listen);
             if same_listen && existing.upstream == upstream {
                 return Ok(existing);
             }
@@ -135,13 +119,7 @@ impl Registry {
 
     /// The current state of all proxies, ordered by name.
     pub async fn proxies(&self) -> Result<Vec<ProxyInfo>, ProxyError> {
-        Ok(self
-            .open_state()
-            .await?
-            .entries
-            .values()
-            .map(ProxyEntry::info)
-            .collect())
+        Ok(self.open_state().await?.entries.values().map(ProxyEntry::info).collect())
     }
 
     /// Applies an update. A new listen address or upstream closes the proxy's connections.
@@ -173,23 +151,11 @@ impl Registry {
             sharing.and_then(|other| other.budget.clone()).unwrap_or_default()
         });
         let entry = state.entry(proxy)?;
-        if entry
-            .toxics
-            .iter()
-            .any(|installed| installed.toxic.name == toxic.name)
-        {
-            return Err(ProxyError::ToxicExists {
-                proxy: proxy.to_owned(),
-                toxic: toxic.name,
-            });
+        if entry.toxics.iter().any(|installed| installed.toxic.name == toxic.name) {
+            return Err(ProxyError::ToxicExists { proxy: proxy.to_owned(), toxic: toxic.name });
         }
         let id = entry.next_id();
-        entry.toxics.push(Arc::new(InstalledToxic {
-            toxic,
-            id,
-            revision: id,
-            budget,
-        }));
+        entry.toxics.push(Arc::new(InstalledToxic { toxic, id, revision: id, budget }));
         entry.publish_toxics().await;
         Ok(())
     }
@@ -216,17 +182,9 @@ impl Registry {
             });
         }
         let revision = entry.next_id();
-        let toxic = Toxic {
-            toxicity,
-            kind,
-            ..old.toxic.clone()
-        };
-        entry.toxics[index] = Arc::new(InstalledToxic {
-            toxic,
-            id: old.id,
-            revision,
-            budget: old.budget.clone(),
-        });
+        let toxic = Toxic { toxicity, kind, ..old.toxic.clone() };
+        entry.toxics[index] =
+            Arc::new(InstalledToxic { toxic, id: old.id, revision, budget: old.budget.clone() });
         entry.publish_toxics().await;
         Ok(())
     }
@@ -313,19 +271,14 @@ impl ProxyEntry {
             source,
         })?;
         let (in_use, users) = mpsc::channel(1);
-        let (changes, _) = watch::channel(Arc::new(ToxicSet {
-            toxics: Vec::new(),
-            in_use,
-        }));
+        let (changes, _) = watch::channel(Arc::new(ToxicSet { toxics: Vec::new(), in_use }));
         Ok(Self {
             seed: registry.seed,
             callers: registry.callers.clone(),
             name: name.to_owned(),
             listen: addr,
             upstream: upstream.to_owned(),
-            listener: ProxyListener::Closed {
-                reserved: Some(socket),
-            },
+            listener: ProxyListener::Closed { reserved: Some(socket) },
             toxics: Vec::new(),
             changes,
             users,
@@ -340,11 +293,7 @@ impl ProxyEntry {
             listen: self.listen.to_string(),
             upstream: self.upstream.clone(),
             enabled: self.listener.is_open(),
-            toxics: self
-                .toxics
-                .iter()
-                .map(|installed| installed.toxic.clone())
-                .collect(),
+            toxics: self.toxics.iter().map(|installed| installed.toxic.clone()).collect(),
         }
     }
 
@@ -357,29 +306,22 @@ impl ProxyEntry {
             counters: Arc::clone(&self.counters),
             toxics: self.changes.subscribe(),
         };
-        self.listener
-            .open(self.listen, Arc::new(context))
-            .map_err(|source| ProxyError::Listen {
-                proxy: self.name.clone(),
-                listen: self.listen.to_string(),
-                source,
-            })
+        self.listener.open(self.listen, Arc::new(context)).map_err(|source| ProxyError::Listen {
+            proxy: self.name.clone(),
+            listen: self.listen.to_string(),
+            source,
+        })
     }
 
     async fn change_listen_addr(&mut self, listen: &str) -> Result<(), ProxyError> {
-        let failed = |source| ProxyError::Listen {
-            proxy: self.name.clone(),
-            listen: listen.to_owned(),
-            source,
-        };
+        let failed =
+            |source| ProxyError::Listen { proxy: self.name.clone(), listen: listen.to_owned(), source };
         if resolve(listen).await.map_err(failed)? == self.listen {
             return Ok(());
         }
         let (socket, addr) = reserve_port(listen).await.map_err(failed)?;
         self.listener.close(self.listen).await;
-        self.listener = ProxyListener::Closed {
-            reserved: Some(socket),
-        };
+        self.listener = ProxyListener::Closed { reserved: Some(socket) };
         self.listen = addr;
         Ok(())
     }
@@ -396,10 +338,7 @@ impl ProxyEntry {
         self.toxics
             .iter()
             .position(|installed| installed.toxic.name == toxic)
-            .ok_or_else(|| ProxyError::ToxicNotFound {
-                proxy: self.name.clone(),
-                toxic: toxic.to_owned(),
-            })
+            .ok_or_else(|| ProxyError::ToxicNotFound { proxy: self.name.clone(), toxic: toxic.to_owned() })
     }
 
     fn next_id(&mut self) -> u64 {
@@ -411,10 +350,7 @@ impl ProxyEntry {
     async fn publish_toxics(&mut self) {
         let (in_use, users) = mpsc::channel(1);
         let mut previous_users = std::mem::replace(&mut self.users, users);
-        drop(self.changes.send_replace(Arc::new(ToxicSet {
-            toxics: self.toxics.clone(),
-            in_use,
-        })));
+        drop(self.changes.send_replace(Arc::new(ToxicSet { toxics: self.toxics.clone(), in_use })));
         // Nothing is ever sent: this returns when the last connection drops the old version.
         let _ = previous_users.recv().await;
     }

@@ -63,10 +63,7 @@ where
         }
         Ok(mut callee) => {
             // If this fails, the socket is closed and the copy fails as well.
-            let _ = caller
-                .borrow()
-                .set_nodelay(true)
-                .and(callee.borrow().set_nodelay(true));
+            let _ = caller.borrow().set_nodelay(true).and(callee.borrow().set_nodelay(true));
             let is_clean = copy_bidirectional(&mut caller, &mut callee).await.is_ok();
             if !is_clean {
                 let _ = callee.borrow().set_zero_linger();

@@ -25,9 +25,8 @@ impl ConnectionSeed {
                 .chain(installed.revision.to_le_bytes()),
         );
         let mut seed = [0; 32];
-        for (word, bytes) in [self.seed, self.proxy, self.connection, toxic]
-            .into_iter()
-            .zip(seed.chunks_exact_mut(8))
+        for (word, bytes) in
+            [self.seed, self.proxy, self.connection, toxic].into_iter().zip(seed.chunks_exact_mut(8))
         {
             bytes.copy_from_slice(&word.to_le_bytes());
         }
@@ -37,7 +36,7 @@ impl ConnectionSeed {
 
 /// The Fowler–Noll–Vo hash, which turns a name into part of a seed. It is the same on every platform.
 pub(super) fn fnv1a(bytes: impl IntoIterator<Item = u8>) -> u64 {
-    bytes.into_iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    })
+    bytes
+        .into_iter()
+        .fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
 }

@@ -49,10 +49,7 @@ impl Endpoints {
 
     pub(crate) async fn end_of_silence(self) {
         // The sender is static, so the channel stays open.
-        let _ = SILENT
-            .subscribe()
-            .wait_for(|silent| !silent.contains_key(&self))
-            .await;
+        let _ = SILENT.subscribe().wait_for(|silent| !silent.contains_key(&self)).await;
     }
 }
 

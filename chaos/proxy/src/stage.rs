@@ -150,9 +150,7 @@ impl StepContext<'_> {
 
     fn record_wait(&mut self, arrived_at: Instant, bytes: usize) {
         let waited = self.now.saturating_duration_since(arrived_at).as_micros() as u64;
-        *self.waited_byte_us = self
-            .waited_byte_us
-            .wrapping_add(waited.wrapping_mul(bytes as u64));
+        *self.waited_byte_us = self.waited_byte_us.wrapping_add(waited.wrapping_mul(bytes as u64));
     }
 
     fn drop_all(&mut self) -> bool {
@@ -178,17 +176,11 @@ impl StepContext<'_> {
             self.inbox.pop_front();
         }
         self.record_wait(arrived_at, part.len());
-        self.outbox.push_back(Item {
-            arrived_at: self.now,
-            payload: Payload::Data(part),
-        });
+        self.outbox.push_back(Item { arrived_at: self.now, payload: Payload::Data(part) });
     }
 
     fn end(&mut self, end: StreamEnd) {
-        self.outbox.push_back(Item {
-            arrived_at: self.now,
-            payload: Payload::End(end),
-        });
+        self.outbox.push_back(Item { arrived_at: self.now, payload: Payload::End(end) });
     }
 }
 
@@ -196,18 +188,8 @@ impl Stage {
     pub(super) fn new(installed: Arc<InstalledToxic>, seed: &ConnectionSeed, now: Instant) -> Self {
         let mut rng = seed.rng(&installed);
         let is_affected = rng.random::<f32>() < installed.toxic.toxicity;
-        let state = if is_affected {
-            initial_state(&installed, now)
-        } else {
-            StageState::Pass
-        };
-        Self {
-            installed,
-            state,
-            rng,
-            attached_at: now,
-            ended: false,
-        }
+        let state = if is_affected { initial_state(&installed, now) } else { StageState::Pass };
+        Self { installed, state, rng, attached_at: now, ended: false }
     }
 
     pub(super) fn is_pass(&self) -> bool {
@@ -233,19 +215,14 @@ impl Stage {
         let context = &mut context;
         match self.installed.toxic.kind {
             _ if matches!(self.state, StageState::Pass) => step_pass(context),
-            ToxicKind::Latency {
-                latency_ms,
-                jitter_ms,
-            } => self.step_latency(context, latency_ms, jitter_ms),
+            ToxicKind::Latency { latency_ms, jitter_ms } => self.step_latency(context, latency_ms, jitter_ms),
             ToxicKind::Bandwidth { rate_kb_per_s } => self.step_bandwidth(context, rate_kb_per_s),
             ToxicKind::SlowClose { delay_ms } => self.step_slow_close(context, delay_ms),
             ToxicKind::Timeout { timeout_ms } => self.step_timeout(context, timeout_ms),
             ToxicKind::ResetPeer { timeout_ms } => self.step_reset_peer(context, timeout_ms),
-            ToxicKind::Slicer {
-                average_size_bytes,
-                size_variation_bytes,
-                delay_us,
-            } => self.step_slicer(context, average_size_bytes, size_variation_bytes, delay_us),
+            ToxicKind::Slicer { average_size_bytes, size_variation_bytes, delay_us } => {
+                self.step_slicer(context, average_size_bytes, size_variation_bytes, delay_us)
+            }
             ToxicKind::LimitData { bytes } => self.step_limit_data(context, bytes),
         }
     }
@@ -286,10 +263,7 @@ impl Stage {
             StageState::LimitData { passed_bytes } => Some(passed_bytes),
             _ => None,
         };
-        *self = Self {
-            ended: self.ended,
-            ..Self::new(installed, seed, context.now)
-        };
+        *self = Self { ended: self.ended, ..Self::new(installed, seed, context.now) };
         if let (StageState::LimitData { passed_bytes }, Some(passed)) = (&mut self.state, passed) {
             *passed_bytes = passed;
         }
@@ -491,10 +465,7 @@ fn initial_state(installed: &InstalledToxic, now: Instant) -> StageState {
         ToxicKind::SlowClose { .. } => StageState::SlowClose { due: None },
         ToxicKind::Timeout { .. } => StageState::Timeout,
         ToxicKind::ResetPeer { .. } => StageState::ResetPeer { due: None },
-        ToxicKind::Slicer { .. } => StageState::Slicer {
-            pieces: VecDeque::new(),
-            not_before: now,
-        },
+        ToxicKind::Slicer { .. } => StageState::Slicer { pieces: VecDeque::new(), not_before: now },
         ToxicKind::LimitData { .. } => StageState::LimitData { passed_bytes: 0 },
     }
 }
@@ -528,11 +499,7 @@ fn split_chunk(rng: &mut ChaCha8Rng, len: usize, average: u64, variation: u64, p
         return;
     }
     let spread = variation.min(len as u64) as i64;
-    let offset = if spread > 0 {
-        rng.random_range(-spread..=spread)
-    } else {
-        0
-    };
+    let offset = if spread > 0 { rng.random_range(-spread..=spread) } else { 0 };
     let first_len = (len as i64 / 2 + offset).clamp(1, len as i64 - 1) as usize;
     split_chunk(rng, first_len, average, variation, pieces);
     split_chunk(rng, len - first_len, average, variation, pieces);

@@ -46,9 +46,7 @@ impl FromStr for Stream {
         Self::BOTH
             .into_iter()
             .find(|stream| stream.as_str().eq_ignore_ascii_case(text))
-            .ok_or_else(|| ProxyError::UnknownStream {
-                given: text.to_owned(),
-            })
+            .ok_or_else(|| ProxyError::UnknownStream { given: text.to_owned() })
     }
 }
 
@@ -116,19 +114,12 @@ impl ToxicKind {
     #[doc(hidden)]
     pub fn with_zero_attributes(type_name: &str) -> Option<Self> {
         Some(match type_name {
-            "latency" => Self::Latency {
-                latency_ms: 0,
-                jitter_ms: 0,
-            },
+            "latency" => Self::Latency { latency_ms: 0, jitter_ms: 0 },
             "bandwidth" => Self::Bandwidth { rate_kb_per_s: 0 },
             "slow_close" => Self::SlowClose { delay_ms: 0 },
             "timeout" => Self::Timeout { timeout_ms: 0 },
             "reset_peer" => Self::ResetPeer { timeout_ms: 0 },
-            "slicer" => Self::Slicer {
-                average_size_bytes: 0,
-                size_variation_bytes: 0,
-                delay_us: 0,
-            },
+            "slicer" => Self::Slicer { average_size_bytes: 0, size_variation_bytes: 0, delay_us: 0 },
             "limit_data" => Self::LimitData { bytes: 0 },
             _ => return None,
         })
@@ -137,28 +128,18 @@ impl ToxicKind {
     /// The attributes with their wire names.
     pub fn attributes(&self) -> Vec<(&'static str, u64)> {
         let mut copy = *self;
-        copy.attributes_mut()
-            .into_iter()
-            .map(|(name, value)| (name, *value))
-            .collect()
+        copy.attributes_mut().into_iter().map(|(name, value)| (name, *value)).collect()
     }
 
     /// The table of wire names, used for parsing, serializing and comparing.
     #[doc(hidden)]
     pub fn attributes_mut(&mut self) -> Vec<(&'static str, &mut u64)> {
         match self {
-            Self::Latency {
-                latency_ms,
-                jitter_ms,
-            } => vec![("latency", latency_ms), ("jitter", jitter_ms)],
+            Self::Latency { latency_ms, jitter_ms } => vec![("latency", latency_ms), ("jitter", jitter_ms)],
             Self::Bandwidth { rate_kb_per_s } => vec![("rate", rate_kb_per_s)],
             Self::SlowClose { delay_ms } => vec![("delay", delay_ms)],
             Self::Timeout { timeout_ms } | Self::ResetPeer { timeout_ms } => vec![("timeout", timeout_ms)],
-            Self::Slicer {
-                average_size_bytes,
-                size_variation_bytes,
-                delay_us,
-            } => vec![
+            Self::Slicer { average_size_bytes, size_variation_bytes, delay_us } => vec![
                 ("average_size", average_size_bytes),
                 ("size_variation", size_variation_bytes),
                 ("delay", delay_us),
@@ -189,13 +170,7 @@ pub struct Toxic {
 impl Toxic {
     /// A toxic that affects all connections, with Toxiproxy's default name `<type>_<stream>`.
     pub fn new(stream: Stream, kind: ToxicKind) -> Self {
-        Self {
-            name: default_name(kind.type_name(), stream),
-            stream,
-            toxicity: 1.0,
-            kind,
-            budget: None,
-        }
+        Self { name: default_name(kind.type_name(), stream), stream, toxicity: 1.0, kind, budget: None }
     }
 
     /// Sets the name.
@@ -268,15 +243,7 @@ mod tests {
 
     #[test]
     fn every_type_round_trips_by_name() {
-        for name in [
-            "latency",
-            "bandwidth",
-            "slow_close",
-            "timeout",
-            "reset_peer",
-            "slicer",
-            "limit_data",
-        ] {
+        for name in ["latency", "bandwidth", "slow_close", "timeout", "reset_peer", "slicer", "limit_data"] {
             assert_eq!(ToxicKind::with_zero_attributes(name).unwrap().type_name(), name);
         }
         assert_eq!(ToxicKind::with_zero_attributes("packet_loss"), None);
@@ -284,15 +251,8 @@ mod tests {
 
     #[test]
     fn attributes_carry_the_wire_names() {
-        let kind = ToxicKind::Slicer {
-            average_size_bytes: 1,
-            size_variation_bytes: 2,
-            delay_us: 3,
-        };
-        assert_eq!(
-            kind.attributes(),
-            [("average_size", 1), ("size_variation", 2), ("delay", 3)]
-        );
+        let kind = ToxicKind::Slicer { average_size_bytes: 1, size_variation_bytes: 2, delay_us: 3 };
+        assert_eq!(kind.attributes(), [("average_size", 1), ("size_variation", 2), ("delay", 3)]);
     }
 
     #[test]

@@ -77,10 +77,7 @@ impl Traffic {
         match symptom {
             Symptom::Dropped => evidence_of(
                 dropped_bytes > 0,
-                format!(
-                    "{} of cluster traffic dropped {on_links}",
-                    count(dropped_bytes, "byte")
-                ),
+                format!("{} of cluster traffic dropped {on_links}", count(dropped_bytes, "byte")),
             ),
             Symptom::Held => evidence_of(
                 held_bytes > 0,
@@ -111,10 +108,9 @@ impl Traffic {
                     neutral_evidence(what)
                 }
             }
-            Symptom::ClosesLate(_) if closed_late > 0 => evidence_of(
-                true,
-                format!("{} ended late {on_links}", count(closed_late, "connection")),
-            ),
+            Symptom::ClosesLate(_) if closed_late > 0 => {
+                evidence_of(true, format!("{} ended late {on_links}", count(closed_late, "connection")))
+            }
             Symptom::Delayed { .. } | Symptom::ClosesLate(_) => {
                 let what = format!(
                     "{} of cluster traffic passed {}",
@@ -145,10 +141,7 @@ mod tests {
         let late = Symptom::ClosesLate(Duration::from_millis(10));
         for symptom in [Symptom::Dropped, Symptom::Held, Symptom::Reset, delayed, late] {
             let evidence = Traffic::default().evidence(symptom, 2);
-            assert!(
-                !evidence.effective && !evidence.neutral,
-                "{symptom:?}: {evidence:?}"
-            );
+            assert!(!evidence.effective && !evidence.neutral, "{symptom:?}: {evidence:?}");
         }
         let evidence = Traffic::default().evidence(Symptom::Refused, 2);
         assert!(!evidence.effective && evidence.neutral, "{evidence:?}");
@@ -161,11 +154,7 @@ mod tests {
             least: Duration::from_millis(10),
             average: Duration::from_millis(5),
         };
-        let traffic = |waited_byte_us| Traffic {
-            forwarded_bytes: 100,
-            waited_byte_us,
-            ..Traffic::default()
-        };
+        let traffic = |waited_byte_us| Traffic { forwarded_bytes: 100, waited_byte_us, ..Traffic::default() };
         assert!(traffic(500_000).evidence(symptom, 1).effective);
         assert!(traffic(499_999).evidence(symptom, 1).neutral);
     }

@@ -101,9 +101,7 @@ impl HostService for Service {
         })?;
         let (outgoing, segments) = mpsc::channel(SEGMENTS_QUEUED_MAX);
         tokio::spawn(carry(socket, outgoing, incoming));
-        Ok(Response::new(Box::pin(
-            ReceiverStream::new(segments).map(Ok::<_, Status>),
-        )))
+        Ok(Response::new(Box::pin(ReceiverStream::new(segments).map(Ok::<_, Status>))))
     }
 
     async fn fetch(&self, request: Request<FetchRequest>) -> Result<Response<FileParts>, Status> {
@@ -117,10 +115,7 @@ pub async fn forward(caller: TcpStream, port: u16, mut client: HostServiceClient
         return;
     }
     let (sender, segments) = mpsc::channel(SEGMENTS_QUEUED_MAX);
-    let first = Segment {
-        port: port.into(),
-        ..Segment::default()
-    };
+    let first = Segment { port: port.into(), ..Segment::default() };
     // The queue is empty and its other end exists.
     let _ = sender.try_send(first);
     match client.tunnel(ReceiverStream::new(segments)).await {
@@ -172,10 +167,7 @@ async fn send(
             buffer.reserve(SEGMENT_BYTES_MAX);
         }
         let count = reader.read_buf(&mut buffer).await?;
-        let segment = Segment {
-            data: buffer.split().freeze(),
-            ..Segment::default()
-        };
+        let segment = Segment { data: buffer.split().freeze(), ..Segment::default() };
         outgoing.send(segment).await.map_err(|_| reset())?;
         if count == 0 {
             drop(done);

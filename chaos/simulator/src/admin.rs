@@ -77,8 +77,7 @@ impl Simulation {
         let request = |&node: &usize| {
             let member = self.world.member(node);
             self.world.notify(ObservedEvent::Snapshot(node));
-            self.world
-                .operate(async move |operator, _| operator.snapshot(&member).await)
+            self.world.operate(async move |operator, _| operator.snapshot(&member).await)
         };
         AdminRequests(nodes.iter().map(request).collect())
     }
@@ -96,44 +95,21 @@ impl Simulation {
     pub fn add_member(&mut self, number: usize) {
         let world = &mut self.world;
         let name = format!("n{}", world.machines.len() + 1);
-        let config = NodeConfig {
-            voters: 0,
-            ..world.machines[0].config.clone()
-        };
+        let config = NodeConfig { voters: 0, ..world.machines[0].config.clone() };
         let node = world.add_machine(&name, &config);
         let (address, may_leave) = (world.machines[node].address(), Rc::new(Cell::new(false)));
         let flag = Rc::clone(&may_leave);
-        let leave = poll_fn(move |_| {
-            if flag.get() {
-                Poll::Ready(())
-            } else {
-                Poll::Pending
-            }
-        });
+        let leave = poll_fn(move |_| if flag.get() { Poll::Ready(()) } else { Poll::Pending });
         let task = world.operate(async move |operator, desk| {
-            operator
-                .host(&name, address, leave, || desk.note_change(node))
-                .await
+            operator.host(&name, address, leave, || desk.note_change(node)).await
         });
-        self.faults.joining_nodes.insert(
-            number,
-            JoiningNode {
-                node,
-                may_leave,
-                task,
-            },
-        );
+        self.faults.joining_nodes.insert(number, JoiningNode { node, may_leave, task });
     }
 
     /// Removes the node that [`add_member`](Self::add_member) has added. Returns false while the removal is still in progress. A node that
     /// could not be removed keeps running, because the cluster counts its vote.
     pub fn remove_member(&mut self, number: usize, evidence: &mut Vec<Evidence>) -> bool {
-        let Some(JoiningNode {
-            node,
-            may_leave,
-            task,
-        }) = self.faults.joining_nodes.get(&number)
-        else {
+        let Some(JoiningNode { node, may_leave, task }) = self.faults.joining_nodes.get(&number) else {
             return true;
         };
         if !may_leave.replace(true) {

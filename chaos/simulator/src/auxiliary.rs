@@ -84,10 +84,7 @@ impl Auxiliary {
     /// The calls and streams at this node.
     pub(super) fn waiting_for(&self, node: usize) -> Vec<Ticket> {
         let calls = self.clients.iter().filter_map(|client| client.call.as_ref());
-        calls
-            .filter(|call| call.node == node)
-            .map(|call| call.ticket)
-            .collect()
+        calls.filter(|call| call.node == node).map(|call| call.ticket).collect()
     }
 
     /// Whether a client still waits for this call.
@@ -106,21 +103,13 @@ impl Auxiliary {
 
     fn has_active_session(&self) -> bool {
         let is_active = |client: &Client| matches!(client.state, State::Calling | State::Waiting);
-        self.clients
-            .iter()
-            .any(|client| client.rules.is_session() && is_active(client))
+        self.clients.iter().any(|client| client.rules.is_session() && is_active(client))
     }
 }
 
 impl Client {
     fn new(rules: AuxiliaryClient) -> Client {
-        Client {
-            rules,
-            state: State::Waiting,
-            deadline: 0,
-            timer: Timer::default(),
-            call: None,
-        }
+        Client { rules, state: State::Waiting, deadline: 0, timer: Timer::default(), call: None }
     }
 
     fn next_unread(&mut self) -> StepResult {
@@ -174,17 +163,9 @@ impl World {
             Ok(Response::Scan(page)) => page.encoded_len(),
             _ => MESSAGE_OVERHEAD_BYTES,
         };
-        let (wire, arrival) = (
-            self.network.find(None, node),
-            SimEvent::AuxiliaryResponse { ticket, node },
-        );
-        let arrives = self.transmit(
-            ticket,
-            wire,
-            Stream::Downstream,
-            bytes + MESSAGE_OVERHEAD_BYTES,
-            arrival,
-        );
+        let (wire, arrival) = (self.network.find(None, node), SimEvent::AuxiliaryResponse { ticket, node });
+        let arrives =
+            self.transmit(ticket, wire, Stream::Downstream, bytes + MESSAGE_OVERHEAD_BYTES, arrival);
         if let Some(call) = self.auxiliary.call(ticket) {
             call.is_broken = !arrives;
             call.in_transit.extend(arrives.then_some(result));
@@ -214,9 +195,7 @@ impl World {
     /// Gives a client one result, records what it has seen, and begins its next step.
     fn advance(&mut self, number: usize, result: StepResult) {
         let (time, auxiliary) = (self.load_time(), &mut self.auxiliary);
-        let step = auxiliary.clients[number]
-            .rules
-            .step(result, time, &mut auxiliary.reports);
+        let step = auxiliary.clients[number].rules.step(result, time, &mut auxiliary.reports);
         for report in auxiliary.reports.drain(..) {
             match report {
                 Report::Event(event) => self.clients.record(event, time),
@@ -246,8 +225,7 @@ impl World {
     fn set_timer(&mut self, number: usize) {
         let client = &mut self.auxiliary.clients[number];
         if client.timer.set(client.deadline) {
-            self.queue
-                .schedule(client.deadline, SimEvent::AuxiliaryTimer(number));
+            self.queue.schedule(client.deadline, SimEvent::AuxiliaryTimer(number));
         }
     }
 
@@ -263,21 +241,14 @@ impl World {
     fn begin_call(&mut self, number: usize, node: usize, request: auxiliary::Request, timeout: Duration) {
         self.auxiliary.calls = self.auxiliary.calls.wrapping_add(1);
         let ticket = Ticket::from(self.auxiliary.calls) << 32 | AUXILIARY | number as Ticket;
-        self.auxiliary.clients[number].call = Some(Call {
-            ticket,
-            node,
-            in_transit: VecDeque::new(),
-            unread: 0,
-            is_broken: false,
-        });
+        self.auxiliary.clients[number].call =
+            Some(Call { ticket, node, in_transit: VecDeque::new(), unread: 0, is_broken: false });
         self.send_request(ticket, node, Request::Client(request), timeout);
     }
 
     /// Lets the sessions complete their current operations within `timeout`, and stops them.
     pub(super) fn finish_sessions(&mut self, timeout: Nanos) {
-        self.auxiliary
-            .sessions()
-            .for_each(|session| session.rules.stop_writing());
+        self.auxiliary.sessions().for_each(|session| session.rules.stop_writing());
         self.wait_for_sessions(timeout);
     }
 
@@ -295,11 +266,7 @@ impl World {
 
     fn wait_for_sessions(&mut self, timeout: Nanos) {
         self.run_while(timeout, |world| world.auxiliary.has_active_session());
-        for session in self
-            .auxiliary
-            .sessions()
-            .filter(|session| session.state != State::Done)
-        {
+        for session in self.auxiliary.sessions().filter(|session| session.state != State::Done) {
             (session.state, session.call) = (State::Abandoned, None);
         }
     }
@@ -312,20 +279,15 @@ impl World {
         clients.truncate(number);
         clients.push(Client::new(rules));
         self.take_step(number, None);
-        self.run_while(Nanos::MAX, |world| {
-            world.auxiliary.clients[number].state != State::Done
-        });
+        self.run_while(Nanos::MAX, |world| world.auxiliary.clients[number].state != State::Done);
         self.auxiliary.clients[number].rules.take_result()
     }
 
     /// Runs until every watch has received everything up to `index`, or `timeout` is over.
     pub(super) fn wait_for_watches(&mut self, index: Index, timeout: Nanos) {
         self.run_while(timeout, |world| {
-            let mut received = world
-                .auxiliary
-                .clients
-                .iter()
-                .filter_map(|client| client.rules.watched_up_to());
+            let mut received =
+                world.auxiliary.clients.iter().filter_map(|client| client.rules.watched_up_to());
             received.any(|received| received < index)
         });
     }

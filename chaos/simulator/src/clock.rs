@@ -16,11 +16,7 @@ pub(super) struct SimClock {
 
 impl Default for SimClock {
     fn default() -> SimClock {
-        SimClock {
-            adjusted_at: 0,
-            shown: CLOCK_START,
-            drift: 0.0,
-        }
+        SimClock { adjusted_at: 0, shown: CLOCK_START, drift: 0.0 }
     }
 }
 
@@ -32,11 +28,7 @@ impl SimClock {
 
     /// Makes the clock jump by `offset`, and sets its drift.
     pub(super) fn adjust(&mut self, now: Nanos, offset: i64, drift: f64) {
-        *self = SimClock {
-            shown: self.read(now) as i64 + offset,
-            adjusted_at: now,
-            drift,
-        };
+        *self = SimClock { shown: self.read(now) as i64 + offset, adjusted_at: now, drift };
     }
 
     /// Simulated time until `duration` has passed on this clock.

@@ -67,9 +67,8 @@ impl AddAssign for Coverage {
 
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let counts = self
-            .labeled()
-            .map(|(label, count)| format!("{label} {}", record::format::grouped(count)));
+        let counts =
+            self.labeled().map(|(label, count)| format!("{label} {}", record::format::grouped(count)));
         f.write_str(&counts.join(", "))
     }
 }

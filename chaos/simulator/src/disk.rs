@@ -82,10 +82,7 @@ pub(super) struct Image {
 
 impl SimDisk {
     pub(super) fn with_capacity(capacity_bytes: u64) -> SimDisk {
-        SimDisk(Arc::new(Mutex::new(DiskState {
-            capacity_bytes,
-            ..DiskState::default()
-        })))
+        SimDisk(Arc::new(Mutex::new(DiskState { capacity_bytes, ..DiskState::default() })))
     }
 
     /// Whether a run can fill the disk.
@@ -112,9 +109,7 @@ impl SimDisk {
         let state = self.state();
         let files = state.names.files.iter();
         Image {
-            files: files
-                .map(|(path, file)| (path.clone(), state.files[*file].bytes.clone()))
-                .collect(),
+            files: files.map(|(path, file)| (path.clone(), state.files[*file].bytes.clone())).collect(),
             committed: state.committed.cached,
         }
     }
@@ -127,10 +122,7 @@ impl SimDisk {
         for (path, bytes) in image.files {
             let file = state.files.len();
             state.names.files.insert(path, file);
-            state.files.push(File {
-                unsynced: Unsynced::fully_synced(bytes.len() as u64),
-                bytes,
-            });
+            state.files.push(File { unsynced: Unsynced::fully_synced(bytes.len() as u64), bytes });
         }
     }
 
@@ -197,9 +189,7 @@ impl SimDisk {
             std::fs::write(copy, &state.files[*file].bytes)?;
         }
         let committed = state.committed.cached;
-        committed.map_or(Ok(()), |record| {
-            std::fs::write(dir.join(COMMITTED_FILE), record.text())
-        })
+        committed.map_or(Ok(()), |record| std::fs::write(dir.join(COMMITTED_FILE), record.text()))
     }
 
     /// Damages a synced part of the log in this directory.
@@ -269,11 +259,7 @@ impl DiskState {
     }
 
     fn free_bytes(&self) -> u64 {
-        let lengths = self
-            .names
-            .files
-            .values()
-            .map(|file| self.files[*file].bytes.len() as u64);
+        let lengths = self.names.files.values().map(|file| self.files[*file].bytes.len() as u64);
         self.capacity_bytes.saturating_sub(lengths.sum())
     }
 
@@ -295,9 +281,7 @@ impl Disk for SimDisk {
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
         let state = self.state();
         let inside = state.names.files.keys().filter(|path| path.parent() == Some(dir));
-        Ok(inside
-            .filter_map(|path| Some(path.file_name()?.to_str()?.to_owned()))
-            .collect())
+        Ok(inside.filter_map(|path| Some(path.file_name()?.to_str()?.to_owned())).collect())
     }
 
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
@@ -308,10 +292,7 @@ impl Disk for SimDisk {
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let mut state = self.state();
         let bytes = state.spare_buffers.pop().unwrap_or_default();
-        state.files.push(File {
-            bytes,
-            ..File::default()
-        });
+        state.files.push(File { bytes, ..File::default() });
         let file = state.files.len() - 1;
         state.names.change([(path, Some(file))]);
         Ok(self.handle(file))
@@ -351,9 +332,7 @@ impl Volume for SimDisk {
 
     fn reserved_bytes(&self, path: &Path) -> u64 {
         let state = self.state();
-        state
-            .find(path)
-            .map_or(0, |file| state.files[file].bytes.len() as u64)
+        state.find(path).map_or(0, |file| state.files[file].bytes.len() as u64)
     }
 }
 
@@ -385,11 +364,7 @@ struct SimFile {
 
 impl SimDisk {
     fn handle(&self, file: usize) -> Box<dyn DiskFile> {
-        Box::new(SimFile {
-            disk: self.clone(),
-            file,
-            has_failed: AtomicBool::new(false),
-        })
+        Box::new(SimFile { disk: self.clone(), file, has_failed: AtomicBool::new(false) })
     }
 }
 
@@ -428,9 +403,7 @@ impl DiskFile for SimFile {
             // A kernel drops pages that it cannot write. Without power it does nothing more.
             Err(_) if !powered_off => {
                 let holds = |at: u64, old: &[u8]| file.bytes[at as usize..].starts_with(old);
-                let lost = file
-                    .unsynced
-                    .lose_writes(holds, &mut Survival::default(), &mut Loss::default());
+                let lost = file.unsynced.lose_writes(holds, &mut Survival::default(), &mut Loss::default());
                 file.restore(&lost);
                 self.has_failed.store(true, Relaxed);
             }
@@ -501,8 +474,7 @@ mod tests {
         let file = written(&disk);
         file.write_all_at(&[2; 4096], 1024).unwrap();
         disk.create(Path::new("dir/new.x")).unwrap();
-        disk.rename(Path::new("dir/file.x"), Path::new("dir/other.x"))
-            .unwrap();
+        disk.rename(Path::new("dir/file.x"), Path::new("dir/other.x")).unwrap();
         let loss = disk.lose_power(0.0, &mut rng);
         assert_eq!((loss.bytes, loss.bytes_survived, loss.files), (4096, 0, 1));
         assert_eq!(loss.names, 2, "one file was created, and one renamed");
@@ -515,11 +487,7 @@ mod tests {
         let disk = SimDisk::default();
         let file = written(&disk);
         file.write_all_at(&[2; 100], 0).unwrap();
-        disk.set_faults(DiskFaults {
-            io_errors: true,
-            full: true,
-            ..DiskFaults::default()
-        });
+        disk.set_faults(DiskFaults { io_errors: true, full: true, ..DiskFaults::default() });
         assert!(file.sync_data().is_err() && file.allocate(9999).is_err());
         file.sync_data().expect("the error is reported once");
         assert_eq!(read(&disk), [1; 2048]);

@@ -27,10 +27,7 @@ impl DurableState {
     pub(super) fn recovered(core: &Core) -> DurableState {
         let last = core.last().index;
         DurableState {
-            hard_state: HardState {
-                term: core.term(),
-                vote: core.vote(),
-            },
+            hard_state: HardState { term: core.term(), vote: core.vote() },
             runs: [core.base()].into_iter().chain(core.term_runs()).collect(),
             last,
             highest: last,
@@ -70,10 +67,7 @@ impl DurableState {
     }
 
     pub(super) fn end(&self) -> Position {
-        Position {
-            term: self.term_at(self.last).unwrap_or_default(),
-            index: self.last,
-        }
+        Position { term: self.term_at(self.last).unwrap_or_default(), index: self.last }
     }
 
     /// The term at `index`, unless only a snapshot has it.
@@ -99,21 +93,14 @@ impl DurableState {
     pub(super) fn missing_in(&self, found: &DurableState) -> Option<String> {
         let (before, now) = (self.hard_state, found.hard_state);
         if now.term < before.term {
-            return Some(format!(
-                "it was in term {}, and is in term {} now",
-                before.term, now.term
-            ));
+            return Some(format!("it was in term {}, and is in term {} now", before.term, now.term));
         }
         if now.term == before.term && before.vote.is_some() && now.vote != before.vote {
             return Some(format!("its vote in term {}", before.term));
         }
-        let certain = self
-            .maybe_truncated_from
-            .map_or(self.last, |from| self.last.min(from.saturating_sub(1)));
-        let end = Position {
-            term: self.term_at(certain)?,
-            index: certain,
-        };
+        let certain =
+            self.maybe_truncated_from.map_or(self.last, |from| self.last.min(from.saturating_sub(1)));
+        let end = Position { term: self.term_at(certain)?, index: certain };
         // A received snapshot of a later term is on disk before the request that discards the log, which conflicts with it.
         let is_replaced = found.runs.first().is_some_and(|base| base.term > self.end().term);
         (!found.holds(end) && !is_replaced).then(|| format!("entry {} of term {}", end.index, end.term))
@@ -135,11 +122,7 @@ impl DurableState {
 
     /// The end of the log as far as the disk alone can tell, even after damage.
     pub(super) fn knowable_end(&self) -> Position {
-        if self.is_restored {
-            self.end()
-        } else {
-            self.end().max(self.end_before_damage)
-        }
+        if self.is_restored { self.end() } else { self.end().max(self.end_before_damage) }
     }
 }
 
@@ -150,15 +133,9 @@ mod tests {
     use super::*;
 
     fn appended(terms: &[u64], from: Index) -> Io {
-        let entries = (from..).zip(terms).map(|(index, term)| Entry {
-            term: *term,
-            index,
-            ..Entry::default()
-        });
-        Io {
-            entries: entries.collect(),
-            ..Io::default()
-        }
+        let entries =
+            (from..).zip(terms).map(|(index, term)| Entry { term: *term, index, ..Entry::default() });
+        Io { entries: entries.collect(), ..Io::default() }
     }
 
     fn at(term: u64, index: Index) -> Position {
@@ -171,15 +148,9 @@ mod tests {
         durable.synced(&appended(&[1, 1, 2], 1));
         assert!(durable.holds(at(1, 2)) && durable.holds(at(2, 3)));
         assert!(!durable.holds(at(1, 3)) && !durable.holds(at(2, 4)));
-        durable.synced(&Io {
-            truncate_from: Some(3),
-            ..appended(&[4], 3)
-        });
+        durable.synced(&Io { truncate_from: Some(3), ..appended(&[4], 3) });
         assert!(durable.holds(at(4, 3)) && !durable.holds(at(2, 3)) && durable.reached(3));
-        durable.synced(&Io {
-            reset: Some(at(5, 9)),
-            ..Io::default()
-        });
+        durable.synced(&Io { reset: Some(at(5, 9)), ..Io::default() });
         assert!(durable.holds(at(4, 3)) && durable.holds(at(5, 9)) && !durable.holds(at(5, 10)));
     }
 
@@ -192,18 +163,11 @@ mod tests {
         assert_eq!(before.missing_in(&after).as_deref(), Some("entry 3 of term 2"));
         before.process_ended([&appended(&[], 1)].into_iter());
         assert!(before.missing_in(&after).is_some());
-        let truncation = Io {
-            truncate_from: Some(3),
-            ..Io::default()
-        };
+        let truncation = Io { truncate_from: Some(3), ..Io::default() };
         before.process_ended([&truncation].into_iter());
         assert_eq!(before.missing_in(&after), None);
         before.hard_state.term = 7;
-        assert!(
-            before
-                .missing_in(&after)
-                .is_some_and(|what| what.contains("term 7"))
-        );
+        assert!(before.missing_in(&after).is_some_and(|what| what.contains("term 7")));
     }
 
     #[test]
@@ -212,10 +176,7 @@ mod tests {
         before.synced(&appended(&[1, 2, 2], 1));
         let missing_after = |snapshot| {
             let mut after = DurableState::default();
-            after.synced(&Io {
-                reset: Some(snapshot),
-                ..Io::default()
-            });
+            after.synced(&Io { reset: Some(snapshot), ..Io::default() });
             before.missing_in(&after)
         };
         assert_eq!(missing_after(at(3, 2)), None);

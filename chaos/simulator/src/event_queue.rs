@@ -147,10 +147,7 @@ mod tests {
             expected.push((time, number));
         }
         expected.sort_unstable();
-        assert_eq!(
-            Vec::from_iter(std::iter::from_fn(|| queue.pop_until(Nanos::MAX))),
-            expected
-        );
+        assert_eq!(Vec::from_iter(std::iter::from_fn(|| queue.pop_until(Nanos::MAX))), expected);
     }
 
     #[test]

@@ -115,10 +115,7 @@ impl Simulation {
         for &node in &down {
             let name = self.name(node);
             if self.world.machines[node].node.is_some() {
-                evidence.push(evidence_of(
-                    true,
-                    format!("{name} restarted at {}", self.address(node)),
-                ));
+                evidence.push(evidence_of(true, format!("{name} restarted at {}", self.address(node))));
             } else {
                 evidence.push(evidence_of(false, format!("{name} did not restart")));
             }
@@ -204,8 +201,7 @@ impl Simulation {
     /// Cuts the power, and returns what each node has lost. With `torn`, some unsynced sectors survive.
     pub fn cut_power(&mut self, torn: bool, nodes: &[usize]) -> Vec<Loss> {
         for &node in nodes {
-            self.world
-                .cut_power(node, if torn { SECTOR_SURVIVAL } else { 0.0 });
+            self.world.cut_power(node, if torn { SECTOR_SURVIVAL } else { 0.0 });
         }
         self.wait_for_end(nodes);
         let loss = |node: &usize| self.world.machines[*node].power_loss;
@@ -267,33 +263,25 @@ impl Simulation {
             let affected =
                 |calls: u64, noun: &str, how: &str| (calls > 0, format!("{} {how}", count(calls, noun)));
             let (took_effect, what) = match before.fault {
-                DiskFaults { io_errors: true, .. } => affected(
-                    now.syncs_failed - before.disk_stats.syncs_failed,
-                    "sync",
-                    "failed with EIO",
-                ),
-                DiskFaults { full: true, .. } => affected(
-                    now.out_of_space - before.disk_stats.out_of_space,
-                    "write",
-                    "failed with ENOSPC",
-                ),
+                DiskFaults { io_errors: true, .. } => {
+                    affected(now.syncs_failed - before.disk_stats.syncs_failed, "sync", "failed with EIO")
+                }
+                DiskFaults { full: true, .. } => {
+                    affected(now.out_of_space - before.disk_stats.out_of_space, "write", "failed with ENOSPC")
+                }
                 DiskFaults { stall: true, .. } => {
                     affected(machine.syncs_held - before.syncs_held, "sync", "stalled")
                 }
                 _ => {
                     let delay = Duration::from_nanos(machine.write_delay_total - before.write_delay_total);
-                    (
-                        !delay.is_zero(),
-                        format!("writes took {delay:.1?} longer in total"),
-                    )
+                    (!delay.is_zero(), format!("writes took {delay:.1?} longer in total"))
                 }
             };
             evidence.push(evidence_of(took_effect, format!("the disk of {name}: {what}")));
         }
         // A node that another fault has ended stays down until that one is healed.
-        let ended = disks
-            .iter()
-            .filter(|disk| disk.fault.io_errors && self.world.machines[disk.node].ended_by_disk);
+        let ended =
+            disks.iter().filter(|disk| disk.fault.io_errors && self.world.machines[disk.node].ended_by_disk);
         let ended: Vec<usize> = ended.map(|disk| disk.node).collect();
         self.restart(&ended, evidence);
     }
@@ -324,10 +312,7 @@ impl Simulation {
     pub fn copy_data(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
         for &node in nodes {
             self.world.back_up(node);
-            evidence.push(neutral_evidence(format!(
-                "the data of {} was copied",
-                self.name(node)
-            )));
+            evidence.push(neutral_evidence(format!("the data of {} was copied", self.name(node))));
         }
     }
 

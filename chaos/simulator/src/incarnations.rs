@@ -85,9 +85,7 @@ impl World {
             return;
         }
         for number in 0..self.machines.len() {
-            self.with(number, |node, actions| {
-                node.propose_new_addresses(&moved, actions)
-            });
+            self.with(number, |node, actions| node.propose_new_addresses(&moved, actions));
         }
     }
 }

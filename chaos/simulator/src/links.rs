@@ -53,11 +53,7 @@ impl World {
             let what = format!("on {}, {what}", self.network.wires[wire].link.name);
             // With several faults on a link, the result may be the effect of another one.
             let is_unsure = !shows && self.network.has_other_fault(wire, number);
-            evidence.push(if is_unsure {
-                neutral_evidence(what)
-            } else {
-                evidence_of(shows, what)
-            });
+            evidence.push(if is_unsure { neutral_evidence(what) } else { evidence_of(shows, what) });
         }
     }
 
@@ -75,11 +71,7 @@ impl World {
             let delivery = send(stream, bytes);
             (
                 expected(delivery),
-                format!(
-                    "a probe of {} {}",
-                    record::format::plural(bytes, "byte"),
-                    outcome(delivery)
-                ),
+                format!("a probe of {} {}", record::format::plural(bytes, "byte"), outcome(delivery)),
             )
         };
         match symptom {
@@ -141,11 +133,7 @@ impl World {
             Symptom::ClosesLate(_) => true,
             _ => false,
         };
-        if is_unsure && !evidence.effective {
-            neutral_evidence(evidence.what)
-        } else {
-            evidence
-        }
+        if is_unsure && !evidence.effective { neutral_evidence(evidence.what) } else { evidence }
     }
 }
 

@@ -116,8 +116,7 @@ impl Machine {
         };
         let is_in_turn = self.node.as_ref().is_some_and(Node::is_in_turn);
         let position = if is_in_turn {
-            self.backlog
-                .partition_point(|earlier| rank(earlier) <= rank(&event))
+            self.backlog.partition_point(|earlier| rank(earlier) <= rank(&event))
         } else {
             self.backlog.len()
         };

@@ -41,10 +41,7 @@ impl MessageLog {
     }
 
     pub(super) fn into_messages(self) -> Messages {
-        Messages {
-            earlier: self.earlier,
-            messages: self.kept.into(),
-        }
+        Messages { earlier: self.earlier, messages: self.kept.into() }
     }
 }
 
@@ -53,10 +50,7 @@ fn describe(message: &Message) -> String {
         Message::VoteRequest(request) => {
             let kind = if request.pre_vote { "pre-vote" } else { "vote" };
             let last = request.last;
-            format!(
-                "{kind} request, t{}, last entry {}@t{}",
-                request.term, last.index, last.term
-            )
+            format!("{kind} request, t{}, last entry {}@t{}", request.term, last.index, last.term)
         }
         Message::VoteResponse(response) => {
             let kind = if response.pre_vote { "pre-vote" } else { "vote" };
@@ -75,10 +69,7 @@ fn describe(message: &Message) -> String {
         Message::AppendResponse(response) => match response.result {
             AppendResult::Matched(index) => format!("matched up to {index}, t{}", response.term),
             AppendResult::Rejected { rejected, hint } => {
-                format!(
-                    "mismatch at {rejected}, retry at {}, t{}",
-                    hint.index, response.term
-                )
+                format!("mismatch at {rejected}, retry at {}, t{}", hint.index, response.term)
             }
         },
         Message::Heartbeat(heartbeat) => {

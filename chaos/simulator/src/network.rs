@@ -41,11 +41,7 @@ impl NetworkProfile {
     pub(super) fn draw(rng: &mut ChaCha8Rng) -> NetworkProfile {
         let delay = 50 * MICROSECOND * 2u64.pow(rng.random_range(0..4));
         let mut sometimes = |max: f64| {
-            if rng.random_bool(0.25) {
-                max * rng.random::<f64>()
-            } else {
-                0.0
-            }
+            if rng.random_bool(0.25) { max * rng.random::<f64>() } else { 0.0 }
         };
         NetworkProfile {
             delay,
@@ -128,9 +124,7 @@ impl Wire {
     /// The faults that affect this link; some of them several times.
     fn faults(&self) -> impl Iterator<Item = usize> {
         let effects = self.directions.iter().flat_map(|direction| &direction.effects);
-        effects
-            .map(|(fault, _)| *fault)
-            .chain(self.refusing.iter().copied())
+        effects.map(|(fault, _)| *fault).chain(self.refusing.iter().copied())
     }
 }
 
@@ -146,21 +140,14 @@ pub(super) struct Network {
 
 impl Network {
     pub(super) fn new(profile: NetworkProfile) -> Network {
-        Network {
-            wires: Vec::new(),
-            profile,
-            traffic: BTreeMap::new(),
-            next_epoch: 1,
-        }
+        Network { wires: Vec::new(), profile, traffic: BTreeMap::new(), next_epoch: 1 }
     }
 
     /// Links the next machine with all others and with the clients.
     pub(super) fn add_node(&mut self, node: usize) {
         let others = self.wires.iter().filter(|wire| wire.link.from.is_none());
         let others: Vec<usize> = others.map(|wire| wire.link.to).collect();
-        let pairs = others
-            .into_iter()
-            .flat_map(|other| [(Some(node), other), (Some(other), node)]);
+        let pairs = others.into_iter().flat_map(|other| [(Some(node), other), (Some(other), node)]);
         for (from, to) in pairs.chain([(None, node)]).collect::<Vec<_>>() {
             let name = match from {
                 Some(from) => format!("n{}-n{}", from + 1, to + 1),
@@ -319,12 +306,7 @@ impl Network {
         rng: &ChaCha8Rng,
     ) -> Delivery {
         let mut network = self.clone();
-        network.profile = NetworkProfile {
-            lost: 0.0,
-            duplicated: 0.0,
-            reordered: 0.0,
-            ..self.profile
-        };
+        network.profile = NetworkProfile { lost: 0.0, duplicated: 0.0, reordered: 0.0, ..self.profile };
         network.connect(wire);
         network.send(wire, stream, bytes, 0, now, &mut rng.clone())
     }
@@ -351,9 +333,7 @@ impl Network {
             (Symptom::Held, _) => LinkEffect::Hold,
             (_, Some(toxic)) => LinkEffect::Toxic(toxic),
         };
-        wire.directions[usize::from(stream == Stream::Downstream)]
-            .effects
-            .push((fault, effect));
+        wire.directions[usize::from(stream == Stream::Downstream)].effects.push((fault, effect));
         false
     }
 
@@ -384,12 +364,9 @@ impl Network {
     /// Whether a fault still holds messages on a link.
     pub(super) fn holds_messages(&self, wire: usize) -> bool {
         let directions = &self.wires[wire].directions;
-        directions.iter().any(|direction| {
-            direction
-                .effects
-                .iter()
-                .any(|(_, effect)| *effect == LinkEffect::Hold)
-        })
+        directions
+            .iter()
+            .any(|direction| direction.effects.iter().any(|(_, effect)| *effect == LinkEffect::Hold))
     }
 }
 
@@ -406,21 +383,16 @@ enum Delay {
 /// The effect of a toxic on a message, as in the real proxies. `sent` counts the bytes of its connection, with this message.
 fn delay(toxic: ToxicKind, bytes: usize, sent: u64, rng: &mut ChaCha8Rng) -> Delay {
     match toxic {
-        ToxicKind::Latency {
-            latency_ms,
-            jitter_ms,
-        } => {
+        ToxicKind::Latency { latency_ms, jitter_ms } => {
             let (delay, jitter) = (latency_ms * MILLISECOND, jitter_ms * MILLISECOND);
             Delay::Latency(delay - jitter + rng.random_range(0..=2 * jitter))
         }
         ToxicKind::Bandwidth { rate_kb_per_s } => {
             Delay::Transmission(bytes as u64 * MILLISECOND / rate_kb_per_s.max(1))
         }
-        ToxicKind::Slicer {
-            average_size_bytes,
-            delay_us,
-            ..
-        } => Delay::Transmission(bytes as u64 / average_size_bytes.max(1) * delay_us * MICROSECOND),
+        ToxicKind::Slicer { average_size_bytes, delay_us, .. } => {
+            Delay::Transmission(bytes as u64 / average_size_bytes.max(1) * delay_us * MICROSECOND)
+        }
         ToxicKind::LimitData { bytes: limit } if sent <= limit => Delay::None,
         ToxicKind::ResetPeer { .. } | ToxicKind::LimitData { .. } | ToxicKind::Timeout { .. } => Delay::Cut,
         // Delays only the end of connections.
@@ -436,13 +408,8 @@ mod tests {
 
     #[test]
     fn slow_close_delays_the_end_of_connections_and_counts_all_but_probes() {
-        let profile = NetworkProfile {
-            delay: MILLISECOND,
-            jitter: 0,
-            lost: 0.0,
-            duplicated: 0.0,
-            reordered: 0.0,
-        };
+        let profile =
+            NetworkProfile { delay: MILLISECOND, jitter: 0, lost: 0.0, duplicated: 0.0, reordered: 0.0 };
         let mut network = Network::new(profile);
         network.add_node(0);
         network.add_node(1);

@@ -76,11 +76,7 @@ impl World {
 
     /// Notifies the observer of the new events of the history.
     pub(super) fn notify_history(&mut self) {
-        let events = self
-            .clients
-            .events
-            .get(self.observer.events_notified..)
-            .unwrap_or_default();
+        let events = self.clients.events.get(self.observer.events_notified..).unwrap_or_default();
         let Some(callback) = self.observer.callback.as_ref().filter(|_| !events.is_empty()) else {
             return;
         };

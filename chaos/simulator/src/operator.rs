@@ -115,13 +115,7 @@ impl Connections for Desk {
 
     fn sleep(&self, time: Duration) -> BoxFuture<'static, ()> {
         let (desk, end) = (self.clone(), self.set_timer(time));
-        Box::pin(poll_fn(move |_| {
-            if desk.now() >= end {
-                Poll::Ready(())
-            } else {
-                Poll::Pending
-            }
-        }))
+        Box::pin(poll_fn(move |_| if desk.now() >= end { Poll::Ready(()) } else { Poll::Pending }))
     }
 
     fn retry_pause(&self) -> Duration {
@@ -171,17 +165,12 @@ impl World {
     ) -> Task<T> {
         let task = Task(Rc::default());
         let result = Rc::downgrade(&task.0);
-        let mut work = Box::pin(work(
-            self.operations.operator.clone(),
-            self.operations.desk.clone(),
-        ));
+        let mut work = Box::pin(work(self.operations.operator.clone(), self.operations.desk.clone()));
         self.operations.tasks.push(Box::pin(poll_fn(move |context| {
             let Some(result) = result.upgrade() else {
                 return Poll::Ready(());
             };
-            work.as_mut()
-                .poll(context)
-                .map(|done| *result.borrow_mut() = Some(done))
+            work.as_mut().poll(context).map(|done| *result.borrow_mut() = Some(done))
         })));
         self.poll_operator();
         task
@@ -190,11 +179,7 @@ impl World {
     /// A node, as the operator is to know it.
     pub(super) fn member(&self, node: usize) -> Member {
         let machine = &self.machines[node];
-        Member {
-            node,
-            name: machine.name.clone(),
-            own_name: machine.config.name.to_string(),
-        }
+        Member { node, name: machine.name.clone(), own_name: machine.config.name.to_string() }
     }
 
     /// The result of a call has reached the operator.
@@ -221,10 +206,7 @@ impl World {
         for at in state.timers.drain(..) {
             self.queue.schedule(self.load_start + at, SimEvent::OperatorTimer);
         }
-        let (unsent, changed) = (
-            std::mem::take(&mut state.unsent),
-            std::mem::take(&mut state.changed),
-        );
+        let (unsent, changed) = (std::mem::take(&mut state.unsent), std::mem::take(&mut state.changed));
         drop(state);
         for (ticket, node, request, timeout) in unsent {
             self.send_request(ticket, node, Request::Operator(request), timeout);

@@ -65,10 +65,8 @@ impl Oracle {
     ) -> Result<(), CheckFailure> {
         let term = node.core().term();
         if durable.hard_state.term < term {
-            let sentence = format!(
-                "n{} leads term {term} before its vote for itself is synced",
-                process.0 + 1
-            );
+            let sentence =
+                format!("n{} leads term {term} before its vote for itself is synced", process.0 + 1);
             return Err((CheckName::DurablePromises, sentence));
         }
         if let Some(own) = node.core().vote() {
@@ -77,10 +75,7 @@ impl Oracle {
         let (leader, number) = (*self.leaders.entry(term).or_insert(process), process.0);
         if leader != process {
             let sentence = if leader.0 == number {
-                format!(
-                    "n{} leads term {term} again after a restart: it has forgotten its vote",
-                    number + 1
-                )
+                format!("n{} leads term {term} again after a restart: it has forgotten its vote", number + 1)
             } else {
                 format!("n{} and n{} both lead in term {term}", leader.0 + 1, number + 1)
             };
@@ -127,10 +122,8 @@ impl Oracle {
         if is_quorum(core, has_voted, all) {
             return Ok(());
         }
-        let sentence = format!(
-            "n{} leads term {term} without the votes of a majority in that term",
-            number + 1
-        );
+        let sentence =
+            format!("n{} leads term {term} without the votes of a majority in that term", number + 1);
         Err((CheckName::OneLeaderPerTerm, sentence))
     }
 
@@ -217,9 +210,7 @@ impl Oracle {
         let failure = |what: String| Err((CheckName::Membership, format!("n{} {what}", number + 1)));
         let (commit, last) = (core.commit(), core.last().index);
         if let Some((index, _)) = core.configuration().filter(|(index, _)| *index > last) {
-            return failure(format!(
-                "uses the configuration of entry {index}, but its log ends at {last}"
-            ));
+            return failure(format!("uses the configuration of entry {index}, but its log ends at {last}"));
         }
         // The last committed entries may not have been applied on any node yet.
         if commit > self.applied.len() as Index {
@@ -230,9 +221,7 @@ impl Oracle {
         if core.configuration_at(commit).map(|found| &**found) == expected {
             Ok(())
         } else {
-            failure(format!(
-                "uses another configuration at entry {commit} than the committed one"
-            ))
+            failure(format!("uses another configuration at entry {commit} than the committed one"))
         }
     }
 }
@@ -308,11 +297,7 @@ pub(super) fn check_commit(
             "while it leads another term, in which a majority is not enough (Raft paper, §5.4.2)",
         );
     }
-    if is_quorum(core, holds, all) {
-        Ok(())
-    } else {
-        failure("before a majority had synced it")
-    }
+    if is_quorum(core, holds, all) { Ok(()) } else { failure("before a majority had synced it") }
 }
 
 /// Whether the nodes that count are a majority of each set of voters that this node knows. `all` lists all nodes.

@@ -55,26 +55,12 @@ impl World {
             return;
         };
         let (bytes, class) = (message_bytes(&message), usize::from(message.is_append()));
-        let delivery = self
-            .network
-            .send(wire, stream, bytes, class, self.now, &mut self.rng);
+        let delivery = self.network.send(wire, stream, bytes, class, self.now, &mut self.rng);
         let number = self.message_log.as_mut().map_or(0, |message_log| {
             let (sender, receiver) = (self.machines[from].name.as_str(), self.machines[to].name.as_str());
-            message_log.sent(
-                sender,
-                receiver,
-                self.now.saturating_sub(self.load_start),
-                &message,
-            )
+            message_log.sent(sender, receiver, self.now.saturating_sub(self.load_start), &message)
         });
-        let arrival = |message| SimEvent::Message {
-            wire,
-            epoch,
-            from,
-            to,
-            number,
-            message,
-        };
+        let arrival = |message| SimEvent::Message { wire, epoch, from, to, number, message };
         match delivery {
             Delivery::Arrives(at, duplicate) => {
                 if let Some(duplicate) = duplicate {
@@ -84,10 +70,9 @@ impl World {
             }
             Delivery::Held => self.held_messages.push((wire, arrival(message))),
             Delivery::Lost => {}
-            Delivery::Cut => self.queue.schedule(
-                self.now + LOSS_DETECTION_TIME,
-                SimEvent::Disconnect { wire, epoch },
-            ),
+            Delivery::Cut => {
+                self.queue.schedule(self.now + LOSS_DETECTION_TIME, SimEvent::Disconnect { wire, epoch })
+            }
         }
     }
 
@@ -128,11 +113,8 @@ impl World {
             self.check_vote(to, peer, &request, before);
         }
         if let Some(Err(violation)) = received {
-            let sentence = format!(
-                "n{} reports a protocol violation by n{}: {violation:?}",
-                to + 1,
-                from + 1
-            );
+            let sentence =
+                format!("n{} reports a protocol violation by n{}: {violation:?}", to + 1, from + 1);
             self.report_violation(CheckName::LogMatching, sentence);
         }
     }
@@ -196,34 +178,19 @@ impl World {
         let term = node.map_or(0, |node| node.core().term());
         let newest = node.and_then(Node::newest_snapshot);
         let epoch = self.network.wires[wire].epoch;
-        let aborted = SimEvent::SnapshotSent {
-            wire,
-            term,
-            last: None,
-        };
+        let aborted = SimEvent::SnapshotSent { wire, term, last: None };
         let (Some(newest), Some(epoch)) = (newest, epoch) else {
             return self.queue.schedule(self.now + LOSS_DETECTION_TIME, aborted);
         };
         let (bytes, class) = (newest.1.len(), 1);
         let sent = Arc::new(newest);
-        match self
-            .network
-            .send(wire, Stream::Upstream, bytes, class, self.now, &mut self.rng)
-        {
+        match self.network.send(wire, Stream::Upstream, bytes, class, self.now, &mut self.rng) {
             // 100 MB/s, and the time to write it to disk.
             Delivery::Arrives(at, _) => {
                 self.notify(ObservedEvent::Snapshot(to));
                 let takes =
                     10 * bytes as Nanos + self.sync_latency * self.rng.random_range(1..SNAPSHOT_SYNCS_MAX);
-                self.queue.schedule(
-                    at + takes,
-                    SimEvent::Snapshot {
-                        wire,
-                        epoch,
-                        term,
-                        sent,
-                    },
-                );
+                self.queue.schedule(at + takes, SimEvent::Snapshot { wire, epoch, term, sent });
             }
             _ => self.queue.schedule(self.now + LOSS_DETECTION_TIME, aborted),
         }
@@ -254,10 +221,8 @@ impl World {
                 node.snapshot_arrived(peer, term, &sent.0, &sent.1, arrived, actions)
             });
             if let Some(Err(SnapshotError::ProtocolViolation(violation))) = &result {
-                let sentence = format!(
-                    "n{} received a snapshot that violates the protocol: {violation:?}",
-                    to + 1
-                );
+                let sentence =
+                    format!("n{} received a snapshot that violates the protocol: {violation:?}", to + 1);
                 self.report_violation(CheckName::LogMatching, sentence);
             }
             if let Some(Ok(installed)) = result {
@@ -267,8 +232,7 @@ impl World {
             }
         }
         let at = self.now + self.network.profile.delay;
-        self.queue
-            .schedule(at, SimEvent::SnapshotSent { wire, term, last });
+        self.queue.schedule(at, SimEvent::SnapshotSent { wire, term, last });
     }
 }
 

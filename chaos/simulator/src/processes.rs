@@ -98,9 +98,7 @@ impl World {
                 self.send(node, to, message);
             }
         });
-        consume(&mut actions.writes, |(ticket, command)| {
-            self.oracle.responses.requested(ticket, &command)
-        });
+        consume(&mut actions.writes, |(ticket, command)| self.oracle.responses.requested(ticket, &command));
         consume(&mut actions.applied, |(entry, digest)| {
             self.update_trace(digest);
             if let Err((check, sentence)) = self.oracle.check_applied(node, &entry, digest) {
@@ -161,9 +159,8 @@ impl World {
                 if earned || !vote.granted {
                     Ok(())
                 } else {
-                    let to = self
-                        .machine_of(to)
-                        .map_or_else(|| to.to_string(), |peer| format!("n{}", peer + 1));
+                    let to =
+                        self.machine_of(to).map_or_else(|| to.to_string(), |peer| format!("n{}", peer + 1));
                     Err((
                         CheckName::LeaderCompleteness,
                         format!(
@@ -189,10 +186,7 @@ impl World {
             return Ok(());
         };
         let core = process.core();
-        let now = HardState {
-            term: core.term(),
-            vote: core.vote(),
-        };
+        let now = HardState { term: core.term(), vote: core.vote() };
         let before = std::mem::replace(&mut machine.hard_state, now);
         let changed_vote = now.term == before.term && before.vote.is_some() && now.vote != before.vote;
         if now.term < before.term || changed_vote {
@@ -224,11 +218,7 @@ impl World {
             held.is_some_and(|durable| durable.holds(commit))
         };
         let all = self.machines.iter().map(|machine| machine.id);
-        let core = self.machines[node]
-            .node
-            .as_ref()
-            .expect("it was present above")
-            .core();
+        let core = self.machines[node].node.as_ref().expect("it was present above").core();
         oracle::check_commit(node, core, commit, holds, all)?;
         self.oracle.note_commit(now.term, commit);
         (0..self.machines.len()).try_for_each(|other| self.check_lease_ended(other, now.term))
@@ -270,11 +260,7 @@ impl World {
             return;
         }
         let at = self.load_time();
-        self.violation.get_or_insert(super::oracle::Violation {
-            at,
-            check: Some(check),
-            sentence,
-        });
+        self.violation.get_or_insert(super::oracle::Violation { at, check: Some(check), sentence });
     }
 
     fn track_leadership(&mut self, node: usize) {
@@ -297,8 +283,7 @@ impl World {
         let Some(process) = machine.node.as_ref().filter(|_| machine.leads_term.is_some()) else {
             return Ok(());
         };
-        self.oracle
-            .check_leader((node, machine.incarnation), process, &machine.durable)?;
+        self.oracle.check_leader((node, machine.incarnation), process, &machine.durable)?;
         let all = self.machines.iter().map(|machine| machine.id);
         self.oracle.check_elected(node, machine.id, process.core(), all)
     }
@@ -306,8 +291,7 @@ impl World {
     /// Schedules an event for the present process of a machine.
     pub(super) fn schedule_for(&mut self, node: usize, at: Nanos, event: ProcessEvent) {
         let incarnation = self.machines[node].incarnation;
-        self.queue
-            .schedule(at, SimEvent::Process(node, incarnation, event));
+        self.queue.schedule(at, SimEvent::Process(node, incarnation, event));
     }
 
     pub(super) fn handle_process_event(&mut self, node: usize, event: ProcessEvent) {
@@ -346,9 +330,7 @@ impl World {
         let shown = Duration::from_nanos(machine.clock.read(now));
         let is_due = shown >= machine.next_tick_at;
         machine.next_tick_at = next_tick(machine.next_tick_at, shown);
-        let wait = machine
-            .clock
-            .sim_duration((machine.next_tick_at - shown).as_nanos() as Nanos);
+        let wait = machine.clock.sim_duration((machine.next_tick_at - shown).as_nanos() as Nanos);
         let next = now + wait.min(TICK.as_nanos() as Nanos);
         if is_due {
             self.with(node, Node::tick);
@@ -492,11 +474,7 @@ impl World {
     pub(super) fn report_process_state(&mut self, node: usize, down: bool) {
         if node < self.clients.nodes {
             self.samples.set_down(node, down);
-            self.notify(if down {
-                ObservedEvent::Ended(node)
-            } else {
-                ObservedEvent::Started(node)
-            });
+            self.notify(if down { ObservedEvent::Ended(node) } else { ObservedEvent::Started(node) });
         }
     }
 

@@ -47,9 +47,7 @@ impl World {
         }
         let now = self.load_time();
         let machine = &mut self.machines[number];
-        machine
-            .former
-            .push((machine.id, std::mem::take(&mut machine.durable)));
+        machine.former.push((machine.id, std::mem::take(&mut machine.durable)));
         let member = member_name(&machine.name, machine.former.len());
         (machine.id, machine.disk) = (NodeId::of(&member), SimDisk::default());
         (machine.config.name, machine.config.voters) = (member.into(), 0);
@@ -66,11 +64,8 @@ impl World {
 
     /// Lets the operator add the new node and make it a voter.
     fn add_replacement(&mut self, node: usize) -> Task<Evidence> {
-        let (member, address, requests) = (
-            self.member(node),
-            self.machines[node].address(),
-            self.samples.requests().clone(),
-        );
+        let (member, address, requests) =
+            (self.member(node), self.machines[node].address(), self.samples.requests().clone());
         requests.begin(Act::Replacement, &member.name, self.load_time());
         self.operate(async move |operator, desk| {
             let (name, own_name) = (&member.name, &member.own_name);
@@ -96,12 +91,7 @@ impl Simulation {
         }
         let world = &mut self.world;
         let (member, requests) = (world.member(node), world.samples.requests().clone());
-        let has_led = |via| {
-            world
-                .samples
-                .last_sample(via)
-                .is_some_and(|sample| sample.role == Role::Leader)
-        };
+        let has_led = |via| world.samples.last_sample(via).is_some_and(|sample| sample.role == Role::Leader);
         let via = via.map(|via| (world.member(via), has_led(via)));
         let task = world.operate(async move |operator, desk| {
             let (name, mut evidence) = (&member.name, Vec::new());
@@ -110,10 +100,7 @@ impl Simulation {
                     evidence.push(operator.remove_once(&via, has_led, &member).await);
                     operator.is_member(&member.own_name, PATIENCE).await == Some(false)
                 }
-                None => operator
-                    .make(&member.own_name, &Change::Remove, PATIENCE)
-                    .await
-                    .is_ok(),
+                None => operator.make(&member.own_name, &Change::Remove, PATIENCE).await.is_ok(),
             };
             evidence.push(if is_gone {
                 requests.end(name, desk.now(), true);
@@ -124,13 +111,7 @@ impl Simulation {
             });
             (evidence, is_gone)
         });
-        self.faults.removals.insert(
-            number,
-            Removal {
-                node,
-                stage: Stage::Removing(task),
-            },
-        );
+        self.faults.removals.insert(number, Removal { node, stage: Stage::Removing(task) });
     }
 
     /// Replaces the member with a new node, if it was removed. Returns false while that is in progress.

@@ -31,23 +31,9 @@ impl World {
                 }
                 return self.run_client_actions(client_actions);
             }
-            SimEvent::Request {
-                ticket,
-                node,
-                request,
-                timeout,
-                committed,
-            } => {
+            SimEvent::Request { ticket, node, request, timeout, committed } => {
                 let committed = committed.unwrap_or_else(|| self.oracle.last_committed());
-                return self.deliver_request(
-                    node,
-                    Arrival {
-                        ticket,
-                        timeout,
-                        committed,
-                    },
-                    *request,
-                );
+                return self.deliver_request(node, Arrival { ticket, timeout, committed }, *request);
             }
             SimEvent::Response { ticket, reply, .. } if Operations::owns(ticket) => {
                 return self.deliver_to_operator(ticket, reply);
@@ -148,20 +134,9 @@ impl World {
             Request::Batch(operation) => operation.encoded_len(),
             _ => 0,
         };
-        let arrival = SimEvent::Request {
-            ticket,
-            node,
-            request: Box::new(request),
-            timeout,
-            committed: None,
-        };
-        self.transmit(
-            ticket,
-            wire,
-            Stream::Upstream,
-            bytes + MESSAGE_OVERHEAD_BYTES,
-            arrival,
-        );
+        let arrival =
+            SimEvent::Request { ticket, node, request: Box::new(request), timeout, committed: None };
+        self.transmit(ticket, wire, Stream::Upstream, bytes + MESSAGE_OVERHEAD_BYTES, arrival);
     }
 
     fn deliver_request(&mut self, node: usize, arrival: Arrival, request: Request) {
@@ -202,10 +177,8 @@ impl World {
             self.report_violation(CheckName::FreshReads, sentence);
         }
         if std::mem::take(&mut actions.changed_too_early) {
-            let sentence = format!(
-                "n{} begins a membership change before the previous one is safe",
-                node + 1
-            );
+            let sentence =
+                format!("n{} begins a membership change before the previous one is safe", node + 1);
             self.report_violation(CheckName::Membership, sentence);
         }
         consume(&mut actions.ended_writes, |(ticket, is_refused)| {
@@ -213,9 +186,7 @@ impl World {
                 self.report_violation(CheckName::TrueAnswers, sentence);
             }
         });
-        consume(&mut actions.replies, |(ticket, reply)| {
-            self.send_response(node, ticket, reply)
-        });
+        consume(&mut actions.replies, |(ticket, reply)| self.send_response(node, ticket, reply));
         if let Some(time) = actions.deadline.take().map(|time| time.max(self.now))
             && self.machines[node].call_timer.set(time)
         {
@@ -228,17 +199,8 @@ impl World {
         if Auxiliary::owns(ticket) {
             return self.send_to_auxiliary(node, ticket, reply);
         }
-        let (wire, arrival) = (
-            self.network.find(None, node),
-            SimEvent::Response { ticket, node, reply },
-        );
-        self.transmit(
-            ticket,
-            wire,
-            Stream::Downstream,
-            2 * MESSAGE_OVERHEAD_BYTES,
-            arrival,
-        );
+        let (wire, arrival) = (self.network.find(None, node), SimEvent::Response { ticket, node, reply });
+        self.transmit(ticket, wire, Stream::Downstream, 2 * MESSAGE_OVERHEAD_BYTES, arrival);
     }
 
     /// Sends a request or its response over the link of the clients. Returns whether it is going to arrive.
@@ -251,8 +213,7 @@ impl World {
         arrival: SimEvent,
     ) -> bool {
         if Operations::owns(ticket) {
-            self.queue
-                .schedule(self.now + self.network.profile.delay, arrival);
+            self.queue.schedule(self.now + self.network.profile.delay, arrival);
             return true;
         }
         let (now, rng) = (self.now, &mut self.rng);

@@ -61,11 +61,7 @@ impl ResponseChecker {
             return Ok(());
         };
         attempts.applied += 1;
-        if attempts.applied <= attempts.possible {
-            Ok(())
-        } else {
-            Err(applied_too_often(entry.index))
-        }
+        if attempts.applied <= attempts.possible { Ok(()) } else { Err(applied_too_often(entry.index)) }
     }
 }
 
@@ -80,11 +76,7 @@ mod tests {
     use super::*;
 
     fn entry(index: Index, payload: &'static str) -> Entry {
-        Entry {
-            index,
-            payload: payload.into(),
-            ..Entry::default()
-        }
+        Entry { index, payload: payload.into(), ..Entry::default() }
     }
 
     #[test]
@@ -94,11 +86,7 @@ mod tests {
         assert_eq!(checker.answered(1, false), Ok(()));
         checker.requested(2, &"lost".into());
         assert_eq!(checker.applied(&entry(1, "lost")), Ok(()));
-        assert_eq!(
-            checker.applied(&entry(2, "lost")),
-            Ok(()),
-            "both attempts may take effect"
-        );
+        assert_eq!(checker.applied(&entry(2, "lost")), Ok(()), "both attempts may take effect");
         assert!(checker.applied(&entry(3, "lost")).is_err());
         checker.requested(3, &"refused".into());
         assert_eq!(checker.answered(3, true), Ok(()));

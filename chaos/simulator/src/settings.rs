@@ -8,13 +8,8 @@ use server::config::Args;
 use stores::store::setting_flag;
 
 /// The flags that concern simulated code.
-pub const SIMULATED_SETTINGS: [&str; 5] = [
-    "election-timeout",
-    "lease-reads",
-    "snapshot-bytes",
-    "snapshot-entries",
-    "snapshot-trailing",
-];
+pub const SIMULATED_SETTINGS: [&str; 5] =
+    ["election-timeout", "lease-reads", "snapshot-bytes", "snapshot-entries", "snapshot-trailing"];
 
 /// The flags of all nodes, as the server has parsed them.
 #[derive(Debug, Clone)]
@@ -32,10 +27,7 @@ pub enum SettingError {
 impl Settings {
     /// The defaults of the server, changed by these values.
     pub fn parse(values: &BTreeMap<String, String>) -> Result<Settings, SettingError> {
-        if let Some(name) = values
-            .keys()
-            .find(|name| !SIMULATED_SETTINGS.contains(&name.as_str()))
-        {
+        if let Some(name) = values.keys().find(|name| !SIMULATED_SETTINGS.contains(&name.as_str())) {
             return Err(SettingError::NotSimulated(name.clone()));
         }
         let required = ["server", "--node-id=n1", "--port=0", "--single-node"].map(str::to_owned);

@@ -147,9 +147,7 @@ impl Summary {
     pub fn trace(&self, history: &[Event]) -> u64 {
         history.iter().fold(self.trace, |trace, event| {
             let value = event.time ^ event.process << 40 ^ event.index.unwrap_or(0) << 20 ^ event.kind as u64;
-            (trace ^ value)
-                .wrapping_mul(0x0000_0100_0000_01b3)
-                .rotate_left(17)
+            (trace ^ value).wrapping_mul(0x0000_0100_0000_01b3).rotate_left(17)
         })
     }
 }
@@ -249,11 +247,7 @@ impl Simulation {
         let world = &mut self.world;
         world.observer.end();
         // Every operation has a deadline, and groups may have long timeouts.
-        let drain = if world.clients.has_groups() {
-            Nanos::MAX
-        } else {
-            DRAIN_TIMEOUT
-        };
+        let drain = if world.clients.has_groups() { Nanos::MAX } else { DRAIN_TIMEOUT };
         let until = world.now.saturating_add(drain);
         while !world.clients.is_idle() && world.now < until && world.violation.is_none() {
             world.run_until(world.now + SECOND / 20);
@@ -293,9 +287,7 @@ impl Simulation {
 
     /// Whether each of the initial nodes has a process that is not paused.
     pub fn running(&self) -> Vec<bool> {
-        (0..self.world.clients.nodes)
-            .map(|node| self.world.is_up(node))
-            .collect()
+        (0..self.world.clients.nodes).map(|node| self.world.is_up(node)).collect()
     }
 
     /// Writes the files on the disk of a node to a real directory.

@@ -13,10 +13,7 @@ impl Simulation {
     pub fn call(&mut self, node: usize, request: Request, timeout: Duration) -> Result<Response, Status> {
         let opens_session = matches!(request, Request::OpenSession(_));
         let client = AuxiliaryClient::single_call(node, request, timeout);
-        let result = self
-            .world
-            .run_single_call(client)
-            .unwrap_or_else(|| Err(timed_out()));
+        let result = self.world.run_single_call(client).unwrap_or_else(|| Err(timed_out()));
         if opens_session
             && let Some(Report::Answer(answer)) = report_opening(&result, "", &self.name(node), self.now())
         {

@@ -59,10 +59,7 @@ impl World {
                     self.report_violation(CheckName::DurablePromises, sentence);
                 }
                 if is_unexpected {
-                    self.note_crash(
-                        node,
-                        "found damaged entries in its log, although no fault damaged it",
-                    );
+                    self.note_crash(node, "found damaged entries in its log, although no fault damaged it");
                 }
             }
             Err(panic) => self.note_panic(node, &panic),
@@ -77,9 +74,7 @@ impl World {
         if !(self.interrupts_starts && has_to_recover && self.rng.random_bool(INTERRUPTED_SHARE)) {
             return false;
         }
-        machine
-            .disk
-            .schedule_power_loss(self.rng.random_range(0..SYNCS_OF_START));
+        machine.disk.schedule_power_loss(self.rng.random_range(0..SYNCS_OF_START));
         let started = in_node(|| {
             Node::start(&machine.disk, machine.config.clone(), false).map(|(_, recovery)| recovery)
         });
@@ -87,9 +82,7 @@ impl World {
         machine.disk.power_off();
         // A node that has both damage and a torn write cannot tell how far its log went, and rightly refuses to start.
         let is_torn = !machine.log_damaged && self.rng.random();
-        machine
-            .disk
-            .lose_power(if is_torn { SECTOR_SURVIVAL } else { 0.0 }, &mut self.rng);
+        machine.disk.lose_power(if is_torn { SECTOR_SURVIVAL } else { 0.0 }, &mut self.rng);
         match started {
             Ok(Ok(recovery)) => recovery.damaged || recovery.truncated || recovery.repaired,
             // The next start fails too, unless the power was the cause.

@@ -25,10 +25,7 @@ impl Simulation {
         for &node in nodes {
             self.world.request_stop(node);
         }
-        Stopping {
-            nodes: nodes.to_vec(),
-            since: self.world.now,
-        }
+        Stopping { nodes: nodes.to_vec(), since: self.world.now }
     }
 
     /// When the last of the processes has ended, and the evidence; `None` while one is still stopping. A process that takes too long is

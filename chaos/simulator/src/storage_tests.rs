@@ -30,12 +30,7 @@ fn with_seeds(count: usize, test: impl Fn(u64) -> Result<(), String>) {
     let seeds = (testkit::seed_or(1)..).take(rounds);
     let failures =
         Vec::from_iter(seeds.filter_map(|seed| test(seed).err().map(|why| format!("seed {seed}: {why}"))));
-    assert!(
-        failures.is_empty(),
-        "{} of {rounds} seeds fail:\n{}",
-        failures.len(),
-        failures.join("\n")
-    );
+    assert!(failures.is_empty(), "{} of {rounds} seeds fail:\n{}", failures.len(), failures.join("\n"));
 }
 
 /// A cluster and its load of 100 keys.
@@ -48,13 +43,8 @@ struct Plan {
     duration: Duration,
 }
 
-const USUAL: Plan = Plan {
-    nodes: 3,
-    segments: 1000,
-    value_bytes: 2000,
-    rate: 200,
-    duration: Duration::from_secs(6),
-};
+const USUAL: Plan =
+    Plan { nodes: 3, segments: 1000, value_bytes: 2000, rate: 200, duration: Duration::from_secs(6) };
 
 fn start(plan: &Plan, seed: u64) -> Simulation {
     let mut simulation = Simulation::new(Setup {
@@ -66,9 +56,7 @@ fn start(plan: &Plan, seed: u64) -> Simulation {
                 value_size: ValueSize::Fixed(plan.value_bytes),
                 ..WorkloadConfig::default()
             },
-            arrivals: Arrivals::Poisson {
-                rate: Rate::per_second(plan.rate),
-            },
+            arrivals: Arrivals::Poisson { rate: Rate::per_second(plan.rate) },
             duration: plan.duration,
             max_in_flight: 64,
             seed,
@@ -111,10 +99,7 @@ impl Simulation {
     }
 
     fn leader(&self) -> Option<usize> {
-        self.world
-            .machines
-            .iter()
-            .position(|machine| machine.leads_term.is_some())
+        self.world.machines.iter().position(|machine| machine.leads_term.is_some())
     }
 
     fn image(&self, node: usize) -> Image {
@@ -144,12 +129,11 @@ impl Simulation {
     fn passes(mut self, plan: &Plan) -> Result<(), String> {
         self.end_load(plan.duration);
         let accepts_writes = self.run_final_checks();
-        let states = self.world.machines.iter().map(|machine| {
-            machine
-                .node
-                .as_ref()
-                .map(|node| (node.applied(), node.core().suspect()))
-        });
+        let states = self
+            .world
+            .machines
+            .iter()
+            .map(|machine| machine.node.as_ref().map(|node| (node.applied(), node.core().suspect())));
         let states = Vec::from_iter(states);
         let observed = self.finish();
         let done = observed.events.iter().filter(|event| event.kind == EventKind::Ok);
@@ -168,15 +152,10 @@ impl Simulation {
 
 /// Lets a sector of the last frame read as zeros. Returns what is left of the frame.
 fn lose_sector(image: &mut Image, seed: u64) -> Vec<u8> {
-    let mut segments = image
-        .files
-        .iter_mut()
-        .filter(|(path, _)| path.extension() == Some("seg".as_ref()));
+    let mut segments = image.files.iter_mut().filter(|(path, _)| path.extension() == Some("seg".as_ref()));
     let (_, data) = segments.next_back().unwrap();
     let mut sectors = (0..data.len()).step_by(SECTOR).rev();
-    let (at, header) = sectors
-        .find_map(|at| Some((at, FrameHeader::parse(&data[at..])?)))
-        .unwrap();
+    let (at, header) = sectors.find_map(|at| Some((at, FrameHeader::parse(&data[at..])?))).unwrap();
     let frame = &mut data[at..at + header.frame_len()];
     let lost = seed as usize % (frame.len() / SECTOR) * SECTOR;
     frame[lost..lost + SECTOR].fill(0);
@@ -184,27 +163,16 @@ fn lose_sector(image: &mut Image, seed: u64) -> Vec<u8> {
 }
 
 fn put(key: usize, bytes: usize) -> Request {
-    Request::Put(PutRequest {
-        key: format!("own{key}"),
-        value: "x".repeat(bytes),
-        ..PutRequest::default()
-    })
+    Request::Put(PutRequest { key: format!("own{key}"), value: "x".repeat(bytes), ..PutRequest::default() })
 }
 
 fn delete(key: usize) -> Request {
-    Request::Delete(DeleteRequest {
-        key: format!("own{key}"),
-        ..DeleteRequest::default()
-    })
+    Request::Delete(DeleteRequest { key: format!("own{key}"), ..DeleteRequest::default() })
 }
 
 /// A cluster after its load and one more put, whose first node is down.
 fn idle(nodes: usize, seed: u64) -> (Plan, Simulation) {
-    let plan = Plan {
-        nodes,
-        duration: Duration::from_secs(1),
-        ..USUAL
-    };
+    let plan = Plan { nodes, duration: Duration::from_secs(1), ..USUAL };
     let mut simulation = start(&plan, seed);
     simulation.run_until(2 * SECOND);
     assert!(simulation.accepts(|| put(0, 5000)));
@@ -239,11 +207,7 @@ fn a_node_that_starts_keeps_what_is_left_of_a_frame_with_or_without_a_commit_ind
         let left = lose_sector(&mut image, seed / 2);
         image.committed.take_if(|_| seed % 2 == 0);
         simulation.boot_on(0, image);
-        let has_it = |data: &Vec<u8>| {
-            (0..data.len())
-                .step_by(SECTOR)
-                .any(|at| data[at..].starts_with(&left))
-        };
+        let has_it = |data: &Vec<u8>| (0..data.len()).step_by(SECTOR).any(|at| data[at..].starts_with(&left));
         if !simulation.image(0).files.values().any(has_it) {
             return Err("the start has erased the intact sectors".to_owned());
         }
@@ -281,10 +245,7 @@ fn one_disk_that_drops_synced_writes_loses_no_acknowledged_write() {
 #[test]
 fn torn_writes_of_large_frames_are_not_taken_for_dropped_ones() {
     with_seeds(4, |seed| {
-        let plan = Plan {
-            value_bytes: 20_000,
-            ..USUAL
-        };
+        let plan = Plan { value_bytes: 20_000, ..USUAL };
         let mut simulation = start(&plan, seed);
         for _ in 0..6 {
             simulation.run_about(SECOND);
@@ -328,9 +289,7 @@ fn deletes_free_a_disk_that_the_data_has_filled() {
             ..USUAL
         };
         let mut simulation = start(&plan, seed);
-        let stored = (0..1000)
-            .take_while(|key| simulation.accepts(|| put(*key, 16_000)))
-            .count();
+        let stored = (0..1000).take_while(|key| simulation.accepts(|| put(*key, 16_000))).count();
         // Two snapshots and two segments fit.
         if !(40..1000).contains(&stored) {
             return Err(format!("{stored} values were stored"));
@@ -348,12 +307,7 @@ fn deletes_free_a_disk_that_the_data_has_filled() {
 #[test]
 fn deletes_are_committed_after_other_files_have_taken_the_room_of_all_snapshots() {
     with_seeds(2, |seed| {
-        let plan = Plan {
-            segments: 100,
-            value_bytes: 50,
-            duration: Duration::from_secs(1),
-            ..USUAL
-        };
+        let plan = Plan { segments: 100, value_bytes: 50, duration: Duration::from_secs(1), ..USUAL };
         let mut simulation = start(&plan, seed);
         assert!((0..1500).all(|key| simulation.accepts(|| put(key, 3000))));
         for machine in &simulation.world.machines {

@@ -251,10 +251,7 @@ impl World {
         let limits = config.draw_limits(operation_bytes, self.clients.has_groups(), &mut self.rng);
         self.auxiliary.answers.push(Answer::Limits(limits));
         for machine in &mut self.machines {
-            machine.config = NodeConfig {
-                name: Arc::clone(&machine.config.name),
-                ..config.clone()
-            };
+            machine.config = NodeConfig { name: Arc::clone(&machine.config.name), ..config.clone() };
         }
         self.clients.uses_batches = self.rng.random_bool(BATCH_SHARE);
         self.interrupts_starts = true;
@@ -271,10 +268,7 @@ impl World {
             node: None,
             incarnation: 0,
             ended_at: 0,
-            config: NodeConfig {
-                name: name.into(),
-                ..config.clone()
-            },
+            config: NodeConfig { name: name.into(), ..config.clone() },
             paused: false,
             backlog: Vec::new(),
             clock: SimClock::default(),
@@ -365,9 +359,7 @@ impl World {
     }
 
     pub(super) fn update_trace(&mut self, value: u64) {
-        self.trace = (self.trace ^ value ^ self.now)
-            .wrapping_mul(0x0000_0100_0000_01b3)
-            .rotate_left(23);
+        self.trace = (self.trace ^ value ^ self.now).wrapping_mul(0x0000_0100_0000_01b3).rotate_left(23);
     }
 
     fn handle(&mut self, mut event: SimEvent) {
@@ -392,20 +384,10 @@ impl World {
                     self.handle_process_event(node, event);
                 }
             }
-            SimEvent::Message {
-                wire,
-                epoch,
-                from,
-                to,
-                number,
-                message,
-            } => self.deliver(wire, epoch, from, to, number, message),
-            SimEvent::Snapshot {
-                wire,
-                epoch,
-                term,
-                sent,
-            } => self.deliver_snapshot(wire, epoch, term, &sent),
+            SimEvent::Message { wire, epoch, from, to, number, message } => {
+                self.deliver(wire, epoch, from, to, number, message)
+            }
+            SimEvent::Snapshot { wire, epoch, term, sent } => self.deliver_snapshot(wire, epoch, term, &sent),
             SimEvent::SnapshotSent { wire, term, last } => {
                 let (from, to) = self.endpoints(wire);
                 let peer = self.machines[to].id;
@@ -459,8 +441,7 @@ impl World {
 
     /// Samples every node, and reconnects peers.
     fn poll_nodes(&mut self) {
-        self.queue
-            .schedule(self.now + SAMPLE_INTERVAL.as_nanos() as Nanos, SimEvent::Poll);
+        self.queue.schedule(self.now + SAMPLE_INTERVAL.as_nanos() as Nanos, SimEvent::Poll);
         self.connect_peers();
         if !self.sampling {
             return;
@@ -497,9 +478,7 @@ impl World {
         };
         match &machine.node {
             Some(node) if !machine.paused => NodeSample {
-                compared: node
-                    .digest_at(compared)
-                    .map(|digest| (compared, format!("{digest:016x}"))),
+                compared: node.digest_at(compared).map(|digest| (compared, format!("{digest:016x}"))),
                 ..node.sample(&machine.name, time, name_of, machine.incarnation)
             },
             _ => NodeSample::bare(&machine.name, time, Role::Unreachable),
@@ -533,10 +512,7 @@ impl World {
         let Some(node) = &self.machines[from].node else {
             return false;
         };
-        let members = node
-            .core()
-            .configuration()
-            .map(|(_, configuration)| &configuration.members);
+        let members = node.core().configuration().map(|(_, configuration)| &configuration.members);
         match members {
             Some(members) => members.contains_key(&self.machines[to].id),
             None => to < self.machines[from].config.voters,

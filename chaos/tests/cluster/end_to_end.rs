@@ -22,39 +22,21 @@ fn slow_a_correct_store_survives_repeated_leader_kills() {
     scratch.pass_in_time(&built_in("leader-kill"), &[]);
     let folder = RunFolder::open(scratch.out()).unwrap();
     let load = folder.read_load().unwrap().unwrap();
-    assert_eq!(
-        load.counts.total(),
-        load.planned,
-        "every planned operation is accounted for"
-    );
+    assert_eq!(load.counts.total(), load.planned, "every planned operation is accounted for");
     let timeline = folder.read_timeline().unwrap().unwrap();
     let leaders_killed = timeline.faults.iter().filter(|fault| {
-        fault.kind == "kill"
-            && fault
-                .evidence
-                .iter()
-                .any(|evidence| evidence.what.contains("which led"))
+        fault.kind == "kill" && fault.evidence.iter().any(|evidence| evidence.what.contains("which led"))
     });
     assert!(leaders_killed.count() >= 3, "{:#?}", timeline.faults);
     check_invariants(&scratch.verdict(), &timeline);
     check_clients(&scratch.verdict());
-    for fault in timeline
-        .faults
-        .iter()
-        .filter(|fault| fault.label.starts_with("kill leader"))
-    {
+    for fault in timeline.faults.iter().filter(|fault| fault.label.starts_with("kill leader")) {
         let recovery = &fault.recovery;
         assert_eq!(recovery.progress_required, Some(true), "{fault:#?}");
-        assert!(
-            recovery.new_leader.is_some() && recovery.first_write.is_some(),
-            "{fault:#?}"
-        );
+        assert!(recovery.new_leader.is_some() && recovery.first_write.is_some(), "{fault:#?}");
         assert!(recovery.lost_operations.is_some(), "{fault:#?}");
     }
-    let before = timeline
-        .faults
-        .iter()
-        .map(|fault| fault.recovery.throughput_before);
+    let before = timeline.faults.iter().map(|fault| fault.recovery.throughput_before);
     assert!(before.max() > Some(Some(0)), "{:#?}", timeline.faults);
     // A new leader may be elected before throughput drops noticeably, but killing all nodes always loses operations.
     let lost = timeline.faults.iter().map(|fault| fault.recovery.lost_operations);
@@ -83,11 +65,7 @@ fn check_clients(verdict: &Verdict) {
 
 /// Every invariant was checked on all samples, and holds.
 fn check_invariants(verdict: &Verdict, timeline: &Timeline) {
-    let logs = timeline
-        .samples
-        .iter()
-        .filter(|sample| sample.log.is_some())
-        .count();
+    let logs = timeline.samples.iter().filter(|sample| sample.log.is_some()).count();
     for name in [
         "one_leader_per_term",
         "log_matching",
@@ -98,19 +76,9 @@ fn check_invariants(verdict: &Verdict, timeline: &Timeline) {
     ] {
         let check = verdict.checks.iter().find(|check| check.name == name).unwrap();
         assert_eq!(check.status, CheckStatus::Pass, "{name}: {}", check.detail);
-        assert!(
-            check.detail.starts_with(&format!("{logs} samples")),
-            "{name}: {}",
-            check.detail
-        );
+        assert!(check.detail.starts_with(&format!("{logs} samples")), "{name}: {}", check.detail);
     }
-    let last = |node: &str| {
-        timeline
-            .samples
-            .iter()
-            .rfind(|sample| sample.node == node)
-            .unwrap()
-    };
+    let last = |node: &str| timeline.samples.iter().rfind(|sample| sample.node == node).unwrap();
     let applied: Vec<u64> = ["n1", "n2", "n3"].map(|node| last(node).applied).to_vec();
     assert!(
         applied.windows(2).all(|pair| pair[0] == pair[1]),
@@ -123,31 +91,17 @@ fn repeated_runs_end_with_a_table_and_the_most_severe_exit_code() {
     let scratch = Scratch::new();
     let scenario = scratch.scenario("4s");
     let output = scratch.run(&scenario, &["--repeat", "2", "--seed", "5", "--json"]);
-    assert_eq!(
-        output.status.code(),
-        Some(0),
-        "{}{}",
-        text(&output.stdout),
-        text(&output.stderr)
-    );
-    let lines: Vec<serde_json::Value> = text(&output.stdout)
-        .lines()
-        .map(|line| serde_json::from_str(line).unwrap())
-        .collect();
+    assert_eq!(output.status.code(), Some(0), "{}{}", text(&output.stdout), text(&output.stderr));
+    let lines: Vec<serde_json::Value> =
+        text(&output.stdout).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert_eq!(lines.len(), 3);
     assert_eq!((&lines[0]["seed"], &lines[1]["seed"]), (&5.into(), &6.into()));
     let all = &lines[2];
-    assert_eq!(
-        (all["kind"].as_str(), all["runs"][1]["outcome"].as_str()),
-        (Some("suite"), Some("pass"))
-    );
+    assert_eq!((all["kind"].as_str(), all["runs"][1]["outcome"].as_str()), (Some("suite"), Some("pass")));
     let first_write = &all["scenarios"][0]["faults"][0]["recovery"]["first_write"];
     assert_eq!(first_write["runs"], 2, "{all}");
     assert!(first_write["value"].as_u64() > Some(0), "{all}");
-    assert!(
-        first_write["interval"].is_null(),
-        "two runs are too few for an interval"
-    );
+    assert!(first_write["interval"].is_null(), "two runs are too few for an interval");
     for run in ["1", "2"] {
         assert!(scratch.out().join(run).join("report.html").is_file());
     }
@@ -168,20 +122,10 @@ fn expect_violation(mutant: &str, schedule: &str) {
             &format!("--node-arg=--mutant={mutant}"),
         ],
     );
-    assert_eq!(
-        output.status.code(),
-        Some(1),
-        "{mutant}: {}{}",
-        text(&output.stdout),
-        text(&output.stderr)
-    );
+    assert_eq!(output.status.code(), Some(1), "{mutant}: {}{}", text(&output.stdout), text(&output.stderr));
     let verdict = scratch.verdict();
     assert_eq!(verdict.outcome, Outcome::Violation);
-    let lost = verdict
-        .checks
-        .iter()
-        .find(|check| check.name == "lost_writes")
-        .unwrap();
+    let lost = verdict.checks.iter().find(|check| check.name == "lost_writes").unwrap();
     let violated: Vec<&str> = verdict
         .checks
         .iter()
@@ -222,10 +166,7 @@ fn the_first_sample_with_a_violation_stops_the_run_and_the_state_is_kept() {
     let output = scratch.run(&scenario.display().to_string(), &["--node-arg=--mutant=M45"]);
     let printed = text(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{}{printed}", text(&output.stdout));
-    assert!(
-        printed.contains("SAFETY VIOLATION") && printed.contains("the load has stopped"),
-        "{printed}"
-    );
+    assert!(printed.contains("SAFETY VIOLATION") && printed.contains("the load has stopped"), "{printed}");
     scratch.wait_until_gone();
 
     let folder = RunFolder::open(scratch.out()).unwrap();
@@ -239,11 +180,7 @@ fn the_first_sample_with_a_violation_stops_the_run_and_the_state_is_kept() {
         Some(CheckStatus::Violation),
         "the final check agrees: {verdict:#?}"
     );
-    let online = verdict
-        .checks
-        .iter()
-        .find(|check| check.name == "online")
-        .unwrap();
+    let online = verdict.checks.iter().find(|check| check.name == "online").unwrap();
     assert!(
         online.detail.starts_with(&halt.sentence)
             && online.detail.ends_with(&format!("this violation of {invariant}")),
@@ -252,26 +189,16 @@ fn the_first_sample_with_a_violation_stops_the_run_and_the_state_is_kept() {
     );
     for node in ["n1", "n2", "n3"] {
         let folder = scratch.out().join("nodes").join(node);
-        assert!(
-            fs::read_dir(folder.join("data")).unwrap().next().is_some(),
-            "{node}"
-        );
+        assert!(fs::read_dir(folder.join("data")).unwrap().next().is_some(), "{node}");
         let data = fs::metadata(folder.join("data")).unwrap().permissions();
-        assert_eq!(
-            std::os::unix::fs::PermissionsExt::mode(&data) & 0o077,
-            0,
-            "the data is private"
-        );
+        assert_eq!(std::os::unix::fs::PermissionsExt::mode(&data) & 0o077, 0, "the data is private");
         let state = fs::read_to_string(folder.join("state.json")).unwrap();
         let state: NodeSample = serde_json::from_str(&state).unwrap();
         let mut answers = timeline.samples.iter().filter(|sample| sample.log.is_some());
         let last = answers.rfind(|sample| sample.node == node);
         assert_eq!(Some(&state), last, "the last sample of {node}");
         let log = fs::read_to_string(folder.join("log")).unwrap();
-        assert!(
-            !log.contains("stopping"),
-            "{node} continued after it was paused: {log}"
-        );
+        assert!(!log.contains("stopping"), "{node} continued after it was paused: {log}");
     }
 }
 
@@ -305,9 +232,8 @@ async fn pause_and_kill(scratch: &Scratch) {
     cluster.freezer().freeze();
     cluster.pause_all().await.unwrap();
     let running = cluster.nodes().iter().filter_map(|node| node.pid());
-    let states: Vec<String> = running
-        .map(|pid| fs::read_to_string(format!("/proc/{pid}/stat")).unwrap())
-        .collect();
+    let states: Vec<String> =
+        running.map(|pid| fs::read_to_string(format!("/proc/{pid}/stat")).unwrap()).collect();
     assert_eq!(states.len(), 2);
     assert!(states.iter().all(|state| state.contains(") T ")), "{states:?}");
     cluster.kill_all().await;
@@ -365,10 +291,7 @@ fn slow_a_run_can_use_the_api_of_a_toxiproxy_server() {
     let (address_in, address) = std::sync::mpsc::channel();
     let (done, wait) = tokio::sync::oneshot::channel::<()>();
     let server = std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let proxies = Embedded::new(1);
             let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -388,16 +311,10 @@ fn slow_a_run_can_use_the_api_of_a_toxiproxy_server() {
     let narrow = Scratch::new();
     let scenario = "name: narrow\nduration: 2s\nfaults: [{ bandwidth: { target: n1, rate: 50KB/s, at: 500ms, for: 1s } }]\n";
     let output = narrow.run(&narrow.write(scenario), &["--toxiproxy", &address.to_string()]);
-    assert!(
-        text(&output.stdout).contains("`bandwidth` to each connection"),
-        "{output:?}"
-    );
+    assert!(text(&output.stdout).contains("`bandwidth` to each connection"), "{output:?}");
     drop(done);
     let left = server.join().unwrap();
-    assert!(
-        left.is_empty(),
-        "proxies left on a server that is not ours: {left:?}"
-    );
+    assert!(left.is_empty(), "proxies left on a server that is not ours: {left:?}");
     scratch.wait_until_gone();
 }
 
@@ -433,11 +350,7 @@ fn a_node_that_does_not_restart_is_a_liveness_violation() {
     let code = run_with_changed_log(&scratch, |bytes| bytes.truncate(bytes.len() / 2));
     assert_eq!(code, Some(3));
     let verdict = scratch.verdict();
-    let crashes = verdict
-        .checks
-        .iter()
-        .find(|check| check.name == "no_crashes")
-        .unwrap();
+    let crashes = verdict.checks.iter().find(|check| check.name == "no_crashes").unwrap();
     assert_eq!(crashes.status, CheckStatus::Liveness, "{}", crashes.detail);
     assert!(crashes.detail.contains("exit code 6"), "{}", crashes.detail);
     scratch.wait_until_gone();
@@ -451,9 +364,7 @@ fn a_node_with_a_corrupted_log_recovers_it_from_its_peers() {
     assert_eq!(code, Some(0), "{:#?}", scratch.verdict());
     let logs = fs::read_dir(scratch.out().join("nodes/n1")).unwrap().flatten();
     let logs = logs.filter(|entry| entry.path().is_file());
-    let log: String = logs
-        .map(|entry| fs::read_to_string(entry.path()).unwrap_or_default())
-        .collect();
+    let log: String = logs.map(|entry| fs::read_to_string(entry.path()).unwrap_or_default()).collect();
     let mut reports = log.lines().filter_map(DamageReport::in_line);
     assert!(reports.any(|report| report == DamageReport::EntriesLost), "{log}");
     scratch.wait_until_gone();
@@ -463,15 +374,10 @@ fn a_node_with_a_corrupted_log_recovers_it_from_its_peers() {
 fn chaos_up_keeps_a_cluster_until_interrupted() {
     let scratch = Scratch::new();
     let out = scratch.out().display().to_string();
-    let mut child = chaos(&["up", "--json", "--out", &out])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
+    let mut child =
+        chaos(&["up", "--json", "--out", &out]).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let mut line = String::new();
-    BufReader::new(child.stdout.take().unwrap())
-        .read_line(&mut line)
-        .unwrap();
+    BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
     let endpoints: serde_json::Value = serde_json::from_str(&line).unwrap();
     for endpoint in endpoints["endpoints"].as_array().unwrap() {
         std::net::TcpStream::connect(endpoint.as_str().unwrap()).unwrap();

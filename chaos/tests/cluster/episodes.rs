@@ -35,10 +35,7 @@ fn episodes_follow_the_cluster_and_record_their_roles() {
     };
     assert_ne!(first.roles["old"], first.roles["successor"]);
     assert_eq!(faults[first.steps[1].fault].targets, first.roles["successor"]);
-    assert_eq!(
-        second.steps[0].between,
-        [second.roles["old"].clone(), second.roles["a"].clone()]
-    );
+    assert_eq!(second.steps[0].between, [second.roles["old"].clone(), second.roles["a"].clone()]);
     let page = fs::read_to_string(scratch.out().join("report.html")).unwrap();
     assert!(page.contains(&format!("successor: {}", first.roles["successor"][0])));
 }
@@ -88,12 +85,7 @@ episodes: [{ name: blink, steps: [pause: { target: n2, for: 0.1T }] }]
     printed(&output, 0);
     scratch.wait_until_gone();
     let stored = fs::read_to_string(scratch.out().join("scenario.yaml")).unwrap();
-    let time = stored
-        .lines()
-        .find_map(|line| line.strip_prefix("failover_time: "));
+    let time = stored.lines().find_map(|line| line.strip_prefix("failover_time: "));
     let time = edges::units::duration(time.unwrap()).unwrap();
-    assert!(
-        time.as_secs() >= 4,
-        "`evs.suspect_timeout` is 5 s, and T is {time:?}"
-    );
+    assert!(time.as_secs() >= 4, "`evs.suspect_timeout` is 5 s, and T is {time:?}");
 }

@@ -43,27 +43,14 @@ fn etcd_survives_the_loss_of_its_leader_and_of_its_links() {
         "faults_effective",
     ] {
         let check = verdict.checks.iter().find(|check| check.name == name);
-        assert_eq!(
-            check.map(|check| check.status),
-            Some(CheckStatus::Pass),
-            "{name}: {printed}"
-        );
+        assert_eq!(check.map(|check| check.status), Some(CheckStatus::Pass), "{name}: {printed}");
     }
-    assert!(
-        verdict.reason.contains("not checked: log_matching"),
-        "{}",
-        verdict.reason
-    );
+    assert!(verdict.reason.contains("not checked: log_matching"), "{}", verdict.reason);
     let folder = RunFolder::open(scratch.out()).unwrap();
     let command = folder.read_manifest().unwrap().unwrap().command.join(" ");
     assert!(command.contains("--target etcd"), "{command}");
     let history = folder.read_history().unwrap().unwrap();
-    assert!(
-        history
-            .events
-            .iter()
-            .any(|event| event.node.as_deref() == Some("n2"))
-    );
+    assert!(history.events.iter().any(|event| event.node.as_deref() == Some("n2")));
     // Without its scenario, the folder does not say which store it is of, so revisions are not held to the rules of the reference store.
     // With facts, as no earlier release has, it would be an incomplete record.
     for file in ["scenario.yaml", "facts.json"] {
@@ -93,10 +80,7 @@ fn stale_reads_from_an_isolated_member_are_caught() {
         let output = scratch.run(&file, &["--target", "etcd", "--repeat", "4", "--fail-fast"]);
         let printed = text(&output.stdout) + &text(&output.stderr);
         assert_eq!(output.status.code(), Some(1), "{target}: {printed}");
-        assert!(
-            printed.contains("\nVIOLATION") || printed.starts_with("VIOLATION"),
-            "{printed}"
-        );
+        assert!(printed.contains("\nVIOLATION") || printed.starts_with("VIOLATION"), "{printed}");
         scratch.wait_until_gone();
     }
 }
@@ -106,10 +90,7 @@ fn stale_reads_from_an_isolated_member_are_caught() {
 fn paused_members_do_not_outlive_a_killed_run() {
     let scratch = Scratch::new();
     let out = scratch.out().display().to_string();
-    let file = scenario(
-        &scratch,
-        "duration: 60s\nfaults:\n  - pause: { target: n2, at: 500ms, for: 50s }\n",
-    );
+    let file = scenario(&scratch, "duration: 60s\nfaults:\n  - pause: { target: n2, at: 500ms, for: 50s }\n");
     let mut child = chaos(&["run", "--target", "etcd", &file, "--out", &out])
         .stdout(Stdio::null())
         .stderr(Stdio::piped())

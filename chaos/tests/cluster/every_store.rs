@@ -15,27 +15,15 @@ const CHAOS: &str = env!("CARGO_BIN_EXE_chaos");
 
 /// For each built-in store: a setting that only its nodes can refuse, and their error message.
 const REFUSED_BY_NODES: &[(&str, &str, &str)] = &[
-    (
-        "etcd",
-        "heartbeat_interval=50",
-        "not defined: -heartbeat_interval",
-    ),
+    ("etcd", "heartbeat_interval=50", "not defined: -heartbeat_interval"),
     ("redis", "apendonly=yes", "Bad directive"),
     ("redis", "maxmemory=1", "OOM command not allowed"),
     ("valkey", "apendonly=yes", "apendonly"),
     ("nats", "max_fil=1", "unknown field \"max_fil\""),
     ("zookeeper", "tickTime=soon", "For input string: \"soon\""),
     ("galera", "innodb_flush=1", "innodb_flush"),
-    (
-        "postgres",
-        "postgresql.fsyncc=off",
-        "Removing unexpected parameter=fsyncc",
-    ),
-    (
-        "postgres",
-        "postgresql.shared_preload_libraries=nosuch",
-        "could not access file \"nosuch\"",
-    ),
+    ("postgres", "postgresql.fsyncc=off", "Removing unexpected parameter=fsyncc"),
+    ("postgres", "postgresql.shared_preload_libraries=nosuch", "could not access file \"nosuch\""),
 ];
 
 /// The built-in stores, without Valkey if it is not installed: Debian 12 lacks it.
@@ -49,12 +37,7 @@ fn installed_stores() -> Vec<&'static str> {
 
 /// A directory that only its owner can enter, and whose name has every character that a store may misread, and is too long for a socket.
 fn odd_directory(scratch: &Scratch) -> PathBuf {
-    let name = [
-        r#"-é 'a' "b" $c #d [e] %f :g ,h \i * ;"#.as_bytes(),
-        b"\n\xff",
-        &[b'x'; 100],
-    ]
-    .concat();
+    let name = [r#"-é 'a' "b" $c #d [e] %f :g ,h \i * ;"#.as_bytes(), b"\n\xff", &[b'x'; 100]].concat();
     let directory = scratch.folder.path().join(OsStr::from_bytes(&name));
     DirBuilder::new().mode(0o700).create(&directory).unwrap();
     directory
@@ -73,19 +56,13 @@ fn passes_in_an_odd_directory(target: &str, store_file: Option<&str>) {
         std::os::unix::fs::symlink(CHAOS, directory.join("program")).unwrap();
     }
     let mut command = chaos(&["run", "a.yaml", "--out=-my runs", "--keep-data"]);
-    command
-        .current_dir(&directory)
-        .env("TMPDIR", &directory)
-        .env("LC_ALL", "C");
+    command.current_dir(&directory).env("TMPDIR", &directory).env("LC_ALL", "C");
     printed(&command.output().unwrap(), 0);
     let data = directory.join("-my runs/nodes/n1/data");
     assert!(data.is_dir(), "{target} has its data elsewhere");
     let links = fs::read_dir("/tmp").unwrap().flatten();
     let mut targets = links.filter_map(|entry| fs::read_link(entry.path().join("nodes")).ok());
-    assert!(
-        !targets.any(|real| real.starts_with(&directory)),
-        "an alias of {target} is left"
-    );
+    assert!(!targets.any(|real| real.starts_with(&directory)), "an alias of {target} is left");
 }
 
 #[test]
@@ -122,10 +99,7 @@ fn every_built_in_store_runs_in_any_directory() {
 #[ignore = "needs all built-in stores"]
 fn every_built_in_store_says_why_it_does_not_start() {
     for name in installed_stores() {
-        let cases: Vec<_> = REFUSED_BY_NODES
-            .iter()
-            .filter(|(store, ..)| *store == name)
-            .collect();
+        let cases: Vec<_> = REFUSED_BY_NODES.iter().filter(|(store, ..)| *store == name).collect();
         assert!(!cases.is_empty(), "add a setting that {name} refuses");
         for (_, setting, words) in cases {
             let scratch = Scratch::new();
@@ -152,10 +126,7 @@ fn settings_that_cannot_work_are_refused_before_anything_starts() {
         ("postgres", "postgresql.max_connections=10"),
     ];
     for name in stores::builtin::names() {
-        assert!(
-            cases.iter().any(|(store, _)| *store == name),
-            "add a case for {name}"
-        );
+        assert!(cases.iter().any(|(store, _)| *store == name), "add a case for {name}");
     }
     let scratch = Scratch::new();
     let scenario = scratch.write("name: a\nduration: 4s\n");
@@ -173,11 +144,7 @@ fn a_program_that_cannot_be_run_is_named_as_such() {
     for (text, mode, words) in [
         ("#!/bin/sh\n", 0o644, "is not executable"),
         ("#!/no/python2\n", 0o755, "/no/python2, does not exist"),
-        (
-            "#!/bin/sh\necho 'error: no licence'; seq 100; exit 1\n",
-            0o755,
-            "error: no licence",
-        ),
+        ("#!/bin/sh\necho 'error: no licence'; seq 100; exit 1\n", 0o755, "error: no licence"),
     ] {
         let scratch = Scratch::new();
         let program = scratch.folder.path().join("store");
@@ -195,19 +162,13 @@ fn a_program_that_cannot_be_run_is_named_as_such() {
 fn every_built_in_store_passes_without_faults_at_small_even_and_large_sizes() {
     for name in installed_stores() {
         // One node is tried above. Two are too few for the three replicas of NATS.
-        for nodes in [2, 4, 5]
-            .into_iter()
-            .filter(|nodes| (name, *nodes) != ("nats", 2))
-        {
+        for nodes in [2, 4, 5].into_iter().filter(|nodes| (name, *nodes) != ("nats", 2)) {
             let scratch = Scratch::new();
             // No swaps: NATS 2.9 loses updates without any fault.
             let scenario = format!(
                 "name: a\ncluster: {{ target: {name}, nodes: {nodes} }}\nduration: 4s\nworkload: {{ rate: 80/s, mix: {{ put: 1, get: 1 }} }}\n"
             );
-            printed(
-                &scratch.run(&scratch.write(&without_deadlines(&scenario)), &[]),
-                0,
-            );
+            printed(&scratch.run(&scratch.write(&without_deadlines(&scenario)), &[]), 0);
         }
     }
 }

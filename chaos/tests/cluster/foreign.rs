@@ -46,10 +46,7 @@ fn run_with(scratch: &Scratch, target: &str, duration: &str, fault: &str) -> (Op
          workload: {{ rate: 200/s, keys: 8, mix: {{ put: 45, get: 45, cas: 5, delete: 5 }} }}\n\
          faults:\n  - {fault}\n"
     );
-    let output = scratch.run(
-        &scratch.write(&without_deadlines(&text_of_scenario)),
-        &["--seed", "7"],
-    );
+    let output = scratch.run(&scratch.write(&without_deadlines(&text_of_scenario)), &["--seed", "7"]);
     (output.status.code(), text(&output.stdout) + &text(&output.stderr))
 }
 
@@ -63,10 +60,7 @@ fn a_durable_store_passes_and_its_other_processes_end_with_it() {
         let check = verdict.checks.iter().find(|check| check.name == name);
         check.map(|check| check.status) == Some(CheckStatus::Skipped)
     };
-    assert!(
-        skipped("log_matching") && skipped("leader_completeness"),
-        "{printed}"
-    );
+    assert!(skipped("log_matching") && skipped("leader_completeness"), "{printed}");
     scratch.wait_until_gone();
 }
 
@@ -76,12 +70,7 @@ fn a_store_that_does_not_exit_after_sigterm_is_killed_and_started_again() {
     let script = format!("trap '' TERM; {}", one_file_store());
     let scratch = Scratch::new();
     let command = as_command(&["sh", "-c", &script]);
-    let (code, printed) = run_with(
-        &scratch,
-        &command,
-        "36s",
-        "stop: { target: all, at: 1s, for: 1s }",
-    );
+    let (code, printed) = run_with(&scratch, &command, "36s", "stop: { target: all, at: 1s, for: 1s }");
     assert_eq!(code, Some(0), "{printed}");
     let timeline = fs::read_to_string(scratch.out().join("timeline.json")).unwrap();
     for expected in ["was killed (SIGKILL) after SIGTERM", "n1 restarted as process"] {
@@ -108,10 +97,7 @@ fn leftover_processes_of_a_store_are_killed_and_reported() {
     let kill = "kill: { target: all, at: 1s, for: 200ms }";
     let (code, printed) = run_with(&scratch, as_single_process(&scratch, &script), "2s", kill);
     assert_eq!(code, Some(5), "{printed}");
-    assert!(
-        printed.contains("outlived them, which were killed now"),
-        "{printed}"
-    );
+    assert!(printed.contains("outlived them, which were killed now"), "{printed}");
     scratch.wait_until_gone();
 }
 
@@ -120,19 +106,14 @@ fn leftover_processes_of_a_store_are_killed_and_reported() {
 fn leftover_processes_of_a_killed_run_are_found() {
     let (store, scratch) = (one_file_store(), Scratch::new());
     let marker = scratch.folder.path().join("marker");
-    let script = format!(
-        "env -i sh -c 'while :; do sleep 1; done' {} & {store}",
-        marker.display()
-    );
+    let script = format!("env -i sh -c 'while :; do sleep 1; done' {} & {store}", marker.display());
     let path = scratch.folder.path().join("foreign.yaml");
     let target = as_single_process(&scratch, &script);
     let scenario = format!("name: foreign\nduration: 60s\ncluster: {{ nodes: 1, target: {target} }}\n");
     fs::write(&path, scenario).unwrap();
     let out = scratch.out().display().to_string();
-    let mut child = chaos(&["run", &path.display().to_string(), "--out", &out])
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut child =
+        chaos(&["run", &path.display().to_string(), "--out", &out]).stderr(Stdio::piped()).spawn().unwrap();
     wait_for_line(&mut child, "cluster is up");
     signal(&child, Signal::SIGKILL);
     child.wait().unwrap();
@@ -148,23 +129,11 @@ fn leftover_processes_of_a_killed_run_are_found() {
 #[test]
 fn a_store_that_cannot_be_started_is_an_environment_error() {
     for (command, expected) in [
-        (
-            &["./no-such-store", "{port}"][..],
-            "there is no program `./no-such-store`",
-        ),
-        (
-            &["sh", "-c", "echo out of luck >&2; exit 3", "{port}"],
-            "exit code 3",
-        ),
-        (
-            &["sh", "-c", "echo out of luck >&2; exit 3", "{port}"],
-            "out of luck",
-        ),
+        (&["./no-such-store", "{port}"][..], "there is no program `./no-such-store`"),
+        (&["sh", "-c", "echo out of luck >&2; exit 3", "{port}"], "exit code 3"),
+        (&["sh", "-c", "echo out of luck >&2; exit 3", "{port}"], "out of luck"),
         (&["sh", "-c", "sleep 600 & exit 3", "{port}"], "exit code 3"),
-        (
-            &["sh", "-c", "kill -9 $$", "{port}"],
-            "was killed by another process",
-        ),
+        (&["sh", "-c", "kill -9 $$", "{port}"], "was killed by another process"),
     ] {
         let scratch = Scratch::new();
         let (code, printed) = run_with_kills(&scratch, command);

@@ -27,29 +27,16 @@ fn refusals_are_not_counted_and_every_key_is_read_at_every_node() {
     assert_eq!(load.planned, load.counts.total());
     let failures = history.iter().filter(|event| event.kind == EventKind::Fail);
     let failures = failures.filter(|event| event.f == Function::Write && event.node.is_some());
-    assert!(
-        failures.count() as u64 > load.counts.failed,
-        "followers refuse writes"
-    );
+    assert!(failures.count() as u64 > load.counts.failed, "followers refuse writes");
     let fresh = history.iter().rfind(|event| {
-        let number = event
-            .key
-            .strip_prefix('k')
-            .and_then(|number| number.parse::<u64>().ok());
+        let number = event.key.strip_prefix('k').and_then(|number| number.parse::<u64>().ok());
         (event.kind, event.f) == (EventKind::Ok, Function::Write) && number >= Some(2)
     });
-    let reads = history
-        .iter()
-        .filter(|event| (event.kind, event.f) == (EventKind::Ok, Function::Read));
+    let reads = history.iter().filter(|event| (event.kind, event.f) == (EventKind::Ok, Function::Read));
     let reads = reads.filter(|event| event.key == fresh.unwrap().key);
     let nodes: BTreeSet<_> = reads.map(|event| event.node.as_deref().unwrap()).collect();
     assert_eq!(nodes, BTreeSet::from(["n1", "n2", "n3"]));
-    printed(
-        &chaos(&["check", &scratch.out().display().to_string()])
-            .output()
-            .unwrap(),
-        0,
-    );
+    printed(&chaos(&["check", &scratch.out().display().to_string()]).output().unwrap(), 0);
 }
 
 /// The run ends at the first stale read.

@@ -21,11 +21,7 @@ struct Drill {
 impl Drill {
     fn new() -> Drill {
         let (cluster, endpoints) = Up::start(&mut chaos(&["up", "--json", "--nodes", "1"]));
-        Drill {
-            scratch: Scratch::new(),
-            url: format!("raft://{}", endpoints[0]),
-            cluster,
-        }
+        Drill { scratch: Scratch::new(), url: format!("raft://{}", endpoints[0]), cluster }
     }
 
     fn chaos(&self, arguments: &[&str]) -> Command {
@@ -57,10 +53,7 @@ impl Drill {
         let path = self.scratch.folder.path().join(name);
         testkit::eventually(name, || {
             let content = fs::read_to_string(&path).unwrap_or_default();
-            content
-                .ends_with('\n')
-                .then(|| content.trim().to_owned())
-                .ok_or(())
+            content.ends_with('\n').then(|| content.trim().to_owned()).ok_or(())
         })
     }
 
@@ -69,22 +62,14 @@ impl Drill {
         self.says(&["pack", "run"], 0);
         let script = "mkdir packed && tar -xzf run.tar.gz -C packed && grep -rlF -- \"$0\" .";
         let mut grep = Command::new("sh");
-        grep.args(["-c", script, needle])
-            .current_dir(self.scratch.folder.path());
+        grep.args(["-c", script, needle]).current_dir(self.scratch.folder.path());
         let found = grep.output().unwrap();
         assert_eq!(text(&found.stderr), "");
         text(&found.stdout)
     }
 
     fn mode_of(&self, name: &str) -> u32 {
-        self.scratch
-            .out()
-            .join(name)
-            .metadata()
-            .unwrap()
-            .permissions()
-            .mode()
-            & 0o777
+        self.scratch.out().join(name).metadata().unwrap().permissions().mode() & 0o777
     }
 }
 
@@ -101,10 +86,7 @@ fn an_interrupted_script_runs_its_trap_and_is_not_called_healed() {
     assert!(said.contains("no heal is confirmed for command sh"), "{said}");
     assert_eq!(faults(&drill.scratch)[0].healed, None);
     let said = drill.says(&["heal", "run"], 5);
-    assert!(
-        said.contains("`sh` may still be in force") && !said.contains("keys"),
-        "{said}"
-    );
+    assert!(said.contains("`sh` may still be in force") && !said.contains("keys"), "{said}");
 }
 
 #[test]
@@ -119,12 +101,9 @@ fn a_killed_drill_ends_its_command_and_heal_names_what_is_left_until_it_is_forgo
     assert_eq!(drill.mode_of("leftovers.json"), 0o600);
     for _ in 0..2 {
         let said = drill.says(&["heal", "run"], 5);
-        for part in [
-            "heal it with: echo 'n1 is due'",
-            &drill.url,
-            "begin with `whitewater-",
-            "heal --forget run",
-        ] {
+        for part in
+            ["heal it with: echo 'n1 is due'", &drill.url, "begin with `whitewater-", "heal --forget run"]
+        {
             assert!(said.contains(part), "{part}: {said}");
         }
     }
@@ -144,11 +123,7 @@ fn the_verdict_is_written_before_the_keys_are_deleted() {
     child.wait().unwrap();
     assert_eq!(drill.scratch.verdict().outcome, record::Outcome::Interrupted);
     drill.says(&["check", "run"], 130);
-    assert!(
-        drill
-            .says(&["heal", "run"], 5)
-            .contains("begin with `whitewater-")
-    );
+    assert!(drill.says(&["heal", "run"], 5).contains("begin with `whitewater-"));
 }
 
 #[test]
@@ -160,9 +135,7 @@ fn a_command_that_ignores_sigterm_is_killed_but_no_server_that_a_command_has_sta
     let [daemon, script] = ["daemon", "begun"].map(|name| drill.await_file(name).parse().unwrap());
     testkit::eventually("the daemon to detach itself", || {
         let session = nix::unistd::getsid(Some(Pid::from_raw(daemon)));
-        (session == Ok(Pid::from_raw(daemon)))
-            .then_some(())
-            .ok_or(session)
+        (session == Ok(Pid::from_raw(daemon))).then_some(()).ok_or(session)
     });
     signal(&child, Signal::SIGINT);
     let output = child.wait_with_output().unwrap();
@@ -184,28 +157,17 @@ fn no_output_and_no_file_has_the_arguments_or_the_output_of_a_command() {
     command.args(["--", "echo", "-H", "X-Key: zebra-2"]);
     let output = command.output().unwrap();
     let said = text(&output.stdout) + &text(&output.stderr);
-    assert!(
-        said.contains("healed: command echo\n") && !said.contains("zebra"),
-        "{said}"
-    );
+    assert!(said.contains("healed: command echo\n") && !said.contains("zebra"), "{said}");
     assert_eq!(drill.files_with("zebra"), "");
     assert!(!drill.scratch.verdict().reason.contains("deleted"));
     drill.says(&["check", "run.tar.gz"], output.status.code().unwrap());
-    assert!(
-        drill
-            .says(&["replay", "run", "--trust"], 2)
-            .contains("repeat the `chaos drill`")
-    );
+    assert!(drill.says(&["replay", "run", "--trust"], 2).contains("repeat the `chaos drill`"));
 }
 
 #[test]
 fn a_heal_that_fails_stays_due_and_its_output_is_private() {
     let drill = Drill::new();
-    let mut command = drill.command(&[
-        "--for=100ms",
-        "--heal",
-        "sh -c 'echo $((6 * 7))-zebras >&2; false'",
-    ]);
+    let mut command = drill.command(&["--for=100ms", "--heal", "sh -c 'echo $((6 * 7))-zebras >&2; false'"]);
     let said = printed(&command.args(["--", "true"]).output().unwrap(), 5);
     assert!(said.contains("commands.log") && !said.contains("zebra"), "{said}");
     assert_eq!(faults(&drill.scratch)[0].healed, None);
@@ -221,16 +183,8 @@ fn a_benchmark_has_its_directory_alone_and_its_step_ends_when_it_is_killed() {
         "name: nap\nduration: 10m\nworkload: { rate: 50/s, fresh_keys: 100% }\nfaults: [pause: { target: n1, at: 2s, for: 1s }]\n",
     );
     let bench = || {
-        let mut command = chaos(&[
-            "bench",
-            "--scenario",
-            &scenario,
-            "--rates=100",
-            "--probe-length=1s",
-        ]);
-        command
-            .args(["--nodes=1", "--rounds=1", "--out"])
-            .arg(scratch.out());
+        let mut command = chaos(&["bench", "--scenario", &scenario, "--rates=100", "--probe-length=1s"]);
+        command.args(["--nodes=1", "--rounds=1", "--out"]).arg(scratch.out());
         command
     };
     let mut child = bench().stderr(Stdio::piped()).spawn().unwrap();

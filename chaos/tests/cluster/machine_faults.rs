@@ -15,10 +15,7 @@ fn scenario(duration: &str, faults: &str) -> String {
 
 /// Runs a short scenario with these faults, and returns the exit code.
 fn run(scratch: &Scratch, duration: &str, faults: &str, more: &[&str]) -> Option<i32> {
-    let output = scratch.run(
-        &scratch.write(&without_deadlines(&scenario(duration, faults))),
-        more,
-    );
+    let output = scratch.run(&scratch.write(&without_deadlines(&scenario(duration, faults))), more);
     println!("{}{}", text(&output.stdout), text(&output.stderr));
     scratch.wait_until_gone();
     output.status.code()
@@ -107,10 +104,7 @@ episodes:
         "the clock of n1 is left to its other faults",
         "the clock of n1 is right again",
     ]) {
-        let seen = fault
-            .evidence
-            .iter()
-            .any(|evidence| evidence.what.contains(expected));
+        let seen = fault.evidence.iter().any(|evidence| evidence.what.contains(expected));
         assert!(seen, "{expected:?} is missing from {fault:#?}");
         assert!(fault.doubt().is_none(), "{fault:#?}");
     }

@@ -19,9 +19,7 @@ use reports::record::{FaultWindow, Outcome};
 
 /// Writes a scenario with these faults.
 fn scenario(scratch: &Scratch, duration: &str, rest: &str) -> String {
-    scratch.write(&without_deadlines(&format!(
-        "name: operator\nduration: {duration}\n{rest}"
-    )))
+    scratch.write(&without_deadlines(&format!("name: operator\nduration: {duration}\n{rest}")))
 }
 
 fn has_evidence(fault: &FaultWindow, words: &str) -> bool {
@@ -31,12 +29,8 @@ fn has_evidence(fault: &FaultWindow, words: &str) -> bool {
 /// Names of the data copies left in the directories of the nodes.
 fn data_copies(scratch: &Scratch) -> Vec<String> {
     let nodes = fs::read_dir(scratch.out().join("nodes")).into_iter().flatten();
-    let inside = nodes
-        .flatten()
-        .flat_map(|node| fs::read_dir(node.path()).into_iter().flatten());
-    let names = inside
-        .flatten()
-        .map(|entry| entry.file_name().into_string().unwrap());
+    let inside = nodes.flatten().flat_map(|node| fs::read_dir(node.path()).into_iter().flatten());
+    let names = inside.flatten().map(|entry| entry.file_name().into_string().unwrap());
     names.filter(|name| name.starts_with("copy")).collect()
 }
 
@@ -69,11 +63,7 @@ fn a_restore_that_loses_nothing_is_inconclusive() {
     let output = scratch.run(&file, &[]);
     let verdict = scratch.verdict();
     assert_eq!(output.status.code(), Some(4), "{}", verdict.reason);
-    assert!(
-        has_evidence(&faults(&scratch)[0], "it has lost nothing"),
-        "{}",
-        verdict.reason
-    );
+    assert!(has_evidence(&faults(&scratch)[0], "it has lost nothing"), "{}", verdict.reason);
     scratch.wait_until_gone();
 }
 
@@ -81,16 +71,10 @@ fn a_restore_that_loses_nothing_is_inconclusive() {
 fn an_interrupted_run_restores_nothing_and_leaves_no_copy() {
     let scratch = Scratch::new();
     let out = scratch.out().display().to_string();
-    let file = scenario(
-        &scratch,
-        "60s",
-        "faults:\n  - backup-restore: { target: n2, at: 500ms, for: 50s }\n",
-    );
-    let mut child = chaos(&["run", &file, "--out", &out])
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let file =
+        scenario(&scratch, "60s", "faults:\n  - backup-restore: { target: n2, at: 500ms, for: 50s }\n");
+    let mut child =
+        chaos(&["run", &file, "--out", &out]).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     wait_for_line(&mut child, "injected: backup-restore n2");
     assert_eq!(data_copies(&scratch).len(), 1);
     signal(&child, Signal::SIGINT);
@@ -117,16 +101,10 @@ fn a_moved_node_is_reached_through_its_proxies_and_not_at_its_old_address() {
             assert_ne!(new_address, old_address);
             let former = cluster.former_addresses(1);
             assert!(former.contains(&old_address.parse().unwrap()), "{former:?}");
-            assert!(
-                former.iter().all(|former| TcpStream::connect(former).is_err()),
-                "{former:?}"
-            );
+            assert!(former.iter().all(|former| TcpStream::connect(former).is_err()), "{former:?}");
             for link in cluster.links().iter().filter(|link| link.to == 1) {
                 let proxy = cluster.proxy().proxy(&link.name).await.unwrap();
-                assert_eq!(
-                    (proxy.listen, proxy.upstream),
-                    (link.address.to_string(), new_address.clone())
-                );
+                assert_eq!((proxy.listen, proxy.upstream), (link.address.to_string(), new_address.clone()));
                 assert!(proxy.enabled && !former.contains(&link.address));
             }
         }

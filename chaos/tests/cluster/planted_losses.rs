@@ -11,10 +11,7 @@ use crate::runs::{Scratch, chaos, printed, without_deadlines};
 /// Kills all nodes of a cluster once. Before each of the `programs` starts, its commands run.
 fn is_caught(cluster: &str, duration: &str, programs: &[(&str, &str)]) {
     let scratch = Scratch::new();
-    let (root, path) = (
-        scratch.folder.path(),
-        std::env::var("PATH").unwrap() + ":/usr/sbin",
-    );
+    let (root, path) = (scratch.folder.path(), std::env::var("PATH").unwrap() + ":/usr/sbin");
     // A store may run as another user.
     let open = || Permissions::from_mode(0o755);
     fs::set_permissions(root, open()).unwrap();
@@ -34,18 +31,10 @@ fn is_caught(cluster: &str, duration: &str, programs: &[(&str, &str)]) {
     let said = printed(&output.unwrap(), 1);
     println!("{said}");
     let anomalies = RunFolder::open(scratch.out()).unwrap().read_anomalies().unwrap();
-    assert!(
-        !anomalies[0].allowed && anomalies[0].guarantee.is_some(),
-        "{anomalies:#?}"
-    );
+    assert!(!anomalies[0].allowed && anomalies[0].guarantee.is_some(), "{anomalies:#?}");
     scratch.wait_until_gone();
     // The record is enough to come to the same verdict.
-    let checked = printed(
-        &chaos(&["check", &scratch.out().display().to_string()])
-            .output()
-            .unwrap(),
-        1,
-    );
+    let checked = printed(&chaos(&["check", &scratch.out().display().to_string()]).output().unwrap(), 1);
     assert_eq!(checked.lines().next(), said.lines().next());
 }
 
@@ -62,11 +51,7 @@ fn etcd() {
 #[test]
 #[ignore = "needs Redis (Debian: redis-server)"]
 fn redis() {
-    is_caught(
-        &format!("target: redis, {SYNCED}"),
-        "7s",
-        &[("redis-server", REDIS)],
-    );
+    is_caught(&format!("target: redis, {SYNCED}"), "7s", &[("redis-server", REDIS)]);
 }
 
 /// Where Valkey is not installed, Redis stands in for its server.
@@ -74,11 +59,7 @@ fn redis() {
 #[ignore = "needs Valkey or Redis (Debian: redis-server)"]
 fn valkey() {
     let commands = format!("command -v $program >/dev/null || program=redis-server\n{REDIS}");
-    is_caught(
-        &format!("target: valkey, {SYNCED}"),
-        "7s",
-        &[("valkey-server", &commands)],
-    );
+    is_caught(&format!("target: valkey, {SYNCED}"), "7s", &[("valkey-server", &commands)]);
 }
 
 #[test]
@@ -112,9 +93,5 @@ fn galera() {
 #[ignore = "needs PostgreSQL, Patroni and etcd (Debian: postgresql patroni etcd-server python3-etcd)"]
 fn postgres() {
     let commands = r#"rm -rf "$(dirname "$1")/data/postgresql""#;
-    is_caught(
-        "target: postgres, nodes: 1",
-        "40s",
-        &[("patroni", commands), ("etcd", ETCD)],
-    );
+    is_caught("target: postgres, nodes: 1", "40s", &[("patroni", commands), ("etcd", ETCD)]);
 }

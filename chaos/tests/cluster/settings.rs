@@ -32,41 +32,23 @@ const RESTART: &str = "faults: [kill: { target: all, at: 1500ms, for: 200ms }]";
 #[test]
 #[ignore = "needs Redis (Debian: redis-server)"]
 fn redis_fails_a_demand_for_a_loss_that_it_is_allowed() {
-    let (scratch, cluster) = (
-        Scratch::new(),
-        "target: redis, nodes: 1, with: { syslog-ident: 0600 }",
-    );
+    let (scratch, cluster) = (Scratch::new(), "target: redis, nodes: 1, with: { syslog-ident: 0600 }");
     let junit = scratch.folder.path().join("junit.xml").display().to_string();
     let (out, said) = run(&scratch, cluster, RESTART, &["--junit", &junit], 0);
-    assert!(
-        said.starts_with("ALLOWED ANOMALY  ") && !said.contains("PASS"),
-        "{said}"
-    );
-    assert!(
-        fs::read_to_string(&junit)
-            .unwrap()
-            .contains("<skipped message=\"ALLOWED ANOMALY: ")
-    );
+    assert!(said.starts_with("ALLOWED ANOMALY  ") && !said.contains("PASS"), "{said}");
+    assert!(fs::read_to_string(&junit).unwrap().contains("<skipped message=\"ALLOWED ANOMALY: "));
     let written = fs::read_to_string(format!("{out}/nodes/n1/server.conf")).unwrap();
     assert!(written.contains("\nsyslog-ident 0600\n"), "{written}");
     assert_eq!(in_force(&out, "appendonly"), "no");
     printed(&chaos(&["check", &out]).output().unwrap(), 0);
     printed(&chaos(&["check", &out, "--strict"]).output().unwrap(), 1);
 
-    let (scratch, demand) = (
-        Scratch::new(),
-        format!("{RESTART}\nchecks: {{ lost_writes: none }}"),
-    );
+    let (scratch, demand) = (Scratch::new(), format!("{RESTART}\nchecks: {{ lost_writes: none }}"));
     let (out, said) = run(&scratch, cluster, &demand, &["--junit", &junit], 1);
     assert!(said.contains("`lost_writes: none` in the scenario"), "{said}");
     assert!(fs::read_to_string(&junit).unwrap().contains("<failure"));
     printed(&chaos(&["check", &out]).output().unwrap(), 1);
-    printed(
-        &chaos(&["replay", &out, "--out", &format!("{out}-again")])
-            .output()
-            .unwrap(),
-        1,
-    );
+    printed(&chaos(&["replay", &out, "--out", &format!("{out}-again")]).output().unwrap(), 1);
 }
 
 #[test]
@@ -82,13 +64,7 @@ fn redis_is_not_tested_with_another_value_than_that_of_the_scenario() {
 #[ignore = "needs ZooKeeper (Debian: zookeeperd)"]
 fn zookeeper_gets_the_word_no() {
     let scratch = Scratch::new();
-    let (out, _) = run(
-        &scratch,
-        "target: zookeeper, nodes: 1, with: { forceSync: no }",
-        "",
-        &[],
-        0,
-    );
+    let (out, _) = run(&scratch, "target: zookeeper, nodes: 1, with: { forceSync: no }", "", &[], 0);
     let written = fs::read_to_string(format!("{out}/nodes/n1/zoo.cfg")).unwrap();
     assert!(written.ends_with("\nforceSync=no\n"), "{written}");
 }
@@ -105,23 +81,15 @@ fn nats_is_not_accused_for_servers_without_a_replica() {
 #[ignore = "needs etcd (Debian: etcd-server)"]
 fn etcd_tells_its_flags() {
     let scratch = Scratch::new();
-    let (out, _) = run(
-        &scratch,
-        "target: etcd, nodes: 1",
-        "",
-        &["--node-arg=--unsafe-no-fsync"],
-        0,
-    );
+    let (out, _) = run(&scratch, "target: etcd, nodes: 1", "", &["--node-arg=--unsafe-no-fsync"], 0);
     assert_eq!(in_force(&out, "unsafe-no-fsync"), "true");
 }
 
 #[test]
 #[ignore = "needs MariaDB Galera Cluster (Debian: mariadb-server, galera-4 and rsync)"]
 fn galera_tells_its_settings() {
-    let (scratch, cluster) = (
-        Scratch::new(),
-        "target: galera, nodes: 2, with: { wsrep_provider_options: gcache.size=40M }",
-    );
+    let (scratch, cluster) =
+        (Scratch::new(), "target: galera, nodes: 2, with: { wsrep_provider_options: gcache.size=40M }");
     let (out, _) = run(&scratch, cluster, "", &[], 0);
     assert_eq!(in_force(&out, "innodb_flush_log_at_trx_commit"), "1");
 }
@@ -129,10 +97,7 @@ fn galera_tells_its_settings() {
 #[test]
 #[ignore = "needs PostgreSQL, Patroni and etcd (Debian: postgresql patroni etcd-server python3-etcd)"]
 fn postgres_tells_its_settings() {
-    let (scratch, cluster) = (
-        Scratch::new(),
-        "target: postgres, nodes: 1, with: { postgresql.fsync: no }",
-    );
+    let (scratch, cluster) = (Scratch::new(), "target: postgres, nodes: 1, with: { postgresql.fsync: no }");
     let (out, _) = run(&scratch, cluster, "", &[], 0);
     assert_eq!(in_force(&out, "postgresql.fsync"), "off");
 }
@@ -150,14 +115,10 @@ fn redis_clients_that_ask_the_sentinels_leave_a_deposed_primary() {
     printed(&chaos(&["run", &scenario, "--out", &out]).output().unwrap(), 0);
     scratch.wait_until_gone();
     let folder = RunFolder::open(&out).unwrap();
-    let healing = folder.read_timeline().unwrap().unwrap().faults[0]
-        .healing
-        .unwrap();
+    let healing = folder.read_timeline().unwrap().unwrap().faults[0].healing.unwrap();
     // The first node goes on acknowledging writes, so only a Sentinel can lead a client away from it.
     let history = fs::read_to_string(format!("{out}/history.jsonl")).unwrap();
-    let mut events = history
-        .lines()
-        .filter_map(|line| serde_json::from_str::<Event>(line).ok());
+    let mut events = history.lines().filter_map(|line| serde_json::from_str::<Event>(line).ok());
     assert!(events.any(|event| {
         event.kind == EventKind::Ok
             && event.time < healing

@@ -15,9 +15,7 @@ fn all_output(output: &Output) -> String {
 
 fn lines(output: &Output) -> Vec<Value> {
     let text = text(&output.stdout);
-    text.lines()
-        .map(|line| serde_json::from_str(line).unwrap())
-        .collect()
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 /// Writes a short scenario that kills the leader.
@@ -41,24 +39,16 @@ fn a_folder_of_scenarios_is_a_suite_with_a_table_and_result_files() {
     let file = |name: &str| scratch.folder.path().join(name).display().to_string();
     let (junit, page) = (file("results.xml"), file("page.md"));
     fs::write(&page, "from before\n").unwrap();
-    let output = scratch.run(
-        &scenarios.display().to_string(),
-        &["--seed", "7", "--junit", &junit, "--summary", &page],
-    );
+    let output = scratch
+        .run(&scenarios.display().to_string(), &["--seed", "7", "--junit", &junit, "--summary", &page]);
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     let shown = text(&output.stdout);
     assert!(shown.contains("2 of 2 runs passed"), "{shown}");
     let rows: Vec<&str> = shown.lines().filter(|line| line.ends_with(" 1/1")).collect();
-    assert!(
-        rows[0].starts_with("first") && rows[1].starts_with("second"),
-        "{shown}"
-    );
+    assert!(rows[0].starts_with("first") && rows[1].starts_with("second"), "{shown}");
 
     let suite = Suite::read(&scratch.out()).unwrap().unwrap();
-    assert_eq!(
-        (suite.name.as_str(), suite.planned, suite.runs.len()),
-        ("nightly", 2, 2)
-    );
+    assert_eq!((suite.name.as_str(), suite.planned, suite.runs.len()), ("nightly", 2, 2));
     for run in &suite.runs {
         assert_eq!((run.seed, run.outcome), (7, Outcome::Pass));
         let folder = RunFolder::open(scratch.out().join(&run.folder)).unwrap();
@@ -67,10 +57,7 @@ fn a_folder_of_scenarios_is_a_suite_with_a_table_and_result_files() {
     let results = fs::read_to_string(&junit).unwrap();
     assert!(results.contains("tests=\"2\" failures=\"0\""), "{results}");
     let page = fs::read_to_string(&page).unwrap();
-    assert!(
-        page.starts_with("from before\n") && page.contains("| first | 1/1 |"),
-        "{page}"
-    );
+    assert!(page.starts_with("from before\n") && page.contains("| first | 1/1 |"), "{page}");
     scratch.wait_until_gone();
 }
 
@@ -90,10 +77,7 @@ fn a_run_that_decides_nothing_beside_another_is_repeated_alone_and_results_keep_
     assert_eq!(output.status.code(), Some(4), "{}", all_output(&output));
     let suite = Suite::read(&scratch.out()).unwrap().unwrap();
     let runs = suite.runs.iter().map(|run| (run.scenario.as_str(), run.outcome));
-    assert_eq!(
-        Vec::from_iter(runs),
-        [("first", Outcome::Inconclusive), ("second", Outcome::Pass)]
-    );
+    assert_eq!(Vec::from_iter(runs), [("first", Outcome::Inconclusive), ("second", Outcome::Pass)]);
     assert!(suite.runs[0].reason.contains("repeated alone"), "{suite:?}");
     for folder in ["first", "first.beside-others"] {
         assert!(scratch.out().join(folder).join("verdict.json").is_file());
@@ -104,19 +88,9 @@ fn a_run_that_decides_nothing_beside_another_is_repeated_alone_and_results_keep_
 #[test]
 fn fail_fast_stops_a_suite_at_its_first_failure() {
     let scratch = Scratch::new();
-    let scenario = short_scenario(scratch.folder.path(), "short")
-        .display()
-        .to_string();
-    let output = scratch.run(
-        &scenario,
-        &[
-            "--repeat",
-            "3",
-            "--fail-fast",
-            "--json",
-            "--node-arg=--no-such-flag",
-        ],
-    );
+    let scenario = short_scenario(scratch.folder.path(), "short").display().to_string();
+    let output =
+        scratch.run(&scenario, &["--repeat", "3", "--fail-fast", "--json", "--node-arg=--no-such-flag"]);
     assert_eq!(output.status.code(), Some(5), "{}", all_output(&output));
     let suite = lines(&output).pop().unwrap();
     assert_eq!((&suite["kind"], &suite["planned"]), (&"suite".into(), &3.into()));
@@ -135,17 +109,11 @@ fn run_with_violation(scratch: &Scratch) -> PathBuf {
          - latency: { target: all, delay: 5ms, at: 1s, for: 2s }\n",
     )
     .unwrap();
-    let output = scratch.run(
-        &scenario.display().to_string(),
-        &["--seed", "3", "--node-arg=--mutant=M45"],
-    );
+    let output = scratch.run(&scenario.display().to_string(), &["--seed", "3", "--node-arg=--mutant=M45"]);
     assert_eq!(output.status.code(), Some(1), "{}", all_output(&output));
     let shown = text(&output.stdout);
     let out = scratch.out();
-    for next in [
-        format!("replay {}", out.display()),
-        format!("shrink {}", out.display()),
-    ] {
+    for next in [format!("replay {}", out.display()), format!("shrink {}", out.display())] {
         assert!(shown.contains(&next), "{next:?} is missing from:\n{shown}");
     }
     assert!(shown.contains("data and logs of the paused nodes"), "{shown}");
@@ -161,9 +129,7 @@ fn slow_a_violation_is_reproduced_by_replay_and_by_shrink() {
 
     let out = folder("again").display().to_string();
     // A run ends with its first violation, and which check is the first may differ.
-    let output = chaos(&["replay", &run, "--times", "3", "--out", &out, "--json"])
-        .output()
-        .unwrap();
+    let output = chaos(&["replay", &run, "--times", "3", "--out", &out, "--json"]).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", all_output(&output));
     assert_eq!(lines(&output)[0]["seed"], 3);
     let last = lines(&output).pop().unwrap();
@@ -173,42 +139,25 @@ fn slow_a_violation_is_reproduced_by_replay_and_by_shrink() {
     let manifest = |path: PathBuf| RunFolder::open(path).unwrap().read_manifest().unwrap().unwrap();
 
     let out = folder("small").display().to_string();
-    let output = chaos(&[
-        "shrink", &run, "--out", &out, "--tries", "3", "--budget", "60s", "--json",
-    ])
-    .output()
-    .unwrap();
+    let output = chaos(&["shrink", &run, "--out", &out, "--tries", "3", "--budget", "60s", "--json"])
+        .output()
+        .unwrap();
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     let result = lines(&output).pop().unwrap();
     let smallest = Scenario::load(&folder("small").join("scenario.yaml")).unwrap();
     // How far the scenario shrinks within the budget depends on the machine, so `shrink_finds_the_fault_that_causes_the_failure` asserts
     // that in the simulator. Here, the result is the scenario that was written, and what was measured has reproduced the failure.
     assert_eq!(result["smallest"]["faults"], smallest.expand().len(), "{result}");
-    assert_eq!(
-        result["smallest"]["duration"],
-        smallest.duration.0.as_nanos() as u64,
-        "{result}"
-    );
+    assert_eq!(result["smallest"]["duration"], smallest.duration.0.as_nanos() as u64, "{result}");
     let shows = &result["smallest"]["shows"];
-    assert!(
-        shows["shown"].as_u64() > Some(0) || shows["runs"] == 0,
-        "{result}"
-    );
-    let command: Vec<&str> = result["command"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .filter_map(Value::as_str)
-        .collect();
+    assert!(shows["shown"].as_u64() > Some(0) || shows["runs"] == 0, "{result}");
+    let command: Vec<&str> = result["command"].as_array().unwrap().iter().filter_map(Value::as_str).collect();
     assert!(command.contains(&"--node-arg=--mutant=M45"), "{command:?}");
     let example = folder("small").join("example");
     assert!(example.join("nodes/n1/data").is_dir() && !folder("small").join("tries").exists());
     assert_eq!(
         manifest(example).command[2],
-        folder("small")
-            .join("example/scenario.yaml")
-            .display()
-            .to_string()
+        folder("small").join("example/scenario.yaml").display().to_string()
     );
     scratch.wait_until_gone();
 }

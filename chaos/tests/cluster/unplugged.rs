@@ -26,11 +26,7 @@ impl Server {
                 embedded.shutdown().await;
             });
         });
-        Server {
-            url: format!("http://{}", receiver.recv().unwrap()),
-            stop: Some(stop),
-            thread: Some(thread),
-        }
+        Server { url: format!("http://{}", receiver.recv().unwrap()), stop: Some(stop), thread: Some(thread) }
     }
 
     /// The names of the server's proxies.
@@ -64,11 +60,7 @@ fn heal_removes_the_leftovers_of_a_killed_run() {
 
     let early = chaos(&["heal", &out]).output().unwrap();
     assert_eq!(early.status.code(), Some(5), "{}", text(&early.stderr));
-    assert!(
-        text(&early.stderr).contains("is still running"),
-        "{}",
-        text(&early.stderr)
-    );
+    assert!(text(&early.stderr).contains("is still running"), "{}", text(&early.stderr));
 
     signal(&child, Signal::SIGKILL);
     child.wait().unwrap();
@@ -76,11 +68,7 @@ fn heal_removes_the_leftovers_of_a_killed_run() {
     for expected in ["deleted 9 proxies", "nothing to remove"] {
         let healed = chaos(&["heal", &out]).output().unwrap();
         assert!(healed.status.success(), "{}", text(&healed.stderr));
-        assert!(
-            text(&healed.stdout).contains(expected),
-            "{}",
-            text(&healed.stdout)
-        );
+        assert!(text(&healed.stdout).contains(expected), "{}", text(&healed.stdout));
         assert_eq!(server.names(), [""; 0]);
         scratch.wait_until_gone();
     }
@@ -100,10 +88,7 @@ fn slow_a_toxiproxy_server_that_exits_during_a_run_is_an_environment_error() {
     drop(server);
     assert_eq!(child.wait().unwrap().code(), Some(5));
     let reason = scratch.verdict().reason;
-    assert!(
-        reason.contains("toxiproxy server") && reason.contains("start one there"),
-        "{reason}"
-    );
+    assert!(reason.contains("toxiproxy server") && reason.contains("start one there"), "{reason}");
     scratch.wait_until_gone();
 }
 
@@ -150,10 +135,7 @@ fn on_a_full_disk(left_kb: u32, length: &str, sentence: &str) {
         ])
         .stdin(Stdio::null())
         .output();
-    let printed = output
-        .as_ref()
-        .map(|output| text(&output.stderr))
-        .unwrap_or_default();
+    let printed = output.as_ref().map(|output| text(&output.stderr)).unwrap_or_default();
     let output = output.unwrap();
     assert_eq!(output.status.code(), Some(5), "{printed}");
     let printed = printed + &text(&output.stdout);

@@ -54,9 +54,7 @@ fn runs_until_interrupted(args: &[&str], nodes: usize) {
 }
 
 fn connect(endpoints: &[String]) -> Vec<TcpStream> {
-    let connections = endpoints
-        .iter()
-        .map(|endpoint| TcpStream::connect(endpoint).unwrap());
+    let connections = endpoints.iter().map(|endpoint| TcpStream::connect(endpoint).unwrap());
     connections.collect()
 }
 

@@ -6,19 +6,12 @@ use tokio::net::{TcpListener, TcpStream};
 use super::rig::{Rig, expect_delivery, is_refused, read_to_end};
 
 const KINDS: [ToxicKind; 7] = [
-    ToxicKind::Latency {
-        latency_ms: 10,
-        jitter_ms: 5,
-    },
+    ToxicKind::Latency { latency_ms: 10, jitter_ms: 5 },
     ToxicKind::Bandwidth { rate_kb_per_s: 100 },
     ToxicKind::SlowClose { delay_ms: 20 },
     ToxicKind::Timeout { timeout_ms: 30_000 },
     ToxicKind::ResetPeer { timeout_ms: 40 },
-    ToxicKind::Slicer {
-        average_size_bytes: 100,
-        size_variation_bytes: 10,
-        delay_us: 5,
-    },
+    ToxicKind::Slicer { average_size_bytes: 100, size_variation_bytes: 10, delay_us: 5 },
     ToxicKind::LimitData { bytes: 5000 },
 ];
 
@@ -39,11 +32,7 @@ pub(crate) async fn toxics_are_read_back_unchanged(rig: &Rig) {
     // A server may list one direction after the other; within a direction, toxics are in the order of creation.
     for stream in Stream::BOTH {
         let of = |toxics: &[Toxic]| -> Vec<Toxic> {
-            toxics
-                .iter()
-                .filter(|toxic| toxic.stream == stream)
-                .cloned()
-                .collect()
+            toxics.iter().filter(|toxic| toxic.stream == stream).cloned().collect()
         };
         assert_eq!(of(&info.toxics), of(&given));
     }
@@ -60,22 +49,9 @@ pub(crate) async fn toxics_are_read_back_unchanged(rig: &Rig) {
 
 pub(crate) async fn updates_are_read_back(rig: &Rig) {
     let link = rig.link().await;
-    let toxic = Toxic::new(
-        Stream::Upstream,
-        ToxicKind::Latency {
-            latency_ms: 10,
-            jitter_ms: 5,
-        },
-    );
+    let toxic = Toxic::new(Stream::Upstream, ToxicKind::Latency { latency_ms: 10, jitter_ms: 5 });
     rig.proxy.add_toxic(&link.name, toxic.clone()).await.unwrap();
-    let changed = Toxic {
-        kind: ToxicKind::Latency {
-            latency_ms: 20,
-            jitter_ms: 0,
-        },
-        toxicity: 0.5,
-        ..toxic
-    };
+    let changed = Toxic { kind: ToxicKind::Latency { latency_ms: 20, jitter_ms: 0 }, toxicity: 0.5, ..toxic };
     rig.proxy.update_toxic(&link.name, &changed).await.unwrap();
     assert_eq!(rig.proxy.proxy(&link.name).await.unwrap().toxics, [changed]);
 }
@@ -91,17 +67,10 @@ pub(crate) async fn a_redirected_proxy_keeps_its_toxics(rig: &Rig) {
     expect_delivery(&mut client, &mut server, b"to the new upstream").await;
 
     // This port was free a moment ago.
-    let free = TcpListener::bind("127.0.0.1:0")
-        .await
-        .unwrap()
-        .local_addr()
-        .unwrap();
+    let free = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     rig.proxy.set_enabled(&link.name, false).await.unwrap();
     let listen = free.to_string();
-    rig.proxy
-        .redirect(&link.name, Some(&listen), &upstream)
-        .await
-        .unwrap();
+    rig.proxy.redirect(&link.name, Some(&listen), &upstream).await.unwrap();
     assert!(is_refused(free).await, "it is still disabled");
     rig.proxy.set_enabled(&link.name, true).await.unwrap();
     assert!(is_refused(link.addr).await);
@@ -153,10 +122,7 @@ pub(crate) async fn deletion_closes_the_port(rig: &Rig) {
     let error = rig.proxy.proxy(&link.name).await.unwrap_err();
     assert!(matches!(error, ProxyError::ProxyNotFound { .. }), "{error}");
     // The name can be used again.
-    rig.proxy
-        .create(&link.name, &link.upstream.local_addr().unwrap().to_string())
-        .await
-        .unwrap();
+    rig.proxy.create(&link.name, &link.upstream.local_addr().unwrap().to_string()).await.unwrap();
 }
 
 pub(crate) async fn invalid_calls_have_distinct_errors(rig: &Rig) {
@@ -186,36 +152,20 @@ pub(crate) async fn invalid_calls_have_distinct_errors(rig: &Rig) {
     proxy.add_toxic(name, toxic.clone()).await.unwrap();
     let error = proxy.add_toxic(name, toxic.clone()).await.unwrap_err();
     assert!(matches!(error, ProxyError::ToxicExists { .. }), "{error}");
-    let other_type = Toxic {
-        kind: KINDS[1],
-        ..toxic.clone()
-    };
+    let other_type = Toxic { kind: KINDS[1], ..toxic.clone() };
     for error in [
         proxy.update_toxic(name, &other_type).await.unwrap_err(),
-        proxy
-            .add_toxic(name, toxic.clone().named("a").with_toxicity(1.5))
-            .await
-            .unwrap_err(),
-        proxy
-            .add_toxic(name, toxic.clone().named("a/b"))
-            .await
-            .unwrap_err(),
+        proxy.add_toxic(name, toxic.clone().named("a").with_toxicity(1.5)).await.unwrap_err(),
+        proxy.add_toxic(name, toxic.clone().named("a/b")).await.unwrap_err(),
         proxy.create("a b", "127.0.0.1:1").await.unwrap_err(),
     ] {
         assert!(matches!(error, ProxyError::Invalid { .. }), "{error}");
     }
     // With a port that is in use, whatever the error, no such proxy exists afterwards.
-    proxy
-        .create_at("taken", &link.addr.to_string(), "127.0.0.1:1")
-        .await
-        .unwrap_err();
+    proxy.create_at("taken", &link.addr.to_string(), "127.0.0.1:1").await.unwrap_err();
     let error = proxy.proxy("taken").await.unwrap_err();
     assert!(matches!(error, ProxyError::ProxyNotFound { .. }), "{error}");
-    assert_eq!(
-        proxy.proxy(name).await.unwrap().toxics,
-        [toxic],
-        "invalid calls change nothing"
-    );
+    assert_eq!(proxy.proxy(name).await.unwrap().toxics, [toxic], "invalid calls change nothing");
 }
 
 pub(crate) async fn two_proxies_do_not_disturb_each_other(rig: &Rig) {

@@ -28,12 +28,7 @@ pub(crate) struct Rig {
 
 impl Rig {
     pub(crate) fn embedded() -> Self {
-        Self {
-            proxy: FaultProxy::embedded(seed()),
-            host: None,
-            _server: None,
-            _turn: None,
-        }
+        Self { proxy: FaultProxy::embedded(seed()), host: None, _server: None, _turn: None }
     }
 
     pub(crate) async fn over_http() -> Self {
@@ -41,12 +36,7 @@ impl Rig {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = host.serve_api(listener).unwrap();
         let proxy = FaultProxy::remote(&format!("http://{addr}")).await.unwrap();
-        Self {
-            proxy,
-            host: Some(host),
-            _server: None,
-            _turn: None,
-        }
+        Self { proxy, host: Some(host), _server: None, _turn: None }
     }
 
     pub(crate) async fn real_server() -> Self {
@@ -71,20 +61,11 @@ impl Rig {
     /// Creates a proxy with a unique name, in front of an upstream under control of the test.
     pub(crate) async fn link(&self) -> Link<'_> {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
-        let name = format!(
-            "ww-{}-{}",
-            std::process::id(),
-            NUMBER.fetch_add(1, Ordering::Relaxed)
-        );
+        let name = format!("ww-{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed));
         let upstream = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let to = upstream.local_addr().unwrap().to_string();
         let addr = self.proxy.create(&name, &to).await.unwrap();
-        Link {
-            rig: self,
-            name,
-            upstream,
-            addr,
-        }
+        Link { rig: self, name, upstream, addr }
     }
 }
 
@@ -110,12 +91,10 @@ pub(crate) async fn run(rig: Rig, case: impl AsyncFnOnce(&Rig)) {
 /// Awaits a future, and returns its panic as an error.
 async fn catch<T>(future: impl Future<Output = T>) -> std::thread::Result<T> {
     let mut future = std::pin::pin!(future);
-    std::future::poll_fn(
-        |cx| match std::panic::catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
-            Ok(poll) => poll.map(Ok),
-            Err(panic) => std::task::Poll::Ready(Err(panic)),
-        },
-    )
+    std::future::poll_fn(|cx| match std::panic::catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
+        Ok(poll) => poll.map(Ok),
+        Err(panic) => std::task::Poll::Ready(Err(panic)),
+    })
     .await
 }
 
@@ -137,19 +116,11 @@ impl Link<'_> {
     }
 
     pub(crate) async fn add(&self, stream: Stream, kind: ToxicKind) {
-        self.rig
-            .proxy
-            .add_toxic(&self.name, Toxic::new(stream, kind))
-            .await
-            .unwrap();
+        self.rig.proxy.add_toxic(&self.name, Toxic::new(stream, kind)).await.unwrap();
     }
 
     pub(crate) async fn remove(&self, stream: Stream, kind: ToxicKind) {
-        self.rig
-            .proxy
-            .remove_toxic(&self.name, &Toxic::new(stream, kind).name)
-            .await
-            .unwrap();
+        self.rig.proxy.remove_toxic(&self.name, &Toxic::new(stream, kind).name).await.unwrap();
     }
 
     /// Echoes all data on every connection until the returned set is dropped.

@@ -61,12 +61,7 @@ pub(crate) fn printed(output: &Output, code: i32) -> String {
 /// Waits until the record of a running hunt has a find. Stops the hunt if none comes.
 pub(crate) fn await_find(hunt: &mut Child, folder: &Path) {
     let deadline = Instant::now() + Duration::from_secs(300);
-    let record = || {
-        folder
-            .join("hunt.html")
-            .exists()
-            .then(|| Hunt::read(folder).unwrap())?
-    };
+    let record = || folder.join("hunt.html").exists().then(|| Hunt::read(folder).unwrap())?;
     while record().is_none_or(|hunt| hunt.finds.is_empty()) {
         if Instant::now() > deadline {
             signal(hunt, Signal::SIGTERM);
@@ -90,22 +85,12 @@ pub(crate) fn assert_judged_alike(run: &Path) {
             fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
         }
     }
-    let output = chaos(&["check", ".", "--json"])
-        .current_dir(copy.path())
-        .env_clear()
-        .output()
-        .unwrap();
+    let output = chaos(&["check", ".", "--json"]).current_dir(copy.path()).env_clear().output().unwrap();
     let parse = |json: &[u8]| {
         serde_json::from_slice::<serde_json::Value>(json).unwrap_or_else(|_| panic!("{output:?}"))
     };
-    let (recorded, judged) = (
-        parse(&fs::read(run.join("verdict.json")).unwrap()),
-        parse(&output.stdout),
-    );
-    assert!(
-        recorded == judged,
-        "the run gave\n{recorded:#}\nbut its record gives\n{judged:#}"
-    );
+    let (recorded, judged) = (parse(&fs::read(run.join("verdict.json")).unwrap()), parse(&output.stdout));
+    assert!(recorded == judged, "the run gave\n{recorded:#}\nbut its record gives\n{judged:#}");
 }
 
 /// The run folders in or below a directory that have a verdict.
@@ -131,18 +116,14 @@ impl Drop for Scratch {
         if env!("CARGO_CRATE_NAME") == "cluster" && !std::thread::panicking() {
             let judged = self.judged_again.lock().unwrap();
             let runs = finished_runs(self.folder.path()).into_iter();
-            runs.filter(|run| !judged.contains(run))
-                .for_each(|run| assert_judged_alike(&run));
+            runs.filter(|run| !judged.contains(run)).for_each(|run| assert_judged_alike(&run));
         }
     }
 }
 
 impl Scratch {
     pub(crate) fn new() -> Scratch {
-        Scratch {
-            folder: tempfile::tempdir().unwrap(),
-            judged_again: Mutex::default(),
-        }
+        Scratch { folder: tempfile::tempdir().unwrap(), judged_again: Mutex::default() }
     }
 
     pub(crate) fn out(&self) -> PathBuf {
@@ -179,9 +160,7 @@ impl Scratch {
     pub(crate) fn status_of(&self, name: &str) -> CheckStatus {
         let verdict = self.verdict();
         let check = verdict.checks.iter().find(|check| check.name == name);
-        check
-            .unwrap_or_else(|| panic!("no check `{name}`: {verdict:#?}"))
-            .status
+        check.unwrap_or_else(|| panic!("no check `{name}`: {verdict:#?}")).status
     }
 
     /// Runs a scenario. If that gives a verdict, the run folder has to give it too.
@@ -199,11 +178,7 @@ impl Scratch {
     }
 
     pub(crate) fn verdict(&self) -> Verdict {
-        RunFolder::open(self.out())
-            .unwrap()
-            .read_verdict()
-            .unwrap()
-            .unwrap()
+        RunFolder::open(self.out()).unwrap().read_verdict().unwrap().unwrap()
     }
 
     /// Starts three nodes of the reference store in the directory of the run, without a run.
@@ -253,11 +228,7 @@ pub(crate) fn faults(scratch: &Scratch) -> Vec<FaultWindow> {
 }
 
 pub(crate) fn block_on<T>(task: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .unwrap()
-        .block_on(task)
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(task)
 }
 
 pub(crate) fn text(bytes: &[u8]) -> String {
@@ -268,10 +239,7 @@ pub(crate) fn text(bytes: &[u8]) -> String {
 /// program never blocks on a full pipe.
 pub(crate) fn wait_for_line(child: &mut Child, needle: &str) {
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
-    let found = lines
-        .by_ref()
-        .map_while(Result::ok)
-        .any(|line| line.contains(needle));
+    let found = lines.by_ref().map_while(Result::ok).any(|line| line.contains(needle));
     assert!(found, "the program ended without saying {needle:?}");
     std::thread::spawn(move || lines.count());
 }

@@ -19,10 +19,7 @@ impl Server {
             .stderr(Stdio::null())
             .spawn()
             .expect("toxiproxy-server is in PATH; `.ci/run toxiproxy` builds it");
-        let server = Server {
-            url: format!("http://{address}"),
-            process,
-        };
+        let server = Server { url: format!("http://{address}"), process };
         testkit::eventually("toxiproxy-server to listen", || TcpStream::connect(address));
         server
     }

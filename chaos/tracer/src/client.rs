@@ -29,10 +29,7 @@ pub struct TracerArgs {
 
 /// Where a tracer keeps removed files and crash states: beside the data directory, and so on its file system.
 pub(crate) fn own_directory(data: &Path) -> PathBuf {
-    data.with_file_name(format!(
-        ".{}.tracer",
-        data.file_name().unwrap_or_default().display()
-    ))
+    data.with_file_name(format!(".{}.tracer", data.file_name().unwrap_or_default().display()))
 }
 
 /// Wait for a tracer, and replace this process with a program below a seccomp filter.
@@ -52,10 +49,7 @@ pub struct TracedArgs {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TracerError {
     /// This processor is not supported.
-    #[error(
-        "the tracer supports only x86-64 and aarch64, and this machine is {}",
-        std::env::consts::ARCH
-    )]
+    #[error("the tracer supports only x86-64 and aarch64, and this machine is {}", std::env::consts::ARCH)]
     Architecture,
     /// Root may not inspect the processes of other users, as in a container.
     #[error("the nodes would run as the user {0}, whose processes root cannot trace without CAP_SYS_PTRACE")]
@@ -108,23 +102,13 @@ impl Tracer {
             return Err(TracerError::Architecture);
         }
         // The node may have another working directory.
-        let executable = executable
-            .canonicalize()
-            .unwrap_or_else(|_| executable.to_owned());
+        let executable = executable.canonicalize().unwrap_or_else(|_| executable.to_owned());
         let (channel, theirs) = UnixStream::pair()?;
         channel.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
         let mut command = Command::new(&executable);
-        command
-            .arg("node-tracer")
-            .args(watch.flags())
-            .arg("--data")
-            .arg(std::path::absolute(data)?);
+        command.arg("node-tracer").args(watch.flags()).arg("--data").arg(std::path::absolute(data)?);
         // Ctrl-C in the terminal must not reach it.
-        let process = command
-            .stdin(OwnedFd::from(theirs))
-            .stdout(Stdio::null())
-            .process_group(0)
-            .spawn()?;
+        let process = command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).process_group(0).spawn()?;
         let tracer = Tracer {
             executable,
             watch,
@@ -188,11 +172,7 @@ impl Drop for Tracer {
 pub fn check_user(user: &str) -> Result<(), TracerError> {
     const CAP_SYS_PTRACE: u64 = 1 << 19;
     let status = std::fs::read_to_string("/proc/self/status")?;
-    let field = |key| {
-        status
-            .lines()
-            .find_map(|line| line.strip_prefix(key)?.split_whitespace().next())
-    };
+    let field = |key| status.lines().find_map(|line| line.strip_prefix(key)?.split_whitespace().next());
     let capabilities = field("CapEff:").and_then(|bits| u64::from_str_radix(bits, 16).ok());
     if field("Uid:") == Some("0") && capabilities.is_some_and(|bits| bits & CAP_SYS_PTRACE == 0) {
         return Err(TracerError::OtherUser(user.to_owned()));
@@ -204,11 +184,7 @@ pub fn check_user(user: &str) -> Result<(), TracerError> {
 pub fn check(executable: &Path, watch: Watch) -> Result<(), TracerError> {
     let tracer = Tracer::start(executable, watch, Path::new("/dev/null"))?;
     let mut command = tracer.enclose(Command::new(executable).arg("--version"));
-    let mut subject = command
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()?;
+    let mut subject = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
     let attached = tracer.ask(&Request::Attach(subject.id().cast_signed()));
     if attached.is_err() {
         subject.kill()?;
@@ -218,10 +194,7 @@ pub fn check(executable: &Path, watch: Watch) -> Result<(), TracerError> {
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr);
         let said = said.trim().trim_start_matches("error: ");
-        return Err(TracerError::Refused(format!(
-            "cannot run a program ({}): {said}",
-            output.status
-        )));
+        return Err(TracerError::Refused(format!("cannot run a program ({}): {said}", output.status)));
     }
     let Report { unskewed, unseen, .. } = tracer.ask(&Request::Status)?;
     match (unskewed.first(), unseen.first()) {

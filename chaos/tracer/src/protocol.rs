@@ -69,8 +69,7 @@ impl Watch {
             (self.clocks, "--clocks"),
             (self.drift, "--drift"),
         ];
-        all.into_iter()
-            .filter_map(|(is_set, flag)| is_set.then_some(flag))
+        all.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag))
     }
 }
 
@@ -183,14 +182,7 @@ pub struct FirstSight {
 impl Rule {
     /// A rule for all these operations, on any file.
     pub fn new(action: Action, operations: &[Operation]) -> Rule {
-        Rule {
-            operations: operations.to_vec(),
-            files: None,
-            skip: 0,
-            count: None,
-            action,
-            first_sight: None,
-        }
+        Rule { operations: operations.to_vec(), files: None, skip: 0, count: None, action, first_sight: None }
     }
 }
 

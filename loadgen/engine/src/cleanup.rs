@@ -108,17 +108,11 @@ enum KeyOutcome {
 
 /// A delete of unknown outcome is repeated only after another read.
 async fn remove(client: &Client, written: &Written, key: &str, timeout: Duration) -> KeyOutcome {
-    let tag = if written.is_own_only {
-        written.workload.config().tag.as_str()
-    } else {
-        ""
-    };
+    let tag = if written.is_own_only { written.workload.config().tag.as_str() } else { "" };
     let (mut key_outcome, mut was_there) = (KeyOutcome::Absent, false);
     for _ in 0..ATTEMPTS {
         let outcome = match client.get(key, Instant::now() + timeout).await.outcome {
-            Outcome::Ok(Answer::Read {
-                value: Some(value), ..
-            }) => {
+            Outcome::Ok(Answer::Read { value: Some(value), .. }) => {
                 if !Workload::name_of(key, &value).is_some_and(|name| name.starts_with(tag)) {
                     return KeyOutcome::Kept;
                 }
@@ -156,10 +150,7 @@ impl Search {
         };
         let planned = (0..operations).map(|number| workload.operation(number, keys));
         Search {
-            listed: planned
-                .filter(|one| one.operation.is_write())
-                .filter_map(|one| one.key)
-                .collect(),
+            listed: planned.filter(|one| one.operation.is_write()).filter_map(|one| one.key).collect(),
             range: 0..end,
             is_open: matches!(written.extent, Extent::Beyond(_)),
             cleaned: Cleaned::default(),
@@ -181,9 +172,7 @@ impl Search {
             KeyOutcome::Kept => cleaned.kept += 1,
             KeyOutcome::Failed(failure) => {
                 cleaned.failed += 1;
-                cleaned
-                    .first_failure
-                    .get_or_insert_with(|| (key.to_owned(), failure));
+                cleaned.first_failure.get_or_insert_with(|| (key.to_owned(), failure));
             }
         }
         if self.is_open {

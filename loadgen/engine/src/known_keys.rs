@@ -43,11 +43,7 @@ impl KnownKeys {
 
     /// Adapts the operations to `target`. If the store cannot create a key by compare-and-swap, a put replaces each such operation.
     pub(crate) fn for_target(self, target: &dyn Target) -> KnownKeys {
-        KnownKeys {
-            can_create: target.can_create(),
-            can_swap: target.can_swap(),
-            ..self
-        }
+        KnownKeys { can_create: target.can_create(), can_swap: target.can_swap(), ..self }
     }
 
     /// The number of keys that inserts may have added to the records.
@@ -85,20 +81,14 @@ impl KnownKeys {
         };
         match operation {
             Operation::Get => Call::Get { key: name },
-            Operation::Put | Operation::Insert | Operation::Rmw => Call::Put {
-                value: value(),
-                key: name,
-            },
+            Operation::Put | Operation::Insert | Operation::Rmw => Call::Put { value: value(), key: name },
             Operation::Cas => Call::Cas {
                 expected: self.seen.get(&key).and_then(|known| known.value.clone()),
                 value: value(),
                 key: name,
             },
             Operation::Delete => Call::Delete { key: name },
-            Operation::Scan => Call::Scan {
-                start: name,
-                limit: workload.scan_length(number),
-            },
+            Operation::Scan => Call::Scan { start: name, limit: workload.scan_length(number) },
         }
     }
 
@@ -132,46 +122,24 @@ mod tests {
     #[test]
     fn without_swaps_each_one_tries_to_create_its_key() {
         let mix = Mix::new([(Operation::Cas, 1)]).unwrap();
-        let workload = Workload::new(
-            WorkloadConfig {
-                mix,
-                ..WorkloadConfig::default()
-            },
-            1,
-        )
-        .unwrap();
-        let mut keys = KnownKeys {
-            can_swap: false,
-            ..KnownKeys::new(&workload)
-        };
-        keys.update(
-            0,
-            keys.call(&workload, Operation::Cas, 0, 0),
-            Answer::Swapped { index: 0 },
-        );
-        assert!(matches!(
-            keys.call(&workload, Operation::Cas, 1, 0),
-            Call::Cas { expected: None, .. }
-        ));
+        let workload = Workload::new(WorkloadConfig { mix, ..WorkloadConfig::default() }, 1).unwrap();
+        let mut keys = KnownKeys { can_swap: false, ..KnownKeys::new(&workload) };
+        keys.update(0, keys.call(&workload, Operation::Cas, 0, 0), Answer::Swapped { index: 0 });
+        assert!(matches!(keys.call(&workload, Operation::Cas, 1, 0), Call::Cas { expected: None, .. }));
     }
 
     #[test]
     fn a_compare_and_swap_expects_the_newest_value() {
-        let config = WorkloadConfig {
-            mix: Mix::new([(Operation::Cas, 1)]).unwrap(),
-            ..WorkloadConfig::default()
-        };
+        let config =
+            WorkloadConfig { mix: Mix::new([(Operation::Cas, 1)]).unwrap(), ..WorkloadConfig::default() };
         let workload = Workload::new(config, 1).unwrap();
         let mut keys = KnownKeys::new(&workload);
         let written = |number| workload.value(number, "k0").0;
         let newest = [None, Some(0), Some(0), Some(2)];
         for (number, (index, newest)) in (0..).zip([5, 4, 6, 7].into_iter().zip(newest)) {
             let call = keys.call(&workload, Operation::Cas, number, 0);
-            let expected = Call::Cas {
-                key: "k0".into(),
-                expected: newest.map(written),
-                value: written(number),
-            };
+            let expected =
+                Call::Cas { key: "k0".into(), expected: newest.map(written), value: written(number) };
             assert_eq!(call, expected);
             keys.update(0, call, Answer::Swapped { index });
         }

@@ -143,11 +143,7 @@ mod linux {
                 reason = "its successor is unsafe, which is forbidden here; a TimerFd owns its descriptor and keeps it open"
             )]
             let fd = AsyncFd::with_interest(Descriptor(fd), tokio::io::Interest::READABLE)?;
-            Ok(Timer {
-                fd,
-                same_moment: read_both_clocks()?,
-                armed_for: None,
-            })
+            Ok(Timer { fd, same_moment: read_both_clocks()?, armed_for: None })
         }
 
         pub(super) async fn wait_until(&mut self, due: Instant) -> io::Result<()> {
@@ -257,10 +253,7 @@ mod tests {
         let mut pacer = Pacer::new(Instant::now());
         let due = Instant::now();
         let mut context = Context::from_waker(Waker::noop());
-        assert_eq!(
-            pin!(pacer.wait_until(Some(due))).as_mut().poll(&mut context),
-            Poll::Ready(())
-        );
+        assert_eq!(pin!(pacer.wait_until(Some(due))).as_mut().poll(&mut context), Poll::Ready(()));
     }
 
     #[tokio::test]

@@ -66,11 +66,7 @@ pub async fn preflight(
     if prober.may_exist && client.target().supports(Operation::Delete) {
         let key = Arc::clone(&prober.key);
         // The user has waited for this store already.
-        let retry_time = if refusal.is_some() {
-            Duration::ZERO
-        } else {
-            RETRY_TIME
-        };
+        let retry_time = if refusal.is_some() { Duration::ZERO } else { RETRY_TIME };
         let deleted = prober.execute(&Call::Delete { key }, retry_time).await;
         left = deleted.err().map(|failure| (prober.key, failure));
     }
@@ -94,22 +90,10 @@ impl Prober<'_> {
         let bytes = self.workload.config().value_size.largest();
         let value = self.workload.value_of_size(0, &key, bytes);
         let puts = has(&[Put, Insert, Rmw]) || (has(&[Cas]) && !self.client.target().can_create());
-        let put = Call::Put {
-            key: Arc::clone(&key),
-            value: value.clone(),
-        };
-        let cas = Call::Cas {
-            key: Arc::clone(&key),
-            expected: puts.then(|| value.clone()),
-            value,
-        };
-        let scan = Call::Scan {
-            start: Arc::clone(&key),
-            limit: 1,
-        };
-        let get = Call::Get {
-            key: Arc::clone(&key),
-        };
+        let put = Call::Put { key: Arc::clone(&key), value: value.clone() };
+        let cas = Call::Cas { key: Arc::clone(&key), expected: puts.then(|| value.clone()), value };
+        let scan = Call::Scan { start: Arc::clone(&key), limit: 1 };
+        let get = Call::Get { key: Arc::clone(&key) };
         let size = plural(bytes as u64, "byte");
         for (is_sent, call, what) in [
             (puts, put, format!("a put of {size}")),

@@ -110,9 +110,9 @@ pub async fn read_back(client: &Client, workload: &Arc<Workload>) -> (Verified, 
                 workload.record_into(&mut expected, number);
                 let key = workload.key(number);
                 match client.get(&key, Instant::now() + RECORD_TIMEOUT).await.outcome {
-                    Outcome::Ok(Answer::Read {
-                        value: Some(value), ..
-                    }) if value == expected => found.intact += 1,
+                    Outcome::Ok(Answer::Read { value: Some(value), .. }) if value == expected => {
+                        found.intact += 1
+                    }
                     Outcome::Ok(Answer::Read { value: Some(_), .. }) => found.wrong.push(key.to_string()),
                     Outcome::Ok(_) => found.missing.push(key.to_string()),
                     Outcome::Failed(failure) | Outcome::Unknown(failure) => {
@@ -151,10 +151,7 @@ async fn write(
     let mut value = String::new();
     let name = workload.record_into(&mut value, number).to_owned();
     let key = workload.key(number);
-    let call = Call::Put {
-        key: Arc::clone(&key),
-        value,
-    };
+    let call = Call::Put { key: Arc::clone(&key), value };
     let deadline = Instant::now() + RECORD_TIMEOUT;
     let mut earlier = None;
     loop {

@@ -63,12 +63,7 @@ pub struct Outputs {
 impl Outputs {
     /// History in memory, no histogram log.
     pub fn in_memory() -> Outputs {
-        Outputs {
-            history: HistoryTarget::Memory,
-            latency_log: None,
-            intervals: None,
-            watch: None,
-        }
+        Outputs { history: HistoryTarget::Memory, latency_log: None, intervals: None, watch: None }
     }
 }
 
@@ -123,18 +118,12 @@ impl Writer {
         let (give_back, emptied) = sync_channel(1);
         let (report, done) = oneshot::channel();
         let base_time = SystemTime::now() - Duration::from_nanos(clock.now());
-        thread::Builder::new()
-            .name("loadgen-writer".into())
-            .spawn(move || {
-                // The receiver is gone if the run was dropped.
-                let latencies = KeptLatencies::new(base_time, headline, intervals);
-                let _ = report.send(write_all(outputs, latencies, inbox, &give_back));
-            })?;
-        Ok(Writer {
-            batches,
-            emptied,
-            done,
-        })
+        thread::Builder::new().name("loadgen-writer".into()).spawn(move || {
+            // The receiver is gone if the run was dropped.
+            let latencies = KeptLatencies::new(base_time, headline, intervals);
+            let _ = report.send(write_all(outputs, latencies, inbox, &give_back));
+        })?;
+        Ok(Writer { batches, emptied, done })
     }
 
     /// A buffer for the next events, reused if possible.
@@ -143,11 +132,7 @@ impl Writer {
     }
 
     pub(crate) fn events(&self, events: Vec<Event>) -> Result<(), WriterError> {
-        if events.is_empty() {
-            Ok(())
-        } else {
-            self.send(Batch::Events(events))
-        }
+        if events.is_empty() { Ok(()) } else { self.send(Batch::Events(events)) }
     }
 
     /// Hands over an interval, or returns it if the queue is full.
@@ -183,9 +168,7 @@ impl Writer {
             }
         }
         drop(self.batches);
-        self.done
-            .await
-            .unwrap_or_else(|_| Err(io::Error::other("the writer thread ended unexpectedly")))
+        self.done.await.unwrap_or_else(|_| Err(io::Error::other("the writer thread ended unexpectedly")))
     }
 }
 
@@ -305,9 +288,7 @@ impl KeptLatencies {
 
     fn finish(mut self) -> IntervalLog {
         let rest = self.open.take();
-        self.kept
-            .entries
-            .extend(rest.iter().flat_map(|(sum, _)| pack(sum)));
+        self.kept.entries.extend(rest.iter().flat_map(|(sum, _)| pack(sum)));
         self.kept
     }
 }
@@ -325,18 +306,11 @@ mod tests {
     fn second(number: u64, operations: &[Operation]) -> IntervalHistograms {
         let mut one = record::percentiles::growing();
         one.record(number + 1).unwrap();
-        let tag = |operation| Tag {
-            operation,
-            outcome: OutcomeKind::Ok,
-            measure: Measure::Service,
-        };
+        let tag = |operation| Tag { operation, outcome: OutcomeKind::Ok, measure: Measure::Service };
         IntervalHistograms {
             start: number * 1_000_000_000,
             length: 1_000_000_000,
-            tagged: operations
-                .iter()
-                .map(|one_of| (tag(*one_of), one.clone()))
-                .collect(),
+            tagged: operations.iter().map(|one_of| (tag(*one_of), one.clone())).collect(),
             all: one,
         }
     }
@@ -362,11 +336,7 @@ mod tests {
             let entries = log.tagged(None);
             entries
                 .map(|entry| {
-                    (
-                        entry.start / 1_000_000_000,
-                        entry.length / 1_000_000_000,
-                        entry.histogram().len(),
-                    )
+                    (entry.start / 1_000_000_000, entry.length / 1_000_000_000, entry.histogram().len())
                 })
                 .collect()
         };

@@ -5,11 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// All but the unreserved characters of RFC 3986.
-const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC
-    .remove(b'-')
-    .remove(b'.')
-    .remove(b'_')
-    .remove(b'~');
+const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// How the value of a placeholder is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,9 +51,7 @@ pub fn split(placeholder: &str) -> (&str, Vec<Encoding>) {
 
 /// The text with these encodings, applied from left to right.
 pub fn encode(text: String, encodings: &[Encoding]) -> String {
-    encodings
-        .iter()
-        .fold(text, |text, encoding| encoding.apply(&text))
+    encodings.iter().fold(text, |text, encoding| encoding.apply(&text))
 }
 
 impl Encoding {

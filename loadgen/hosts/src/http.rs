@@ -29,11 +29,7 @@ pub type Page = Arc<dyn Fn() -> String + Send + Sync>;
 pub async fn respond(stream: TcpStream, page: Page) -> hyper::Result<()> {
     let service = service_fn(move |request| ready(Ok::<_, Infallible>(response(&request, &page))));
     let mut server = server::conn::http1::Builder::new();
-    server
-        .keep_alive(false)
-        .half_close(true)
-        .title_case_headers(true)
-        .max_buf_size(HEAD_BYTES_MAX);
+    server.keep_alive(false).half_close(true).title_case_headers(true).max_buf_size(HEAD_BYTES_MAX);
     server.serve_connection(TokioIo::new(stream), service).await
 }
 
@@ -46,10 +42,7 @@ fn response(request: &Request<Incoming>, page: &Page) -> Response<String> {
     let mut response = Response::new(text);
     *response.status_mut() = status;
     let headers = response.headers_mut();
-    headers.insert(
-        CONTENT_TYPE,
-        HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8"),
-    );
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8"));
     if status == StatusCode::METHOD_NOT_ALLOWED {
         headers.insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
     }
@@ -61,16 +54,9 @@ fn response(request: &Request<Incoming>, page: &Page) -> Response<String> {
 /// # Panics
 /// On a thread that drives a runtime, because it blocks.
 pub fn fetch(address: SocketAddr, limit: Duration) -> io::Result<String> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let page = runtime.block_on(async { timeout(limit, get(address)).await });
-    page.map_err(|_| {
-        io::Error::new(
-            io::ErrorKind::TimedOut,
-            "the page did not arrive within the timeout",
-        )
-    })?
+    page.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "the page did not arrive within the timeout"))?
 }
 
 async fn get(address: SocketAddr) -> io::Result<String> {
@@ -78,16 +64,11 @@ async fn get(address: SocketAddr) -> io::Result<String> {
     let (mut sender, connection) = client::conn::http1::handshake(stream).await.map_err(failed)?;
     // The task ends with the runtime. Errors of the connection also fail the request.
     tokio::spawn(connection);
-    let request = Request::get(PATH)
-        .header(HOST, address.to_string())
-        .header(CONNECTION, "close");
+    let request = Request::get(PATH).header(HOST, address.to_string()).header(CONNECTION, "close");
     let request = request.body(Empty::<Bytes>::new()).map_err(io::Error::other)?;
     let response = sender.send_request(request).await.map_err(failed)?;
     if response.status() != StatusCode::OK {
-        return Err(io::Error::other(format!(
-            "unexpected response {}",
-            response.status()
-        )));
+        return Err(io::Error::other(format!("unexpected response {}", response.status())));
     }
     let (mut body, mut page) = (response.into_body(), Vec::new());
     while let Some(frame) = body.frame().await {

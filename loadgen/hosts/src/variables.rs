@@ -38,9 +38,7 @@ pub fn fill(text: &str) -> String {
         // `PWD` and `TLS_PRIVATE_KEY` have the names of secrets, and hold paths.
         if !(plain.contains('/') && std::path::Path::new(&plain).exists()) {
             for secret in secrets_of_setting(name, &plain) {
-                encoding::ENCODINGS
-                    .iter()
-                    .for_each(|(_, encoding)| remember(&encoding.apply(secret)));
+                encoding::ENCODINGS.iter().for_each(|(_, encoding)| remember(&encoding.apply(secret)));
             }
         }
     }
@@ -57,9 +55,6 @@ mod tests {
         assert_eq!(fill("{env.PATH}:{other}"), format!("{path}:{{other}}"));
         assert_eq!(fill(r"\{env.PATH}"), "{env.PATH}");
         assert_eq!(fill(r"a\{b}"), r"a\{b}");
-        assert_eq!(
-            first_unset("{env.PATH.url} {env.NOBODY_SETS_THIS.hex}"),
-            Some("NOBODY_SETS_THIS")
-        );
+        assert_eq!(first_unset("{env.PATH.url} {env.NOBODY_SETS_THIS.hex}"), Some("NOBODY_SETS_THIS"));
     }
 }

@@ -40,10 +40,7 @@ impl SharedRun {
         run::check(&self.load).map_err(|error| error.to_string())?;
         self.load.max_in_flight = share.part_of(self.load.max_in_flight);
         if self.load.max_in_flight == 0 {
-            return Err(format!(
-                "--max-in-flight must be at least the number of agents, {}",
-                share.of
-            ));
+            return Err(format!("--max-in-flight must be at least the number of agents, {}", share.of));
         }
         Ok(self)
     }
@@ -54,14 +51,10 @@ impl SharedRun {
         if stores::endpoints::split_file(&self.target).is_some() {
             return Err("agents take no store file: use `loadgen run`".to_owned());
         }
-        let endpoints: Endpoints = self
-            .target
-            .parse()
-            .map_err(|error: crate::target::InvalidEndpoints| error.to_string())?;
+        let endpoints: Endpoints =
+            self.target.parse().map_err(|error: crate::target::InvalidEndpoints| error.to_string())?;
         if endpoints.wants_local_cluster() {
-            return Err(format!(
-                "agents share one store: name its nodes, as in {endpoints}HOST:PORT"
-            ));
+            return Err(format!("agents share one store: name its nodes, as in {endpoints}HOST:PORT"));
         }
         Ok(endpoints)
     }
@@ -112,17 +105,12 @@ mod tests {
         let plan = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(plan.path(), "0\n5\n70\n").unwrap();
         let arrivals = [
-            Arrivals::Poisson {
-                rate: Rate::per_1000_seconds(2500),
-            },
+            Arrivals::Poisson { rate: Rate::per_1000_seconds(2500) },
             Arrivals::Stages {
                 stages: parse_stages("1500ms@1k,10s->8k").unwrap(),
                 spacing: crate::schedule::Spacing::Constant,
             },
-            Arrivals::Burst {
-                size: 7,
-                every: Duration::from_nanos(1_000_000_001),
-            },
+            Arrivals::Burst { size: 7, every: Duration::from_nanos(1_000_000_001) },
             Arrivals::Replay(crate::schedule::Replay::read(plan.path()).unwrap()),
             Arrivals::Closed { clients: 3 },
         ];
@@ -156,11 +144,7 @@ mod tests {
         let text = serde_json::to_string(&shared(LoadConfig::default())).unwrap();
         for (right, wrong, words) in [
             (r#""get":50,"put":50"#, "", "mix is empty"),
-            (
-                r#""key_choice":"uniform""#,
-                r#""key_choice":"zipf""#,
-                "is not known",
-            ),
+            (r#""key_choice":"uniform""#, r#""key_choice":"zipf""#, "is not known"),
             (r#""duration":"30s""#, r#""duration":"30""#, "time unit"),
             (r#""overflow":"queue""#, r#""overflow":"wait""#, "unknown variant"),
         ] {
@@ -190,10 +174,7 @@ mod tests {
         assert!(error.contains("clients"), "{error}");
         assert!(closed.part(Share { index: 4, of: 5 }).is_ok());
 
-        let narrow = shared(LoadConfig {
-            max_in_flight: 1,
-            ..LoadConfig::default()
-        });
+        let narrow = shared(LoadConfig { max_in_flight: 1, ..LoadConfig::default() });
         let error = narrow.part(Share { index: 1, of: 2 }).unwrap_err();
         assert!(error.contains("--max-in-flight"), "{error}");
 

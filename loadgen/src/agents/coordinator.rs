@@ -158,11 +158,7 @@ pub async fn coordinate_over(
         ready = prepare(channels, plan, &run, clock) => ready?,
         () = &mut stop => return Err(CoordinateError::Interrupted),
     };
-    let slowest = connections
-        .iter()
-        .map(|connection| connection.offset.error * 2)
-        .max()
-        .unwrap_or(0);
+    let slowest = connections.iter().map(|connection| connection.offset.error * 2).max().unwrap_or(0);
     let soon = clock.now() + nanos(START_DELAY) + slowest;
     // The interval log has millisecond resolution.
     let begins = soon.next_multiple_of(1_000_000);
@@ -176,9 +172,7 @@ pub async fn coordinate_over(
     let (results, lost) = collect_all(parts, &connections, stop).await?;
     let agents = connections.into_iter().zip(results);
     Ok(Coordinated {
-        agents: agents
-            .map(|(connection, result)| (connection.agent, connection.offset, result))
-            .collect(),
+        agents: agents.map(|(connection, result)| (connection.agent, connection.offset, result)).collect(),
         begins,
         lost,
     })
@@ -225,10 +219,7 @@ async fn collect_all(
 fn check(agents: &[String]) -> Result<(), CoordinateError> {
     let invalid = |text: String| Err(CoordinateError::Agents(text));
     if agents.is_empty() || agents.len() > AGENTS_MAX {
-        return invalid(format!(
-            "{} agents given; a run needs 1 to {AGENTS_MAX}",
-            agents.len()
-        ));
+        return invalid(format!("{} agents given; a run needs 1 to {AGENTS_MAX}", agents.len()));
     }
     for (number, agent) in agents.iter().enumerate() {
         if agents[..number].contains(agent) {
@@ -259,11 +250,7 @@ async fn prepare(
             origin: offset.offset,
             history: plan.history,
         });
-        let connection = Connection {
-            agent: agent.clone(),
-            offset,
-            orders,
-        };
+        let connection = Connection { agent: agent.clone(), offset, orders };
         send_order(std::slice::from_ref(&connection), &prepare).await;
         let response = client.run(ReceiverStream::new(stream)).await;
         let mut reports = response.map_err(|status| rejected(agent, &status))?.into_inner();
@@ -271,13 +258,8 @@ async fn prepare(
         let agent = agent.clone();
         waiting.spawn(async move {
             match reports.message().await {
-                Ok(Some(Report {
-                    report: Some(report::Report::Ready(_)),
-                })) => Ok((index, reports)),
-                Ok(_) => Err(rejected(
-                    &agent,
-                    &Status::unknown("it disconnected before it was ready"),
-                )),
+                Ok(Some(Report { report: Some(report::Report::Ready(_)) })) => Ok((index, reports)),
+                Ok(_) => Err(rejected(&agent, &Status::unknown("it disconnected before it was ready"))),
                 Err(status) => Err(rejected(&agent, &status)),
             }
         });
@@ -293,10 +275,7 @@ async fn prepare(
         }
     }
     streams.sort_by_key(|(index, _)| *index);
-    Ok((
-        connections,
-        streams.into_iter().map(|(_, stream)| stream).collect(),
-    ))
+    Ok((connections, streams.into_iter().map(|(_, stream)| stream).collect()))
 }
 
 async fn connect_all(agents: &[String]) -> Result<Vec<Channel>, CoordinateError> {
@@ -336,12 +315,7 @@ async fn offset(
         let answer = client.clock(ClockRequest {}).await;
         let answered = clock.now();
         let answer = answer.map_err(|status| rejected(agent, &status))?.into_inner();
-        exchanges.push(Exchange {
-            asked,
-            received: answer.received,
-            sent: answer.sent,
-            answered,
-        });
+        exchanges.push(Exchange { asked, received: answer.received, sent: answer.sent, answered });
     }
     Ok(ClockOffset::estimate(&exchanges).expect("CLOCK_ROUNDS is at least one"))
 }
@@ -353,19 +327,13 @@ fn rejected(agent: &str, status: &Status) -> CoordinateError {
     if status.source().is_some() || matches!(status.code(), Code::Unavailable | Code::Unknown) {
         return CoordinateError::Lost(LostAgent { agent, reason });
     }
-    CoordinateError::Refused {
-        agent,
-        reason,
-        wrong_order: status.code() == Code::InvalidArgument,
-    }
+    CoordinateError::Refused { agent, reason, wrong_order: status.code() == Code::InvalidArgument }
 }
 
 /// Sends an order to all agents. Errors show up when their reports end.
 async fn send_order(connections: &[Connection], order: &order::Order) {
     for connection in connections {
-        let order = Order {
-            order: Some(order.clone()),
-        };
+        let order = Order { order: Some(order.clone()) };
         let _ = connection.orders.send(order).await;
     }
 }

@@ -112,9 +112,7 @@ async fn connect_all(pipes: Vec<HostPipe>, hosts: &mut Vec<Host>) -> Result<Vec<
 /// Makes the first call, which establishes the connection. An agent exits if it receives nothing for long, and logins to other hosts may
 /// still be in progress.
 async fn greet(channel: Channel) -> Result<Channel, NoAgent> {
-    let answer = AgentServiceClient::new(channel.clone())
-        .clock(ClockRequest {})
-        .await;
+    let answer = AgentServiceClient::new(channel.clone()).clock(ClockRequest {}).await;
     answer.map(|_| channel).map_err(|_| NoAgent::Ended)
 }
 
@@ -152,10 +150,7 @@ impl Host {
 }
 
 fn not_started(host: &str, reason: String) -> CoordinateError {
-    CoordinateError::NotStarted {
-        agent: host.to_owned(),
-        reason,
-    }
+    CoordinateError::NotStarted { agent: host.to_owned(), reason }
 }
 
 #[cfg(test)]
@@ -171,20 +166,13 @@ mod tests {
     fn host(name: &str, script: &str) -> HostPipe {
         let mut command = Command::new("sh");
         command.args(["-c", script]);
-        HostPipe {
-            name: name.to_owned(),
-            command,
-            address: None,
-        }
+        HostPipe { name: name.to_owned(), command, address: None }
     }
 
     #[tokio::test]
     async fn a_host_without_an_agent_is_named_with_the_reason() {
         for (script, reason) in [
-            (
-                "echo no route >&2; exit 255",
-                "the connection has ended: no route",
-            ),
+            ("echo no route >&2; exit 255", "the connection has ended: no route"),
             ("exit 1", "the connection has ended; check that the host is up"),
             ("exec yes", "\"y | y | y\" came instead of its answer; "),
         ] {

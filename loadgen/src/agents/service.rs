@@ -62,11 +62,7 @@ where
 fn service(clock: RunClock) -> (AgentServiceServer<Agent>, AbortOnDrop) {
     let sessions = Sessions::default();
     let runs = AbortOnDrop(Sessions::clone(&sessions));
-    let agent = Agent {
-        clock,
-        busy: Arc::new(Mutex::new(())),
-        sessions,
-    };
+    let agent = Agent { clock, busy: Arc::new(Mutex::new(())), sessions };
     (AgentServiceServer::new(agent), runs)
 }
 
@@ -94,10 +90,7 @@ impl AgentService for Agent {
 
     async fn clock(&self, _: Request<ClockRequest>) -> Result<Response<ClockResponse>, Status> {
         let received = self.clock.now();
-        Ok(Response::new(ClockResponse {
-            received,
-            sent: self.clock.now(),
-        }))
+        Ok(Response::new(ClockResponse { received, sent: self.clock.now() }))
     }
 
     async fn run(&self, request: Request<Streaming<Order>>) -> Result<Response<Self::RunStream>, Status> {
@@ -107,11 +100,7 @@ impl AgentService for Agent {
             )
         })?;
         let (reports, stream) = mpsc::channel(REPORTS_QUEUED_MAX);
-        let session = Session {
-            clock: self.clock,
-            orders: request.into_inner(),
-            reports: reports.clone(),
-        };
+        let session = Session { clock: self.clock, orders: request.into_inner(), reports: reports.clone() };
         let mut sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
         while sessions.try_join_next().is_some() {}
         sessions.spawn(async move {

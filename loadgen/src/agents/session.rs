@@ -80,10 +80,7 @@ fn unexpected(order: Option<&order::Order>) -> Status {
 
 async fn prepare(order: &Prepare, clock: RunClock) -> Result<Prepared, Status> {
     check_compatible(order)?;
-    let share = Share {
-        index: order.index,
-        of: order.of,
-    };
+    let share = Share { index: order.index, of: order.of };
     if order.of == 0 || order.of > AGENTS_MAX as u64 {
         return Err(Status::invalid_argument(format!(
             "invalid number of agents {}: 1 to {AGENTS_MAX} are possible",
@@ -106,13 +103,7 @@ async fn prepare(order: &Prepare, clock: RunClock) -> Result<Prepared, Status> {
         written.map_err(|error| Status::failed_precondition(error.to_string()))?;
         history = log.take();
     }
-    Ok(Prepared {
-        load: run.load,
-        client,
-        clock,
-        history,
-        keep_history: order.history,
-    })
+    Ok(Prepared { load: run.load, client, clock, history, keep_history: order.history })
 }
 
 /// Refuses the order of an incompatible coordinator, for which the order would describe a different plan.
@@ -136,29 +127,15 @@ fn check_compatible(order: &Prepare) -> Result<(), Status> {
 /// A clock whose origin is at `origin` on `clock`.
 fn with_origin(clock: RunClock, origin: i64) -> Option<RunClock> {
     let away = Duration::from_nanos(origin.unsigned_abs());
-    let zero = if origin < 0 {
-        clock.origin().checked_sub(away)
-    } else {
-        clock.origin().checked_add(away)
-    };
+    let zero = if origin < 0 { clock.origin().checked_sub(away) } else { clock.origin().checked_add(away) };
     zero.map(RunClock::at)
 }
 
 async fn measure(prepared: Prepared, at: Nanos, orders: &mut Streaming<Order>) -> Result<RunData, Status> {
-    let Prepared {
-        mut load,
-        client,
-        clock,
-        mut history,
-        keep_history,
-    } = prepared;
+    let Prepared { mut load, client, clock, mut history, keep_history } = prepared;
     load.begin_at = Some(at);
     let outputs = Outputs {
-        history: if keep_history {
-            HistoryTarget::Memory
-        } else {
-            HistoryTarget::Discard
-        },
+        history: if keep_history { HistoryTarget::Memory } else { HistoryTarget::Discard },
         ..Outputs::in_memory()
     };
     let (stop_sender, stop) = oneshot::channel();

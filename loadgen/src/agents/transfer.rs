@@ -38,10 +38,7 @@ pub(super) async fn send(data: &RunData, to: &mpsc::Sender<Result<Report, Status
     ];
     for (file, content) in files {
         for bytes in content.chunks(CHUNK_BYTES) {
-            let chunk = Chunk {
-                file: file.into(),
-                content: bytes.to_vec().into(),
-            };
+            let chunk = Chunk { file: file.into(), content: bytes.to_vec().into() };
             send_report(report::Report::Chunk(chunk), to).await?;
         }
     }

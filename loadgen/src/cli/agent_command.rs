@@ -58,9 +58,7 @@ pub(super) fn run(args: &AgentArgs) -> Result<u8, CommandError> {
         })?;
         let address = listener.local_addr().map_err(CommandError::environment)?;
         let mut out = io::stdout();
-        writeln!(out, "agent on {address}")
-            .and_then(|()| out.flush())
-            .map_err(CommandError::environment)?;
+        writeln!(out, "agent on {address}").and_then(|()| out.flush()).map_err(CommandError::environment)?;
         until_stopped(agents::serve(listener, RunClock::start())).await
     })
 }
@@ -114,9 +112,7 @@ pub(super) fn shared_arguments(arguments: &[String]) -> Result<RunArgs, String> 
 /// of its keys and values.
 pub(super) fn shared_run(args: &RunArgs, name: &str, seed: u64) -> Result<SharedRun, CommandError> {
     if args.load.until_stopped {
-        return Err(CommandError::usage(
-            "agents need a --duration, instead of --until-stopped",
-        ));
+        return Err(CommandError::usage("agents need a --duration, instead of --until-stopped"));
     }
     if let Some(flag) = args.target.flag_of_local_cluster() {
         return Err(CommandError::usage(format!(
@@ -169,10 +165,7 @@ mod tests {
             ("--fail-on noisy", "--fail-on"),
         ] {
             let error = shared_arguments(&split(&format!("{run} {wrong}"))).unwrap_err();
-            assert!(
-                error.contains(name) && error.contains("coordinator"),
-                "{wrong}: {error}"
-            );
+            assert!(error.contains(name) && error.contains("coordinator"), "{wrong}: {error}");
         }
         let error = shared_arguments(&split("--endpoints 127.0.0.1:1 --speed 5")).unwrap_err();
         assert!(error.contains("--speed"), "{error}");

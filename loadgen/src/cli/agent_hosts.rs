@@ -77,9 +77,7 @@ fn agent_count(wanted: Option<usize>, named: Option<usize>) -> Result<usize, Str
     };
     match agents {
         ..=AGENTS_MAX => Ok(agents),
-        _ => Err(format!(
-            "{agents} agents are too many for one run: use --hosts {AGENTS_MAX} or less"
-        )),
+        _ => Err(format!("{agents} agents are too many for one run: use --hosts {AGENTS_MAX} or less")),
     }
 }
 

@@ -17,9 +17,6 @@ mod tests {
 
     #[test]
     fn base36_is_short_and_unique() {
-        assert_eq!(
-            (base36(0).as_str(), base36(35).as_str(), base36(36).as_str()),
-            ("0", "z", "10")
-        );
+        assert_eq!((base36(0).as_str(), base36(35).as_str(), base36(36).as_str()), ("0", "z", "10"));
     }
 }

@@ -74,10 +74,7 @@ pub(super) fn run(args: &CleanupArgs) -> Result<u8, CommandError> {
     let loads = if args.runs.is_empty() {
         vec![named_keys(args)?]
     } else {
-        args.runs
-            .iter()
-            .map(|run| recorded_keys(run))
-            .collect::<Result<_, _>>()?
+        args.runs.iter().map(|run| recorded_keys(run)).collect::<Result<_, _>>()?
     };
     let results = block_on(async { until_interrupted(delete(&args.target, loads, args.timeout)).await? })?;
     edges::streams::print_wrapped(if args.json {
@@ -86,15 +83,12 @@ pub(super) fn run(args: &CleanupArgs) -> Result<u8, CommandError> {
         });
         format!("{:#}\n", json!({ "loads": each.collect::<Vec<_>>() }))
     } else {
-        results
-            .iter()
-            .map(|(prefix, cleaned)| describe(prefix, cleaned) + "\n")
-            .collect()
+        results.iter().map(|(prefix, cleaned)| describe(prefix, cleaned) + "\n").collect()
     });
     match results.iter().find_map(|(_, cleaned)| failure(cleaned)) {
-        Some(failure) => Err(CommandError::environment(format!(
-            "{failure}; repeat this command when the store serves"
-        ))),
+        Some(failure) => {
+            Err(CommandError::environment(format!("{failure}; repeat this command when the store serves")))
+        }
         None => Ok(0),
     }
 }
@@ -121,16 +115,9 @@ pub(super) async fn after_run(
     let cleaned = async {
         let workload = Workload::new(config.workload, config.seed).map_err(CommandError::usage)?;
         let warmup = data.map_or(0, |data| data.warmup.total());
-        let operations = data
-            .filter(|_| !config.preload)
-            .map(|data| data.load.planned + warmup);
+        let operations = data.filter(|_| !config.preload).map(|data| data.load.planned + warmup);
         let inserts = data.map_or(0, |data| inserts(&data.load)) + warmup;
-        delete(
-            &args.target,
-            vec![own_keys(workload, operations, inserts)],
-            config.timeout,
-        )
-        .await
+        delete(&args.target, vec![own_keys(workload, operations, inserts)], config.timeout).await
     };
     let failure = match cleaned.await {
         Ok(results) => results.iter().find_map(|(prefix, cleaned)| {
@@ -187,9 +174,7 @@ fn recorded_keys(run: &Path) -> Result<Written, CommandError> {
         return Err(refuse("is no run of loadgen; chaos deletes its keys by itself"));
     }
     let config = &manifest.configuration["load"];
-    let workload = WorkloadConfig::deserialize(&config["workload"])
-        .ok()
-        .zip(config["seed"].as_u64());
+    let workload = WorkloadConfig::deserialize(&config["workload"]).ok().zip(config["seed"].as_u64());
     let workload = workload.and_then(|(workload, seed)| Workload::new(workload, seed).ok());
     let workload = workload
         .ok_or_else(|| refuse("has no workload in its manifest.json; give its keys with --key-prefix"))?;
@@ -220,10 +205,7 @@ async fn delete(
 }
 
 fn describe(prefix: &str, cleaned: &Cleaned) -> String {
-    let mut text = format!(
-        "deleted {} with the prefix `{prefix}`",
-        count(grouped(cleaned.deleted), "key")
-    );
+    let mut text = format!("deleted {} with the prefix `{prefix}`", count(grouped(cleaned.deleted), "key"));
     if cleaned.kept > 0 {
         text += &format!("; kept {} that this load has not written", grouped(cleaned.kept));
     }
@@ -233,7 +215,5 @@ fn describe(prefix: &str, cleaned: &Cleaned) -> String {
 fn failure(cleaned: &Cleaned) -> Option<String> {
     let (key, failure) = cleaned.first_failure.as_ref()?;
     let keys = count(grouped(cleaned.failed), "key");
-    Some(format!(
-        "at least {keys} could not be read or deleted, first `{key}`: {failure}"
-    ))
+    Some(format!("at least {keys} could not be read or deleted, first `{key}`: {failure}"))
 }

@@ -89,12 +89,7 @@ pub(super) struct CompareArgs {
     target: Vec<String>,
     /// Extra argument for every node of the second target; repeatable. Use it to compare two settings of one store:
     /// `--target raft --target raft --new-node-arg=--snapshot-entries=5000`.
-    #[arg(
-        long = "new-node-arg",
-        value_name = "ARG",
-        allow_hyphen_values = true,
-        requires = "target"
-    )]
+    #[arg(long = "new-node-arg", value_name = "ARG", allow_hyphen_values = true, requires = "target")]
     new_node_arguments: Vec<String>,
     /// Alternating trials per target.
     #[arg(long, visible_alias = "repeat", value_parser = trial_count, value_name = "N", default_value_t = TRIALS_DEFAULT, requires = "target")]
@@ -154,9 +149,7 @@ impl std::fmt::Display for Percent {
 pub(super) fn percent(text: &str) -> Result<Percent, String> {
     match text.strip_suffix('%').map(str::parse::<f64>) {
         Some(Ok(number)) if (0.0..100.0).contains(&number) => Ok(Percent(number / 100.0)),
-        _ => Err(format!(
-            "`{text}` is not a percentage from 0% to below 100%, such as 1% or 2.5%"
-        )),
+        _ => Err(format!("`{text}` is not a percentage from 0% to below 100%, such as 1% or 2.5%")),
     }
 }
 
@@ -178,11 +171,7 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     // Two live targets are meant to differ; the result still lists the differences.
     let force = args.force || args.is_live();
     let blocked = differences.iter().any(|(_, difference)| difference.blocks) && !force;
-    let (base_trials, new_trials) = if blocked {
-        (Vec::new(), Vec::new())
-    } else {
-        sides.trials()?
-    };
+    let (base_trials, new_trials) = if blocked { (Vec::new(), Vec::new()) } else { sides.trials()? };
     let comparison = Comparison {
         trials: (sides.base.len(), sides.new.len()),
         ..compare(&base_trials, &new_trials, args.noise.0)
@@ -190,10 +179,7 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     let ratios = match &task {
         Some(task) if !blocked => {
             let unmeasured = task.between(&setups(&sides.base)?, &setups(&sides.new)?)?;
-            Some(
-                args.ratios
-                    .evaluate(task, unmeasured, &base_trials, &new_trials)?,
-            )
+            Some(args.ratios.evaluate(task, unmeasured, &base_trials, &new_trials)?)
         }
         _ => None,
     };
@@ -205,18 +191,10 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     };
     let mut failures = gates.findings(&sides, task.is_some());
     if task.is_none() && !blocked {
-        failures.extend(findings_between(
-            &sides,
-            &comparison,
-            [&base_trials, &new_trials],
-            args.noise.0,
-        ));
+        failures.extend(findings_between(&sides, &comparison, [&base_trials, &new_trials], args.noise.0));
     }
     failures.sort_by_key(|failure| failure.kind);
-    let code = failures
-        .first()
-        .filter(|_| [0, INVALID].contains(&code))
-        .map_or(code, code_of);
+    let code = failures.first().filter(|_| [0, INVALID].contains(&code)).map_or(code, code_of);
     let mut findings = Vec::from_iter(checked.sentence());
     findings.extend(failures.iter().map(Finding::to_string));
     if task.is_none() {
@@ -225,10 +203,7 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
             comparison_markdown(&for_people(&sides, &comparison), &findings, &differences)
                 + &costs.unwrap_or_default()
         };
-        written(
-            append_markdown(args.summary.as_deref().zip(summary.as_ref()), markdown),
-            code,
-        )?;
+        written(append_markdown(args.summary.as_deref().zip(summary.as_ref()), markdown), code)?;
     }
     if let Some((path, page)) = args.page.as_ref().zip(page) {
         let comparison = (!blocked).then(|| comparison.clone());
@@ -273,9 +248,8 @@ fn json_of_sides(
     differences: &[(String, Difference)],
     is_forced: bool,
 ) -> Value {
-    let differences = differences
-        .iter()
-        .map(|(run, difference)| json!({"run": run, "difference": difference}));
+    let differences =
+        differences.iter().map(|(run, difference)| json!({"run": run, "difference": difference}));
     json!({
         "base": labels(&sides.base),
         "new": labels(&sides.new),
@@ -312,10 +286,7 @@ fn show_columns(
     page: Option<Destination>,
 ) -> Result<u8, CommandError> {
     let code = if columns.has_violation() { REGRESSION } else { 0 };
-    written(
-        append_markdown(args.summary.as_deref().zip(summary), |_| columns.markdown()),
-        code,
-    )?;
+    written(append_markdown(args.summary.as_deref().zip(summary), |_| columns.markdown()), code)?;
     if let Some((path, page)) = args.page.as_deref().zip(page) {
         if args.is_live() {
             columns.render_runs()?;
@@ -338,10 +309,7 @@ fn output(path: Option<&Path>) -> Result<Option<Destination>, CommandError> {
 
 fn write_page(page: &Destination, path: &Path, html: &str, code: u8) -> Result<(), CommandError> {
     let result = page.write(html.as_bytes());
-    written(
-        result.map_err(|error| format!("cannot write {}: {error}", path.display())),
-        code,
-    )
+    written(result.map_err(|error| format!("cannot write {}: {error}", path.display())), code)
 }
 
 /// A file that cannot be written fails the command, but does not hide the exit code of a finding.
@@ -359,9 +327,7 @@ fn sides(args: &CompareArgs, task: Option<&RatioTask<'_>>) -> Result<(Sides, Gat
     let (sides, gates) = if args.is_live() {
         let live = live_compare::Sides::of(&args.target, &args.new_node_arguments, &args.options)?;
         if args.json && live.streams() {
-            return Err(CommandError::usage(
-                "--json prints one document: leave out --stream",
-            ));
+            return Err(CommandError::usage("--json prints one document: leave out --stream"));
         }
         let gates = live.gates();
         let (base, new) = live_folders(args, live, task)?;
@@ -409,10 +375,7 @@ fn live_folders(
         } else {
             "a change can be significant only if the runs have few metrics"
         };
-        edges::say!(
-            "warning: with --trials {}, {limit}; use at least {TRIALS_DEFAULT}",
-            args.trials
-        );
+        edges::say!("warning: with --trials {}, {limit}; use at least {TRIALS_DEFAULT}", args.trials);
     }
     live_compare::trials(sides, args.trials)
 }
@@ -489,12 +452,8 @@ mod tests {
 
     #[test]
     fn settings_chosen_per_trial_are_not_differences() {
-        let difference = |what: &str| Difference {
-            what: what.into(),
-            base: "a".into(),
-            new: "b".into(),
-            blocks: false,
-        };
+        let difference =
+            |what: &str| Difference { what: what.into(), base: "a".into(), new: "b".into(), blocks: false };
         for what in ["seed", "key_prefix", "load.workload.tag", "endpoints"] {
             assert!(is_per_trial(&difference(what)), "{what}");
         }
@@ -524,14 +483,9 @@ mod tests {
     #[test]
     fn only_regressions_and_incomparable_runs_fail() {
         use ComparisonVerdict::*;
-        for (verdict, code) in [
-            (Improved, 0),
-            (Unchanged, 0),
-            (Undecided, 0),
-            (Regressed, 1),
-            (Mixed, 1),
-            (NotComparable, 2),
-        ] {
+        for (verdict, code) in
+            [(Improved, 0), (Unchanged, 0), (Undecided, 0), (Regressed, 1), (Mixed, 1), (NotComparable, 2)]
+        {
             let comparison = comparison(verdict, &[Change::Undecided]);
             assert_eq!(exit_code(&comparison, None), code, "{verdict:?}");
         }
@@ -541,25 +495,13 @@ mod tests {
     fn an_undecided_metric_fails_on_request_whatever_the_others_show() {
         for (verdict, changes, code) in [
             (ComparisonVerdict::Undecided, [Change::Undecided; 2], 98),
-            (
-                ComparisonVerdict::Improved,
-                [Change::Improved, Change::Undecided],
-                98,
-            ),
+            (ComparisonVerdict::Improved, [Change::Improved, Change::Undecided], 98),
             (ComparisonVerdict::Improved, [Change::Improved; 2], 0),
             (ComparisonVerdict::Unchanged, [Change::Unchanged; 2], 0),
-            (
-                ComparisonVerdict::Regressed,
-                [Change::Regressed, Change::Undecided],
-                1,
-            ),
+            (ComparisonVerdict::Regressed, [Change::Regressed, Change::Undecided], 1),
         ] {
             let comparison = comparison(verdict, &changes);
-            assert_eq!(
-                exit_code(&comparison, Some(FailOn::Undecided)),
-                code,
-                "{changes:?}"
-            );
+            assert_eq!(exit_code(&comparison, Some(FailOn::Undecided)), code, "{changes:?}");
         }
     }
 }

@@ -16,9 +16,7 @@ impl ComparedChecks {
         let (base, new) = (sides.base.iter(), sides.new.iter());
         let all = checks(base.map(|run| &run.run), new.map(|run| &run.run));
         ComparedChecks {
-            violations: found_in_new(&reports::internal::deciding_checks_of(sides), |tally| {
-                tally.broken
-            }),
+            violations: found_in_new(&reports::internal::deciding_checks_of(sides), |tally| tally.broken),
             inconclusive: found_in_new(&all, |tally| tally.undecided),
             all,
         }

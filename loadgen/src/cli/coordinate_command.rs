@@ -192,9 +192,7 @@ async fn measure(
     let Some(mut data) = merge(coordinated, &plan.run.load) else {
         let _ = fs::remove_dir(folder.path());
         let reason = lost.map_or_else(|| "no agent sent a result".to_owned(), |lost| lost.to_string());
-        return Err(CommandError::environment(format!(
-            "{reason}; there is nothing to record"
-        )));
+        return Err(CommandError::environment(format!("{reason}; there is nothing to record")));
     };
     data.latencies.start = started;
     let load = &plan.run.load;
@@ -324,23 +322,17 @@ fn agent_lines(coordinated: &Coordinated) -> String {
         let cores = result.load.client_cores();
         let cpu = cores.map_or_else(String::new, |cores| format!(", {:.0} % of a core", cores * 100.0));
         let late = result.load.lag.as_ref().and_then(|lag| lag.pacer.p99);
-        let late = late.map_or_else(String::new, |p99| {
-            format!(", scheduler delay p99 {}", duration(p99))
-        });
-        format!(
-            "agent {agent}: {clock}; {}{cpu}{late}\n",
-            reports::count(result.load.planned, "operation")
-        )
+        let late = late.map_or_else(String::new, |p99| format!(", scheduler delay p99 {}", duration(p99)));
+        format!("agent {agent}: {clock}; {}{cpu}{late}\n", reports::count(result.load.planned, "operation"))
     };
     coordinated.agents.iter().map(line).collect()
 }
 
 fn coordinate_error(error: CoordinateError) -> CommandError {
     match error {
-        CoordinateError::Agents(_)
-        | CoordinateError::Refused {
-            wrong_order: true, ..
-        } => CommandError::usage(error),
+        CoordinateError::Agents(_) | CoordinateError::Refused { wrong_order: true, .. } => {
+            CommandError::usage(error)
+        }
         CoordinateError::Interrupted => CommandError::new(super::INTERRUPTED, error),
         CoordinateError::Unreachable { .. }
         | CoordinateError::Refused { .. }

@@ -43,15 +43,11 @@ impl Sides {
         options: &[String],
     ) -> Result<Sides, CommandError> {
         let [base, new] = targets else {
-            return Err(CommandError::usage(
-                "name two targets or more: --target raft:// --target etcd://",
-            ));
+            return Err(CommandError::usage("name two targets or more: --target raft:// --target etcd://"));
         };
         let options = &with_default_load(options, &super::compare_command::DEFAULT_TRIAL);
         let seed = drawn_seed();
-        let extra = new_node_arguments
-            .iter()
-            .map(|argument| format!("--node-arg={argument}"));
+        let extra = new_node_arguments.iter().map(|argument| format!("--node-arg={argument}"));
         let new_options: Vec<String> = extra.chain(options.iter().cloned()).collect();
         Ok(Sides {
             base: LiveSide::new("base", base, options, seed)?,
@@ -62,10 +58,7 @@ impl Sides {
     /// The gates among the options of the trials.
     pub(super) fn gates(&self) -> Gates {
         let OutputArgs { strict, fail_on, .. } = &self.new.args.output;
-        Gates {
-            strict: *strict,
-            fail_on: fail_on.clone(),
-        }
+        Gates { strict: *strict, fail_on: fail_on.clone() }
     }
 
     /// Whether the trials print their intervals.
@@ -108,9 +101,7 @@ pub(super) fn columns(
 ) -> Result<SideBySide, CommandError> {
     let options = with_default_load(options, &super::compare_command::DEFAULT_TRIAL);
     let seed = drawn_seed();
-    let sides = targets
-        .iter()
-        .map(|target| LiveSide::new("trial", target, &options, seed));
+    let sides = targets.iter().map(|target| LiveSide::new("trial", target, &options, seed));
     let mut sides = sides.collect::<Result<Vec<_>, _>>()?;
     let gates = &sides[0].args.output;
     if gates.strict || gates.stream || !gates.fail_on.is_empty() || !gates.threshold.is_empty() {
@@ -134,9 +125,7 @@ pub(super) fn columns(
         }
         Ok(())
     })?;
-    Ok(SideBySide::read(&Vec::from_iter(
-        sides.into_iter().map(|side| side.root),
-    ))?)
+    Ok(SideBySide::read(&Vec::from_iter(sides.into_iter().map(|side| side.root)))?)
 }
 
 /// The settings of one side and the records of its trials.
@@ -161,24 +150,18 @@ impl LiveSide {
     ) -> Result<LiveSide, CommandError> {
         let command = ["loadgen", "run", "--target", target].map(str::to_owned);
         let matches = stores::arguments::matches(&mut Cli::command(), &[&command[..], options].concat());
-        let cli = matches
-            .and_then(|matches| Cli::from_arg_matches(&matches))
-            .map_err(|error| {
-                CommandError::usage(format!("invalid options of `loadgen run` after `--`: {error}"))
-            })?;
+        let cli = matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
+            CommandError::usage(format!("invalid options of `loadgen run` after `--`: {error}"))
+        })?;
         let Command::Run(mut args) = cli.command else {
-            return Err(CommandError::usage(
-                "only options of `loadgen run` may follow `--`",
-            ));
+            return Err(CommandError::usage("only options of `loadgen run` may follow `--`"));
         };
         refuse_options(&args)?;
         args.output.no_report = true;
         args.output.no_history = true;
         args.output.quiet = true;
         let target = args.target.endpoints().map_err(CommandError::usage)?;
-        args.target
-            .client_options(&target, args.load.timeout)
-            .map_err(CommandError::usage)?;
+        args.target.client_options(&target, args.load.timeout).map_err(CommandError::usage)?;
         let (target, config) = (target.to_string(), config(&args, 0)?);
         // Whether all nodes answer is only known later, from the records of the trials.
         let configuration = configuration(&args.target, &target, &config, false, None);
@@ -219,22 +202,13 @@ fn refuse_options(args: &RunArgs) -> Result<(), CommandError> {
         (out.is_some(), "each trial has its own directory: leave out --out"),
         (name != "load", "each trial has its own name: leave out --name"),
         (*json, "a trial prints no summary: put --json before the `--`"),
-        (
-            *verbose,
-            "a trial prints no summary: leave out --verbose, and use `loadgen show` on its folder",
-        ),
-        (
-            *color == ColorMode::Always,
-            "a trial prints no summary: leave out --color",
-        ),
+        (*verbose, "a trial prints no summary: leave out --verbose, and use `loadgen show` on its folder"),
+        (*color == ColorMode::Always, "a trial prints no summary: leave out --color"),
         (
             ![ScreenMode::Auto, ScreenMode::Off].contains(screen),
             "a trial shows no progress: leave out --screen",
         ),
-        (
-            args.load.until_stopped,
-            "a trial has to end by itself: use --duration instead of --until-stopped",
-        ),
+        (args.load.until_stopped, "a trial has to end by itself: use --duration instead of --until-stopped"),
     ];
     let refusal = refusals.into_iter().find(|(is_given, _)| *is_given);
     refusal.map_or(Ok(()), |(_, why)| Err(CommandError::usage(why)))
@@ -260,9 +234,7 @@ impl Side for LiveSide {
         let measured = measure(&self.args, config, now_ms, interrupts.stop()).await?;
         measured.write_errors.result(measured.folder.path())?;
         if measured.has_left_keys {
-            return Err(CommandError::environment(
-                "a trial has left keys, which would burden the next ones",
-            ));
+            return Err(CommandError::environment("a trial has left keys, which would burden the next ones"));
         }
         if let Some(why) = &measured.data.aborted {
             let text = format!("the trial {} was aborted: {why}", folder.display());

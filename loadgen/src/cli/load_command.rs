@@ -61,10 +61,7 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
     }
     let workload = Arc::new(Workload::new(config, seed).map_err(CommandError::usage)?);
     let (took, verified) = block_on(async {
-        let work = Work {
-            workload: workload.config(),
-            operations: vec![Operation::Put, Operation::Get],
-        };
+        let work = Work { workload: workload.config(), operations: vec![Operation::Put, Operation::Get] };
         let session = session::open(&args.target, args.timeout, &work).await?;
         let loaded = until_interrupted(fill(&session, &workload)).await;
         session.close().await?;
@@ -92,17 +89,14 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
 async fn fill(session: &Session, workload: &Arc<Workload>) -> Result<(Duration, Verified), CommandError> {
     let log = Arc::new(HistoryLog::new(RunClock::start(), false));
     let began = Instant::now();
-    preload(&session.client, workload, &log, 0)
-        .await
-        .map_err(CommandError::environment)?;
+    preload(&session.client, workload, &log, 0).await.map_err(CommandError::environment)?;
     let took = began.elapsed();
     let (verified, unread) = read_back(&session.client, workload).await;
     let Some((key, failure)) = unread.first() else {
         return Ok((took, verified));
     };
-    let text = reports::printable(&format!(
-        "all records were written, but `{key}` cannot be read: {failure}"
-    ));
+    let text =
+        reports::printable(&format!("all records were written, but `{key}` cannot be read: {failure}"));
     if is_whole(&verified) {
         return Err(CommandError::environment(text));
     }

@@ -77,10 +77,9 @@ fn run(cli: Cli) -> ExitCode {
         Command::Sweep(args) => sweep_command::run(&args),
         Command::Agent(args) => agent_command::run(&args),
         Command::Coordinate(args) => coordinate_command::run(&args),
-        Command::Manual(manual) => manual
-            .write(Cli::command())
-            .map(|()| 0)
-            .map_err(CommandError::environment),
+        Command::Manual(manual) => {
+            manual.write(Cli::command()).map(|()| 0).map_err(CommandError::environment)
+        }
         Command::Node(args) => return server::cli::node(*args),
         Command::NodeEcho(args) => return node_command::echo(&args),
         Command::NodeExec(args) => return node_exec(&args),
@@ -94,9 +93,7 @@ fn run(cli: Cli) -> ExitCode {
                 let mut command = Cli::command();
                 // `build` adds `loadgen` to the name of each subcommand.
                 command.build();
-                let usage = command
-                    .find_subcommand_mut(name)
-                    .map(|command| command.render_usage());
+                let usage = command.find_subcommand_mut(name).map(|command| command.render_usage());
                 let usage = usage.map(|usage| usage.to_string()).unwrap_or_default();
                 say!("\n{usage}\n\nFor more information, try `loadgen {name} --help`.");
             }

@@ -80,10 +80,7 @@ impl Monitor {
         if let Some(failed) = live_evidence.aborting(elapsed) {
             let mut reason = lock(&self.shared.reason);
             if reason.is_none() {
-                *reason = Some(format!(
-                    "threshold {} failed: {}",
-                    failed.expression, failed.reason
-                ));
+                *reason = Some(format!("threshold {} failed: {}", failed.expression, failed.reason));
                 self.shared.stop.notify_one();
             }
         }
@@ -116,10 +113,7 @@ impl Drop for Monitor {
 
 impl Shared {
     fn add_histograms(&self, interval: &IntervalHistograms) {
-        let slice = TimeWindow {
-            start: interval.start,
-            end: interval.start.saturating_add(interval.length),
-        };
+        let slice = TimeWindow { start: interval.start, end: interval.start.saturating_add(interval.length) };
         lock(&self.live_evidence).histograms(slice, &interval.tagged);
     }
 }

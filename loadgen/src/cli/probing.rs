@@ -66,10 +66,7 @@ pub(super) struct Probing {
 
 impl ProbeArgs {
     pub(super) fn limits(&self, objectives: &[Threshold]) -> Limits {
-        Limits {
-            objectives: objectives.to_vec(),
-            errors_max: self.errors,
-        }
+        Limits { objectives: objectives.to_vec(), errors_max: self.errors }
     }
 
     /// Rejects objectives that no probe of up to this rate and length can evaluate.
@@ -142,11 +139,7 @@ impl ProbeArgs {
                 return;
             }
             let line = match step {
-                Step::Begins {
-                    purpose,
-                    rate,
-                    length,
-                } => {
+                Step::Begins { purpose, rate, length } => {
                     format!(
                         "{}: {}/s for {:.0} s …",
                         purpose_name(purpose),
@@ -229,10 +222,7 @@ fn result_file(command: &str) -> String {
 
 /// Runs `work` on one thread: on small machines, the other cores belong to the store.
 pub(super) fn block_on<T>(work: impl Future<Output = Result<T, CommandError>>) -> Result<T, CommandError> {
-    let runtime = Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(CommandError::environment)?;
+    let runtime = Builder::new_current_thread().enable_all().build().map_err(CommandError::environment)?;
     let result = runtime.block_on(work);
     // Connections may still be closing; the result does not depend on them.
     runtime.shutdown_timeout(Duration::from_secs(1));
@@ -257,9 +247,7 @@ pub(super) fn objective(text: &str) -> Result<Threshold, String> {
 pub(super) fn fraction(text: &str) -> Result<f64, String> {
     match text.strip_suffix('%').map(str::parse::<f64>) {
         Some(Ok(number)) if (0.0..=100.0).contains(&number) => Ok(number / 100.0),
-        _ => Err(format!(
-            "`{text}` is not a percentage from 0% to 100%, such as 5% or 0.1%"
-        )),
+        _ => Err(format!("`{text}` is not a percentage from 0% to 100%, such as 5% or 0.1%")),
     }
 }
 
@@ -279,21 +267,14 @@ pub(super) fn probe_line(record: &ProbeRecord) -> String {
 }
 
 pub(super) fn format_nanos(value: Option<f64>) -> String {
-    value.map_or_else(
-        || "n/a".into(),
-        |value| quantity(value, ThresholdUnit::Nanoseconds),
-    )
+    value.map_or_else(|| "n/a".into(), |value| quantity(value, ThresholdUnit::Nanoseconds))
 }
 
 /// Formats a rate with four significant digits, as the measurement is not more precise.
 pub(super) fn format_rate(rate: f64) -> String {
     let digits = (3.0 - rate.max(1e-6).log10().floor()).clamp(0.0, 9.0) as usize;
     let text = format!("{rate:.digits$}");
-    if text.contains('.') {
-        text.trim_end_matches('0').trim_end_matches('.').to_owned()
-    } else {
-        text
-    }
+    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
 }
 
 /// Without an objective, a probe only shows whether the store kept up.
@@ -343,9 +324,7 @@ mod tests {
     async fn probes_before_a_failed_one_are_recorded() {
         let out = tempfile::tempdir().unwrap();
         let path = out.path().to_str().unwrap();
-        let arguments = [
-            "loadgen", "--target", "null://", "--warmup", "10ms", "--quiet", "--out", path,
-        ];
+        let arguments = ["loadgen", "--target", "null://", "--warmup", "10ms", "--quiet", "--out", path];
         let args = TestArgs::try_parse_from(arguments).unwrap().probes;
         let mut probing = args.prober(&[]).await.unwrap();
         let mut measured = Vec::new();
@@ -388,14 +367,8 @@ mod tests {
 
     #[test]
     fn objectives_default_to_the_response_time() {
-        assert_eq!(
-            objective("p99<20ms").map(|o| o.to_string()),
-            Ok("response:p99<20ms".into())
-        );
-        assert_eq!(
-            objective("service:p99<20ms").map(|o| o.to_string()),
-            Ok("service:p99<20ms".into())
-        );
+        assert_eq!(objective("p99<20ms").map(|o| o.to_string()), Ok("response:p99<20ms".into()));
+        assert_eq!(objective("service:p99<20ms").map(|o| o.to_string()), Ok("service:p99<20ms".into()));
         assert!(objective("p99<20").is_err_and(|error| error.contains("no unit") && error.contains('^')));
     }
 }

@@ -49,13 +49,7 @@ pub(super) struct RatioArgs {
     tolerance: Percent,
     /// Also gate on this ratio. Throughput, p50 and CPU are always gated; p99 is only shown by default, because it
     /// varies too much between trials.
-    #[arg(
-        long,
-        value_enum,
-        value_delimiter = ',',
-        value_name = "QUANTITY",
-        requires = "recorded"
-    )]
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "QUANTITY", requires = "recorded")]
     gate: Vec<Quantity>,
 }
 
@@ -140,10 +134,7 @@ impl RatioArgs {
                 display_path(path),
                 self.tolerance
             ),
-            format!(
-                "  {:<25} {:>9} {:>9}  {:<24} verdict",
-                "ratio", "recorded", "measured", "interval"
-            ),
+            format!("  {:<25} {:>9} {:>9}  {:<24} verdict", "ratio", "recorded", "measured", "interval"),
         ];
         lines.extend(judgement.ratios.iter().map(ratio_line));
         lines.extend(judgement.reasons.iter().map(|reason| labelled("because", reason)));
@@ -179,17 +170,10 @@ impl RatioTask<'_> {
             return Err(CommandError::usage("a side has no run"));
         };
         let options_differ = |differences: Vec<String>| {
-            CommandError::usage(format!(
-                "the trials have different options:\n{}",
-                indented(&differences)
-            ))
+            CommandError::usage(format!("the trials have different options:\n{}", indented(&differences)))
         };
         let unmeasured = Ratios::between(a, b).map_err(options_differ)?;
-        for (of, other) in first
-            .iter()
-            .map(|other| (a, other))
-            .chain(second.iter().map(|other| (b, other)))
-        {
+        for (of, other) in first.iter().map(|other| (a, other)).chain(second.iter().map(|other| (b, other))) {
             Ratios::between(of, other).map_err(options_differ)?;
             if (&of.target, of.nodes) != (&other.target, other.nodes) {
                 let (one, another) = (&of.target, &other.target);
@@ -240,11 +224,7 @@ fn record(
             (format!("RECORDED: {} in {}", now.pair(), display_path(path)), 0)
         }
         (false, damaged) => {
-            let headline = format!(
-                "NOT RECORDED: {}, {} is unchanged",
-                now.pair(),
-                display_path(path)
-            );
+            let headline = format!("NOT RECORDED: {}, {} is unchanged", now.pair(), display_path(path));
             (headline, if damaged { REGRESSION } else { INVALID })
         }
     };
@@ -291,12 +271,7 @@ fn ratio_line(line: &Judged) -> String {
 }
 
 fn interval(ratio: &Ratio) -> String {
-    format!(
-        "{} to {} ({:.0} %)",
-        number(ratio.low),
-        number(ratio.high),
-        ratio.confidence * 100.0
-    )
+    format!("{} to {} ({:.0} %)", number(ratio.low), number(ratio.high), ratio.confidence * 100.0)
 }
 
 /// Formats a ratio with at least three significant digits.

@@ -107,9 +107,7 @@ pub(super) fn configuration(
         document["nodes"] = nodes.into();
     }
     if !args.node_arguments.is_empty() {
-        document["node_arguments"] = edges::secrets::mask_options(&args.node_arguments)
-            .join(" ")
-            .into();
+        document["node_arguments"] = edges::secrets::mask_options(&args.node_arguments).join(" ").into();
     }
     document
 }
@@ -212,10 +210,8 @@ pub(super) fn outputs(
             writer: Some(folder.history_writer()?),
             path: folder.file(HISTORY_FILE),
             write_errors: write_errors.clone(),
-            page: (!args.no_report).then(|| PageOperations {
-                collector: OperationCollector::default(),
-                finished,
-            }),
+            page: (!args.no_report)
+                .then(|| PageOperations { collector: OperationCollector::default(), finished }),
         };
         HistoryTarget::Stream(Box::new(move |event| {
             file.append(event);
@@ -224,11 +220,7 @@ pub(super) fn outputs(
     };
     let outputs = Outputs {
         history,
-        latency_log: Some(Box::new(BestEffortFile::new(
-            log,
-            LATENCY_FILE,
-            write_errors.clone(),
-        ))),
+        latency_log: Some(Box::new(BestEffortFile::new(log, LATENCY_FILE, write_errors.clone()))),
         intervals,
         watch: None,
     };
@@ -270,10 +262,7 @@ fn write_history(folder: &RunFolder, events: &[Event]) -> Result<(), RecordError
 fn machine(data: &Path) -> Machine {
     let machine = Machine::probe(data);
     let cores = crate::affinity::cores_at_first().and_then(|cores| cores.try_into().ok());
-    Machine {
-        cores: cores.or(machine.cores),
-        ..machine
-    }
+    Machine { cores: cores.or(machine.cores), ..machine }
 }
 
 #[cfg(test)]
@@ -306,15 +295,8 @@ mod tests {
             configuration(&target, "raft://127.0.0.1:1", &LoadConfig::default(), false, None)
         };
         let usual = of(&[]);
-        let other = of(&[
-            "--tls-ca",
-            &ca,
-            "--token-file",
-            &token,
-            "--retry-delay",
-            "50ms",
-            "--allow-unreachable",
-        ]);
+        let other =
+            of(&["--tls-ca", &ca, "--token-file", &token, "--retry-delay", "50ms", "--allow-unreachable"]);
         for (setting, before, after) in [
             ("tls", json!(false), json!(true)),
             ("token", json!(false), json!(true)),
@@ -330,14 +312,8 @@ mod tests {
     fn the_command_to_repeat_has_a_seed_and_no_output_directory() {
         let repeat =
             |arguments: &[&str]| command_to_repeat(arguments.iter().map(|a| (*a).to_owned()), 7).join(" ");
-        assert_eq!(
-            repeat(&["run", "--out", "x", "--rate", "5"]),
-            "loadgen run --rate 5 --seed 7"
-        );
-        assert_eq!(
-            repeat(&["run", "-ox", "--out=y", "--seed", "3"]),
-            "loadgen run --seed 3"
-        );
+        assert_eq!(repeat(&["run", "--out", "x", "--rate", "5"]), "loadgen run --rate 5 --seed 7");
+        assert_eq!(repeat(&["run", "-ox", "--out=y", "--seed", "3"]), "loadgen run --seed 3");
         assert_eq!(repeat(&["run", "-o", "x", "--seed=3"]), "loadgen run --seed=3");
     }
 }

@@ -55,13 +55,7 @@ pub(super) fn config(args: &RunArgs, now_ms: u64) -> Result<LoadConfig, CommandE
     let seed = args.load.seed.unwrap_or_else(drawn_seed);
     let config = load_config(args, &base36(now_ms), seed)?;
     check_thresholds(&args.output, &config, args.load.operations)?;
-    if args.load.until_stopped
-        && args
-            .output
-            .threshold
-            .iter()
-            .any(|threshold| threshold.over.is_some())
-    {
+    if args.load.until_stopped && args.output.threshold.iter().any(|threshold| threshold.over.is_some()) {
         return Err(CommandError::usage(
             "a threshold with `over` needs a --duration: without an end, the intervals of a run are merged beyond any window",
         ));
@@ -78,10 +72,7 @@ pub(super) fn check_thresholds(
     config: &LoadConfig,
     operations: Option<NonZeroU64>,
 ) -> Result<(), CommandError> {
-    let phases = config
-        .arrivals
-        .phases(config.warmup + config.duration)
-        .into_iter();
+    let phases = config.arrivals.phases(config.warmup + config.duration).into_iter();
     let measured = phases.filter(|(_, _, end)| *end > nanos(config.warmup));
     let plan_check = PlanCheck {
         open_loop: config.arrivals.is_open(),
@@ -92,10 +83,7 @@ pub(super) fn check_thresholds(
     };
     let objection = output.threshold.iter().find_map(|threshold| {
         let planned = at_most(planned_operations(config, Some(threshold)), operations);
-        let plan_check = PlanCheck {
-            planned,
-            ..plan_check.clone()
-        };
+        let plan_check = PlanCheck { planned, ..plan_check.clone() };
         plan_check.rejection_reason(threshold)
     });
     objection.map_or(Ok(()), |objection| Err(CommandError::usage(objection)))
@@ -142,10 +130,7 @@ fn too_thin(config: &LoadConfig, operations: Option<NonZeroU64>) -> Option<Strin
 
 /// `name` is unique to the run and becomes part of its keys and values.
 pub(super) fn load_config(args: &RunArgs, name: &str, seed: u64) -> Result<LoadConfig, CommandError> {
-    let arrivals = args
-        .pace
-        .arrivals(args.load.max_in_flight)
-        .map_err(CommandError::usage)?;
+    let arrivals = args.pace.arrivals(args.load.max_in_flight).map_err(CommandError::usage)?;
     let duration = args.load.duration(&arrivals).map_err(CommandError::usage)?;
     let config = LoadConfig {
         workload: args.work.workload(name),
@@ -191,12 +176,8 @@ impl Recorded {
             .or(data.stopped.then_some(Stop::Interrupted));
         let named = FailOn::of(&data.load.verdict);
         let ending = |write_errors: &WriteErrors| {
-            let incomplete = write_errors
-                .summary()
-                .map(|why| format!("The record is incomplete: {why}"));
-            let left = self
-                .has_left_keys
-                .then(|| "The cleanup has left keys.".to_owned());
+            let incomplete = write_errors.summary().map(|why| format!("The record is incomplete: {why}"));
+            let left = self.has_left_keys.then(|| "The cleanup has left keys.".to_owned());
             let circumstances = Circumstances {
                 stop: stop.clone(),
                 fails_on_verdict: named.is_some_and(|named| output.fail_on.contains(&named)),
@@ -207,11 +188,7 @@ impl Recorded {
         };
         if let Some(manifest) = &mut data.manifest {
             manifest.ending = ending(&self.write_errors);
-            if self
-                .write_errors
-                .ok_or_note(self.folder.write_manifest(manifest))
-                .is_none()
-            {
+            if self.write_errors.ok_or_note(self.folder.write_manifest(manifest)).is_none() {
                 manifest.ending = ending(&self.write_errors);
             }
         }
@@ -252,10 +229,7 @@ pub(super) async fn measure(
             has_left_keys = true;
         }
     }
-    let mut recorded = Recorded {
-        has_left_keys,
-        ..recorded?
-    };
+    let mut recorded = Recorded { has_left_keys, ..recorded? };
     // A failure to stop the cluster must not lose the results either.
     recorded.write_errors.ok_or_note(closed);
     recorded.conclude(&args.output);
@@ -326,10 +300,7 @@ fn with_resources(data: RunData, sampler: Option<Sampler>, machine: &Machine) ->
     };
     let (mut resources, local) = sampler.finish_with_local(data.load.counts.ok + data.warmup.ok);
     resources.set_probe(machine);
-    RunData {
-        resources: Some(resources),
-        ..engine::check_generator(data, &local)
-    }
+    RunData { resources: Some(resources), ..engine::check_generator(data, &local) }
 }
 
 /// Runs the load and shows its progress.
@@ -376,11 +347,7 @@ async fn load(
     let mut data = measured.map_err(load_error)?;
     data.aborted = data.aborted.or_else(|| monitor.reason());
     let planned = data.load.planned;
-    if let Some(operations) = args
-        .load
-        .operations
-        .filter(|wanted| planned < wanted.get() && !data.stopped)
-    {
+    if let Some(operations) = args.load.operations.filter(|wanted| planned < wanted.get() && !data.stopped) {
         edges::say!("note: the run reached its time limit first, after {planned} of {operations} operations");
     }
     Ok((data, sampler))
@@ -409,9 +376,7 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> u8 {
         let closed = data.load.kind == LoopKind::Closed;
         let run = data.record(folder);
         let detail = Detail::of(&recorded.data.latencies, closed, recorded.operations.take());
-        let written = recorded
-            .folder
-            .write_file(REPORT_FILE, reports::render(&run, &detail).as_bytes());
+        let written = recorded.folder.write_file(REPORT_FILE, reports::render(&run, &detail).as_bytes());
         page = recorded.write_errors.ok_or_note(written);
         if page.is_none() {
             recorded.conclude(output);
@@ -423,12 +388,7 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> u8 {
     if output.stream {
         edges::streams::print(ndjson::end(&data.load, &ending));
     }
-    let finished = summary::RunSummary {
-        run: &run,
-        data,
-        folder: folder.path(),
-        page: page.as_deref(),
-    };
+    let finished = summary::RunSummary { run: &run, data, folder: folder.path(), page: page.as_deref() };
     if output.json {
         edges::streams::print(format!("{:#}\n", summary::json(&finished)));
     } else if !output.stream {
@@ -437,13 +397,8 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> u8 {
     let no_success = Tally::of(&data.load).failure("the run");
     let no_success = no_success.filter(|_| ending.exit_code == Some(INVALID));
     let incomplete = recorded.write_errors.result(folder.path()).err();
-    for error in [
-        no_success,
-        incomplete.map(|error| error.text),
-        recorded.failure.clone(),
-    ]
-    .into_iter()
-    .flatten()
+    for error in
+        [no_success, incomplete.map(|error| error.text), recorded.failure.clone()].into_iter().flatten()
     {
         edges::say!("error: {error}");
     }
@@ -495,11 +450,7 @@ mod tests {
             ("response{phase=stage-1}:p99<1s over 2s", 200.0),
         ] {
             let threshold: Threshold = text.parse().unwrap();
-            assert_eq!(
-                planned_operations(&config, Some(&threshold)),
-                Some(planned),
-                "{text}"
-            );
+            assert_eq!(planned_operations(&config, Some(&threshold)), Some(planned), "{text}");
         }
     }
 }

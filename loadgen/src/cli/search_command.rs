@@ -129,16 +129,9 @@ fn exit_code(capacity: &Capacity) -> u8 {
 fn text(result: &SearchResult, objectives: &str, seed: u64, probes_max: u64) -> String {
     let mut lines = vec![format!("{} within {objectives}", capacity(&result.capacity))];
     if let Some(sustained) = &result.sustained {
-        lines.push(format!(
-            "  sustained (90 %): {}/s planned, {}",
-            sustained.rate,
-            probe_line(sustained)
-        ));
+        lines.push(format!("  sustained (90 %): {}/s planned, {}", sustained.rate, probe_line(sustained)));
     }
-    lines.push(format!(
-        "  {}, seed {seed}",
-        probe_count(&result.probes, probes_max)
-    ));
+    lines.push(format!("  {}, seed {seed}", probe_count(&result.probes, probes_max)));
     lines.extend(result.notes.iter().map(|note| format!("  note: {note}")));
     lines.join("\n") + "\n"
 }
@@ -183,23 +176,11 @@ fn capacity(capacity: &Capacity) -> String {
 #[cfg(test)]
 #[test]
 fn only_a_confirmed_limit_is_an_equality() {
-    let range = Capacity::Between {
-        rate: 1500.0,
-        fails_at: 1700.0,
-    };
+    let range = Capacity::Between { rate: 1500.0, fails_at: 1700.0 };
     assert!(capacity(&range).starts_with("from 1500/s to 1700/s (not tried or undecided"));
-    let exactly = Capacity::Exactly {
-        rate: 1500.0,
-        fails_at: 1560.0,
-    };
+    let exactly = Capacity::Exactly { rate: 1500.0, fails_at: 1560.0 };
     assert_eq!(capacity(&exactly), "= 1500/s (fails at 1560/s)");
-    let bound = Capacity::AtLeast {
-        rate: 1500.0,
-        because: Unknown::GeneratorBound,
-    };
+    let bound = Capacity::AtLeast { rate: 1500.0, because: Unknown::GeneratorBound };
     assert_eq!(capacity(&bound), ">= 1500/s (generator-bound)");
-    assert_eq!(
-        capacity(&Capacity::Below { rate: 20.0 }),
-        "< 20/s: no rate passed"
-    );
+    assert_eq!(capacity(&Capacity::Below { rate: 20.0 }), "< 20/s: no rate passed");
 }

@@ -29,10 +29,7 @@ pub(super) async fn open_for_cleanup(args: &TargetArgs, timeout: Duration) -> Re
 
 fn options(args: &TargetArgs, timeout: Duration) -> Result<SessionOptions, CommandError> {
     let endpoints = args.endpoints().map_err(CommandError::usage)?;
-    if let Some(flag) = args
-        .flag_of_local_cluster()
-        .filter(|_| !endpoints.wants_local_cluster())
-    {
+    if let Some(flag) = args.flag_of_local_cluster().filter(|_| !endpoints.wants_local_cluster()) {
         return Err(CommandError::usage(format!(
             "{flag} is for nodes that are started here, and {endpoints} starts none"
         )));

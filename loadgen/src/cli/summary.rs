@@ -154,13 +154,7 @@ fn endpoints(load: &Load) -> Option<String> {
         .filter(|endpoint| endpoint.attempts > 0)
         .map(|endpoint| {
             let name = endpoint.node.as_ref().unwrap_or(&endpoint.endpoint);
-            let EndpointLoad {
-                attempts,
-                ok,
-                redirects,
-                retries,
-                ..
-            } = endpoint;
+            let EndpointLoad { attempts, ok, redirects, retries, .. } = endpoint;
             let retries = count(retries, "retry");
             format!("{name} {attempts} ({ok} ok, {redirects} redirected to it, {retries})")
         })
@@ -353,10 +347,7 @@ mod tests {
             long_write_gap(&load).unwrap_or_default()
         };
         assert_eq!(gap(Some((999_000_000, 0)), None, None), "");
-        assert_eq!(
-            gap(None, Some(2_000_000_000), None),
-            "  longest write gap: at most 2.00 s"
-        );
+        assert_eq!(gap(None, Some(2_000_000_000), None), "  longest write gap: at most 2.00 s");
         assert_eq!(
             gap(Some((2_000_000_000, 0)), None, Some(500_000_000)),
             "  longest write gap: 2.00 s, of which the load generator's own backoff was 500 ms"

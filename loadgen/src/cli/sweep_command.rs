@@ -64,15 +64,8 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
     let limits = args.probes.limits(&args.slo);
     let probed = block_on(async {
         let mut probing = args.probes.prober(&args.slo).await?;
-        let mut order = order(
-            &args.rates.0,
-            if args.ascending {
-                1
-            } else {
-                args.repetitions as usize
-            },
-            probing.seed,
-        );
+        let mut order =
+            order(&args.rates.0, if args.ascending { 1 } else { args.repetitions as usize }, probing.seed);
         if args.ascending {
             order.sort_by(f64::total_cmp);
         }
@@ -80,15 +73,7 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
         let mut measured = Vec::new();
         let watch = args.probes.watch(&mut measured);
         let goes_on = |probes: &[_]| !args.ascending || is_below_saturation(probes);
-        let swept = sweep_while(
-            &mut probing.prober,
-            &order,
-            args.duration,
-            &limits,
-            watch,
-            stop,
-            goes_on,
-        );
+        let swept = sweep_while(&mut probing.prober, &order, args.duration, &limits, watch, stop, goes_on);
         let result = swept.await;
         probing.end("sweep", result, &measured).await
     })?;
@@ -138,15 +123,8 @@ fn text(sweep: &Sweep, seed: u64, without_objective: bool, is_ascending: bool) -
     let labels: String = columns().map(|(statistic, _)| cell(statistic.label)).collect();
     let mut lines = vec![format!("{:>10} {:>10}{labels}  verdict", "rate", "achieved")];
     for point in &sweep.points {
-        let reason = point
-            .reasons
-            .first()
-            .map_or_else(String::new, |reason| format!(": {reason}"));
-        let knee = if sweep.knee == Some(point.rate) {
-            "  <- knee"
-        } else {
-            ""
-        };
+        let reason = point.reasons.first().map_or_else(String::new, |reason| format!(": {reason}"));
+        let knee = if sweep.knee == Some(point.rate) { "  <- knee" } else { "" };
         let latencies = columns().map(|(_, at)| cell(&format_nanos(sweep.latency(point.rate, at))));
         lines.push(format!(
             "{:>10.1} {:>10.1}{}  {}{reason}{knee}",
@@ -157,9 +135,8 @@ fn text(sweep: &Sweep, seed: u64, without_objective: bool, is_ascending: bool) -
         ));
     }
     let points = sweep.points.iter();
-    let usable = points
-        .filter(|point| point.p99.is_some() && point.verdict != ProbeVerdict::GeneratorBound)
-        .count();
+    let usable =
+        points.filter(|point| point.p99.is_some() && point.verdict != ProbeVerdict::GeneratorBound).count();
     match sweep.knee {
         Some(_) => {}
         None if sweep.interrupted => lines.push("no knee found before the interruption".into()),
@@ -168,11 +145,7 @@ fn text(sweep: &Sweep, seed: u64, without_objective: bool, is_ascending: bool) -
         )),
         None => lines.push("no knee within these rates".into()),
     }
-    let suffix = if sweep.interrupted {
-        ", interrupted before the end"
-    } else {
-        ""
-    };
+    let suffix = if sweep.interrupted { ", interrupted before the end" } else { "" };
     lines.push(format!(
         "{} in {} order, seed {seed}{suffix}",
         reports::count(sweep.probes.len(), "probe"),
@@ -190,9 +163,7 @@ fn rates(text: &str) -> Result<Rates, String> {
                 .split_once(':')
                 .ok_or_else(|| format!("`{text}` lacks the number of rates: write 1k..20k:8"))?;
             let (low, high) = (one(low)?, one(high)?);
-            let count: usize = count
-                .parse()
-                .map_err(|_| format!("`{count}` is not a number of rates"))?;
+            let count: usize = count.parse().map_err(|_| format!("`{count}` is not a number of rates"))?;
             if low >= high {
                 return Err(format!("`{text}` is not a range: write the lower rate first"));
             }
@@ -220,10 +191,7 @@ mod tests {
         assert_eq!(rates("2.5"), Ok(Rates(vec![2.5])));
         let spread = rates("1k..8k:4").map(|rates| rates.0);
         assert!(spread.is_ok_and(|rates| {
-            rates
-                .iter()
-                .zip([1e3, 2e3, 4e3, 8e3])
-                .all(|(a, b)| (a - b).abs() < 1e-6)
+            rates.iter().zip([1e3, 2e3, 4e3, 8e3]).all(|(a, b)| (a - b).abs() < 1e-6)
         }));
         for (wrong, words) in [
             ("", "not a number"),
@@ -235,10 +203,7 @@ mod tests {
             ("0,1k", "above zero"),
         ] {
             let error = rates(wrong);
-            assert!(
-                error.as_ref().is_err_and(|error| error.contains(words)),
-                "{wrong}: {error:?}"
-            );
+            assert!(error.as_ref().is_err_and(|error| error.contains(words)), "{wrong}: {error:?}");
         }
     }
 }

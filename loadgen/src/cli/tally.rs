@@ -21,8 +21,7 @@ impl Tally {
     pub(super) fn add(&mut self, load: &Load) {
         self.ok = self.ok.saturating_add(load.counts.ok);
         let operations = load.operations.values();
-        self.errors
-            .extend(operations.flat_map(|operation| &operation.errors));
+        self.errors.extend(operations.flat_map(|operation| &operation.errors));
     }
 
     /// The most frequent errors, as lines of a summary.

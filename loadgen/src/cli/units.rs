@@ -15,21 +15,13 @@ pub(super) use edges::units::{count, size as bytes};
 /// Operations per second, with or without `/s`; at least 0.001.
 pub(super) fn rate(text: &str) -> Result<Rate, String> {
     let rate: Rate = text.parse().map_err(|error: PlanError| error.to_string())?;
-    if rate.is_zero() {
-        Err("a rate must be above zero (the lowest is 0.001/s)".into())
-    } else {
-        Ok(rate)
-    }
+    if rate.is_zero() { Err("a rate must be above zero (the lowest is 0.001/s)".into()) } else { Ok(rate) }
 }
 
 /// A duration with a unit, at most a year.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let duration = edges::units::duration(text)?;
-    if duration <= LENGTH_MAX {
-        Ok(duration)
-    } else {
-        Err("a duration must be at most a year".into())
-    }
+    if duration <= LENGTH_MAX { Ok(duration) } else { Err("a duration must be at most a year".into()) }
 }
 
 /// Operations and their weights.
@@ -71,13 +63,7 @@ mod tests {
 
     #[test]
     fn durations_need_a_unit() {
-        for (text, ms) in [
-            ("20ms", 20),
-            ("2s", 2000),
-            ("1m", 60_000),
-            ("1h", 3_600_000),
-            ("1m30s", 90_000),
-        ] {
+        for (text, ms) in [("20ms", 20), ("2s", 2000), ("1m", 60_000), ("1h", 3_600_000), ("1m30s", 90_000)] {
             assert_eq!(duration(text), Ok(Duration::from_millis(ms)));
         }
         assert_eq!(duration("500us"), Ok(Duration::from_micros(500)));
@@ -91,16 +77,10 @@ mod tests {
         assert_eq!(mix("update=50,read=30,cas=20").ok(), expected.clone().ok());
         assert_eq!(mix("write=25,put=25,read=30,cas=20").ok(), expected.ok());
         let all = Mix::new(Operation::ALL.map(|operation| (operation, 3)));
-        assert_eq!(
-            mix("get=3,put=3,insert=3,cas=3,delete=3,scan=3,rmw=3").ok(),
-            all.ok()
-        );
+        assert_eq!(mix("get=3,put=3,insert=3,cas=3,delete=3,scan=3,rmw=3").ok(), all.ok());
         assert!(mix("put").is_err_and(|error| error.contains("operation=weight")));
         let unknown = mix("swap=5").unwrap_err();
-        assert!(
-            unknown.contains("unknown operation `swap`: use get, put, insert, cas"),
-            "{unknown}"
-        );
+        assert!(unknown.contains("unknown operation `swap`: use get, put, insert, cas"), "{unknown}");
         assert!(mix("put=many").is_err_and(|error| error.contains("whole number")));
         assert!(mix("put=0").is_err_and(|error| error.contains("empty")));
     }

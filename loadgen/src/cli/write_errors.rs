@@ -20,10 +20,7 @@ pub(super) struct WriteErrors(Arc<Mutex<Vec<String>>>);
 
 impl WriteErrors {
     pub(super) fn note(&self, error: impl Display) {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(error.to_string());
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(error.to_string());
     }
 
     /// The value, or `None` after noting the error.
@@ -66,11 +63,7 @@ pub(super) struct BestEffortFile {
 
 impl BestEffortFile {
     pub(super) fn new(file: File, name: &str, write_errors: WriteErrors) -> BestEffortFile {
-        BestEffortFile {
-            file: Some(BufWriter::new(file)),
-            name: name.to_owned(),
-            write_errors,
-        }
+        BestEffortFile { file: Some(BufWriter::new(file)), name: name.to_owned(), write_errors }
     }
 
     fn with<T: Default>(&mut self, act: impl FnOnce(&mut BufWriter<File>) -> io::Result<T>) -> Option<T> {
@@ -78,8 +71,7 @@ impl BestEffortFile {
         match act(file) {
             Ok(done) => Some(done),
             Err(error) => {
-                self.write_errors
-                    .note(format!("{} ends early: {error}", self.name));
+                self.write_errors.note(format!("{} ends early: {error}", self.name));
                 // Discard the buffer: flushing it on drop would fail again.
                 let _ = self.file.take().map(BufWriter::into_parts);
                 None

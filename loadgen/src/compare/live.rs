@@ -100,11 +100,7 @@ mod tests {
 
     impl Simulated {
         fn new(rate: f64) -> Simulated {
-            Simulated {
-                rate,
-                fails_at: None,
-                numbers: Vec::new(),
-            }
+            Simulated { rate, fails_at: None, numbers: Vec::new() }
         }
     }
 
@@ -132,12 +128,7 @@ mod tests {
         for trials in [2, 8, 10] {
             let order = trial_order(trials);
             let sum = |side| -> usize {
-                order
-                    .iter()
-                    .enumerate()
-                    .filter(|(_, s)| **s == side)
-                    .map(|(at, _)| at)
-                    .sum()
+                order.iter().enumerate().filter(|(_, s)| **s == side).map(|(at, _)| at).sum()
             };
             assert_eq!(sum(Base), sum(New), "{trials}");
         }
@@ -147,15 +138,9 @@ mod tests {
             seen.push((side, number));
         }))
         .unwrap();
-        assert_eq!(
-            seen.iter().map(|(side, _)| *side).collect::<Vec<_>>(),
-            trial_order(8)
-        );
+        assert_eq!(seen.iter().map(|(side, _)| *side).collect::<Vec<_>>(), trial_order(8));
         assert_eq!((base.numbers, new.numbers), ((0..8).collect(), (0..8).collect()));
-        assert_eq!(
-            compare(&finished.base, &finished.new, NOISE).verdict,
-            ComparisonVerdict::Regressed
-        );
+        assert_eq!(compare(&finished.base, &finished.new, NOISE).verdict, ComparisonVerdict::Regressed);
 
         let (mut base, mut new) = (Simulated::new(5000.0), Simulated::new(5000.0));
         new.fails_at = Some(1);

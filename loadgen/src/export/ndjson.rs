@@ -70,12 +70,7 @@ pub fn start(manifest: &Manifest) -> String {
 
 /// The line of interval `number`, counted from zero, including the line feed. `measure` tells what its latencies are.
 pub fn line(interval: &Interval, number: u64, measure: Measure) -> String {
-    text(&Line::Interval {
-        schema: SCHEMA_VERSION,
-        number,
-        measure,
-        interval,
-    })
+    text(&Line::Interval { schema: SCHEMA_VERSION, number, measure, interval })
 }
 
 /// The last line of a stream, including the line feed.

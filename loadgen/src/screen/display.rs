@@ -57,12 +57,7 @@ impl Display {
                 }
             },
         };
-        Display {
-            kind,
-            is_on_terminal: true,
-            next_line: LINE_EVERY,
-            last_line: LastLine::default(),
-        }
+        Display { kind, is_on_terminal: true, next_line: LINE_EVERY, last_line: LastLine::default() }
     }
 
     /// Starts the live screen on any backend, without keys and signals, for example for benchmarks.
@@ -136,11 +131,7 @@ fn line(progress: &Progress, rate: f64) -> String {
     let mut text = format!(
         "{}{}s  {} ok, {} failed, {} unknown  {rate} ok/s  {} in flight",
         progress.elapsed.as_secs(),
-        if progress.total < LENGTH_MAX {
-            format!("/{}", progress.total.as_secs())
-        } else {
-            String::new()
-        },
+        if progress.total < LENGTH_MAX { format!("/{}", progress.total.as_secs()) } else { String::new() },
         counts.ok,
         counts.failed,
         counts.unknown,
@@ -166,12 +157,7 @@ mod tests {
             elapsed: Duration::from_millis(12_300),
             total: Duration::from_secs(30),
             planned: 100,
-            counts: Counts {
-                ok: 70,
-                failed: 1,
-                unknown: 2,
-                unsent: 0,
-            },
+            counts: Counts { ok: 70, failed: 1, unknown: 2, unsent: 0 },
             in_flight: 7,
             queued: 20,
             ok_per_second: 5.6,

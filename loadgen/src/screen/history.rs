@@ -40,10 +40,7 @@ impl History {
             let seconds = snapshot.elapsed.saturating_sub(since).as_secs_f64();
             let ok = snapshot.counts.ok.saturating_sub(ok_before) as f64;
             let p99 = self.p99.take();
-            self.add(Second {
-                ok_per_second: (seconds > 0.0).then(|| ok / seconds),
-                p99,
-            });
+            self.add(Second { ok_per_second: (seconds > 0.0).then(|| ok / seconds), p99 });
             // There were no reports in the seconds between.
             let silent = second - self.current_second - 1;
             for _ in 0..silent.min(SECONDS_MAX as u64) {
@@ -52,11 +49,7 @@ impl History {
             self.current_second = second;
             self.last_end = (snapshot.elapsed, snapshot.counts.ok);
         }
-        self.p99 = snapshot
-            .latency
-            .as_ref()
-            .and_then(|latency| latency.p99)
-            .or(self.p99);
+        self.p99 = snapshot.latency.as_ref().and_then(|latency| latency.p99).or(self.p99);
     }
 
     fn add(&mut self, second: Second) {
@@ -68,9 +61,7 @@ impl History {
 
     /// The last `count` complete seconds, oldest first.
     pub(super) fn last(&self, count: usize) -> impl Iterator<Item = &Second> {
-        self.complete
-            .iter()
-            .skip(self.complete.len().saturating_sub(count))
+        self.complete.iter().skip(self.complete.len().saturating_sub(count))
     }
 }
 
@@ -82,10 +73,7 @@ mod tests {
     fn at(ms: u64, ok: u64, p99: Option<Nanos>) -> Snapshot {
         let mut snapshot = Snapshot {
             elapsed: Duration::from_millis(ms),
-            latency: Some(LatencyRow {
-                p99,
-                ..LatencyRow::default()
-            }),
+            latency: Some(LatencyRow { p99, ..LatencyRow::default() }),
             ..Snapshot::default()
         };
         snapshot.counts.ok = ok;
@@ -99,24 +87,13 @@ mod tests {
     #[test]
     fn a_second_has_its_rate_and_latest_percentile() {
         let mut history = History::default();
-        for (ms, ok, p99) in [
-            (100, 10, Some(5)),
-            (900, 90, Some(7)),
-            (950, 95, None),
-            (1000, 100, None),
-        ] {
+        for (ms, ok, p99) in [(100, 10, Some(5)), (900, 90, Some(7)), (950, 95, None), (1000, 100, None)] {
             history.push(&at(ms, ok, p99));
         }
-        let first = Second {
-            ok_per_second: Some(100.0),
-            p99: Some(7),
-        };
+        let first = Second { ok_per_second: Some(100.0), p99: Some(7) };
         assert_eq!(all(&history), [first]);
         history.push(&at(2000, 350, None));
-        let second = Second {
-            ok_per_second: Some(250.0),
-            p99: None,
-        };
+        let second = Second { ok_per_second: Some(250.0), p99: None };
         assert_eq!(all(&history), [first, second]);
         assert_eq!(history.last(1).count(), 1);
     }

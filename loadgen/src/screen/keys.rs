@@ -25,13 +25,7 @@ pub(super) struct Keyboard(Option<File>);
 impl Keyboard {
     pub(super) fn open() -> Keyboard {
         let flags = OFlag::O_NONBLOCK | OFlag::O_NOCTTY;
-        let open = |path| {
-            File::options()
-                .read(true)
-                .custom_flags(flags.bits())
-                .open(path)
-                .ok()
-        };
+        let open = |path| File::options().read(true).custom_flags(flags.bits()).open(path).ok();
         let input = io::stdin().is_terminal().then(|| open("/dev/stdin"));
         Keyboard(input.flatten().or_else(|| open("/dev/tty")))
     }

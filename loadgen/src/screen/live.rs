@@ -102,10 +102,7 @@ impl<R: Send + 'static> Live<R> {
     /// A screen whose thread has ended.
     #[cfg(test)]
     pub(super) fn closed() -> Live<R> {
-        Live {
-            reports: sync_channel(REPORTS_MAX).0,
-            thread: thread::spawn(|| {}),
-        }
+        Live { reports: sync_channel(REPORTS_MAX).0, thread: thread::spawn(|| {}) }
     }
 
     /// Ends the thread and waits until the terminal is restored.
@@ -138,9 +135,7 @@ fn on_terminal<P: Picture>(
             return None;
         }
         let keys = tty.canvas().and_then(|canvas| match canvas {
-            Some(canvas) => screen
-                .draw_if_due(canvas, Instant::now())
-                .map(|_| keyboard.pressed()),
+            Some(canvas) => screen.draw_if_due(canvas, Instant::now()).map(|_| keyboard.pressed()),
             None => Ok(Vec::new()),
         });
         let Ok(keys) = keys else {
@@ -200,12 +195,7 @@ struct Screen<P> {
 
 impl<P: Picture> Screen<P> {
     fn new(picture: P, color: bool) -> Screen<P> {
-        Screen {
-            present: picture,
-            paused: None,
-            next_frame: Instant::now(),
-            color,
-        }
+        Screen { present: picture, paused: None, next_frame: Instant::now(), color }
     }
 
     /// Processes the pending reports. Fails when the sender is gone.
@@ -273,10 +263,7 @@ mod tests {
     #[test]
     fn reports_are_dropped_if_the_channel_is_full() {
         let (reports, receiver) = sync_channel(REPORTS_MAX);
-        let live = Live {
-            reports,
-            thread: thread::spawn(|| {}),
-        };
+        let live = Live { reports, thread: thread::spawn(|| {}) };
         for number in 0..1000 {
             assert_eq!(live.show(snapshot(number)), Ok(()));
         }

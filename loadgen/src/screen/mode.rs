@@ -102,9 +102,7 @@ impl DisplayMode {
             ScreenMode::Auto => !environment.dumb && convenient,
         };
         match screen {
-            true => DisplayMode::Screen {
-                color: environment.color(options.color, true),
-            },
+            true => DisplayMode::Screen { color: environment.color(options.color, true) },
             false if environment.dumb => DisplayMode::Lines,
             false => DisplayMode::Bar,
         }
@@ -130,17 +128,10 @@ mod tests {
         change: impl FnOnce(&mut DisplayPreferences, &mut TerminalEnvironment),
         expected: DisplayMode,
     ) {
-        let mut options = DisplayPreferences {
-            screen,
-            ..DisplayPreferences::default()
-        };
+        let mut options = DisplayPreferences { screen, ..DisplayPreferences::default() };
         let mut environment = TERMINAL;
         change(&mut options, &mut environment);
-        assert_eq!(
-            DisplayMode::choose(options, environment),
-            expected,
-            "{options:?} {environment:?}"
-        );
+        assert_eq!(DisplayMode::choose(options, environment), expected, "{options:?} {environment:?}");
     }
 
     #[test]
@@ -153,11 +144,7 @@ mod tests {
         check(Auto, |_, environment| environment.ci = true, Bar);
         check(Auto, |_, environment| environment.dumb = true, Lines);
         check(Auto, |_, environment| environment.stdout_is_terminal = false, Bar);
-        check(
-            Auto,
-            |_, environment| environment.stderr_is_terminal = false,
-            Lines,
-        );
+        check(Auto, |_, environment| environment.stderr_is_terminal = false, Lines);
         check(Off, |_, _| {}, Bar);
         check(Off, |_, environment| environment.dumb = true, Lines);
         check(On, |_, _| {}, SCREEN);
@@ -175,23 +162,12 @@ mod tests {
 
     #[test]
     fn colours_depend_on_the_flag_the_variable_and_the_terminal() {
-        let no_color = TerminalEnvironment {
-            no_color: true,
-            ..TERMINAL
-        };
+        let no_color = TerminalEnvironment { no_color: true, ..TERMINAL };
         assert!(TERMINAL.color(ColorMode::Auto, true) && !TERMINAL.color(ColorMode::Auto, false));
         assert!(!no_color.color(ColorMode::Auto, true));
         assert!(no_color.color(ColorMode::Always, false) && !TERMINAL.color(ColorMode::Never, true));
         let plain = DisplayMode::Screen { color: false };
-        check(
-            ScreenMode::Auto,
-            |_, environment| environment.no_color = true,
-            plain,
-        );
-        check(
-            ScreenMode::Auto,
-            |options, _| options.color = ColorMode::Never,
-            plain,
-        );
+        check(ScreenMode::Auto, |_, environment| environment.no_color = true, plain);
+        check(ScreenMode::Auto, |options, _| options.color = ColorMode::Never, plain);
     }
 }

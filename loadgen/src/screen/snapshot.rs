@@ -108,16 +108,10 @@ impl From<&Progress> for Snapshot {
             in_flight: progress.in_flight as u64,
             queued: progress.queued,
             ok_per_second: progress.ok_per_second,
-            latency: progress
-                .interval
-                .as_ref()
-                .map(|interval| interval.latency.clone()),
+            latency: progress.interval.as_ref().map(|interval| interval.latency.clone()),
             outcomes: outcomes
                 .into_iter()
-                .map(|(name, count)| OutcomeRow {
-                    name: name.into(),
-                    count,
-                })
+                .map(|(name, count)| OutcomeRow { name: name.into(), count })
                 .collect(),
             ..Snapshot::default()
         }

@@ -53,10 +53,7 @@ impl Tty {
                 before(info);
             }));
         });
-        let mut tty = Tty {
-            canvas: None,
-            suspended: None,
-        };
+        let mut tty = Tty { canvas: None, suspended: None };
         tty.canvas()?;
         Ok(tty)
     }

@@ -56,10 +56,7 @@ mod tests {
 
     #[test]
     fn long_names_are_truncated() {
-        assert_eq!(
-            name(&"ä".repeat(1000)),
-            format!("{}…", "ä".repeat(NAME_CHARS_MAX))
-        );
+        assert_eq!(name(&"ä".repeat(1000)), format!("{}…", "ä".repeat(NAME_CHARS_MAX)));
         assert_eq!(name(&"ä".repeat(NAME_CHARS_MAX)), "ä".repeat(NAME_CHARS_MAX));
         assert_eq!(name("\u{1b}[2Jn1"), "\u{fffd}[2Jn1");
     }

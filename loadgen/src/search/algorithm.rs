@@ -100,12 +100,7 @@ pub async fn search_until<P: Prober>(
         () = stop => None,
     };
     let (capacity, sustained) = ended.unwrap_or_else(|| (search.capacity_so_far().interrupted(), None));
-    Ok(SearchResult {
-        capacity,
-        sustained,
-        probes: search.probes,
-        notes: search.notes,
-    })
+    Ok(SearchResult { capacity, sustained, probes: search.probes, notes: search.notes })
 }
 
 /// The next action of the search.
@@ -230,9 +225,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
         match (self.passed.last().copied(), self.failed.last().copied()) {
             (None, None) => match self.thin {
                 None => Next::Try(Purpose::Baseline, self.first_rate()),
-                Some(thin) if thin >= rate_max => Next::Done(Capacity::Unknown {
-                    because: Unknown::TooThin,
-                }),
+                Some(thin) if thin >= rate_max => Next::Done(Capacity::Unknown { because: Unknown::TooThin }),
                 Some(thin) => Next::Try(Purpose::Climb, round_rate(thin * 2.0).min(rate_max)),
             },
             (None, Some(failure)) => match (self.lower_rate(failure.rate), failure.cause.unknown()) {
@@ -242,13 +235,9 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
                 (_, Some(because)) => Next::Done(self.without_pass(because)),
                 (None, None) => Next::Done(Capacity::Below { rate: failure.rate }),
             },
-            (Some(rate), None) if rate >= rate_max => self.finish_or_confirm(
-                rate,
-                Capacity::AtLeast {
-                    rate,
-                    because: Unknown::RateMax,
-                },
-            ),
+            (Some(rate), None) if rate >= rate_max => {
+                self.finish_or_confirm(rate, Capacity::AtLeast { rate, because: Unknown::RateMax })
+            }
             (Some(rate), None) => Next::Try(Purpose::Climb, round_rate(rate * 2.0).min(rate_max)),
             (Some(rate), Some(failure)) => self.bisect(rate, failure),
         }
@@ -291,10 +280,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
         match self.lowest_certain_failure() {
             Some(fails_at) if Some(fails_at) == lowest => Capacity::Exactly { rate, fails_at },
             Some(fails_at) => Capacity::Between { rate, fails_at },
-            None => Capacity::AtLeast {
-                rate,
-                because: Unknown::Undecided,
-            },
+            None => Capacity::AtLeast { rate, because: Unknown::Undecided },
         }
     }
 
@@ -318,11 +304,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
         let Failure { rate, .. } = *lowest.filter(|failure| failure.cause == FailureCause::Undecided)?;
         let mut latest = self.probes.iter().rev();
         let probe = latest.find(|probe| probe.rate == rate && probe.verdict == ProbeVerdict::Marginal)?;
-        let option = if probe.has_open_interval() {
-            "--max-probe-length"
-        } else {
-            "--probe-length"
-        };
+        let option = if probe.has_open_interval() { "--max-probe-length" } else { "--probe-length" };
         Some(format!(
             "{rate}/s neither passed nor failed for certain; longer probes may decide it ({option}): {}",
             probe.reasons.join("; ")
@@ -370,11 +352,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
     }
 
     fn finish_or_confirm(&self, rate: f64, capacity: Capacity) -> Next {
-        if self.confirmed == Some(rate) {
-            Next::Done(capacity)
-        } else {
-            Next::Confirm(rate)
-        }
+        if self.confirmed == Some(rate) { Next::Done(capacity) } else { Next::Confirm(rate) }
     }
 
     /// Probes a rate. Repeats the probe with a greater length if it was undecided, limited by the generator, or had too few
@@ -399,10 +377,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
         match verdict {
             ProbeVerdict::Passed => self.passed.push(rate),
             ProbeVerdict::TooThin if self.passed.is_empty() => self.thin = Some(rate),
-            verdict => self.failed.push(Failure {
-                rate,
-                cause: FailureCause::of(verdict),
-            }),
+            verdict => self.failed.push(Failure { rate, cause: FailureCause::of(verdict) }),
         }
         Ok(())
     }
@@ -526,11 +501,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
     }
 
     async fn run(&mut self, purpose: Purpose, rate: f64, length: Duration) -> Result<ProbeRecord, P::Error> {
-        (self.watch)(Step::Begins {
-            purpose,
-            rate,
-            length,
-        });
+        (self.watch)(Step::Begins { purpose, rate, length });
         let probe = self.prober.probe(rate, length).await?;
         let record = ProbeRecord::new(purpose, rate, probe, &self.config.limits);
         (self.watch)(Step::Ended(&record));
@@ -552,13 +523,9 @@ fn round_rate(rate: f64) -> f64 {
 #[cfg(test)]
 #[test]
 fn rates_have_four_digits() {
-    for (rate, rounded) in [
-        (14_873.2, 14_870.0),
-        (1234.56, 1235.0),
-        (0.123_456, 0.1235),
-        (99_999.0, 100_000.0),
-        (50.0, 50.0),
-    ] {
+    for (rate, rounded) in
+        [(14_873.2, 14_870.0), (1234.56, 1235.0), (0.123_456, 0.1235), (99_999.0, 100_000.0), (50.0, 50.0)]
+    {
         assert_eq!(round_rate(rate), rounded);
     }
 }

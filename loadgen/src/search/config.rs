@@ -40,10 +40,7 @@ impl SearchConfig {
     /// Default parameters for `objectives`, with an error rate of at most 0.1 %.
     pub fn new(objectives: Vec<Threshold>) -> SearchConfig {
         SearchConfig {
-            limits: Limits {
-                objectives,
-                errors_max: 0.001,
-            },
+            limits: Limits { objectives, errors_max: 0.001 },
             guess: 10_000.0,
             precision: 0.05,
             rate_min: 1.0,
@@ -89,9 +86,7 @@ impl SearchConfig {
     fn strictest(&self) -> Option<Requirement> {
         let needed = self.limits.objectives.iter().filter_map(|objective| {
             let operations = operations_needed(objective)?;
-            let length = objective
-                .over
-                .map_or(self.length_max, |over| over.min(self.length_max));
+            let length = objective.over.map_or(self.length_max, |over| over.min(self.length_max));
             Some(Requirement {
                 objective: objective.to_string(),
                 operations,
@@ -105,9 +100,8 @@ impl SearchConfig {
     /// The lowest rate at which the longest probe has enough operations for every objective, allowing for the variation
     /// of Poisson arrivals.
     pub(super) fn conclusive_rate(&self) -> f64 {
-        self.strictest().map_or(0.0, |strictest| {
-            strictest.rate * (1.0 + 4.0 / (strictest.operations as f64).sqrt())
-        })
+        self.strictest()
+            .map_or(0.0, |strictest| strictest.rate * (1.0 + 4.0 / (strictest.operations as f64).sqrt()))
     }
 
     /// Advice for probes at `rate` that have too few operations.
@@ -147,12 +141,7 @@ struct Requirement {
 
 impl Requirement {
     fn advice(&self, config: &SearchConfig, rate: f64) -> String {
-        let Requirement {
-            objective,
-            operations,
-            length,
-            ..
-        } = self;
+        let Requirement { objective, operations, length, .. } = self;
         // Round up for the message.
         let seconds = length.as_secs_f64();
         let rate_needed = config.conclusive_rate().ceil();

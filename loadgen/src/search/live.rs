@@ -35,12 +35,7 @@ impl LoadProber {
     /// Takes the workload, warm-up, drain, timeout and limits from `config`; each probe sets its own arrivals and
     /// duration. The preload runs once, before the first probe.
     pub fn new(client: Client, config: LoadConfig) -> LoadProber {
-        LoadProber {
-            client,
-            config,
-            objectives: Vec::new(),
-            probes: 0,
-        }
+        LoadProber { client, config, objectives: Vec::new(), probes: 0 }
     }
 
     /// Keeps the data by interval that these objectives need. Without it, `over` and phases cannot be evaluated.
@@ -82,9 +77,7 @@ impl LoadProber {
     /// Loads the store for this long, and measures nothing.
     pub(crate) async fn prewarm(&mut self, length: Duration) -> Result<(), LoadError> {
         let config = LoadConfig {
-            arrivals: Arrivals::Closed {
-                clients: PREWARM_CLIENTS.min(self.config.max_in_flight),
-            },
+            arrivals: Arrivals::Closed { clients: PREWARM_CLIENTS.min(self.config.max_in_flight) },
             warmup: Duration::ZERO,
             ..self.next_config(0.0, length)
         };
@@ -96,20 +89,9 @@ impl LoadProber {
         config: LoadConfig,
         on_progress: impl FnMut(&Progress) + Send,
     ) -> Result<RunData, LoadError> {
-        let outputs = Outputs {
-            history: HistoryTarget::Discard,
-            ..Outputs::in_memory()
-        };
+        let outputs = Outputs { history: HistoryTarget::Discard, ..Outputs::in_memory() };
         let (client, clock) = (self.client.clone(), RunClock::start());
-        run(
-            config,
-            client,
-            clock,
-            outputs,
-            on_progress,
-            std::future::pending(),
-        )
-        .await
+        run(config, client, clock, outputs, on_progress, std::future::pending()).await
     }
 
     fn next_config(&mut self, rate: f64, length: Duration) -> LoadConfig {
@@ -146,12 +128,7 @@ fn probe(data: &RunData, objectives: &[Threshold], length: Duration, backlog: Ve
             LoadVerdict::GeneratorBound(because) => Some(because.clone()),
             _ => None,
         },
-        evidence: Box::new(evidence_with_windows(
-            objectives,
-            load,
-            &data.latencies,
-            data.measured_from(),
-        )),
+        evidence: Box::new(evidence_with_windows(objectives, load, &data.latencies, data.measured_from())),
         folder: None,
     }
 }
@@ -176,11 +153,8 @@ mod tests {
         recorder.load_ends_at(10 * S);
         for number in 0..2000_u64 {
             let (planned, is_put) = (number * 5 * MS, number % 4 == 0);
-            let took = if is_put {
-                (10 + (number % 500).abs_diff(250) / 5) * MS
-            } else {
-                (1 + number % 7) * MS
-            };
+            let took =
+                if is_put { (10 + (number % 500).abs_diff(250) / 5) * MS } else { (1 + number % 7) * MS };
             recorder.planned(planned, 0);
             recorder.ended(&Ended {
                 operation: if is_put { Operation::Put } else { Operation::Get },
@@ -216,11 +190,7 @@ mod tests {
             operations: totals.summary.operations,
             total: Some(totals.summary.total),
             intervals: totals.intervals,
-            phases: vec![LoadPhase {
-                name: "steady".into(),
-                start: 0,
-                end: 10 * S,
-            }],
+            phases: vec![LoadPhase { name: "steady".into(), start: 0, end: 10 * S }],
             ..Load::default()
         };
         RunData::bare(load, latencies, totals.latency_totals)
@@ -231,10 +201,7 @@ mod tests {
         let data = data();
         let all = &data.load.total;
         let puts = data.load.operations.get(&Operation::Put);
-        for (objective, recorded) in [
-            ("response:p50<1s", all.as_ref()),
-            ("response{op=put}:p50<1s", puts),
-        ] {
+        for (objective, recorded) in [("response:p50<1s", all.as_ref()), ("response{op=put}:p50<1s", puts)] {
             let objectives = [objective.parse::<Threshold>().unwrap()];
             let probe = probe(&data, &objectives, Duration::from_secs(10), Vec::new());
             let confidence = recorded.unwrap().response.as_ref().unwrap().confidence.as_ref();

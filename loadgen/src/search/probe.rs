@@ -184,11 +184,8 @@ impl ProbeRecord {
 /// operations must complete in time, the error rate must be within its limit, the backlog must not grow, and each
 /// objective must hold over its whole 95 % confidence interval, or for every operation.
 pub fn judge(probe: &Probe, limits: &Limits) -> Judgement {
-    let objectives: Vec<ThresholdResult> = limits
-        .objectives
-        .iter()
-        .map(|objective| evaluate(objective, probe.evidence.as_ref()))
-        .collect();
+    let objectives: Vec<ThresholdResult> =
+        limits.objectives.iter().map(|objective| evaluate(objective, probe.evidence.as_ref())).collect();
     let (verdict, reasons) = match &probe.generator_bound {
         Some(reason) => (ProbeVerdict::GeneratorBound, vec![reason.clone()]),
         None if probe.planned == 0 => {
@@ -197,11 +194,7 @@ pub fn judge(probe: &Probe, limits: &Limits) -> Judgement {
         }
         None => worst_verdict(probe, limits, &objectives),
     };
-    Judgement {
-        verdict,
-        reasons,
-        objectives,
-    }
+    Judgement { verdict, reasons, objectives }
 }
 
 /// The worst verdict that applies, and its reasons.
@@ -226,14 +219,10 @@ fn worst_verdict(
         };
         reasons.push(result.reason.clone());
     }
-    [
-        (ProbeVerdict::Failed, failures),
-        (ProbeVerdict::TooThin, thin),
-        (ProbeVerdict::Marginal, marginal),
-    ]
-    .into_iter()
-    .find(|(_, reasons)| !reasons.is_empty())
-    .unwrap_or((ProbeVerdict::Passed, Vec::new()))
+    [(ProbeVerdict::Failed, failures), (ProbeVerdict::TooThin, thin), (ProbeVerdict::Marginal, marginal)]
+        .into_iter()
+        .find(|(_, reasons)| !reasons.is_empty())
+        .unwrap_or((ProbeVerdict::Passed, Vec::new()))
 }
 
 /// Minimum number of operations to evaluate an objective, if it is on a percentile.
@@ -257,9 +246,9 @@ fn is_thin(objective: &Threshold, result: &ThresholdResult, probe: &Probe) -> bo
         within: None,
     };
     // With `over`, each window has a share of the operations.
-    let part = objective.over.map_or(1.0, |over| {
-        (over.as_secs_f64() / probe.length.as_secs_f64().max(1e-9)).min(1.0)
-    });
+    let part = objective
+        .over
+        .map_or(1.0, |over| (over.as_secs_f64() / probe.length.as_secs_f64().max(1e-9)).min(1.0));
     let needed = operations_needed(objective).unwrap_or(1) as f64;
     let is_enough = |sample: Sample| sample.total.max(sample.histogram.len()) as f64 * part >= needed;
     match query.metric.kind() {
@@ -272,10 +261,7 @@ fn is_thin(objective: &Threshold, result: &ThresholdResult, probe: &Probe) -> bo
 
 /// Whether an upper limit of a percentile holds even for the slowest operation.
 fn slowest_operation_meets(objective: &Threshold, probe: &Probe) -> bool {
-    let of_maximum = Threshold {
-        aggregation: Aggregation::Max,
-        ..objective.clone()
-    };
+    let of_maximum = Threshold { aggregation: Aggregation::Max, ..objective.clone() };
     operations_needed(objective).is_some()
         && objective.comparison.wants_little()
         && evaluate(&of_maximum, probe.evidence.as_ref()).verdict == ThresholdVerdict::Pass

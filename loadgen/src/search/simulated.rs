@@ -82,10 +82,8 @@ impl Server {
         let deviation = 1.0 + self.noise * (2.0 * self.uniform() - 1.0);
         let disturbed = self.disturbed.contains(&self.probes);
         let beyond_cliff = self.cliff.is_some_and(|cliff| rate > cliff);
-        let halved = [disturbed, beyond_cliff, self.recovering > 0]
-            .into_iter()
-            .filter(|halved| *halved)
-            .count();
+        let halved =
+            [disturbed, beyond_cliff, self.recovering > 0].into_iter().filter(|halved| *halved).count();
         self.capacity * deviation / 2_f64.powi(halved as i32)
     }
 
@@ -121,13 +119,7 @@ impl Server {
             *open += change;
             Some((i as f64 * seconds / 200.0, *open as f64))
         });
-        Served {
-            planned,
-            answered,
-            latencies,
-            size,
-            backlog: backlog.collect(),
-        }
+        Served { planned, answered, latencies, size, backlog: backlog.collect() }
     }
 }
 
@@ -139,11 +131,8 @@ impl Prober for Server {
         let degraded = self.generator_degrades && self.overloaded;
         self.overloaded |= capacity < rate;
         self.probes += 1;
-        self.recovering = if capacity < rate {
-            self.recovery_probes
-        } else {
-            self.recovering.saturating_sub(1)
-        };
+        self.recovering =
+            if capacity < rate { self.recovery_probes } else { self.recovering.saturating_sub(1) };
         let seconds = length.as_secs_f64();
         let served = self.serve(rate, capacity, seconds);
         let errors = self.errors_above.filter(|(above, _)| rate > *above);
@@ -165,10 +154,7 @@ impl Prober for Server {
 
 /// The response times of a probe, for its objective.
 fn evidence(seconds: f64, latencies: Latencies, size: &EffectiveSize) -> Measurements {
-    let mut evidence = Measurements::empty(TimeWindow {
-        start: 0,
-        end: (seconds * 1e9) as u64,
-    });
+    let mut evidence = Measurements::empty(TimeWindow { start: 0, end: (seconds * 1e9) as u64 });
     let response = Series::total(Metric::Response);
     let ess_ratio = 1.0 / size.autocorrelation_time();
     evidence.independence.insert(response.clone(), ess_ratio.into());

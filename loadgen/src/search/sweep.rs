@@ -121,9 +121,7 @@ pub async fn sweep_until<P: Prober>(
 /// Whether a higher rate may show more: the store has served three quarters of one of the last two rates.
 pub(crate) fn is_below_saturation(probes: &[ProbeRecord]) -> bool {
     let is_saturated = |probe: &ProbeRecord| probe.achieved_rate < probe.rate * 0.75;
-    !probes
-        .last_chunk::<2>()
-        .is_some_and(|last| last.iter().all(is_saturated))
+    !probes.last_chunk::<2>().is_some_and(|last| last.iter().all(is_saturated))
 }
 
 /// Like [`sweep_until`], but also ends when the probes so far are no reason to go on.
@@ -140,11 +138,7 @@ pub(crate) async fn sweep_while<P: Prober>(
     let purpose = Purpose::Sweep;
     let all = async {
         for rate in order.iter().copied() {
-            watch(Step::Begins {
-                purpose,
-                rate,
-                length,
-            });
+            watch(Step::Begins { purpose, rate, length });
             let record = ProbeRecord::new(purpose, rate, prober.probe(rate, length).await?, limits);
             watch(Step::Ended(&record));
             probes.push(record);
@@ -159,12 +153,7 @@ pub(crate) async fn sweep_while<P: Prober>(
         () = stop => true,
     };
     let points = points(&probes);
-    Ok(Sweep {
-        knee: knee(&points),
-        points,
-        probes,
-        interrupted,
-    })
+    Ok(Sweep { knee: knee(&points), points, probes, interrupted })
 }
 
 fn points(probes: &[ProbeRecord]) -> Vec<SweepPoint> {
@@ -200,9 +189,7 @@ fn verdict(repetitions: &[&ProbeRecord]) -> ProbeVerdict {
         ProbeVerdict::Passed,
     ];
     let count = |verdict: &ProbeVerdict| repetitions.iter().filter(|r| r.verdict == *verdict).count();
-    let majority = verdicts
-        .iter()
-        .find(|verdict| 2 * count(verdict) > repetitions.len());
+    let majority = verdicts.iter().find(|verdict| 2 * count(verdict) > repetitions.len());
     let worst = || verdicts.iter().find(|verdict| count(verdict) > 0);
     majority.or_else(worst).copied().unwrap_or(ProbeVerdict::Failed)
 }
@@ -212,16 +199,9 @@ fn verdict(repetitions: &[&ProbeRecord]) -> ProbeVerdict {
 /// load adds more throughput than latency; above it, the reverse. Latency is the 99th percentile. `None` with fewer
 /// than three usable points, or if the highest power is at either end, because the knee then lies outside the sweep.
 pub fn knee(points: &[SweepPoint]) -> Option<f64> {
-    let power = points
-        .iter()
-        .filter(|point| point.verdict != ProbeVerdict::GeneratorBound);
+    let power = points.iter().filter(|point| point.verdict != ProbeVerdict::GeneratorBound);
     let power: Vec<(f64, f64)> = power
-        .filter_map(|point| {
-            Some((
-                point.rate,
-                point.achieved_rate / point.p99.filter(|p99| *p99 > 0.0)?,
-            ))
-        })
+        .filter_map(|point| Some((point.rate, point.achieved_rate / point.p99.filter(|p99| *p99 > 0.0)?)))
         .collect();
     let (index, (rate, _)) = power.iter().enumerate().max_by(|a, b| a.1.1.total_cmp(&b.1.1))?;
     (index > 0 && index + 1 < power.len()).then_some(*rate)

@@ -37,35 +37,18 @@ fn evaluate_all(threshold: &Threshold, evidence: &dyn Evidence, is_final: bool) 
     let time_windows = match time_windows(threshold, evidence) {
         Ok(time_windows) => time_windows,
         Err(reason) => {
-            return result(
-                threshold,
-                &WindowResult::without_value(ThresholdVerdict::Fail, reason),
-            );
+            return result(threshold, &WindowResult::without_value(ThresholdVerdict::Fail, reason));
         }
     };
     let decided = |reading: WindowResult| {
-        if is_final {
-            reading.decided(threshold)
-        } else {
-            reading
-        }
+        if is_final { reading.decided(threshold) } else { reading }
     };
-    let readings = time_windows
-        .iter()
-        .map(|within| decided(evaluate_window(threshold, evidence, *within)));
-    let worst = readings.reduce(|worst, next| {
-        if next.is_worse_than(&worst, threshold) {
-            next
-        } else {
-            worst
-        }
-    });
+    let readings = time_windows.iter().map(|within| decided(evaluate_window(threshold, evidence, *within)));
+    let worst =
+        readings.reduce(|worst, next| if next.is_worse_than(&worst, threshold) { next } else { worst });
     let Some(mut worst) = worst else {
         let reason = "there is no time window to evaluate".into();
-        return result(
-            threshold,
-            &WindowResult::without_value(ThresholdVerdict::Fail, reason),
-        );
+        return result(threshold, &WindowResult::without_value(ThresholdVerdict::Fail, reason));
     };
     if time_windows.len() > 1 {
         worst.reason = format!("{}; the worst of {} windows", worst.reason, time_windows.len());
@@ -144,10 +127,7 @@ fn latest_window(threshold: &Threshold, evidence: &dyn Evidence) -> Option<Optio
         None => Some(within),
         Some(over) => {
             let all = within.unwrap_or_else(|| evidence.measured());
-            let start = all
-                .end
-                .checked_sub(nanos(over))
-                .filter(|start| *start >= all.start)?;
+            let start = all.end.checked_sub(nanos(over)).filter(|start| *start >= all.start)?;
             Some(Some(TimeWindow { start, end: all.end }))
         }
     }
@@ -159,16 +139,10 @@ fn time_windows(threshold: &Threshold, evidence: &dyn Evidence) -> Result<Vec<Op
     let mut time_windows = vec![None];
     if let Some(phase) = &threshold.selector.phase {
         let phases = evidence.phases();
-        time_windows = phases
-            .iter()
-            .filter(|(name, _)| name == phase)
-            .map(|(_, window)| Some(*window))
-            .collect();
+        time_windows =
+            phases.iter().filter(|(name, _)| name == phase).map(|(_, window)| Some(*window)).collect();
         if time_windows.is_empty() {
-            return Err(unknown_phase_error(
-                phase,
-                phases.iter().map(|(name, _)| name.as_str()),
-            ));
+            return Err(unknown_phase_error(phase, phases.iter().map(|(name, _)| name.as_str())));
         }
     }
     let Some(over) = threshold.over else {
@@ -181,10 +155,7 @@ fn time_windows(threshold: &Threshold, evidence: &dyn Evidence) -> Result<Vec<Op
     for window in time_windows {
         let window = window.unwrap_or_else(|| evidence.measured());
         let count = window.length() / over;
-        let rest = TimeWindow {
-            start: window.start + count * over,
-            end: window.end,
-        };
+        let rest = TimeWindow { start: window.start + count * over, end: window.end };
         let rest = Some(rest).filter(|rest| {
             shorter_is_fair && rest.length() >= over.div_ceil(2) && evidence.has_separate_data(*rest)
         });
@@ -195,10 +166,7 @@ fn time_windows(threshold: &Threshold, evidence: &dyn Evidence) -> Result<Vec<Op
         }
         windows.extend((0..count).map(|i| {
             let start = window.start + i * over;
-            Some(TimeWindow {
-                start,
-                end: start + over,
-            })
+            Some(TimeWindow { start, end: start + over })
         }));
         windows.extend(rest.map(Some));
     }
@@ -233,13 +201,7 @@ struct WindowResult {
 
 impl WindowResult {
     fn without_value(verdict: ThresholdVerdict, reason: String) -> WindowResult {
-        WindowResult {
-            verdict,
-            value: None,
-            interval: None,
-            measured: String::new(),
-            reason,
-        }
+        WindowResult { verdict, value: None, interval: None, measured: String::new(), reason }
     }
 
     /// Fails a measured value beyond the limit, however uncertain it is.
@@ -331,11 +293,7 @@ fn compare_range(threshold: &Threshold, least: f64, most: f64, subject: &str) ->
     let verdict = if threshold.comparison.holds(least, limit) {
         ThresholdVerdict::Pass
     } else {
-        reason += &format!(
-            ", which is not {} {}",
-            threshold.comparison,
-            quantity(limit, unit)
-        );
+        reason += &format!(", which is not {} {}", threshold.comparison, quantity(limit, unit));
         ThresholdVerdict::Fail
     };
     WindowResult::without_value(verdict, reason)
@@ -351,11 +309,7 @@ fn compare(threshold: &Threshold, value: f64, interval: Option<Interval>, subjec
         format!("{subject} was {}", quantity(value, unit))
     };
     if let Some(Interval { low, high }) = interval {
-        reason += &format!(
-            " (95 % interval {} to {})",
-            quantity(low, unit),
-            quantity(high, unit)
-        );
+        reason += &format!(" (95 % interval {} to {})", quantity(low, unit), quantity(high, unit));
     }
     let measured = reason.clone();
     let wanted = format!("{} {}", threshold.comparison, quantity(limit, unit));
@@ -368,13 +322,7 @@ fn compare(threshold: &Threshold, value: f64, interval: Option<Interval>, subjec
         reason += &format!(", which is not {wanted}");
         ThresholdVerdict::Fail
     };
-    WindowResult {
-        verdict,
-        value: Some(value),
-        interval,
-        measured,
-        reason,
-    }
+    WindowResult { verdict, value: Some(value), interval, measured, reason }
 }
 
 fn find(threshold: &Threshold, evidence: &dyn Evidence, query: &Query<'_>) -> Result<Measurement, Missing> {
@@ -391,11 +339,7 @@ fn of_outages(threshold: &Threshold, outages: &Outages) -> Result<Measurement, M
     let longest = outages.lengths.iter().max().copied().unwrap_or(0);
     let (least, most) = match threshold.aggregation {
         Aggregation::Count => {
-            let count = outages
-                .lengths
-                .iter()
-                .filter(|length| **length >= GAP_MIN)
-                .count() as f64;
+            let count = outages.lengths.iter().filter(|length| **length >= GAP_MIN).count() as f64;
             let more = outages.untold >= GAP_MIN;
             (count, if more { f64::INFINITY } else { count })
         }
@@ -408,9 +352,7 @@ fn of_outages(threshold: &Threshold, outages: &Outages) -> Result<Measurement, M
     } else {
         let unit = threshold.limit.measured_in();
         let (least, most) = (quantity(least, unit), quantity(most, unit));
-        Err(Missing(format!(
-            "the record only shows that it was between {least} and {most}"
-        )))
+        Err(Missing(format!("the record only shows that it was between {least} and {most}")))
     }
 }
 
@@ -421,9 +363,7 @@ fn of_latencies(aggregation: Aggregation, sample: &Sample) -> Measurement {
     }
     let complete = finite == total;
     let or_infinite = |value: f64| if complete { value } else { f64::INFINITY };
-    let (min, max) = sample
-        .extremes
-        .unwrap_or((sample.histogram.min(), sample.histogram.max()));
+    let (min, max) = sample.extremes.unwrap_or((sample.histogram.min(), sample.histogram.max()));
     match aggregation {
         Aggregation::Percentile(percentile) => of_percentile(percentile, sample, total, (min, max)),
         Aggregation::Max => Measurement::Value(or_infinite(max as f64), None),
@@ -434,10 +374,7 @@ fn of_latencies(aggregation: Aggregation, sample: &Sample) -> Measurement {
             let mean = or_infinite(mean);
             let interval = mean_interval(mean, deviation, total as f64 * sample.ess_ratio.mean);
             // Without an effective sample size, the interval of the mean is unbounded.
-            let interval = interval.unwrap_or(Interval {
-                low: 0.0,
-                high: f64::INFINITY,
-            });
+            let interval = interval.unwrap_or(Interval { low: 0.0, high: f64::INFINITY });
             Measurement::Value(mean, complete.then_some(interval))
         }
         // The parser rejects `rate` and `longest` for latencies.
@@ -450,10 +387,7 @@ fn of_latencies(aggregation: Aggregation, sample: &Sample) -> Measurement {
 fn of_percentile(percentile: Percentile, sample: &Sample, total: u64, extremes: (u64, u64)) -> Measurement {
     let rank = percentile.rank(total);
     if total - rank < BEYOND_MIN {
-        return Measurement::TooFew {
-            needed: percentile.values_needed(),
-            have: total,
-        };
+        return Measurement::TooFew { needed: percentile.values_needed(), have: total };
     }
     let finite = sample.histogram.len();
     let value = if rank > finite {
@@ -470,16 +404,9 @@ fn of_percentile(percentile: Percentile, sample: &Sample, total: u64, extremes: 
         percentile.quantile(),
         total as f64 * sample.ess_ratio.at(percentile.quantile()),
     );
-    let interval = interval.map_or(
-        Interval {
-            low: 0.0,
-            high: f64::INFINITY,
-        },
-        |Interval { low, high }| Interval {
-            low: low.max(0.0),
-            high,
-        },
-    );
+    let interval = interval.map_or(Interval { low: 0.0, high: f64::INFINITY }, |Interval { low, high }| {
+        Interval { low: low.max(0.0), high }
+    });
     Measurement::Value(value, Some(interval))
 }
 
@@ -513,9 +440,7 @@ fn result(threshold: &Threshold, reading: &WindowResult) -> ThresholdResult {
         expression: threshold.to_string(),
         verdict: reading.verdict,
         measured: reading.value.and_then(finite),
-        interval: reading
-            .interval
-            .and_then(|interval| Some((finite(interval.low)?, finite(interval.high)))),
+        interval: reading.interval.and_then(|interval| Some((finite(interval.low)?, finite(interval.high)))),
         limit: threshold.limit.value(),
         unit: threshold.limit.measured_in(),
         reason: reading.reason.clone(),

@@ -78,10 +78,7 @@ impl TimeWindow {
 
     /// The overlap; `None` if it is empty.
     pub fn intersection(self, other: TimeWindow) -> Option<TimeWindow> {
-        let common = TimeWindow {
-            start: self.start.max(other.start),
-            end: self.end.min(other.end),
-        };
+        let common = TimeWindow { start: self.start.max(other.start), end: self.end.min(other.end) };
         (common.length() > 0).then_some(common)
     }
 }

@@ -127,9 +127,7 @@ pub struct Percentile {
 impl Percentile {
     /// Converts from millionths: 990,000 is the 99th percentile. `None` unless the value is between 0 and 1,000,000.
     pub fn from_millionths(millionths: u32) -> Option<Percentile> {
-        (1..1_000_000)
-            .contains(&millionths)
-            .then_some(Percentile { millionths })
+        (1..1_000_000).contains(&millionths).then_some(Percentile { millionths })
     }
 
     /// As a fraction of one.
@@ -318,20 +316,10 @@ impl Unit {
 
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Threshold {
-            selector,
-            aggregation,
-            comparison,
-            limit,
-            ..
-        } = self;
+        let Threshold { selector, aggregation, comparison, limit, .. } = self;
         write!(f, "{selector}:{aggregation}{comparison}{limit}")?;
         if let Some(over) = self.over {
-            write!(
-                f,
-                " over {}",
-                humantime::format_duration(over).to_string().replace(' ', "")
-            )?;
+            write!(f, " over {}", humantime::format_duration(over).to_string().replace(' ', ""))?;
         }
         if let Some(abort) = self.abort {
             f.write_str(" abort")?;
@@ -348,23 +336,14 @@ impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.metric.as_str())?;
         let tags = [
-            (
-                Tag::Operation,
-                self.operation.map(|operation| operation.to_string()),
-            ),
+            (Tag::Operation, self.operation.map(|operation| operation.to_string())),
             (Tag::Outcome, self.outcome.map(|outcome| outcome.to_string())),
             (Tag::Phase, self.phase.clone()),
             (Tag::Endpoint, self.endpoint.clone()),
         ];
-        let tags = tags
-            .into_iter()
-            .filter_map(|(tag, text)| Some(format!("{}={}", tag.as_str(), text?)));
+        let tags = tags.into_iter().filter_map(|(tag, text)| Some(format!("{}={}", tag.as_str(), text?)));
         let tags: Vec<String> = tags.collect();
-        if tags.is_empty() {
-            Ok(())
-        } else {
-            write!(f, "{{{}}}", tags.join(","))
-        }
+        if tags.is_empty() { Ok(()) } else { write!(f, "{{{}}}", tags.join(",")) }
     }
 }
 

@@ -33,12 +33,7 @@ pub struct Series {
 impl Series {
     /// A metric over all operations, outcomes and endpoints.
     pub fn total(metric: Metric) -> Series {
-        Series {
-            metric,
-            operation: None,
-            outcome: None,
-            endpoint: None,
-        }
+        Series { metric, operation: None, outcome: None, endpoint: None }
     }
 
     pub(super) fn for_query(query: &Query<'_>) -> Series {
@@ -52,10 +47,7 @@ impl Series {
 
     /// A metric of one operation.
     pub fn of(metric: Metric, operation: Operation) -> Series {
-        Series {
-            operation: Some(operation),
-            ..Series::total(metric)
-        }
+        Series { operation: Some(operation), ..Series::total(metric) }
     }
 }
 
@@ -96,19 +88,13 @@ pub type Tallies = BTreeMap<Series, (u64, u64)>;
 impl Slice {
     /// An interval without measurements.
     pub fn empty(stretch: TimeWindow) -> Slice {
-        Slice {
-            stretch,
-            latencies: BTreeMap::new(),
-            tallies: Tallies::new(),
-            late: Tallies::new(),
-        }
+        Slice { stretch, latencies: BTreeMap::new(), tallies: Tallies::new(), late: Tallies::new() }
     }
 
     /// Adds latencies and a number of infinite ones.
     pub(super) fn add(&mut self, series: Series, values: &Histogram<u64>, infinite: u64) {
         let (into, beyond) = self.latencies.entry(series).or_insert_with(|| (growing(), 0));
-        into.add(values)
-            .expect("a histogram that grows takes every value of another");
+        into.add(values).expect("a histogram that grows takes every value of another");
         *beyond += infinite;
     }
 
@@ -170,10 +156,7 @@ impl Measurements {
     /// The count of a series in an interval, or zero if the series is known to be empty.
     fn tally_in(&self, slice: &Slice, series: &Series) -> Option<(u64, u64)> {
         slice.tallies.get(series).copied().or_else(|| {
-            let every_outcome = Series {
-                outcome: None,
-                ..series.clone()
-            };
+            let every_outcome = Series { outcome: None, ..series.clone() };
             let of = slice.tallies.get(&every_outcome).map_or(0, |(_, of)| *of);
             self.known.contains(series).then_some((0, of))
         })
@@ -208,31 +191,20 @@ impl Measurements {
                 Metric::Scheduled => Metric::Response,
                 metric => metric,
             };
-            (
-                Series {
-                    metric,
-                    ..series.clone()
-                },
-                ess_ratio,
-            )
+            (Series { metric, ..series.clone() }, ess_ratio)
         }));
     }
 
     /// Effective sample size of a `scheduled` series, in which this share of the operations is infinite. Failures come in
     /// bursts of their own, which affect all operations.
     fn scheduled_ess_ratio(&self, series: &Series, within: Option<TimeWindow>, share: f64) -> EssRatio {
-        let response = Series {
-            metric: Metric::Response,
-            ..series.clone()
-        };
+        let response = Series { metric: Metric::Response, ..series.clone() };
         let finite = self.independence.get(&response).copied();
         let slices = self.slices.iter();
         let slices = slices.filter(|slice| within.is_none_or(|within| slice.begins_in(within)));
         let failures = slices.filter_map(|slice| slice.tallies.get(&Series::total(Metric::Scheduled)));
         let failures: Vec<(u64, u64)> = failures.copied().collect();
-        finite
-            .unwrap_or(EssRatio::from(1.0))
-            .with_failures(share, share_ess_ratio(&failures))
+        finite.unwrap_or(EssRatio::from(1.0)).with_failures(share, share_ess_ratio(&failures))
     }
 
     /// Merges an interval into another one.
@@ -313,12 +285,7 @@ impl Evidence for Measurements {
             }
             None => EssRatio::from(1.0),
         };
-        Ok(Sample {
-            total,
-            ess_ratio,
-            histogram,
-            extremes: None,
-        })
+        Ok(Sample { total, ess_ratio, histogram, extremes: None })
     }
 
     fn tally(&self, query: &Query<'_>) -> Result<Tally, Missing> {
@@ -338,20 +305,12 @@ impl Evidence for Measurements {
         let found = slices.iter().filter_map(|slice| self.tally_in(slice, &series));
         let (count, of) = found.fold((0, 0), |sums, part| (sums.0 + part.0, sums.1 + part.1));
         let (achieved, time) = self.achieved(&series, &slices);
-        Ok(Tally {
-            count,
-            of,
-            achieved,
-            time,
-            effective_of: of as f64 * self.ess_ratio_of_share(&series),
-        })
+        Ok(Tally { count, of, achieved, time, effective_of: of as f64 * self.ess_ratio_of_share(&series) })
     }
 
     fn outages(&self, query: &Query<'_>) -> Result<Outages, Missing> {
         let outages = self.outages.get(&query.operation).ok_or_else(|| {
-            let of = query
-                .operation
-                .map_or_else(|| "writes".into(), |operation| operation.to_string());
+            let of = query.operation.map_or_else(|| "writes".into(), |operation| operation.to_string());
             Missing(format!("the record has no outages of {of}"))
         })?;
         let within = query.within.unwrap_or(self.whole.stretch);

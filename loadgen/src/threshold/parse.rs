@@ -43,35 +43,24 @@ type Token<'a> = (&'a str, Range<usize>);
 impl<'a> Parser<'a> {
     fn new(text: &'a str) -> Result<Parser<'a>, ThresholdError> {
         let parser = Parser { text, at: 0 };
-        match text
-            .char_indices()
-            .find(|(at, c)| *at >= LENGTH_MAX || c.is_control())
-        {
+        match text.char_indices().find(|(at, c)| *at >= LENGTH_MAX || c.is_control()) {
             Some((at, c)) if c.is_control() => {
                 // Cut the text: a terminal would interpret the character and shift the marker.
-                let visible = Parser {
-                    text: &text[..at],
-                    at,
-                };
+                let visible = Parser { text: &text[..at], at };
                 Err(visible.error(at..at, "control character after this position"))
             }
-            Some((at, _)) => Err(parser.error(
-                at..text.len(),
-                format!("the expression is longer than {LENGTH_MAX} bytes"),
-            )),
+            Some((at, _)) => {
+                Err(parser.error(at..text.len(), format!("the expression is longer than {LENGTH_MAX} bytes")))
+            }
             None => Ok(parser),
         }
     }
 
     fn threshold(mut self, default: Option<Metric>) -> Result<Threshold, ThresholdError> {
         let selector = match default {
-            Some(metric) if !self.text.contains(':') => Selector {
-                metric,
-                operation: None,
-                outcome: None,
-                phase: None,
-                endpoint: None,
-            },
+            Some(metric) if !self.text.contains(':') => {
+                Selector { metric, operation: None, outcome: None, phase: None, endpoint: None }
+            }
             _ => {
                 let selector = self.selector()?;
                 self.expect(':', "a colon and an aggregation, as in `:p99<20ms`")?;
@@ -102,13 +91,7 @@ impl<'a> Parser<'a> {
             let names = join_names(Metric::ALL.map(Metric::as_str));
             self.unknown("metric", name, range, &names)
         })?;
-        let mut selector = Selector {
-            metric,
-            operation: None,
-            outcome: None,
-            phase: None,
-            endpoint: None,
-        };
+        let mut selector = Selector { metric, operation: None, outcome: None, phase: None, endpoint: None };
         if self.take('{') {
             if !self.text[self.at..].contains('}') {
                 return Err(self.error(self.at - 1..self.at, "this `{` is not closed"));
@@ -155,11 +138,7 @@ impl<'a> Parser<'a> {
             Tag::Phase => selector.phase.replace(text.to_owned()).is_some(),
             Tag::Endpoint => selector.endpoint.replace(text.to_owned()).is_some(),
         };
-        if is_duplicate {
-            Err(self.error(range, format!("`{name}` appears twice")))
-        } else {
-            Ok(())
-        }
+        if is_duplicate { Err(self.error(range, format!("`{name}` appears twice"))) } else { Ok(()) }
     }
 
     fn outcome(
@@ -170,16 +149,10 @@ impl<'a> Parser<'a> {
     ) -> Result<OutcomeKind, ThresholdError> {
         // Good outcomes are not errors.
         let possible = |outcome: &OutcomeKind| metric != Metric::Errors || !outcome.is_good();
-        let outcome = OutcomeKind::ALL
-            .into_iter()
-            .find(|outcome| outcome.as_str() == text);
+        let outcome = OutcomeKind::ALL.into_iter().find(|outcome| outcome.as_str() == text);
         outcome.filter(possible).ok_or_else(|| {
             let names = OutcomeKind::ALL.into_iter().filter(possible);
-            let what = if metric == Metric::Errors {
-                "error"
-            } else {
-                "outcome"
-            };
+            let what = if metric == Metric::Errors { "error" } else { "outcome" };
             self.unknown(what, text, range, &join_names(names.map(OutcomeKind::as_str)))
         })
     }
@@ -243,11 +216,7 @@ impl<'a> Parser<'a> {
             && digits.starts_with(|c: char| c.is_ascii_digit());
         let number: Option<f64> = digits.parse().ok().filter(|_| plain);
         let Some(number) = number else {
-            let range = if digits.is_empty() {
-                self.rest()
-            } else {
-                number_range
-            };
+            let range = if digits.is_empty() { self.rest() } else { number_range };
             return Err(self.error(range, "expected a number, such as 20 or 0.5"));
         };
         let (suffix, range) = self.token(|c| c.is_alphabetic() || matches!(c, '%' | '/'));
@@ -269,10 +238,7 @@ impl<'a> Parser<'a> {
             let range = if suffix.is_empty() { number_range } else { range };
             return Err(self.error(range, format!("{what}: expected {help}")));
         };
-        let limit = Limit {
-            number: number * factor,
-            unit,
-        };
+        let limit = Limit { number: number * factor, unit };
         if limit.value().is_finite() {
             Ok(limit)
         } else {
@@ -304,11 +270,7 @@ impl<'a> Parser<'a> {
                 return Err(self.error(range, message));
             }
         };
-        if is_duplicate {
-            Err(self.error(range, format!("`{name}` appears twice")))
-        } else {
-            Ok(true)
-        }
+        if is_duplicate { Err(self.error(range, format!("`{name}` appears twice"))) } else { Ok(true) }
     }
 
     fn duration(&mut self, after: &str) -> Result<Duration, ThresholdError> {
@@ -316,10 +278,10 @@ impl<'a> Parser<'a> {
         let range = if text.is_empty() { self.rest() } else { range };
         match edges::units::duration(text) {
             Ok(duration) if !duration.is_zero() => Ok(duration),
-            _ => Err(self.error(
-                range,
-                format!("`{after}` needs a duration above zero, such as 500ms, 10s or 2m"),
-            )),
+            _ => {
+                Err(self
+                    .error(range, format!("`{after}` needs a duration above zero, such as 500ms, 10s or 2m")))
+            }
         }
     }
 
@@ -341,11 +303,7 @@ impl<'a> Parser<'a> {
     }
 
     fn expect(&mut self, sign: char, what: &str) -> Result<(), ThresholdError> {
-        if self.take(sign) {
-            Ok(())
-        } else {
-            Err(self.error(self.next(), format!("expected {what}")))
-        }
+        if self.take(sign) { Ok(()) } else { Err(self.error(self.next(), format!("expected {what}"))) }
     }
 
     fn skip_space(&mut self) {
@@ -424,11 +382,7 @@ fn units(metric: Metric, aggregation: Aggregation) -> (&'static [Unit], &'static
 }
 
 fn article(what: &str) -> String {
-    if what.starts_with(['a', 'e', 'i', 'o', 'u']) {
-        format!("an {what}")
-    } else {
-        format!("a {what}")
-    }
+    if what.starts_with(['a', 'e', 'i', 'o', 'u']) { format!("an {what}") } else { format!("a {what}") }
 }
 
 fn join_names<'a>(names: impl IntoIterator<Item = &'a str>) -> String {

@@ -44,12 +44,7 @@ impl PlanCheck {
     fn missing_operation(&self, threshold: &Threshold) -> Option<String> {
         let operation = threshold.selector.operation?;
         (!threshold.allow_empty && !self.mix.has(operation)).then(|| {
-            let all: Vec<&str> = self
-                .mix
-                .weights()
-                .keys()
-                .map(|operation| operation.as_str())
-                .collect();
+            let all: Vec<&str> = self.mix.weights().keys().map(|operation| operation.as_str()).collect();
             format!("the mix has no {operation}, only {}", all.join(", "))
         })
     }
@@ -65,11 +60,9 @@ impl PlanCheck {
         }
         let weights = self.mix.weights();
         let all: f64 = weights.values().map(|weight| f64::from(*weight)).sum();
-        let share = selector.operation.map_or(1.0, |operation| {
-            weights
-                .get(&operation)
-                .map_or(0.0, |weight| f64::from(*weight) / all)
-        });
+        let share = selector
+            .operation
+            .map_or(1.0, |operation| weights.get(&operation).map_or(0.0, |weight| f64::from(*weight) / all));
         let planned = self.planned? * share;
         let needed = percentile.values_needed();
         let advice = match threshold.over {
@@ -107,9 +100,7 @@ impl PlanCheck {
                 format!("the {metric} of single operations")
             }
             Metric::Response | Metric::Lag | Metric::Scheduled if !self.open_loop => {
-                return Some(format!(
-                    "closed-loop runs have no `{metric}` to `abort` on; use `service`"
-                ));
+                return Some(format!("closed-loop runs have no `{metric}` to `abort` on; use `service`"));
             }
             _ => return None,
         };
@@ -161,43 +152,22 @@ mod tests {
     #[test]
     fn thresholds_that_can_never_be_evaluated_are_rejected() {
         for (text, words) in [
-            (
-                "response{phase=stage-3}:p99<1s",
-                "no phase `stage-3`; it has stage-1, stage-2",
-            ),
+            ("response{phase=stage-3}:p99<1s", "no phase `stage-3`; it has stage-1, stage-2"),
             ("response:p99<1s over 500ms", "recorded intervals of 1s"),
-            (
-                "response{op=delete}:p99<1s",
-                "the mix has no delete, only get, put",
-            ),
+            ("response{op=delete}:p99<1s", "the mix has no delete, only get, put"),
             ("errors{op=cas}:rate<1%", "the mix has no cas"),
             ("response{endpoint=a:1}:p99<1s", "remove `endpoint`"),
             ("errors{op=put,endpoint=a:1}:rate<1%", "remove `endpoint`"),
             ("unavailable{op=put}:longest<3s", "only outages of all writes"),
-            (
-                "retries:count<3 over 2s",
-                "the retries are recorded only for the whole",
-            ),
-            (
-                "goodput{op=put}:rate>1/s over 2s",
-                "the goodput of single operations",
-            ),
-            (
-                "response:p99.9<1s",
-                "p99.9 needs 10000 operations, but only about 2000 are planned",
-            ),
-            (
-                "response{op=get}:p99<1s",
-                "p99 needs 1000 operations, but only about 200",
-            ),
+            ("retries:count<3 over 2s", "the retries are recorded only for the whole"),
+            ("goodput{op=put}:rate>1/s over 2s", "the goodput of single operations"),
+            ("response:p99.9<1s", "p99.9 needs 10000 operations, but only about 2000 are planned"),
+            ("response{op=get}:p99<1s", "p99 needs 1000 operations, but only about 200"),
             ("unavailable:longest<3s abort", "`unavailable` is available only"),
             ("retries:count<3 abort after 5s", "`retries` is available only"),
             ("redirects:rate<1% abort", "`redirects` is available only"),
             ("errors{endpoint=a:1}:rate<1% abort", "data of single endpoints"),
-            (
-                "goodput{op=put}:rate>1/s abort",
-                "the goodput of single operations",
-            ),
+            ("goodput{op=put}:rate>1/s abort", "the goodput of single operations"),
         ] {
             let objection = objection(text, true).unwrap_or_default();
             assert!(objection.contains(words), "{text}: {objection}");

@@ -26,11 +26,7 @@ impl Port<'_> {
     pub(crate) fn parse(entry: &str) -> Port<'_> {
         let (name, protocols) = entry.split_once('/').unwrap_or((entry, "tcp"));
         let is_both = ["tcp+udp", "udp+tcp"].contains(&protocols);
-        Port {
-            name,
-            tcp: is_both || protocols == "tcp",
-            udp: is_both || protocols == "udp",
-        }
+        Port { name, tcp: is_both || protocols == "tcp", udp: is_both || protocols == "udp" }
     }
 }
 
@@ -42,9 +38,7 @@ impl Definition {
 
     /// The index of a port among the ports of a node, counted from 0.
     pub fn port_number(&self, name: &str) -> Option<usize> {
-        self.ports
-            .iter()
-            .position(|entry| Port::parse(entry).name == name)
+        self.ports.iter().position(|entry| Port::parse(entry).name == name)
     }
 
     /// Whether each node has an IP address of its own.
@@ -58,10 +52,7 @@ impl Definition {
             return nodes;
         }
         let sizes = || self.nodes.iter().flat_map(|sizes| &sizes.0).copied();
-        sizes()
-            .find(|size| *size >= wanted)
-            .or(sizes().max())
-            .unwrap_or(wanted)
+        sizes().find(|size| *size >= wanted).or(sizes().max()).unwrap_or(wanted)
     }
 
     /// Why the store cannot run with this many nodes.
@@ -89,17 +80,10 @@ impl Definition {
     /// Whether a placeholder is, or contains, a setting that `setup.keep` provides.
     pub fn is_kept(&self, placeholder: &str) -> bool {
         let name = encoding::split(placeholder).0;
-        let mut settings = self
-            .reached_from(name)
-            .into_iter()
-            .chain([name])
-            .filter_map(|name| name.strip_prefix("with."));
-        settings.any(|setting| {
-            self.setup
-                .iter()
-                .flat_map(|setup| setup.kept())
-                .any(|(kept, _)| kept == setting)
-        })
+        let mut settings =
+            self.reached_from(name).into_iter().chain([name]).filter_map(|name| name.strip_prefix("with."));
+        settings
+            .any(|setting| self.setup.iter().flat_map(|setup| setup.kept()).any(|(kept, _)| kept == setting))
     }
 
     /// The ports to which other nodes connect: the last ones.
@@ -123,10 +107,9 @@ impl Definition {
     /// The operations that the store's client supports.
     pub fn operations(&self) -> Vec<Operation> {
         match (&self.client.http, &self.client.operations) {
-            (Some(http), _) => Operation::ALL
-                .into_iter()
-                .filter(|operation| http.exchange(*operation).is_some())
-                .collect(),
+            (Some(http), _) => {
+                Operation::ALL.into_iter().filter(|operation| http.exchange(*operation).is_some()).collect()
+            }
             (None, Some(operations)) => operations.value.clone(),
             (None, None) if self.client.builtin.is_some() => Operation::ALL.to_vec(),
             (None, None) => vec![Operation::Read, Operation::Write],
@@ -135,9 +118,8 @@ impl Definition {
 
     /// The requests of the operations of an HTTP client.
     pub(crate) fn exchanges(&self) -> impl Iterator<Item = &Exchange> {
-        let first = Operation::ALL
-            .into_iter()
-            .filter_map(|operation| self.client.http.as_ref()?.exchange(operation));
+        let first =
+            Operation::ALL.into_iter().filter_map(|operation| self.client.http.as_ref()?.exchange(operation));
         first.flat_map(|exchange| exchange.chain())
     }
 
@@ -199,27 +181,14 @@ impl Definition {
     pub fn uses(&self, wanted: impl Fn(&str) -> bool) -> bool {
         let mut texts: Vec<&Text> = self.node_commands().flat_map(|command| command.iter()).collect();
         texts.extend(
-            self.all_variables()
-                .chain(self.all_files())
-                .map(|(_, text)| text)
-                .chain(&self.node.directory),
+            self.all_variables().chain(self.all_files()).map(|(_, text)| text).chain(&self.node.directory),
         );
         let mut found = Vec::new();
         if let Some(setup) = &self.setup {
             texts.extend(setup.command().unwrap_or_default());
-            found.extend(
-                setup
-                    .requests()
-                    .iter()
-                    .flat_map(|exchange| exchange.placeholders()),
-            );
+            found.extend(setup.requests().iter().flat_map(|exchange| exchange.placeholders()));
         }
-        found.extend(
-            texts
-                .iter()
-                .flat_map(|text| template::names(text))
-                .map(str::to_owned),
-        );
+        found.extend(texts.iter().flat_map(|text| template::names(text)).map(str::to_owned));
         let mut names = found.iter().map(|name| encoding::split(name).0);
         names.any(|name| wanted(name) || self.reached_from(name).into_iter().any(&wanted))
     }

@@ -53,11 +53,7 @@ impl FileError {
         if problems.is_empty() {
             return Ok(());
         }
-        Err(FileError::Invalid {
-            path: path.to_owned(),
-            text: text.to_owned(),
-            problems,
-        })
+        Err(FileError::Invalid { path: path.to_owned(), text: text.to_owned(), problems })
     }
 }
 
@@ -70,18 +66,12 @@ impl StoreFile {
     /// Reads the file at `path`.
     pub fn read(path: &Path) -> Result<&'static StoreFile, FileError> {
         let read = read_yaml(path, |text| StoreFile::parse(path, text));
-        let file = read.map_err(|source| FileError::Read {
-            path: path.to_owned(),
-            source,
-        })??;
+        let file = read.map_err(|source| FileError::Read { path: path.to_owned(), source })??;
         FileError::of(path, &file.text, check::implausibilities(file))?;
         FileError::of(path, &file.text, check::misplaced_variables(file))?;
         file.warned.call_once(|| {
             for warning in check::unexpanded_variables(file) {
-                edges::say!(
-                    "warning: {}",
-                    warning.describe(&path.display().to_string(), &file.text)
-                );
+                edges::say!("warning: {}", warning.describe(&path.display().to_string(), &file.text));
             }
         });
         Ok(file)
@@ -94,21 +84,18 @@ impl StoreFile {
         let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         // The path may have been converted to a string, and lost the bytes that are not UTF-8.
         let as_text = |path: &Path| PathBuf::from(path.display().to_string());
-        if let Some(known) = parsed
-            .iter()
-            .find(|file| file.text == text && as_text(&file.path) == as_text(&absolute))
+        if let Some(known) =
+            parsed.iter().find(|file| file.text == text && as_text(&file.path) == as_text(&absolute))
         {
             return Ok(known);
         }
         FileError::of(path, text, check::unknown_format(text).into_iter().collect())?;
         let read = |change: fn(Definition) -> Definition| {
-            let definition = parse_yaml(text)
-                .map(change)
-                .map_err(|problem| FileError::Invalid {
-                    path: path.to_owned(),
-                    text: text.to_owned(),
-                    problems: vec![check::with_advice_on_quotes(problem, text)],
-                })?;
+            let definition = parse_yaml(text).map(change).map_err(|problem| FileError::Invalid {
+                path: path.to_owned(),
+                text: text.to_owned(),
+                problems: vec![check::with_advice_on_quotes(problem, text)],
+            })?;
             FileError::of(path, text, check::problems(&definition, text)).map(|()| StoreFile {
                 path: absolute.clone(),
                 text: text.to_owned(),

@@ -15,54 +15,33 @@ impl Definition {
 
     /// The command that runs before the first start of a node.
     pub fn prepare_of(&self, node: usize) -> Option<&Command> {
-        self.kinds
-            .of(node)
-            .and_then(|kind| kind.prepare.as_ref())
-            .or(self.node.prepare.as_ref())
+        self.kinds.of(node).and_then(|kind| kind.prepare.as_ref()).or(self.node.prepare.as_ref())
     }
 
     /// The command that runs whenever a node has become ready.
     pub fn after_start_of(&self, node: usize) -> Option<&Command> {
-        self.kinds
-            .of(node)
-            .and_then(|kind| kind.after_start.as_ref())
-            .or(self.node.after_start.as_ref())
+        self.kinds.of(node).and_then(|kind| kind.after_start.as_ref()).or(self.node.after_start.as_ref())
     }
 
     /// The readiness checks of a node.
     pub fn ready_of(&self, node: usize) -> Option<&Ready> {
-        self.kinds
-            .of(node)
-            .and_then(|kind| kind.ready.as_deref())
-            .or(self.node.ready.as_deref())
+        self.kinds.of(node).and_then(|kind| kind.ready.as_deref()).or(self.node.ready.as_deref())
     }
 
     /// The environment variables of a node.
     pub fn variables_of(&self, node: usize) -> BTreeMap<&String, &Text> {
-        self.node
-            .env
-            .iter()
-            .chain(self.kinds.of(node).into_iter().flat_map(|kind| &kind.env))
-            .collect()
+        self.node.env.iter().chain(self.kinds.of(node).into_iter().flat_map(|kind| &kind.env)).collect()
     }
 
     /// The files of a node, by their paths.
     pub fn files_of(&self, node: usize) -> BTreeMap<&String, &Text> {
-        self.node
-            .files
-            .iter()
-            .chain(self.kinds.of(node).into_iter().flat_map(|kind| &kind.files))
-            .collect()
+        self.node.files.iter().chain(self.kinds.of(node).into_iter().flat_map(|kind| &kind.files)).collect()
     }
 
     /// The ports on which a node listens, as positions in `ports`.
     pub fn ports_of(&self, node: usize) -> Vec<usize> {
         match self.kinds.of(node) {
-            Some(kind) => kind
-                .ports
-                .iter()
-                .filter_map(|name| self.port_number(name))
-                .collect(),
+            Some(kind) => kind.ports.iter().filter_map(|name| self.port_number(name)).collect(),
             None => (0..self.ports.len()).collect(),
         }
     }
@@ -74,28 +53,15 @@ impl Definition {
 
     /// Whether a node keeps keys.
     pub fn stores_keys(&self, node: usize) -> bool {
-        self.kinds
-            .of(node)
-            .is_none_or(|kind| kind.stores_keys != Some(false))
+        self.kinds.of(node).is_none_or(|kind| kind.stores_keys != Some(false))
     }
 
     /// The commands that start any node, prepare it, or follow its start.
     pub fn node_commands(&self) -> impl Iterator<Item = &Command> {
         let node = &self.node;
-        let single = [
-            &node.command,
-            &node.first,
-            &node.join,
-            &node.prepare,
-            &node.after_start,
-        ];
-        let of_kinds = self
-            .kinds
-            .iter()
-            .flat_map(|kind| [&kind.command, &kind.prepare, &kind.after_start]);
-        node.commands
-            .iter()
-            .chain(single.into_iter().chain(of_kinds).flatten())
+        let single = [&node.command, &node.first, &node.join, &node.prepare, &node.after_start];
+        let of_kinds = self.kinds.iter().flat_map(|kind| [&kind.command, &kind.prepare, &kind.after_start]);
+        node.commands.iter().chain(single.into_iter().chain(of_kinds).flatten())
     }
 
     /// The readiness checks of all nodes.
@@ -114,17 +80,11 @@ impl Definition {
 
     /// The environment variables of all nodes.
     pub fn all_variables(&self) -> impl Iterator<Item = (&String, &Text)> {
-        self.node
-            .env
-            .iter()
-            .chain(self.kinds.iter().flat_map(|kind| &kind.env))
+        self.node.env.iter().chain(self.kinds.iter().flat_map(|kind| &kind.env))
     }
 
     /// The files of all nodes.
     pub fn all_files(&self) -> impl Iterator<Item = (&String, &Text)> {
-        self.node
-            .files
-            .iter()
-            .chain(self.kinds.iter().flat_map(|kind| &kind.files))
+        self.node.files.iter().chain(self.kinds.iter().flat_map(|kind| &kind.files))
     }
 }

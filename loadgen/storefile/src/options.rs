@@ -25,10 +25,7 @@ pub fn yaml_switch(text: &str) -> Option<bool> {
 impl Definition {
     /// All settings of the store: the given ones, and the defaults of the others, with their variables replaced.
     pub fn resolve(&self, given: &Settings) -> Settings {
-        let defaults = self
-            .settings
-            .iter()
-            .filter(|(name, _)| !given.contains_key(*name));
+        let defaults = self.settings.iter().filter(|(name, _)| !given.contains_key(*name));
         let defaults = defaults.map(|(name, default)| (name.clone(), hosts::variables::fill(default)));
         defaults.chain(given.clone()).collect()
     }
@@ -58,19 +55,13 @@ impl Definition {
     /// Whether `with` may have a setting of this name.
     pub fn takes(&self, name: &str) -> bool {
         self.settings.contains_key(name)
-            || self
-                .options
-                .values()
-                .any(|options| options.name_of(name).is_some())
+            || self.options.values().any(|options| options.name_of(name).is_some())
     }
 
     /// Whether this line of a node's log says that one of these settings is not in force.
     pub fn ignores_setting(&self, settings: &Settings, line: &str) -> bool {
         self.options.values().any(|options| {
-            let found = options
-                .ignored
-                .as_ref()
-                .and_then(|pattern| pattern.regex().captures(line)?.get(1));
+            let found = options.ignored.as_ref().and_then(|pattern| pattern.regex().captures(line)?.get(1));
             found.is_some_and(|name| {
                 let mut passed = self.passed(options, settings);
                 passed.any(|setting| setting.name.eq_ignore_ascii_case(name.as_str()))
@@ -98,14 +89,9 @@ impl Definition {
         options: &'a Options,
         settings: &'a Settings,
     ) -> impl Iterator<Item = PassedSetting<'a>> {
-        let undeclared = settings
-            .iter()
-            .filter(|(name, _)| !self.settings.contains_key(*name));
+        let undeclared = settings.iter().filter(|(name, _)| !self.settings.contains_key(*name));
         undeclared.filter_map(move |(name, value)| {
-            let words = options
-                .switches
-                .as_ref()
-                .filter(|_| !options.texts.contains(name));
+            let words = options.switches.as_ref().filter(|_| !options.texts.contains(name));
             let switch = words.zip(yaml_switch(value));
             Some(PassedSetting {
                 name: options.name_of(name)?,
@@ -142,10 +128,7 @@ impl PassedSetting<'_> {
     /// The value of `{name}`, `{value}` or `{value.typed}` for this setting.
     pub(crate) fn placeholder(self, placeholder: &str) -> Option<String> {
         // A store may read `0600` as octal.
-        let is_number = self
-            .value
-            .parse::<i64>()
-            .is_ok_and(|number| number.to_string() == self.value);
+        let is_number = self.value.parse::<i64>().is_ok_and(|number| number.to_string() == self.value);
         let (name, encodings) = encoding::split(placeholder);
         let plain = match name {
             "name" => self.name.to_owned(),
@@ -167,13 +150,10 @@ impl PassedSetting<'_> {
 
     /// The setting as command-line arguments.
     pub(crate) fn arguments(self, options: &Options) -> Vec<String> {
-        let words = options
-            .arguments
-            .iter()
-            .flat_map(|text| match template::whole(text) {
-                Some(VALUE_WORDS) => self.value.split(' ').map(str::to_owned).collect(),
-                _ => vec![template::fill(text, &|name| self.placeholder(name))],
-            });
+        let words = options.arguments.iter().flat_map(|text| match template::whole(text) {
+            Some(VALUE_WORDS) => self.value.split(' ').map(str::to_owned).collect(),
+            _ => vec![template::fill(text, &|name| self.placeholder(name))],
+        });
         words.collect()
     }
 }
@@ -203,13 +183,8 @@ client: { builtin: redis }
 
     fn values(given: &[(&str, &str)]) -> Result<Placeholders, String> {
         let file = StoreFile::parse("a.yaml".as_ref(), FILE).unwrap();
-        let given = given
-            .iter()
-            .map(|(name, value)| ((*name).into(), (*value).into()));
-        Ok(Placeholders::without_nodes(
-            file,
-            &file.settings_with(&given.collect())?,
-        ))
+        let given = given.iter().map(|(name, value)| ((*name).into(), (*value).into()));
+        Ok(Placeholders::without_nodes(file, &file.settings_with(&given.collect())?))
     }
 
     #[test]
@@ -220,16 +195,8 @@ client: { builtin: redis }
             values.words_with(0, command, &["-x".to_owned()]).join("|")
         };
         assert_eq!(words(&[]), "a|-x|{p}");
-        let given = [
-            ("sync", "on"),
-            ("label", "on"),
-            ("save", "60 {p}"),
-            ("mode", "safe"),
-        ];
-        assert_eq!(
-            words(&given),
-            "a|--label|on|--save|60|{p}|--sync|yes|--safe|safe|-x|{p}"
-        );
+        let given = [("sync", "on"), ("label", "on"), ("save", "60 {p}"), ("mode", "safe")];
+        assert_eq!(words(&given), "a|--label|on|--save|60|{p}|--sync|yes|--safe|safe|-x|{p}");
         let given = [("db.a", "0600"), ("db.b", "7"), ("db.c", ""), ("db.d", "\": #")];
         let lines = values(&given).unwrap().fill(0, "{lines}");
         assert_eq!(lines, "a=0600 \"0600\"\nb=7 7\nc=none \"\"\nd=\": # \"\\\": #\"");
@@ -249,10 +216,7 @@ client: { builtin: redis }
     fn other_settings_and_values_are_refused() {
         let error = |name, value| values(&[(name, value)]).unwrap_err();
         assert!(error("db.port", "1").starts_with("`db.port` cannot be set"));
-        assert_eq!(
-            error("mode", "slow"),
-            "`mode: slow`: the values are `fast`, `safe`"
-        );
+        assert_eq!(error("mode", "slow"), "`mode: slow`: the values are `fast`, `safe`");
         assert!(error("synk", "1").ends_with("did you mean `sync`? It has mode, sync, label, save, db.*"));
     }
 }

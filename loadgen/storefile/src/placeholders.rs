@@ -96,11 +96,8 @@ impl Placeholders {
             return Some(lines.join("\n"));
         }
         if let Some(choice) = self.file.choices.get(name) {
-            let lines: Vec<String> = self
-                .chosen(node, choice)?
-                .iter()
-                .map(|text| self.fill(node, text))
-                .collect();
+            let lines: Vec<String> =
+                self.chosen(node, choice)?.iter().map(|text| self.fill(node, text)).collect();
             return Some(lines.join("\n"));
         }
         if let Some(setting) = name.strip_prefix("with.") {
@@ -115,10 +112,7 @@ impl Placeholders {
         let values = self.nodes.get(node)?;
         if let Some(list) = self.file.lists.get(name) {
             let each = list.each.as_ref()?;
-            let texts: Vec<String> = self
-                .members(node, list)
-                .map(|member| self.fill(member, each))
-                .collect();
+            let texts: Vec<String> = self.members(node, list).map(|member| self.fill(member, each)).collect();
             return Some(texts.join(list.join.as_deref().unwrap_or(",")));
         }
         match (name, self.file.kinds.of(node)) {
@@ -185,17 +179,9 @@ impl Placeholders {
         let file = self.file;
         if let Some(list) = file.lists.get(name).filter(|list| list.each.is_none()) {
             let members = self.members(node, list);
-            return Some(
-                members
-                    .flat_map(|member| self.words(member, &list.arguments))
-                    .collect(),
-            );
+            return Some(members.flat_map(|member| self.words(member, &list.arguments)).collect());
         }
-        if let Some(options) = file
-            .options
-            .get(name)
-            .filter(|options| !options.arguments.is_empty())
-        {
+        if let Some(options) = file.options.get(name).filter(|options| !options.arguments.is_empty()) {
             let passed = file.passed(options, &self.settings);
             return Some(passed.flat_map(|setting| setting.arguments(options)).collect());
         }
@@ -206,10 +192,7 @@ impl Placeholders {
     fn chosen<'a>(&self, node: usize, choice: &'a Choice) -> Option<&'a [Text]> {
         template::names(&choice.condition).try_for_each(|name| self.value(node, name).map(drop))?;
         let text = self.fill(node, &choice.condition);
-        let holds = choice
-            .is
-            .as_ref()
-            .map_or(!text.is_empty(), |wanted| **wanted == text);
+        let holds = choice.is.as_ref().map_or(!text.is_empty(), |wanted| **wanted == text);
         Some(if holds { &choice.then } else { &choice.otherwise })
     }
 

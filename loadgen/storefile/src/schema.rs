@@ -10,10 +10,7 @@ use crate::model::Definition;
 /// The JSON Schema of store files, for editors.
 pub fn schema() -> Value {
     let settings = SchemaSettings::draft07().with_transform(RecursiveTransform(admit_scalars));
-    let mut schema = settings
-        .into_generator()
-        .into_root_schema_for::<Definition>()
-        .to_value();
+    let mut schema = settings.into_generator().into_root_schema_for::<Definition>().to_value();
     schema["title"] = json!("Store file");
     hosts::yaml::allow_extensions(&mut schema);
     let guarantees = schema["properties"]["guarantees"].clone();

@@ -11,25 +11,20 @@ impl StoreFile {
     pub fn remember_secrets(&self, given: &Settings) {
         let headers = self.headers().filter(|(name, _)| is_secret(name));
         let in_logins = Vec::from_iter(
-            headers
-                .flat_map(|(_, text)| template::names(text))
-                .map(|name| encoding::split(name).0),
+            headers.flat_map(|(_, text)| template::names(text)).map(|name| encoding::split(name).0),
         );
         let variables = template::names(&self.text).filter_map(|placeholder| {
             let name = encoding::split(placeholder).0;
             Some((name.to_owned(), std::env::var(name.strip_prefix("env.")?).ok()?))
         });
-        let settings = self.resolve(given).into_iter().filter(|(name, value)| {
-            self.settings
-                .get(name)
-                .is_none_or(|default| default.value != *value)
-        });
+        let settings = self
+            .resolve(given)
+            .into_iter()
+            .filter(|(name, value)| self.settings.get(name).is_none_or(|default| default.value != *value));
         for (name, value) in variables.chain(settings.map(|(name, value)| (format!("with.{name}"), value))) {
             let login = in_logins.contains(&name.as_str()).then_some(value.as_str());
             for secret in secrets_of_setting(&name, &value).into_iter().chain(login) {
-                ENCODINGS
-                    .iter()
-                    .for_each(|(_, encoding)| remember(&encoding.apply(secret)));
+                ENCODINGS.iter().for_each(|(_, encoding)| remember(&encoding.apply(secret)));
             }
         }
     }

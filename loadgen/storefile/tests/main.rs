@@ -18,17 +18,12 @@ fn files() -> Vec<PathBuf> {
 /// Three nodes; port P of node N is 10 N + P, and is advertised as 100 more.
 fn cluster(file: &'static StoreFile) -> Placeholders {
     let node = |number: u16| {
-        let ports: Vec<u16> = (0..file.ports.len() as u16)
-            .map(|port| 10 * number + port)
-            .collect();
+        let ports: Vec<u16> = (0..file.ports.len() as u16).map(|port| 10 * number + port).collect();
         NodeValues {
             name: format!("n{number}"),
             folder: format!("/run/n{number}").into(),
             data: format!("/run/n{number}/data").into(),
-            advertised: ports
-                .iter()
-                .map(|port| format!("127.0.0.1:{}", port + 100))
-                .collect(),
+            advertised: ports.iter().map(|port| format!("127.0.0.1:{}", port + 100)).collect(),
             ports,
             ..NodeValues::default()
         }
@@ -45,10 +40,7 @@ fn files_for_real_stores_are_valid() {
     assert_eq!(files().len(), 5);
     for path in files() {
         let file = StoreFile::read(&path).unwrap_or_else(|error| panic!("{error}"));
-        assert!(
-            file.operations()
-                .starts_with(&[Operation::Read, Operation::Write])
-        );
+        assert!(file.operations().starts_with(&[Operation::Read, Operation::Write]));
         let command = cluster(file).words(1, file.node.command.as_ref().unwrap());
         assert!(!command.concat().contains('{'), "{command:?}");
     }
@@ -70,39 +62,21 @@ client: { command: [a] }
     let file = StoreFile::parse(Path::new("/here/a.yaml"), text).unwrap();
     let values = cluster(file);
     for (template, filled) in [
-        (
-            "{id} {number} {ordinal} {nodes} {majority} {token}",
-            "n2 2 1 3 2 t",
-        ),
+        ("{id} {number} {ordinal} {nodes} {majority} {token}", "n2 2 1 3 2 t"),
         ("{data} {folder} {here}", "/run/n2/data /run/n2 /here"),
-        (
-            "{host} {api} {db.port} {db.advertised.port}",
-            "127.0.0.1 127.0.0.1:20 21 121",
-        ),
-        (
-            "{first.id} {first.db} {first.db.advertised}",
-            "n1 127.0.0.1:11 127.0.0.1:111",
-        ),
+        ("{host} {api} {db.port} {db.advertised.port}", "127.0.0.1 127.0.0.1:20 21 121"),
+        ("{first.id} {first.db} {first.db.advertised}", "n1 127.0.0.1:11 127.0.0.1:111"),
         ("{all}", "n1=127.0.0.1:111,n2=127.0.0.1:121,n3=127.0.0.1:131"),
-        (
-            "{with.a} {with.b} {with.c} {with.d} {with.e}",
-            "1 no 0600 1.50 {id}",
-        ),
+        ("{with.a} {with.b} {with.c} {with.d} {with.e}", "1 no 0600 1.50 {id}"),
     ] {
         assert_eq!(values.fill(1, template), filled);
     }
     let command = |node| values.words(node, file.node.command.as_ref().unwrap()).join("|");
     assert_eq!(command(0), "a|--peer|127.0.0.1:21|--peer|127.0.0.1:31||0600|no");
-    assert_eq!(
-        command(2),
-        "a|--peer|127.0.0.1:11|--peer|127.0.0.1:21|1 2|0600|no"
-    );
+    assert_eq!(command(2), "a|--peer|127.0.0.1:11|--peer|127.0.0.1:21|1 2|0600|no");
     let setup = file.setup.as_ref().unwrap().command().unwrap();
     assert_eq!(values.words(0, setup), ["a", "010", "127.0.0.1:10"]);
-    assert!(
-        file.uses(|name| name == "db") && !file.advertises(),
-        "no command has `{{all}}`"
-    );
+    assert!(file.uses(|name| name == "db") && !file.advertises(), "no command has `{{all}}`");
 }
 
 #[test]

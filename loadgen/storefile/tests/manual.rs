@@ -36,9 +36,7 @@ fn type_name(schema: &Value, mentioned: &mut Vec<String>) -> String {
         }
         return link;
     }
-    let choices = elements(&schema["anyOf"])
-        .iter()
-        .filter(|choice| choice["type"] != "null");
+    let choices = elements(&schema["anyOf"]).iter().filter(|choice| choice["type"] != "null");
     let choices: Vec<String> = choices.map(|choice| type_name(choice, mentioned)).collect();
     match schema["type"].as_str().or(schema["type"][0].as_str()) {
         Some("array") => format!("list of {}", type_name(&schema["items"], mentioned)),
@@ -55,29 +53,18 @@ fn section(title: &str, schema: &Value, mentioned: &mut Vec<String>) -> String {
     let Some(fields) = schema["properties"].as_object() else {
         text += "| value | meaning |\n|---|---|\n";
         for choice in elements(&schema["oneOf"]) {
-            text += &format!(
-                "| `{}` | {} |\n",
-                choice["const"].as_str().unwrap(),
-                description(choice)
-            );
+            text += &format!("| `{}` | {} |\n", choice["const"].as_str().unwrap(), description(choice));
         }
         return text;
     };
     text += "| field | type | meaning |\n|---|---|---|\n";
-    let is_required = |name: &str| {
-        elements(&schema["required"])
-            .iter()
-            .any(|required| required == name)
-    };
+    let is_required = |name: &str| elements(&schema["required"]).iter().any(|required| required == name);
     let mut fields: Vec<_> = fields.iter().collect();
     fields.sort_by_key(|(name, _)| (!is_required(name), *name));
     for (name, field) in fields {
         let required = if is_required(name) { ", required" } else { "" };
-        text += &format!(
-            "| `{name}`{required} | {} | {} |\n",
-            type_name(field, mentioned),
-            description(field)
-        );
+        text +=
+            &format!("| `{name}`{required} | {} | {} |\n", type_name(field, mentioned), description(field));
     }
     text
 }
@@ -96,10 +83,7 @@ fn the_manual_describes_every_field() {
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(PAGE, &page).unwrap();
     } else {
-        assert!(
-            old == page,
-            "{PAGE} differs from the schema; if that is meant, run with UPDATE_GOLDEN=1"
-        );
+        assert!(old == page, "{PAGE} differs from the schema; if that is meant, run with UPDATE_GOLDEN=1");
     }
 }
 
@@ -107,11 +91,8 @@ fn the_manual_describes_every_field() {
 #[test]
 fn the_examples_of_the_manual_are_valid() {
     let page = std::fs::read_to_string(PAGE).unwrap();
-    let blocks: Vec<&str> = page
-        .split("```yaml\n")
-        .skip(1)
-        .map(|rest| rest.split("```").next().unwrap())
-        .collect();
+    let blocks: Vec<&str> =
+        page.split("```yaml\n").skip(1).map(|rest| rest.split("```").next().unwrap()).collect();
     assert!(blocks.len() > 3);
     for block in &blocks {
         let (mut text, mut is_replaced) = ((*block).to_owned(), false);

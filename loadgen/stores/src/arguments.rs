@@ -151,11 +151,7 @@ pub fn masked(arguments: &[OsString]) -> Vec<OsString> {
             _ if follows_secret_flag(arguments, at) => mask_node_argument(&text),
             _ => mask_text(&text),
         };
-        if masked == text {
-            argument.clone()
-        } else {
-            masked.into()
-        }
+        if masked == text { argument.clone() } else { masked.into() }
     };
     arguments.iter().enumerate().map(one).collect()
 }
@@ -180,10 +176,7 @@ fn follows_secret_flag(arguments: &[OsString], at: usize) -> bool {
 }
 
 fn mask_node_argument(text: &str) -> String {
-    match text
-        .split_once('=')
-        .filter(|(option, _)| URL_OPTIONS.contains(option))
-    {
+    match text.split_once('=').filter(|(option, _)| URL_OPTIONS.contains(option)) {
         Some((option, _)) => format!("{option}={MASK}"),
         None => MASK.to_owned(),
     }
@@ -192,9 +185,7 @@ fn mask_node_argument(text: &str) -> String {
 /// Whether a URL stands where none belongs, such as in place of a run. It stays masked, because an error will repeat it.
 fn is_stray_url(arguments: &[OsString], at: usize) -> bool {
     let text = arguments[at].to_string_lossy();
-    let is_url = text
-        .split_once("://")
-        .is_some_and(|(before, _)| !before.contains('='));
+    let is_url = text.split_once("://").is_some_and(|(before, _)| !before.contains('='));
     is_url && !is_drill(arguments) && !is_target(arguments, at) && !follows(arguments, at, &URL_OPTIONS)
 }
 
@@ -213,11 +204,7 @@ fn is_in_command(arguments: &[OsString], at: usize) -> bool {
     let Some(dashes) = arguments[..at].iter().position(|argument| argument == "--") else {
         return is_drill(arguments) && follows(arguments, at, &[HEAL_OPTION]);
     };
-    let words = Vec::from_iter(
-        arguments[dashes + 1..=at]
-            .iter()
-            .map(|word| word.to_string_lossy()),
-    );
+    let words = Vec::from_iter(arguments[dashes + 1..=at].iter().map(|word| word.to_string_lossy()));
     let last = words.len() - 1;
     // A whole command may have been quoted by mistake.
     is_drill(arguments) && (program_of(&words) != Some(last) || words[last].contains(char::is_whitespace))

@@ -67,11 +67,7 @@ impl Call {
     #[doc(hidden)]
     #[inline]
     pub fn without_answer(&self, failure: Failure) -> Outcome {
-        if self.is_write() {
-            Outcome::Unknown(failure)
-        } else {
-            Outcome::Failed(failure)
-        }
+        if self.is_write() { Outcome::Unknown(failure) } else { Outcome::Failed(failure) }
     }
 }
 

@@ -22,14 +22,9 @@ fn configure(installed: Installed, mut options: NodeOptions) -> Result<Arc<dyn S
     options.command.append(&mut options.arguments);
     let name = options.command.first().cloned().unwrap_or_default();
     // `{peers}` has addresses for one node only. They work for callers that the router cannot find, such as containers.
-    let shares_addresses = options
-        .command
-        .iter()
-        .any(|word| Placeholder::Members.is_in(word));
-    let file = file(&options.command).map_err(|error| StoreError::NotInstalled {
-        name: name.clone(),
-        advice: error.to_string(),
-    })?;
+    let shares_addresses = options.command.iter().any(|word| Placeholder::Members.is_in(word));
+    let file = file(&options.command)
+        .map_err(|error| StoreError::NotInstalled { name: name.clone(), advice: error.to_string() })?;
     declared::store_kind(file, installed, options, shares_addresses).map_err(|error| match error {
         StoreError::NotInstalled { .. } => {
             let obstacle = why_not_runnable(name.as_ref(), std::env::var_os("PATH").as_deref());
@@ -47,10 +42,7 @@ fn configure(installed: Installed, mut options: NodeOptions) -> Result<Arc<dyn S
 fn file(command: &[String]) -> Result<&'static StoreFile, FileError> {
     let program = command.iter().take(1).map(|program| literal(program));
     let arguments = command.iter().skip(1).map(|argument| translated(argument));
-    let words: Vec<String> = program
-        .chain(arguments)
-        .chain(["{arguments}".to_owned()])
-        .collect();
+    let words: Vec<String> = program.chain(arguments).chain(["{arguments}".to_owned()]).collect();
     let address = "{id}={api.advertised}";
     let definition = json!({
         "name": "command",
@@ -72,16 +64,12 @@ fn translated(argument: &str) -> String {
         same => format!("\0{same}\0"),
     });
     let pieces = marked.split('\0').zip([true, false].into_iter().cycle());
-    pieces
-        .map(|(piece, is_text)| if is_text { literal(piece) } else { piece.to_owned() })
-        .collect()
+    pieces.map(|(piece, is_text)| if is_text { literal(piece) } else { piece.to_owned() }).collect()
 }
 
 /// Escapes a text so that it stays literal. In a store file, more names are placeholders, and these characters decide where one begins.
 fn literal(text: &str) -> String {
-    text.replace('{', "{with.brace}")
-        .replace('$', "{with.dollar}")
-        .replace('\\', "{with.backslash}")
+    text.replace('{', "{with.brace}").replace('$', "{with.dollar}").replace('\\', "{with.backslash}")
 }
 
 #[cfg(test)]
@@ -106,10 +94,7 @@ mod tests {
     #[test]
     fn only_nodes_on_this_machine_need_their_program_here() {
         let error = kind(&["/no/such/store"], false).unwrap_err().to_string();
-        assert!(
-            error.contains("`/no/such/store`") && error.ends_with("working directory"),
-            "{error}"
-        );
+        assert!(error.contains("`/no/such/store`") && error.ends_with("working directory"), "{error}");
         kind(&["/no/such/store"], true).unwrap();
     }
 
@@ -127,9 +112,7 @@ mod tests {
             ..NodeOptions::default()
         };
         let kind = INFO.kind(Installed::new(PathBuf::new(), None), options).unwrap();
-        let process = kind
-            .command(&Plan::new(Path::new("/run"), 2, &[7001, 7002]), 1)
-            .unwrap();
+        let process = kind.command(&Plan::new(Path::new("/run"), 2, &[7001, 7002]), 1).unwrap();
         let last = process.get_args().last().unwrap().to_string_lossy();
         assert!(last.ends_with(r#","--log=n2.log"]"#), "{last}");
     }
@@ -137,36 +120,14 @@ mod tests {
     #[test]
     fn arguments_keep_their_meaning_in_the_store_file() {
         let text = r#"{"a":{b1}} {api.port} ${HOME} \{x.y} 'q'"#;
-        let command = [
-            "{id}",
-            "{id}:{port}",
-            "{data}",
-            "{peers}",
-            "{members}",
-            r"${port}\{id}",
-            text,
-            "",
-            "a\nb",
-        ];
+        let command =
+            ["{id}", "{id}:{port}", "{data}", "{peers}", "{members}", r"${port}\{id}", text, "", "a\nb"];
         let file = file(&command.map(str::to_owned)).unwrap();
-        let values = declared::placeholders(
-            file,
-            &Settings::new(),
-            &Plan::new(Path::new("/run"), 2, &[7001, 7002]),
-        );
+        let values =
+            declared::placeholders(file, &Settings::new(), &Plan::new(Path::new("/run"), 2, &[7001, 7002]));
         let (own, other) = ("n1=127.0.0.1:7001", "n2=127.0.0.1:7002");
         let all = format!("{own},{other}");
-        let expected = [
-            "{id}",
-            "n1:7001",
-            "/run/n1/data",
-            other,
-            &all,
-            r"$7001\n1",
-            text,
-            "",
-            "a\nb",
-        ];
+        let expected = ["{id}", "n1:7001", "/run/n1/data", other, &all, r"$7001\n1", text, "", "a\nb"];
         assert_eq!(values.words(0, file.node.command.as_ref().unwrap()), expected);
     }
 }

@@ -25,34 +25,21 @@ impl Target for Null {
 
     fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
         if !body.is_empty() {
-            return Err(Malformed(format!(
-                "an in-process target received {} bytes",
-                body.len()
-            )));
+            return Err(Malformed(format!("an in-process target received {} bytes", body.len())));
         }
         let index = 0;
         let answer = match call {
             Call::Put { .. } => Answer::Written { index },
             Call::Get { .. } => Answer::Read { value: None, index },
             Call::Cas { .. } => Answer::Swapped { index },
-            Call::Delete { .. } => Answer::Deleted {
-                index,
-                existed: false,
-            },
+            Call::Delete { .. } => Answer::Deleted { index, existed: false },
             Call::Scan { .. } => Answer::Scanned { entries: 0, index },
         };
-        Ok(Reply {
-            answer,
-            node: "",
-            term: None,
-        })
+        Ok(Reply { answer, node: "", term: None })
     }
 
     fn probed(&self, _body: &[u8]) -> Result<NodeStatus, Malformed> {
-        Ok(NodeStatus {
-            software: "nothing".into(),
-            ..NodeStatus::default()
-        })
+        Ok(NodeStatus { software: "nothing".into(), ..NodeStatus::default() })
     }
 
     fn is_in_process(&self) -> bool {
@@ -71,15 +58,8 @@ mod tests {
         let key: std::sync::Arc<str> = "k".into();
         let calls = [
             Call::Get { key: key.clone() },
-            Call::Put {
-                key: key.clone(),
-                value: "v".into(),
-            },
-            Call::Cas {
-                key: key.clone(),
-                expected: Some("u".into()),
-                value: "v".into(),
-            },
+            Call::Put { key: key.clone(), value: "v".into() },
+            Call::Cas { key: key.clone(), expected: Some("u".into()), value: "v".into() },
             Call::Delete { key: key.clone() },
             Call::Scan { start: key, limit: 3 },
         ];

@@ -69,23 +69,14 @@ impl Answer {
     /// A compare-and-swap did not find the expected value, and that is all that the store says.
     #[doc(hidden)]
     pub fn bare_mismatch() -> Answer {
-        Answer::Mismatch {
-            current: None,
-            index: NOTHING_REPORTED,
-        }
+        Answer::Mismatch { current: None, index: NOTHING_REPORTED }
     }
 
     /// Whether this is [`Answer::bare_mismatch`], whose fields mean nothing.
     #[doc(hidden)]
     #[inline]
     pub fn is_bare_mismatch(&self) -> bool {
-        matches!(
-            self,
-            Answer::Mismatch {
-                index: NOTHING_REPORTED,
-                ..
-            }
-        )
+        matches!(self, Answer::Mismatch { index: NOTHING_REPORTED, .. })
     }
 
     /// The Raft index in the answer.
@@ -124,10 +115,7 @@ impl Answer {
     /// Whether the answer acknowledges a write.
     #[inline]
     pub fn is_acknowledged_write(&self) -> bool {
-        matches!(
-            self,
-            Answer::Written { .. } | Answer::Deleted { .. } | Answer::Swapped { .. }
-        )
+        matches!(self, Answer::Written { .. } | Answer::Deleted { .. } | Answer::Swapped { .. })
     }
 }
 
@@ -236,29 +224,20 @@ const LABEL_CHARS_MAX: usize = 400;
 impl Failure {
     #[doc(hidden)]
     pub fn new(kind: OutcomeKind, detail: impl Into<String>) -> Failure {
-        Failure {
-            kind,
-            place: String::new(),
-            detail: detail.into(),
-        }
+        Failure { kind, place: String::new(), detail: detail.into() }
     }
 
     /// The same failure, attributed to an endpoint.
     #[doc(hidden)]
     pub fn at(self, place: &str) -> Failure {
-        Failure {
-            place: place.to_owned(),
-            ..self
-        }
+        Failure { place: place.to_owned(), ..self }
     }
 
     /// The label under which the error is counted: its kind, and the reason that the store or the connection gave. Endpoints are counted
     /// separately.
     pub fn label(&self) -> String {
-        let has_no_reason = matches!(
-            self.kind,
-            OutcomeKind::TimeoutClient | OutcomeKind::Shed | OutcomeKind::Unfinished
-        );
+        let has_no_reason =
+            matches!(self.kind, OutcomeKind::TimeoutClient | OutcomeKind::Shed | OutcomeKind::Unfinished);
         if has_no_reason || self.detail.is_empty() {
             return words(self.kind).to_owned();
         }
@@ -359,9 +338,7 @@ mod tests {
         assert_eq!(one.label(), two.label());
         let hint = "n2 leads at localhost:2";
         assert_eq!(
-            Failure::new(OutcomeKind::NotLeader, hint)
-                .at("localhost:1")
-                .label(),
+            Failure::new(OutcomeKind::NotLeader, hint).at("localhost:1").label(),
             format!("no leader reached before the deadline: {hint}")
         );
         let verbose = Failure::new(OutcomeKind::Unsure, "x".repeat(1000));
@@ -381,15 +358,9 @@ mod tests {
 
     #[test]
     fn each_answer_has_its_outcome_kind() {
-        let absent = Answer::Read {
-            value: None,
-            index: 1,
-        };
+        let absent = Answer::Read { value: None, index: 1 };
         assert_eq!(absent.kind(), OutcomeKind::NotFound);
-        let mismatch = Answer::Mismatch {
-            current: None,
-            index: 1,
-        };
+        let mismatch = Answer::Mismatch { current: None, index: 1 };
         assert_eq!(mismatch.kind(), OutcomeKind::CasConflict);
         assert_eq!(Answer::Written { index: 1 }.kind(), OutcomeKind::Ok);
         assert!(Answer::Written { index: 1 }.is_acknowledged_write() && !mismatch.is_acknowledged_write());

@@ -17,11 +17,7 @@ use crate::common::{TEST_TIMEOUT, loadgen, words};
 use crate::local_clusters::EXECUTABLE;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
-const OPTIONS: Options = Options {
-    connect_timeout: TEST_TIMEOUT,
-    keep_alive: TEST_TIMEOUT,
-    waiting_max: 1,
-};
+const OPTIONS: Options = Options { connect_timeout: TEST_TIMEOUT, keep_alive: TEST_TIMEOUT, waiting_max: 1 };
 const TLS: &str = "--tls-ca cert --tls-cert cert --tls-key key";
 
 /// The needed part of the requests of the service `Auth`.
@@ -67,12 +63,8 @@ impl Member {
             }
         }
         let mut command = Command::from(Installed::new(EXECUTABLE.into(), None).command(&node).unwrap());
-        command
-            .args(["--cert-file=cert", "--key-file=key"])
-            .args(arguments);
-        command
-            .current_dir(&folder)
-            .stderr(File::create(file("log")).unwrap());
+        command.args(["--cert-file=cert", "--key-file=key"]).args(arguments);
+        command.current_dir(&folder).stderr(File::create(file("log")).unwrap());
         let security = Security::default().with_tls(&cert, Some((&cert, &key))).unwrap();
         let member = Member {
             _process: command.kill_on_drop(true).spawn().unwrap(),
@@ -88,21 +80,14 @@ impl Member {
             }
         });
         let log = || fs::read_to_string(member.folder.path().join("log")).unwrap();
-        ready
-            .await
-            .unwrap_or_else(|_| panic!("etcd does not answer: {}", log()));
+        ready.await.unwrap_or_else(|_| panic!("etcd does not answer: {}", log()));
         member
     }
 
     async fn call(&self, method: &'static str, name: &str, argument: &str) -> Result<Vec<u8>, CallError> {
-        let request = AuthRequest {
-            name: name.to_owned(),
-            argument: argument.to_owned(),
-        };
+        let request = AuthRequest { name: name.to_owned(), argument: argument.to_owned() };
         let encode = |body: &mut Vec<u8>| body.extend(request.encode_to_vec());
-        let answer = self
-            .connection
-            .call(Method::new(method), Some(TEST_TIMEOUT), encode);
+        let answer = self.connection.call(Method::new(method), Some(TEST_TIMEOUT), encode);
         Ok(answer.await?.body().to_vec())
     }
 
@@ -123,17 +108,12 @@ impl Member {
         let security = self.security.clone().with_credential("token", self.token().await);
         let connection = Connection::secured(&self.address, OPTIONS, security);
         let disable = Method::new("/etcdserverpb.Auth/AuthDisable");
-        connection
-            .call(disable, Some(TEST_TIMEOUT), |_| {})
-            .await
-            .unwrap();
+        connection.call(disable, Some(TEST_TIMEOUT), |_| {}).await.unwrap();
         self.call("/etcdserverpb.Auth/AuthEnable", "", "").await.unwrap();
     }
 
     async fn token(&self) -> String {
-        let answer = self
-            .call("/etcdserverpb.Auth/Authenticate", "root", "secret")
-            .await;
+        let answer = self.call("/etcdserverpb.Auth/Authenticate", "root", "secret").await;
         AuthenticateResponse::decode(&answer.unwrap()[..]).unwrap().token
     }
 
@@ -168,10 +148,7 @@ impl Member {
     async fn refuses(&self, options: &str, advice: &str) {
         let (code, printed) = self.run(options).await;
         assert_eq!(code, Some(5), "{printed}");
-        assert!(
-            printed.contains(&self.address) && printed.contains(advice),
-            "{printed}"
-        );
+        assert!(printed.contains(&self.address) && printed.contains(advice), "{printed}");
     }
 }
 
@@ -214,22 +191,13 @@ async fn a_token_that_has_ended_is_replaced_by_a_login_or_from_its_file() {
     let (code, printed) = etcd.run_as("root:secret@", "--tls-ca cert").await;
     assert!(code == Some(0) && !printed.contains("secret"), "{printed}");
     let (code, printed) = etcd.run_as("root:other@", "--tls-ca cert").await;
-    assert!(
-        code == Some(5) && printed.contains("invalid user ID or password"),
-        "{printed}"
-    );
+    assert!(code == Some(5) && printed.contains("invalid user ID or password"), "{printed}");
 
     let clients = ["token", "login"].map(|name| {
-        let files = SecurityFiles {
-            ca: Some(file("cert")),
-            token: Some(file(name)),
-            ..SecurityFiles::default()
-        };
-        let options = ClientOptions {
-            connections: 1,
-            security: files.try_into().unwrap(),
-            ..ClientOptions::default()
-        };
+        let files =
+            SecurityFiles { ca: Some(file("cert")), token: Some(file(name)), ..SecurityFiles::default() };
+        let options =
+            ClientOptions { connections: 1, security: files.try_into().unwrap(), ..ClientOptions::default() };
         Client::of(Arc::new(Etcd), &[&etcd.address], options).unwrap()
     });
     for round in 0..3 {

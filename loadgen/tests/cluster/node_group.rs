@@ -16,13 +16,7 @@ const CARELESS: &str = "trap 'exit 0' TERM; exec 3<&0; (echo ready; read -r line
 fn what_a_program_leaves_behind_ends_with_a_graceful_stop() {
     let program = serde_json::to_string(&["sh", "-c", CARELESS]).unwrap();
     let mut group = Command::new(env!("CARGO_BIN_EXE_loadgen"))
-        .args([
-            "node-group",
-            "--parent",
-            &std::process::id().to_string(),
-            "--",
-            &program,
-        ])
+        .args(["node-group", "--parent", &std::process::id().to_string(), "--", &program])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -96,10 +90,7 @@ fn sigterm_reaches_a_server_behind_a_wrapper() {
 
 #[test]
 fn the_exit_code_after_sigterm_is_that_of_the_only_program() {
-    let (mut group, _, _output) = start(
-        &[],
-        "trap 'exit 7' TERM; echo ready; while :; do sleep 0.05; done",
-    );
+    let (mut group, _, _output) = start(&[], "trap 'exit 7' TERM; echo ready; while :; do sleep 0.05; done");
     kill(Pid::from_raw(group.id() as i32), Signal::SIGTERM).unwrap();
     assert_eq!(group.wait().unwrap().code(), Some(7));
 }
@@ -138,10 +129,7 @@ async fn a_killed_node_leaves_no_zombie() {
     let exit = node.kill().await.unwrap();
     nix::sys::prctl::set_child_subreaper(false).unwrap();
     assert_eq!((pids.len(), exit.signal()), (4, Some(Signal::SIGKILL as i32)));
-    assert!(
-        pids.iter().all(|pid| ProcessStat::read(*pid).is_none()),
-        "{pids:?}"
-    );
+    assert!(pids.iter().all(|pid| ProcessStat::read(*pid).is_none()), "{pids:?}");
 }
 
 #[test]

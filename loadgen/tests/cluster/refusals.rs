@@ -11,10 +11,7 @@ fn refusal(store: &str) -> Option<(&'static str, &'static str)> {
         "redis" => ("redis://?maxmemory=1", "OOM command not allowed"),
         // Valkey has the client of Redis, and no package in Debian 12.
         "valkey" => return None,
-        "postgres" => (
-            "postgres:// --key-prefix LONG --value-size 8000",
-            "index row size",
-        ),
+        "postgres" => ("postgres:// --key-prefix LONG --value-size 8000", "index row size"),
         "galera" => ("galera:// --key-size 4000 --value-size 8000", "Data too long"),
         "nats" => ("nats:// --value-size 2000000", "Maximum Payload Violation"),
         // ZooKeeper closes the connection without an error message.
@@ -33,11 +30,7 @@ async fn every_store_says_why_it_refuses_before_the_run() {
         let folder = TempDir::new().unwrap();
         let line =
             format!("run --rate 100 --duration 1s --out run --target {options}").replace("LONG", &long);
-        let output = loadgen(&words(&line))
-            .current_dir(&folder)
-            .output()
-            .await
-            .unwrap();
+        let output = loadgen(&words(&line)).current_dir(&folder).output().await.unwrap();
         let printed = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(5), "{options}: {printed}");
         assert!(printed.contains(reason), "{options}: {printed}");

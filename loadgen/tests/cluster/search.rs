@@ -42,10 +42,7 @@ async fn a_sweep_probes_every_rate_and_sorts_the_results() {
     let document = document(&output);
     assert_eq!(output.status.code(), Some(0));
     let points = document["sweep"]["points"].as_array().unwrap();
-    let rates: Vec<f64> = points
-        .iter()
-        .map(|point| point["rate"].as_f64().unwrap())
-        .collect();
+    let rates: Vec<f64> = points.iter().map(|point| point["rate"].as_f64().unwrap()).collect();
     assert_eq!(rates, [100.0, 200.0, 400.0]);
     for (statistic, _) in statistic::percentiles_in(statistic::Output::Json) {
         assert!(points[0].get(statistic.name).is_some(), "{}", statistic.name);
@@ -65,10 +62,7 @@ async fn a_sweep_probes_every_rate_and_sorts_the_results() {
         assert!((achieved - load.ok_per_second().unwrap()).abs() < 1e-6, "{probe}");
         assert!(!folder.read_manifest().unwrap().unwrap().partial);
     }
-    assert_eq!(
-        std::fs::read(out.path().join("sweep.json")).unwrap(),
-        output.stdout
-    );
+    assert_eq!(std::fs::read(out.path().join("sweep.json")).unwrap(), output.stdout);
     assert!(stub.cluster.executed.load(std::sync::atomic::Ordering::Relaxed) > 100);
     assert!(String::from_utf8_lossy(&output.stderr).contains("sweep: 400/s"));
 }
@@ -115,10 +109,7 @@ async fn the_result_of_a_search_is_one_of_its_probes() {
     let document = document(&output);
     let capacity = &document["search"]["capacity"];
     let probes = document["search"]["probes"].as_array().unwrap();
-    assert!(
-        !probes.is_empty() && probes[0]["purpose"] == "baseline",
-        "{document}"
-    );
+    assert!(!probes.is_empty() && probes[0]["purpose"] == "baseline", "{document}");
     match output.status.code() {
         // A stub easily sustains 200/s and 400/s, unless the machine is busy.
         Some(0) => {
@@ -139,10 +130,9 @@ async fn an_interrupt_keeps_the_completed_probes() {
     let stub = Stub::start(1).await;
     let to = &stub.endpoints()[0];
     let search = "--slo p50<10s --probe-length 500ms --max-probe-length 500ms";
-    for (command, options) in [
-        ("sweep", "--rates 200 --repetitions 1000 --duration 500ms"),
-        ("search", search),
-    ] {
+    for (command, options) in
+        [("sweep", "--rates 200 --repetitions 1000 --duration 500ms"), ("search", search)]
+    {
         let line = format!("{command} --endpoints {to} --warmup 10ms --json {options}");
         let mut child = crate::common::loadgen(&words(&line))
             .stdout(Stdio::piped())
@@ -185,24 +175,9 @@ async fn usage_errors_are_descriptive() {
     let to = ["--endpoints", "127.0.0.1:1"];
     for (command, rest, code, words) in [
         ("search", vec![], 2, vec!["--threshold"]),
-        (
-            "search",
-            vec!["--slo", "p99<20"],
-            2,
-            vec!["no unit", "p99<20", "^^"],
-        ),
-        (
-            "search",
-            vec!["--slo", "p99<20ms", "--precision", "0%"],
-            2,
-            vec!["precision must be above 0"],
-        ),
-        (
-            "search",
-            vec!["--slo", "p99<20ms"],
-            5,
-            vec!["endpoint 127.0.0.1:1 does not answer"],
-        ),
+        ("search", vec!["--slo", "p99<20"], 2, vec!["no unit", "p99<20", "^^"]),
+        ("search", vec!["--slo", "p99<20ms", "--precision", "0%"], 2, vec!["precision must be above 0"]),
+        ("search", vec!["--slo", "p99<20ms"], 5, vec!["endpoint 127.0.0.1:1 does not answer"]),
         (
             "search",
             vec!["--slo", "response{op=delete}:p99<1s"],
@@ -229,18 +204,8 @@ async fn usage_errors_are_descriptive() {
         ),
         ("sweep", vec![], 2, vec!["--rates"]),
         ("sweep", vec!["--rates", "8k..1k:3"], 2, vec!["lower rate first"]),
-        (
-            "sweep",
-            vec!["--rates", "1k", "--repetitions", "0"],
-            2,
-            vec!["1..=1000"],
-        ),
-        (
-            "sweep",
-            vec!["--rates", "1k", "--out", "src"],
-            2,
-            vec!["src is not empty"],
-        ),
+        ("sweep", vec!["--rates", "1k", "--repetitions", "0"], 2, vec!["1..=1000"]),
+        ("sweep", vec!["--rates", "1k", "--out", "src"], 2, vec!["src is not empty"]),
     ] {
         let arguments = [&[command], &to[..], &rest].concat();
         let output = loadgen(&arguments).await;

@@ -29,14 +29,8 @@ async fn an_echo_server_works_and_leaves_no_traces() {
     let traces = Traces::of(&cluster);
     assert_eq!(cluster.nodes().len(), 1);
     let client = client(&cluster);
-    assert_eq!(
-        execute(&client, put("k", "v")).await,
-        Answer::Written { index: 0 }
-    );
-    let nothing = Answer::Read {
-        value: None,
-        index: 0,
-    };
+    assert_eq!(execute(&client, put("k", "v")).await, Answer::Written { index: 0 });
+    let nothing = Answer::Read { value: None, index: 0 };
     assert_eq!(execute(&client, get("k")).await, nothing);
     cluster.stop().await.unwrap();
     traces.assert_none();
@@ -169,10 +163,7 @@ async fn a_node_that_cannot_start_is_reported_with_its_log() {
     let folder = tempfile::tempdir().unwrap();
     let options = nodes_of(folder.path(), "echo 'no such luck' >&2; exit 7");
     let error = start("raft://", &options).await.unwrap_err().to_string();
-    assert!(
-        error.contains("exit code 7") && error.contains("no such luck"),
-        "{error}"
-    );
+    assert!(error.contains("exit code 7") && error.contains("no such luck"), "{error}");
 }
 
 #[tokio::test]
@@ -191,11 +182,7 @@ fn nodes_of(folder: &Path, script: &str) -> LocalOptions {
     let program = folder.join("program");
     std::fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
     std::fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
-    LocalOptions {
-        executable: Some(program),
-        dir: Some(folder.join("cluster")),
-        ..LocalOptions::default()
-    }
+    LocalOptions { executable: Some(program), dir: Some(folder.join("cluster")), ..LocalOptions::default() }
 }
 
 #[tokio::test]
@@ -209,12 +196,7 @@ async fn node_arguments_are_passed_to_the_nodes() {
     assert_eq!(cluster.description().flags.last().unwrap(), "--lease-reads");
     cluster.stop().await.unwrap();
     let error = start("raft://", &with("--no-such-setting")).await.unwrap_err();
-    assert!(
-        error
-            .to_string()
-            .contains("unexpected argument '--no-such-setting'"),
-        "{error}"
-    );
+    assert!(error.to_string().contains("unexpected argument '--no-such-setting'"), "{error}");
 }
 
 /// By the exit code, a local cluster knows that other ports may help, and `chaos` tells such errors from crashes.
@@ -227,17 +209,10 @@ fn errors_of_a_port_in_use_are_recognisable() {
     let node = ["node", "--node-id", "n1", "--port", &port, "--data-dir", &data];
     let node = [&node[..], &["--single-node"]].concat();
     let echo = vec!["node-echo", "--port", &port];
-    for (arguments, words) in [
-        (node, "is in use; stop that process"),
-        (echo, "address already in use"),
-    ] {
+    for (arguments, words) in [(node, "is in use; stop that process"), (echo, "address already in use")] {
         // Keep standard input open, because the node exits with it.
         let (input, _held) = std::io::pipe().unwrap();
-        let output = Command::new(EXECUTABLE)
-            .args(&arguments)
-            .stdin(input)
-            .output()
-            .unwrap();
+        let output = Command::new(EXECUTABLE).args(&arguments).stdin(input).output().unwrap();
         let message = String::from_utf8_lossy(&output.stderr).to_lowercase();
         assert!(message.contains(words), "{arguments:?}: {message}");
         assert_eq!(output.status.code(), Some(5), "{arguments:?}: {message}");
@@ -276,10 +251,9 @@ fn own_nodes_exit_with_their_standard_input() {
     let data = tempfile::tempdir().unwrap();
     let data = data.path().display().to_string();
     let node = ["node", "--node-id", "n1", "--port", "0", "--data-dir", &data];
-    for arguments in [
-        &[&node[..], &["--single-node", "--exit-with-stdin"]].concat(),
-        &vec!["node-echo", "--port", "0"],
-    ] {
+    for arguments in
+        [&[&node[..], &["--single-node", "--exit-with-stdin"]].concat(), &vec!["node-echo", "--port", "0"]]
+    {
         let (mut child, _) = listening(arguments);
         drop(child.0.stdin.take());
         child.0.wait().unwrap();
@@ -354,15 +328,7 @@ fn tls_nodes_work_with_tls_and_are_recognised_without() {
     issue("other");
     let (data, cert, key) = (file("data"), file("cert"), file("cert-key"));
     let node = ["node", "--node-id", "n1", "--port", "0", "--single-node"];
-    let tls = [
-        "--tls-cert",
-        &cert,
-        "--tls-key",
-        &key,
-        "--tls-ca",
-        &cert,
-        "--tls-client-auth",
-    ];
+    let tls = ["--tls-cert", &cert, "--tls-key", &key, "--tls-ca", &cert, "--tls-client-auth"];
     let (_node, address) = listening(&[&node[..], &["--data-dir", &data], &tls].concat());
     let run = |name: &str, security: &[&str]| {
         let output = Command::new(EXECUTABLE)
@@ -385,17 +351,9 @@ fn tls_nodes_work_with_tls_and_are_recognised_without() {
     let other = file("other");
     for (name, security, expected) in [
         ("without", &[][..], format!("{address} requires TLS")),
-        (
-            "stranger",
-            &["--tls-ca", &other],
-            "invalid peer certificate".to_owned(),
-        ),
+        ("stranger", &["--tls-ca", &other], "invalid peer certificate".to_owned()),
         ("stranger", &["--tls-ca", &other], "check --tls-ca".to_owned()),
-        (
-            "anonymous",
-            &["--tls-ca", &cert],
-            "requires a client certificate".to_owned(),
-        ),
+        ("anonymous", &["--tls-ca", &cert], "requires a client certificate".to_owned()),
     ] {
         let (code, message) = run(name, security);
         assert!(message.contains(&expected), "{message}");
@@ -418,10 +376,7 @@ fn a_node_without_tls_is_recognised_by_a_client_with_tls() {
         .output()
         .unwrap();
     let message = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        message.contains(&format!("{address} does not speak TLS")),
-        "{message}"
-    );
+    assert!(message.contains(&format!("{address} does not speak TLS")), "{message}");
     assert_eq!(output.status.code(), Some(5), "{message}");
 }
 
@@ -448,9 +403,7 @@ fn other_stores_are_killed_with_their_parent() {
         let _ = gone.send(more);
     });
     shell.0.kill().unwrap();
-    let more = noticed
-        .recv_timeout(TEST_TIMEOUT)
-        .expect("the program must end with its parent");
+    let more = noticed.recv_timeout(TEST_TIMEOUT).expect("the program must end with its parent");
     assert_eq!(more, "");
     reader.join().unwrap();
 }
@@ -462,10 +415,7 @@ fn a_program_is_not_started_without_its_parent() {
         .output()
         .unwrap();
     let message = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        message.contains("process 1 is not the parent of this one"),
-        "{message}"
-    );
+    assert!(message.contains("process 1 is not the parent of this one"), "{message}");
     assert!(output.stdout.is_empty());
     assert_eq!(output.status.code(), Some(5));
 }

@@ -19,25 +19,15 @@ fn client(url: &str, options: ClientOptions) -> Client {
 
 /// Options that report the first error.
 fn no_retries() -> ClientOptions {
-    ClientOptions {
-        retries: Some(0),
-        timeout: TEST_TIMEOUT,
-        ..ClientOptions::default()
-    }
+    ClientOptions { retries: Some(0), timeout: TEST_TIMEOUT, ..ClientOptions::default() }
 }
 
 /// Options with this credential.
 fn login(credential: &str) -> ClientOptions {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, credential).unwrap();
-    let files = SecurityFiles {
-        token: Some(file.path().to_owned()),
-        ..SecurityFiles::default()
-    };
-    ClientOptions {
-        security: Security::try_from(files).unwrap(),
-        ..no_retries()
-    }
+    let files = SecurityFiles { token: Some(file.path().to_owned()), ..SecurityFiles::default() };
+    ClientOptions { security: Security::try_from(files).unwrap(), ..no_retries() }
 }
 
 async fn outcome(client: &Client, call: Call) -> Outcome {
@@ -67,23 +57,10 @@ async fn check_operations(client: &Client) {
 
 /// Checks that keys and values may contain anything.
 async fn check_contents(client: &Client) {
-    for text in [
-        "'",
-        "\\' OR 1=1; -- ",
-        "\"`%_?$1\n\r\t",
-        "a\0b",
-        "é€𝄞",
-        " ",
-        "K ",
-        "k ",
-    ] {
+    for text in ["'", "\\' OR 1=1; -- ", "\"`%_?$1\n\r\t", "a\0b", "é€𝄞", " ", "K ", "k "] {
         execute(client, put(text, text)).await;
         execute(client, cas(text, Some(text), &text.repeat(2))).await;
-        assert_eq!(
-            execute(client, get(text)).await,
-            read(Some(&text.repeat(2))),
-            "{text:?}"
-        );
+        assert_eq!(execute(client, get(text)).await, read(Some(&text.repeat(2))), "{text:?}");
     }
     let long = "0123456789abcdef".repeat(1 << 16);
     execute(client, put("long", &long)).await;
@@ -104,10 +81,7 @@ async fn check_concurrent_swaps(client: &Client) {
                 match execute(&client, swap).await {
                     Answer::Mismatch { current, .. } => {
                         let current: u64 = current.unwrap().parse().unwrap();
-                        assert_ne!(
-                            current, known,
-                            "a swap failed although it found the expected value"
-                        );
+                        assert_ne!(current, known, "a swap failed although it found the expected value");
                         known = current;
                     }
                     _ => (known, done) = (known + 1, done + 1),
@@ -142,16 +116,10 @@ async fn postgres_executes_every_operation() {
     }
     for credential in ["scram:two", "hashed:one"] {
         let (_, refusal) = failure(&client(&url, login(credential)), get("k")).await;
-        assert!(
-            refusal.contains("FATAL 28P01: password authentication failed"),
-            "{refusal}"
-        );
+        assert!(refusal.contains("FATAL 28P01: password authentication failed"), "{refusal}");
     }
     let (_, refusal) = failure(&client(&of_scram, no_retries()), get("k")).await;
-    assert!(
-        refusal.contains("wants a password for the user `scram`"),
-        "{refusal}"
-    );
+    assert!(refusal.contains("wants a password for the user `scram`"), "{refusal}");
 }
 
 #[tokio::test]
@@ -175,37 +143,22 @@ async fn writes_and_reads_that_postgres_does_not_guarantee_are_told_apart() {
             panic!("{written:?}");
         };
         assert_eq!(failure_of_write.kind, OutcomeKind::Unsure);
-        assert!(
-            failure_of_write.detail.contains("might not have been replicated"),
-            "{failure_of_write}"
-        );
+        assert!(failure_of_write.detail.contains("might not have been replicated"), "{failure_of_write}");
     }
     drop(server);
 
     fs::write(data.path().join("standby.signal"), "").unwrap();
     let _server = data.start_postgres(&[]);
-    let local = ClientOptions {
-        reads: Reads::Serializable,
-        ..ClientOptions::default()
-    };
+    let local = ClientOptions { reads: Reads::Serializable, ..ClientOptions::default() };
     let local = client(&url, local);
     assert_eq!(execute(&local, get("k")).await, read(Some("new")));
-    for call in [
-        get("k"),
-        put("k", "newer"),
-        cas("k", Some("x"), "y"),
-        cas("k", None, "y"),
-        delete("k"),
-    ] {
+    for call in [get("k"), put("k", "newer"), cas("k", Some("x"), "y"), cas("k", None, "y"), delete("k")] {
         let (kind, refusal) = failure(&strict, call).await;
         assert_eq!(kind, OutcomeKind::NotLeader, "{refusal}");
         assert!(refusal.contains("ERROR 25006"), "{refusal}");
     }
     let presence = local.presence_of_all(TEST_TIMEOUT).await.remove(0).unwrap();
-    assert!(
-        presence.leader.is_empty() && presence.node.starts_with("127.0.0.1:"),
-        "{presence:?}"
-    );
+    assert!(presence.leader.is_empty() && presence.node.starts_with("127.0.0.1:"), "{presence:?}");
 }
 
 /// Cancels the first commit that waits for a standby, once there is one.
@@ -236,23 +189,14 @@ async fn galera_executes_every_operation() {
     assert_eq!((&*presence.node, &*presence.leader), ("n1", ""));
     assert!(presence.software.starts_with("MariaDB 1"), "{presence:?}");
 
-    let local = ClientOptions {
-        reads: Reads::Serializable,
-        ..ClientOptions::default()
-    };
+    let local = ClientOptions { reads: Reads::Serializable, ..ClientOptions::default() };
     let waits = format!("{url}?database=my`db&wsrep_sync_wait=7");
     execute(&client(&waits, login("me:secret")), put("k", "elsewhere")).await;
-    assert_eq!(
-        execute(&client(&waits, local), get("k")).await,
-        read(Some("elsewhere"))
-    );
+    assert_eq!(execute(&client(&waits, local), get("k")).await, read(Some("elsewhere")));
     assert_eq!(execute(&any, get("k")).await, read(Some("three")));
 
     let (_, refusal) = failure(&client(&url, login("me:wrong")), get("k")).await;
-    assert!(
-        refusal.contains("ERROR 1045: Access denied for user 'me'"),
-        "{refusal}"
-    );
+    assert!(refusal.contains("ERROR 1045: Access denied for user 'me'"), "{refusal}");
     let long = "k".repeat(4000);
     let (kind, refusal) = failure(&any, put(&long, "v")).await;
     assert_eq!(kind, OutcomeKind::Rejected, "{refusal}");

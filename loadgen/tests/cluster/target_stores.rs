@@ -18,10 +18,7 @@ async fn a_cluster_of_the_reference_store_works_and_leaves_no_traces() {
     let message = cluster.description().to_string();
     let store = concat!("whitewater ", env!("CARGO_PKG_VERSION"), ",");
     assert!(message.starts_with(store), "{message}");
-    assert!(
-        message.contains("3 nodes") && message.contains("synced"),
-        "{message}"
-    );
+    assert!(message.contains("3 nodes") && message.contains("synced"), "{message}");
     check_store(&cluster).await;
     cluster.check().await.unwrap();
     cluster.stop().await.unwrap();
@@ -30,10 +27,7 @@ async fn a_cluster_of_the_reference_store_works_and_leaves_no_traces() {
 
 #[tokio::test]
 async fn a_cluster_of_a_store_file_works_and_leaves_no_traces() {
-    let file = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../chaos/tests/cluster/own_store/tiny.yaml"
-    );
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../chaos/tests/cluster/own_store/tiny.yaml");
     let cluster = start(&format!("{file}?election=0.5"), &options()).await.unwrap();
     let (traces, about) = (Traces::of(&cluster), cluster.description());
     assert_eq!(about.software, "tiny 1.2.3");
@@ -106,10 +100,7 @@ async fn a_cluster_of_nats_works_and_leaves_no_traces() {
     assert!(about.software.starts_with("NATS 2."), "{about:?}");
     check_store(&cluster).await;
     // Any replica answers a serializable read, perhaps with an older state.
-    let options = ClientOptions {
-        reads: loadgen::Reads::Serializable,
-        ..ClientOptions::default()
-    };
+    let options = ClientOptions { reads: loadgen::Reads::Serializable, ..ClientOptions::default() };
     let any = Client::of(cluster.target().clone(), &cluster.endpoints(), options).unwrap();
     let Answer::Read { value: None, .. } = execute(&any, get("never written")).await else {
         panic!("the key is absent");
@@ -122,24 +113,15 @@ async fn a_cluster_of_nats_works_and_leaves_no_traces() {
 #[tokio::test]
 #[ignore = "needs PostgreSQL and Patroni (Debian: postgresql patroni etcd-server python3-etcd)"]
 async fn a_cluster_of_postgres_works_and_leaves_no_traces() {
-    let cluster = start("postgres://?synchronous_mode=true", &options())
-        .await
-        .unwrap();
+    let cluster = start("postgres://?synchronous_mode=true", &options()).await.unwrap();
     let traces = Traces::of(&cluster);
     let about = cluster.description();
     assert!(about.software.starts_with("PostgreSQL "), "{about:?}");
     assert!(about.durability.contains("on a standby"), "{about:?}");
     let client = client(&cluster);
-    let nodes = client
-        .presence_of_all(TEST_TIMEOUT)
-        .await
-        .into_iter()
-        .map(Result::unwrap);
+    let nodes = client.presence_of_all(TEST_TIMEOUT).await.into_iter().map(Result::unwrap);
     let leads: Vec<bool> = nodes.map(|status| status.node == status.leader).collect();
-    assert_eq!(
-        (leads.len(), leads.iter().filter(|leads| **leads).count()),
-        (3, 1)
-    );
+    assert_eq!((leads.len(), leads.iter().filter(|leads| **leads).count()), (3, 1));
     check_answers(&client).await;
     let endpoints = cluster.endpoints();
     cluster.check().await.unwrap();
@@ -154,16 +136,11 @@ async fn a_cluster_of_postgres_works_and_leaves_no_traces() {
 #[tokio::test]
 #[ignore = "needs MariaDB and Galera (Debian: mariadb-server galera-4 rsync)"]
 async fn a_cluster_of_galera_works_and_leaves_no_traces() {
-    let cluster = start("galera://?innodb_flush_log_at_trx_commit=2", &options())
-        .await
-        .unwrap();
+    let cluster = start("galera://?innodb_flush_log_at_trx_commit=2", &options()).await.unwrap();
     let traces = Traces::of(&cluster);
     let about = cluster.description();
     assert!(about.software.starts_with("MariaDB "), "{about:?}");
-    assert!(
-        about.durability.contains("innodb_flush_log_at_trx_commit"),
-        "{about:?}"
-    );
+    assert!(about.durability.contains("innodb_flush_log_at_trx_commit"), "{about:?}");
     let client = client(&cluster);
     check_answers(&client).await;
     // The nodes form one cluster: a write to one node is visible at all of them.
@@ -215,18 +192,9 @@ async fn a_cluster_of_zookeeper_works_and_leaves_no_traces() {
         let answer = execute(&client, call.clone()).await;
         let index = answer.index();
         let expected = match kind {
-            "absent" => Answer::Deleted {
-                index,
-                existed: false,
-            },
-            "read" => Answer::Read {
-                value: found(value),
-                index,
-            },
-            "mismatch" => Answer::Mismatch {
-                current: found(value),
-                index,
-            },
+            "absent" => Answer::Deleted { index, existed: false },
+            "read" => Answer::Read { value: found(value), index },
+            "mismatch" => Answer::Mismatch { current: found(value), index },
             _ if matches!(call, Call::Put { .. }) => Answer::Written { index },
             _ if matches!(call, Call::Delete { .. }) => Answer::Deleted { index, existed: true },
             _ => Answer::Swapped { index },

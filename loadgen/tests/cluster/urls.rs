@@ -39,10 +39,7 @@ async fn every_store_works_with_the_url_of_its_own_tools() {
         let output = loadgen(&load).arg(&url).current_dir(&folder).output();
         let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-        assert!(
-            output.status.success() && !printed.contains(PASSWORD),
-            "{url}: {printed}"
-        );
+        assert!(output.status.success() && !printed.contains(PASSWORD), "{url}: {printed}");
         assert!(assert_no_file_has_the_password(folder.path()) > 2);
         let found = format!("{:?}", execute(&client(&cluster), get("app:k0")).await);
         assert_eq!(found.contains(":app:k0:"), !is_apart, "{store}: {found}");

@@ -118,11 +118,7 @@ impl Stub {
             refused: AtomicU64::new(0),
             arrived: AtomicU64::new(0),
         });
-        let mut stub = Stub {
-            cluster,
-            nodes: Vec::new(),
-            servers: Vec::new(),
-        };
+        let mut stub = Stub { cluster, nodes: Vec::new(), servers: Vec::new() };
         for number in 0..count {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let node = Arc::new(Node {
@@ -135,13 +131,8 @@ impl Stub {
             let server = tonic::transport::Server::builder()
                 .add_service(service)
                 .serve_with_incoming(TcpListenerStream::new(listener));
-            stub.servers
-                .push(tokio::spawn(async move { server.await.unwrap() }));
-            stub.cluster
-                .addresses
-                .lock()
-                .unwrap()
-                .push(node.address.to_string());
+            stub.servers.push(tokio::spawn(async move { server.await.unwrap() }));
+            stub.cluster.addresses.lock().unwrap().push(node.address.to_string());
             stub.nodes.push(node);
         }
         stub
@@ -168,13 +159,7 @@ impl Stub {
     }
 
     pub fn value(&self, key: &str) -> Option<String> {
-        self.cluster
-            .map
-            .lock()
-            .unwrap()
-            .values
-            .get(key)
-            .and_then(|(value, _)| value.clone())
+        self.cluster.map.lock().unwrap().values.get(key).and_then(|(value, _)| value.clone())
     }
 
     /// The keys that have a value.
@@ -193,10 +178,7 @@ impl Stub {
 
 impl Node {
     fn header(&self) -> Option<ResponseHeader> {
-        Some(ResponseHeader {
-            node_id: format!("n{}", self.number),
-            term: 7,
-        })
+        Some(ResponseHeader { node_id: format!("n{}", self.number), term: 7 })
     }
 
     /// Accepts an operation, or rejects it before its execution.
@@ -211,13 +193,9 @@ impl Node {
             }
             let mut status = rejection(Code::FailedPrecondition, metadata::NOT_EXECUTED, "not the leader");
             let hint = format!("n{leader}");
-            status
-                .metadata_mut()
-                .insert(metadata::LEADER_ID, hint.parse().unwrap());
+            status.metadata_mut().insert(metadata::LEADER_ID, hint.parse().unwrap());
             let addresses = self.cluster.addresses.lock().unwrap();
-            status
-                .metadata_mut()
-                .insert(metadata::LEADER_ADDRESS, addresses[leader].parse().unwrap());
+            status.metadata_mut().insert(metadata::LEADER_ADDRESS, addresses[leader].parse().unwrap());
             return Err(status);
         }
         let mut frozen = self.cluster.frozen.subscribe();
@@ -225,24 +203,12 @@ impl Node {
         let mut fault = self.cluster.fault.lock().unwrap();
         match *fault {
             Fault::OverloadedFor(left) => {
-                *fault = if left > 1 {
-                    Fault::OverloadedFor(left - 1)
-                } else {
-                    Fault::Fine
-                };
-                Err(rejection(
-                    Code::ResourceExhausted,
-                    metadata::NOT_EXECUTED,
-                    "overloaded",
-                ))
+                *fault = if left > 1 { Fault::OverloadedFor(left - 1) } else { Fault::Fine };
+                Err(rejection(Code::ResourceExhausted, metadata::NOT_EXECUTED, "overloaded"))
             }
             Fault::RefusesAfter(0, code) => {
                 let volume = self.cluster.refused.fetch_add(1, Ordering::SeqCst);
-                Err(rejection(
-                    code,
-                    metadata::NOT_EXECUTED,
-                    &format!("volume {volume} is read-only"),
-                ))
+                Err(rejection(code, metadata::NOT_EXECUTED, &format!("volume {volume} is read-only")))
             }
             Fault::RefusesAfter(left, code) => {
                 *fault = Fault::RefusesAfter(left - 1, code);
@@ -262,11 +228,7 @@ impl Node {
             _ => false,
         };
         if outcome_unknown {
-            Err(rejection(
-                Code::Unavailable,
-                metadata::UNKNOWN,
-                "leadership was lost",
-            ))
+            Err(rejection(Code::Unavailable, metadata::UNKNOWN, "leadership was lost"))
         } else {
             Ok(Response::new(answer))
         }
@@ -293,9 +255,7 @@ pub fn unnamed_leader(leader: usize, address: &str) -> String {
 
 fn rejection(code: Code, outcome: &str, message: &str) -> Status {
     let mut status = Status::new(code, message);
-    status
-        .metadata_mut()
-        .insert(metadata::OUTCOME, outcome.parse().unwrap());
+    status.metadata_mut().insert(metadata::OUTCOME, outcome.parse().unwrap());
     status
 }
 
@@ -343,10 +303,7 @@ impl KeyValueService for Node {
         self.admit().await?;
         let PutRequest { key, value, .. } = request.into_inner();
         let index = self.write(key, Some(value));
-        self.answer(PutResponse {
-            header: self.header(),
-            index,
-        })
+        self.answer(PutResponse { header: self.header(), index })
     }
 
     async fn get(&self, request: Request<GetRequest>) -> Result<Response<GetResponse>, Status> {
@@ -360,21 +317,12 @@ impl KeyValueService for Node {
         let (mut value, index) = self.read(&key);
         if *self.cluster.fault.lock().unwrap() == Fault::WrongKey {
             let map = self.cluster.map.lock().unwrap();
-            let other = map
-                .values
-                .iter()
-                .find(|(other, (value, _))| **other != key && value.is_some());
+            let other = map.values.iter().find(|(other, (value, _))| **other != key && value.is_some());
             value = other.and_then(|(_, (value, _))| value.clone());
         }
         let found = value.is_some();
         let value = value.unwrap_or_default();
-        self.answer(GetResponse {
-            header: self.header(),
-            found,
-            value,
-            index,
-            ..Default::default()
-        })
+        self.answer(GetResponse { header: self.header(), found, value, index, ..Default::default() })
     }
 
     async fn delete(&self, request: Request<DeleteRequest>) -> Result<Response<DeleteResponse>, Status> {
@@ -382,11 +330,7 @@ impl KeyValueService for Node {
         let DeleteRequest { key, .. } = request.into_inner();
         let existed = self.read(&key).0.is_some();
         let index = self.write(key, None);
-        self.answer(DeleteResponse {
-            header: self.header(),
-            index,
-            existed,
-        })
+        self.answer(DeleteResponse { header: self.header(), index, existed })
     }
 
     async fn compare_and_swap(
@@ -394,23 +338,12 @@ impl KeyValueService for Node {
         request: Request<CompareAndSwapRequest>,
     ) -> Result<Response<CompareAndSwapResponse>, Status> {
         self.admit().await?;
-        let CompareAndSwapRequest {
-            key, expected, value, ..
-        } = request.into_inner();
+        let CompareAndSwapRequest { key, expected, value, .. } = request.into_inner();
         let (current, index) = self.read(&key);
         let swapped = current == expected;
-        let index = if swapped {
-            self.write(key, Some(value))
-        } else {
-            index
-        };
+        let index = if swapped { self.write(key, Some(value)) } else { index };
         let current = if swapped { None } else { current };
-        self.answer(CompareAndSwapResponse {
-            header: self.header(),
-            swapped,
-            index,
-            current,
-        })
+        self.answer(CompareAndSwapResponse { header: self.header(), swapped, index, current })
     }
 
     async fn get_cluster_status(
@@ -418,11 +351,7 @@ impl KeyValueService for Node {
         _: Request<GetClusterStatusRequest>,
     ) -> Result<Response<GetClusterStatusResponse>, Status> {
         let leader = *self.cluster.leader.lock().unwrap();
-        let role = if leader == self.number {
-            Role::Leader
-        } else {
-            Role::Follower
-        };
+        let role = if leader == self.number { Role::Leader } else { Role::Follower };
         Ok(Response::new(GetClusterStatusResponse {
             header: self.header(),
             role: role.into(),
@@ -528,10 +457,7 @@ pub fn check_history(events: &[Event]) -> BTreeMap<&'static str, u64> {
     for event in events {
         assert!(event.time >= last, "time goes backwards at {event:?}");
         last = event.time;
-        assert!(
-            !retired.contains(&event.process),
-            "a retired process is active: {event:?}"
-        );
+        assert!(!retired.contains(&event.process), "a retired process is active: {event:?}");
         if event.kind == EventKind::Invoke {
             assert!(
                 open.insert(event.process, event).is_none(),
@@ -546,9 +472,8 @@ pub fn check_history(events: &[Event]) -> BTreeMap<&'static str, u64> {
             }
             continue;
         }
-        let invocation = open
-            .remove(&event.process)
-            .unwrap_or_else(|| panic!("completion without invocation: {event:?}"));
+        let invocation =
+            open.remove(&event.process).unwrap_or_else(|| panic!("completion without invocation: {event:?}"));
         assert_eq!((invocation.f, &invocation.key), (event.f, &event.key));
         if event.f != Function::Read && event.error.as_deref() != Some("mismatch") {
             assert_eq!(invocation.value, event.value);

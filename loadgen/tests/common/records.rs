@@ -44,39 +44,22 @@ fn percentiles(unit: u64) -> Percentiles {
 }
 
 fn counts(ok: u64, unknown: u64) -> Counts {
-    Counts {
-        ok,
-        failed: 0,
-        unknown,
-        unsent: 1,
-    }
+    Counts { ok, failed: 0, unknown, unsent: 1 }
 }
 
 fn operation(unit: u64, unknown: u64) -> OperationLoad {
     let timed_out = OutcomeLoad {
         count: unknown,
-        latency: Percentiles {
-            count: unknown,
-            max: Some(2_000_000_000),
-            ..Percentiles::default()
-        },
+        latency: Percentiles { count: unknown, max: Some(2_000_000_000), ..Percentiles::default() },
     };
-    let ok = OutcomeLoad {
-        count: 100,
-        latency: percentiles(unit),
-    };
+    let ok = OutcomeLoad { count: 100, latency: percentiles(unit) };
     OperationLoad {
         counts: counts(100, unknown),
         ok_in_time: Some(100),
         response: Some(percentiles(unit)),
         service: Some(percentiles(unit / 2)),
         attempt: Some(percentiles(unit / 2)),
-        scheduled: Some(Percentiles {
-            max: None,
-            mean: None,
-            confidence: None,
-            ..percentiles(unit)
-        }),
+        scheduled: Some(Percentiles { max: None, mean: None, confidence: None, ..percentiles(unit) }),
         errors: BTreeMap::from([("no answer within 2 s, \"really\"".to_owned(), unknown)]),
         outcomes: BTreeMap::from([(OutcomeKind::Ok, ok), (OutcomeKind::TimeoutClient, timed_out)]),
         parts: BTreeMap::new(),
@@ -96,12 +79,7 @@ pub fn load() -> Load {
         kind: LoopKind::Poisson,
         rate: Some(100.0),
         planned: 206,
-        counts: Counts {
-            ok: 200,
-            failed: 0,
-            unknown: 4,
-            unsent: 2,
-        },
+        counts: Counts { ok: 200, failed: 0, unknown: 4, unsent: 2 },
         ok_in_time: Some(199),
         operations: BTreeMap::from([
             (Operation::Get, operation(1_000_000, 1)),
@@ -112,11 +90,7 @@ pub fn load() -> Load {
             errors: BTreeMap::new(),
             ..operation(1_500_000, 4)
         }),
-        lag: Some(Lag {
-            total: percentiles(1000),
-            pacer: percentiles(600),
-            queue: percentiles(400),
-        }),
+        lag: Some(Lag { total: percentiles(1000), pacer: percentiles(600), queue: percentiles(400) }),
         intervals: vec![interval(0, 1), interval(1, 3)],
         verdict: LoadVerdict::Noisy("two halves differ".into()),
         thresholds: Vec::new(),
@@ -141,11 +115,7 @@ pub fn load() -> Load {
             first: 3_000_000,
             last: 2_000_000_000,
         }],
-        phases: vec![LoadPhase {
-            name: "steady".into(),
-            start: 0,
-            end: 2_000_000_000,
-        }],
+        phases: vec![LoadPhase { name: "steady".into(), start: 0, end: 2_000_000_000 }],
         client_cpu: Some(240_000_000),
         longest_write_gap: Some((72_090_425, 625_000_000)),
         write_gap_at_most: None,
@@ -167,14 +137,8 @@ pub fn manifest(name: &str) -> Manifest {
         tool_version: "0.1.0".into(),
         commit: Some("3f1c2a9".into()),
         binary_sha256: None,
-        machine: Machine {
-            cores: Some(2),
-            ..Machine::default()
-        },
-        nodes: vec![NodeInfo {
-            id: "n1".into(),
-            endpoint: "127.0.0.1:50051".into(),
-        }],
+        machine: Machine { cores: Some(2), ..Machine::default() },
+        nodes: vec![NodeInfo { id: "n1".into(), endpoint: "127.0.0.1:50051".into() }],
         configuration: json!({"target": "whitewater"}),
         partial: false,
         ending: None,
@@ -188,10 +152,7 @@ pub fn latency_log() -> Vec<u8> {
     for second in 0..2 {
         let (from, length) = (second * 1_000_000_000, 1_000_000_000);
         log.interval(None, from, length, &values(1_000_000)).unwrap();
-        for (tag, unit) in [
-            ("get.ok.response", 1_000_000),
-            ("put.timeout_client.response", 20_000_000),
-        ] {
+        for (tag, unit) in [("get.ok.response", 1_000_000), ("put.timeout_client.response", 20_000_000)] {
             log.interval(Some(tag), from, length, &values(unit)).unwrap();
         }
     }

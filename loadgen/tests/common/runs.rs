@@ -13,13 +13,8 @@ use loadgen::{
 pub const MS: u64 = 1_000_000;
 
 pub fn everything() -> Mix {
-    Mix::new([
-        (Function::Write, 40),
-        (Function::Read, 40),
-        (Function::Cas, 15),
-        (Function::Delete, 5),
-    ])
-    .unwrap()
+    Mix::new([(Function::Write, 40), (Function::Read, 40), (Function::Cas, 15), (Function::Delete, 5)])
+        .unwrap()
 }
 
 pub fn config(arrivals: Arrivals, duration_ms: u64) -> LoadConfig {
@@ -40,21 +35,15 @@ pub fn config(arrivals: Arrivals, duration_ms: u64) -> LoadConfig {
 }
 
 pub fn constant(rate: u64) -> Arrivals {
-    Arrivals::Constant {
-        rate: Rate::per_second(rate),
-    }
+    Arrivals::Constant { rate: Rate::per_second(rate) }
 }
 
 pub fn poisson(rate: u64) -> Arrivals {
-    Arrivals::Poisson {
-        rate: Rate::per_second(rate),
-    }
+    Arrivals::Poisson { rate: Rate::per_second(rate) }
 }
 
 pub async fn run(stub: &Stub, config: LoadConfig) -> RunData {
-    run_with(stub, config, Outputs::in_memory(), |_| {})
-        .await
-        .unwrap()
+    run_with(stub, config, Outputs::in_memory(), |_| {}).await.unwrap()
 }
 
 /// Runs a load to its end.
@@ -87,11 +76,7 @@ pub fn check_totals(outcome: &RunData) {
     let load = &outcome.load;
     let counts = load.counts;
     assert_eq!(load.planned, counts.total(), "{counts:?}");
-    let by_operation: u64 = load
-        .operations
-        .values()
-        .map(|operation| operation.counts.total())
-        .sum();
+    let by_operation: u64 = load.operations.values().map(|operation| operation.counts.total()).sum();
     assert_eq!(load.planned, by_operation);
     let (planned, ended) = load.intervals.iter().fold((0, 0), |(planned, ended), interval| {
         (planned + interval.planned, ended + interval.counts.total())

@@ -38,10 +38,7 @@ fn parse<C: Parser>() -> Result<C, clap::Error> {
         .try_get_matches_from_mut(std::env::args_os())
         .map_err(|error| without_secrets(error, &mut command))?;
     if let Some(problem) = misread_path(&command, &matches) {
-        return Err(clap::Error::raw(
-            clap::error::ErrorKind::InvalidValue,
-            problem + "\n",
-        ));
+        return Err(clap::Error::raw(clap::error::ErrorKind::InvalidValue, problem + "\n"));
     }
     C::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
 }
@@ -54,13 +51,9 @@ fn without_secrets(error: clap::Error, command: &mut Command) -> clap::Error {
             .any(|(_, value)| matches!(value, ContextValue::String(piece) if argument.contains(piece)))
     };
     let given = Vec::from_iter(std::env::args_os().map(|argument| argument.to_string_lossy().into_owned()));
-    let masked = given.iter().map(|argument| {
-        if is_quoted(argument) {
-            mask_argument(argument)
-        } else {
-            argument.clone()
-        }
-    });
+    let masked = given
+        .iter()
+        .map(|argument| if is_quoted(argument) { mask_argument(argument) } else { argument.clone() });
     let masked: Vec<String> = masked.collect();
     if masked == given {
         return error;
@@ -93,9 +86,7 @@ fn misread_path(command: &Command, matches: &ArgMatches) -> Option<String> {
         if !is_directory && !names.iter().any(|name| name.as_str() == "FILE") {
             continue;
         }
-        let name = argument
-            .get_long()
-            .map_or_else(|| names[0].to_string(), |long| format!("--{long}"));
+        let name = argument.get_long().map_or_else(|| names[0].to_string(), |long| format!("--{long}"));
         let values = matches.try_get_raw(argument.get_id().as_str()).ok().flatten();
         for path in values.into_iter().flatten().map(Path::new) {
             if is_directory && path == Path::new("-") {
@@ -113,8 +104,6 @@ fn misread_path(command: &Command, matches: &ArgMatches) -> Option<String> {
     }
     let (name, matches) = matches.subcommand()?;
     // Hidden commands are called by our own programs.
-    let command = command
-        .find_subcommand(name)
-        .filter(|command| !command.is_hide_set())?;
+    let command = command.find_subcommand(name).filter(|command| !command.is_hide_set())?;
     misread_path(command, matches)
 }

@@ -36,11 +36,7 @@ const LINE_BYTES_MAX: u64 = 256 << 20;
 
 /// Fails if a document with this path may not have so many bytes.
 pub fn check_size(path: &Path, bytes: u64) -> io::Result<()> {
-    let bytes_max = if grows(path) {
-        GROWING_BYTES_MAX
-    } else {
-        FILE_BYTES_MAX
-    };
+    let bytes_max = if grows(path) { GROWING_BYTES_MAX } else { FILE_BYTES_MAX };
     if bytes > bytes_max {
         return Err(too_large("it", bytes_max));
     }
@@ -56,18 +52,11 @@ pub fn read_document(path: &Path) -> io::Result<Vec<u8>> {
     // Check the type first: opening a pipe would wait for its writer.
     let metadata = fs::metadata(path)?;
     if !metadata.is_file() {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidInput,
-            "it is not a regular file",
-        ));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file"));
     }
     check_size(path, metadata.len())?;
     let text = fs::read(path)?;
-    let more = if grows(path) {
-        text.len() / VALUE_BYTES_MIN
-    } else {
-        0
-    };
+    let more = if grows(path) { text.len() / VALUE_BYTES_MIN } else { 0 };
     check_values("it", &text, VALUES_MAX + more)?;
     Ok(text)
 }
@@ -81,11 +70,7 @@ pub fn read_record(input: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<u
 
 /// Counts the values of a JSON text without parsing it: each follows a comma or an opening bracket. Those in strings count too.
 fn check_values(what: &str, text: &[u8], values_max: usize) -> io::Result<()> {
-    let values = || {
-        text.iter()
-            .filter(|byte| matches!(byte, b',' | b'[' | b'{'))
-            .count()
-    };
+    let values = || text.iter().filter(|byte| matches!(byte, b',' | b'[' | b'{')).count();
     if text.len() > values_max && values() > values_max {
         let message = format!(
             "{what} has more than {values_max} values, which no run writes; check that this is the right file"
@@ -106,10 +91,7 @@ pub fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<usi
 }
 
 pub(crate) fn too_large(what: &str, bytes_max: u64) -> io::Error {
-    let message = format!(
-        "{what} has more than {} MiB; check that this is the right file",
-        bytes_max >> 20
-    );
+    let message = format!("{what} has more than {} MiB; check that this is the right file", bytes_max >> 20);
     io::Error::new(io::ErrorKind::FileTooLarge, message)
 }
 

@@ -64,16 +64,10 @@ pub fn draw(bytes: &[u8]) {
 
 /// A message as [`say!`] shows it.
 pub(crate) fn brief(message: &str) -> String {
-    let short = |line: &str| {
-        for_terminal(
-            &shortened(line.trim_end_matches('\r'), LINE_CHARS_MAX),
-            Colours::Escaped,
-        )
-    };
+    let short =
+        |line: &str| for_terminal(&shortened(line.trim_end_matches('\r'), LINE_CHARS_MAX), Colours::Escaped);
     // Only errors are masked: other messages may contain a command for the user to copy.
-    let masked = message
-        .starts_with("error")
-        .then(|| mask_error(message.to_owned()));
+    let masked = message.starts_with("error").then(|| mask_error(message.to_owned()));
     let mut lines = masked.as_deref().unwrap_or(message).split('\n');
     let (mut shown, mut bytes) = (Vec::new(), 0);
     while bytes < MESSAGE_BYTES_MAX
@@ -145,11 +139,7 @@ pub fn finish(code: ExitCode) -> ExitCode {
         return code;
     };
     say(format!("error: cannot write to standard output: {error}"));
-    if code == ExitCode::SUCCESS {
-        ExitCode::from(ENVIRONMENT)
-    } else {
-        code
-    }
+    if code == ExitCode::SUCCESS { ExitCode::from(ENVIRONMENT) } else { code }
 }
 
 /// Keeps a failure of standard output for [`finish`].

@@ -71,8 +71,7 @@ pub fn for_terminal(text: &str, colours: Colours) -> String {
 }
 
 fn is_colour(text: &str) -> bool {
-    text.strip_prefix(CONTROL_SEQUENCE)
-        .is_some_and(|rest| after_parameters(rest).starts_with('m'))
+    text.strip_prefix(CONTROL_SEQUENCE).is_some_and(|rest| after_parameters(rest).starts_with('m'))
 }
 
 fn after_parameters(sequence: &str) -> &str {
@@ -94,8 +93,7 @@ pub fn without_colours(text: &str) -> String {
 /// Whether the text is a GitHub workflow command, such as `::error::text`. An IPv6 address has `::` only once.
 fn is_workflow_command(text: &str) -> bool {
     let line = text.lines().next().unwrap_or_default();
-    line.strip_prefix("::")
-        .is_some_and(|rest| rest.starts_with(char::is_alphabetic) && rest.contains("::"))
+    line.strip_prefix("::").is_some_and(|rest| rest.starts_with(char::is_alphabetic) && rest.contains("::"))
 }
 
 /// The text without its middle, if it has more than `chars_max` characters. An error begins with its subject and ends with its advice.
@@ -116,10 +114,7 @@ mod tests {
     #[test]
     fn untrusted_text_cannot_control_the_terminal() {
         assert_eq!(printable("\u{1b}[2Jn1\n"), "\u{fffd}[2Jn1\u{fffd}");
-        assert_eq!(
-            printable("a\u{202e}b\u{200b}c\u{9b}d\u{fffe}"),
-            "a\u{fffd}b\u{fffd}c\u{fffd}d\u{fffd}"
-        );
+        assert_eq!(printable("a\u{202e}b\u{200b}c\u{9b}d\u{fffe}"), "a\u{fffd}b\u{fffd}c\u{fffd}d\u{fffd}");
         assert_eq!(printable("knoten-ä"), "knoten-ä");
         assert_eq!(printable_lines("a\r\n\tb\rc\0"), "a\n\tb\u{fffd}c\u{fffd}");
     }
@@ -129,14 +124,8 @@ mod tests {
         for (text, shown) in [
             ("\u{1b}[31ma\r\n\tb\r", "\\u001b[31ma\n\tb\\u000d"),
             ("a\n  ::error file=x::b", "a\n  \\u003a:error file=x::b"),
-            (
-                "a ##[group] ##vso[task.x]",
-                "a \\u0023#[group] \\u0023#vso[task.x]",
-            ),
-            (
-                "::1 and ::2\n::ffff:1\na ::b::c\n### d",
-                "::1 and ::2\n::ffff:1\na ::b::c\n### d",
-            ),
+            ("a ##[group] ##vso[task.x]", "a \\u0023#[group] \\u0023#vso[task.x]"),
+            ("::1 and ::2\n::ffff:1\na ::b::c\n### d", "::1 and ::2\n::ffff:1\na ::b::c\n### d"),
         ] {
             assert_eq!(for_terminal(text, Colours::Escaped), shown);
         }

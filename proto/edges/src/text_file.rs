@@ -41,10 +41,7 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
 
 /// Reads text as UTF-8 with `\n` at the end of lines. Invalid text stays invalid.
 pub fn reader(input: impl Read) -> impl Read {
-    LineEnds {
-        input: Utf8Reader::new(input),
-        after_return: false,
-    }
+    LineEnds { input: Utf8Reader::new(input), after_return: false }
 }
 
 fn invalid_text(error: &FromUtf8Error) -> io::Error {
@@ -84,12 +81,7 @@ enum Encoding {
 impl<R: Read> Utf8Reader<R> {
     /// Wraps the input. Nothing is read yet.
     pub fn new(input: R) -> Utf8Reader<R> {
-        Utf8Reader {
-            input,
-            encoding: None,
-            partial: Vec::new(),
-            text: Cursor::default(),
-        }
+        Utf8Reader { input, encoding: None, partial: Vec::new(), text: Cursor::default() }
     }
 
     /// Detects the encoding by the byte order mark. Without one, UTF-16 is recognised by its zeros, because JSON, EDN,

@@ -30,16 +30,11 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         let after = after.trim_start();
         let (unit, after) = after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
         if unit == "M" {
-            return Err(ambiguous(
-                text,
-                "M may be minutes or months; write m for minutes, or d for days",
-            ));
+            return Err(ambiguous(text, "M may be minutes or months; write m for minutes, or d for days"));
         }
         let factor = nanos_of(unit).ok_or_else(|| not_in_form(text, DURATION_FORM))?;
         let part = number.rounded(factor.into());
-        nanos = part
-            .and_then(|part| nanos.checked_add(part))
-            .ok_or_else(too_large)?;
+        nanos = part.and_then(|part| nanos.checked_add(part)).ok_or_else(too_large)?;
         rest = after.trim_start();
         if rest.is_empty() {
             let second = u128::from(SECOND);
@@ -83,9 +78,7 @@ pub fn bytes(text: &str) -> Result<u64, String> {
         }
         _ => return Err(not_in_form(text, BYTES_FORM)),
     };
-    number
-        .exact(factor)
-        .map_err(|reason| format!("`{text}` {reason}"))
+    number.exact(factor).map_err(|reason| format!("`{text}` {reason}"))
 }
 
 /// Like [`bytes`], for something that has to fit in memory.
@@ -104,10 +97,7 @@ pub fn bytes_per_second(text: &str) -> Result<u64, String> {
         "KiB/s" => 1 << 10,
         "MiB/s" => 1 << 20,
         "GiB/s" => 1 << 30,
-        unit if ["b/s", "bps", "bit", "bit/s"]
-            .iter()
-            .any(|bits| unit.ends_with(bits)) =>
-        {
+        unit if ["b/s", "bps", "bit", "bit/s"].iter().any(|bits| unit.ends_with(bits)) => {
             return Err(format!("{}; divide bits by 8", not_in_form(text, BYTE_RATE_FORM)));
         }
         _ => return Err(not_in_form(text, BYTE_RATE_FORM)),
@@ -204,25 +194,10 @@ mod tests {
         }
         for (text, part) in refused {
             let parsed = parse(text);
-            assert!(
-                parsed.as_ref().is_err_and(|error| error.contains(part)),
-                "{text}: {parsed:?}"
-            );
+            assert!(parsed.as_ref().is_err_and(|error| error.contains(part)), "{text}: {parsed:?}");
         }
-        for text in [
-            "",
-            ".",
-            "k",
-            "-1s",
-            "+1",
-            "1e3",
-            "1.2.3",
-            "1,5",
-            "0x10",
-            "inf",
-            "１",
-            &"9".repeat(50),
-        ] {
+        for text in ["", ".", "k", "-1s", "+1", "1e3", "1.2.3", "1,5", "0x10", "inf", "１", &"9".repeat(50)]
+        {
             assert!(parse(text).is_err(), "{text}");
         }
     }
@@ -251,46 +226,23 @@ mod tests {
             ("1:30", "is not a duration"),
             ("999999999999999y", "too large"),
         ];
-        check(
-            |text| duration(text).map(|time| time.as_nanos() as u64),
-            &read,
-            &refused,
-        );
+        check(|text| duration(text).map(|time| time.as_nanos() as u64), &read, &refused);
     }
 
     #[test]
     fn sizes() {
-        let read = [
-            ("256", 256),
-            ("1k", 1024),
-            ("1.5 KiB", 1536),
-            ("1M", 1 << 20),
-            ("2Gi", 2 << 30),
-        ];
+        let read = [("256", 256), ("1k", 1024), ("1.5 KiB", 1536), ("1M", 1 << 20), ("2Gi", 2 << 30)];
         let ambiguous = ["1Mb", "1MB", "1kB", "1kb", "1gb"].map(|text| (text, "ambiguous"));
         check(bytes, &read, &ambiguous);
-        check(
-            bytes,
-            &[],
-            &[("8b", "is not a number of bytes"), ("0.1k", "decimal places")],
-        );
+        check(bytes, &[], &[("8b", "is not a number of bytes"), ("0.1k", "decimal places")]);
     }
 
     #[test]
     fn rates_of_bytes() {
-        let read = [
-            ("64KB/s", 64_000),
-            ("0.5 MB/s", 500_000),
-            ("1MiB/s", 1 << 20),
-            ("1.5B/s", 2),
-        ];
+        let read = [("64KB/s", 64_000), ("0.5 MB/s", 500_000), ("1MiB/s", 1 << 20), ("1.5B/s", 2)];
         let bits = ["1Mb/s", "1mbps", "10mbit", "1Gbit/s"].map(|text| (text, "divide bits by 8"));
         check(bytes_per_second, &read, &bits);
-        check(
-            bytes_per_second,
-            &[],
-            &[("64", "has no unit"), ("1MB", "is not bytes a second")],
-        );
+        check(bytes_per_second, &[], &[("64", "has no unit"), ("1MB", "is not bytes a second")]);
     }
 
     #[test]
@@ -299,12 +251,7 @@ mod tests {
             assert_eq!(seconds_text(seconds), text);
             assert_eq!(duration(text), Ok(Duration::from_secs(seconds)));
         }
-        for (size, text) in [
-            (0, "0"),
-            (1025, "1025"),
-            (1536 << 20, "1536MiB"),
-            (2 << 30, "2GiB"),
-        ] {
+        for (size, text) in [(0, "0"), (1025, "1025"), (1536 << 20, "1536MiB"), (2 << 30, "2GiB")] {
             assert_eq!(bytes_text(size), text);
             assert_eq!(bytes(text), Ok(size));
         }
@@ -313,11 +260,7 @@ mod tests {
     #[test]
     fn counts() {
         let read = [("0", 0), ("5k", 5000), ("2K", 2000), ("1.5m", 1_500_000)];
-        let refused = [
-            ("1.5", "decimal places"),
-            ("5kk", "not a number"),
-            (" 5", "not a number"),
-        ];
+        let refused = [("1.5", "decimal places"), ("5kk", "not a number"), (" 5", "not a number")];
         check(count, &read, &refused);
         assert_eq!(count_in_parts("2.5", 1000), Ok(2500));
     }

@@ -3,16 +3,8 @@
 use crate::text::without_colours;
 
 /// The labels of lines with a command, which has to stay one line to be copied.
-const COMMAND_LABELS: [&str; 8] = [
-    "rerun",
-    "repeat",
-    "resume",
-    "replay",
-    "shrink",
-    "next",
-    "generate load",
-    "run it with",
-];
+const COMMAND_LABELS: [&str; 8] =
+    ["rerun", "repeat", "resume", "replay", "shrink", "next", "generate load", "run it with"];
 /// Stands between the number and the text of a line in an excerpt of a file. The line below has carets.
 const GUTTER: &str = " │ ";
 
@@ -38,14 +30,9 @@ pub(crate) fn wrapped(text: &str, width: usize) -> String {
 /// The part of a file's line that fits around its carets. A hint that does not fit beside them goes below.
 fn excerpt(line: &str, marks: &str, width: usize) -> Option<String> {
     let ((number, source), (margin, marks)) = (line.split_once(GUTTER)?, marks.split_once(GUTTER)?);
-    let (before, room) = (
-        marks.find('^')?,
-        width.saturating_sub(columns(number) + columns(GUTTER)).max(4),
-    );
+    let (before, room) = (marks.find('^')?, width.saturating_sub(columns(number) + columns(GUTTER)).max(4));
     let hint = marks[before..].trim_start_matches('^');
-    let start = before
-        .saturating_sub(room / 2)
-        .min(columns(source).saturating_sub(room));
+    let start = before.saturating_sub(room / 2).min(columns(source).saturating_sub(room));
     let is_cut = |at| (at == 0 && start > 0) || (at + 1 == room && start + room < columns(source));
     let part = source.chars().skip(start).take(room).enumerate();
     let part = String::from_iter(part.map(|(at, c)| if is_cut(at) { '…' } else { c }));
@@ -61,10 +48,7 @@ fn excerpt(line: &str, marks: &str, width: usize) -> Option<String> {
 fn is_command(line: &str) -> bool {
     let plain = without_colours(line);
     let begins_with_program = |text: &str| {
-        let first = text
-            .split_whitespace()
-            .next()
-            .and_then(|word| word.rsplit('/').next());
+        let first = text.split_whitespace().next().and_then(|word| word.rsplit('/').next());
         first.is_some_and(|name| ["chaos", "loadgen", "env"].contains(&name))
     };
     let (label, rest) = plain.trim_start().split_once(": ").unwrap_or_default();
@@ -78,10 +62,7 @@ fn broken(line: &str, width: usize) -> String {
     let margin = plain.len() - plain.trim_start().len();
     let gaps = plain[margin..].match_indices("  ");
     let cells = gaps.map(|(gap, _)| columns(&plain) - columns(plain[margin + gap..].trim_start()));
-    let indent = cells
-        .filter(|indent| *indent <= width / 2)
-        .last()
-        .unwrap_or(margin + 2);
+    let indent = cells.filter(|indent| *indent <= width / 2).last().unwrap_or(margin + 2);
     let (mut text, mut column) = (String::new(), 0);
     for word in words(line, width.saturating_sub(indent)) {
         if column > indent && column + columns(word.trim_end()) > width {
@@ -144,12 +125,7 @@ mod tests {
     fn no_width_loses_or_changes_a_word() {
         let text = "  é:  use `--with clé=…` or ``, but not ` alone, `é`";
         for width in 0..60 {
-            assert!(
-                wrapped(text, width)
-                    .split_whitespace()
-                    .eq(text.split_whitespace()),
-                "{width}"
-            );
+            assert!(wrapped(text, width).split_whitespace().eq(text.split_whitespace()), "{width}");
         }
     }
 

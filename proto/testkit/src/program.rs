@@ -32,17 +32,8 @@ impl Program {
         let test = thread.name().expect("the harness names a thread after its test");
         let executable = executable.to_str().expect("the path of the tests is UTF-8");
         // The harness takes the arguments after `--` for the names of further tests, and finds none.
-        let words = [
-            executable,
-            "--exact",
-            test,
-            "--include-ignored",
-            "--nocapture",
-            "--",
-        ];
-        Program {
-            words: words.map(str::to_owned).into(),
-        }
+        let words = [executable, "--exact", test, "--include-ignored", "--nocapture", "--"];
+        Program { words: words.map(str::to_owned).into() }
     }
 
     /// The command that starts the program with these arguments.

@@ -8,11 +8,7 @@ const ROUNDS: &str = "WHITEWATER_ROUNDS";
 /// The seed of a test that must pass with every seed: `WHITEWATER_SEED`, or a new one in each run. It is printed.
 pub fn seed() -> u64 {
     // 32 bits, so that a test can increment the seed without overflow.
-    seed_or(
-        getrandom::u32()
-            .expect("the kernel provides random numbers")
-            .into(),
-    )
+    seed_or(getrandom::u32().expect("the kernel provides random numbers").into())
 }
 
 /// The seed of a statistical test, which fails with a few seeds by design: `WHITEWATER_SEED`, or `usual`. It is printed.

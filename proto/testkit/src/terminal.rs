@@ -34,11 +34,7 @@ impl Terminal {
             .stdin(Stdio::piped())
             .stdout(File::create(&screen)?)
             .spawn()?;
-        Ok(Terminal {
-            script,
-            screen,
-            seen: 0,
-        })
+        Ok(Terminal { script, screen, seen: 0 })
     }
 
     /// Everything that was written to the terminal.
@@ -64,11 +60,9 @@ impl Terminal {
     /// Waits for the end of the script, and returns its exit code.
     #[track_caller]
     pub fn exit_code(&mut self) -> Option<i32> {
-        eventually("the script on the terminal to end", || {
-            match self.script.try_wait() {
-                Ok(Some(status)) => Ok(status.code()),
-                _ => Err(self.text()),
-            }
+        eventually("the script on the terminal to end", || match self.script.try_wait() {
+            Ok(Some(status)) => Ok(status.code()),
+            _ => Err(self.text()),
         })
     }
 }

@@ -33,10 +33,7 @@ impl Deadline {
     /// How long to sleep before the next attempt. Panics with `last`, the last observation, if the deadline has passed.
     #[track_caller]
     pub fn pause(&self, what: &str, last: &impl Debug) -> Duration {
-        assert!(
-            Instant::now() < self.0,
-            "timed out after {LIMIT:?} waiting for {what}; last seen: {last:?}"
-        );
+        assert!(Instant::now() < self.0, "timed out after {LIMIT:?} waiting for {what}; last seen: {last:?}");
         PAUSE
     }
 }

@@ -33,11 +33,7 @@ pub struct Anomaly {
     pub demand: Option<String>,
     /// For transactions, one proof for each kind of anomaly. `witness` stands for the first one.
     #[doc(hidden)]
-    #[serde(
-        default,
-        skip_serializing_if = "Vec::is_empty",
-        deserialize_with = "known_proofs"
-    )]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "known_proofs")]
     pub proofs: Vec<Proof>,
 }
 
@@ -106,10 +102,7 @@ pub struct Citation {
 impl Citation {
     /// A citation of `words` from `source`.
     pub fn new(words: &str, source: &str) -> Citation {
-        Citation {
-            words: words.to_owned(),
-            source: source.to_owned(),
-        }
+        Citation { words: words.to_owned(), source: source.to_owned() }
     }
 }
 
@@ -135,26 +128,14 @@ impl Anomaly {
     #[doc(hidden)]
     pub fn of_isolation(proofs: Vec<Proof>, committed: u64) -> Option<Anomaly> {
         let first = proofs.first()?;
-        let anomaly = Anomaly::new(
-            AnomalyKind::Isolation,
-            (first.cases, committed),
-            Some(first.witness()),
-        );
-        Some(Anomaly {
-            checks: vec![CheckName::Isolation.to_string()],
-            proofs,
-            ..anomaly
-        })
+        let anomaly = Anomaly::new(AnomalyKind::Isolation, (first.cases, committed), Some(first.witness()));
+        Some(Anomaly { checks: vec![CheckName::Isolation.to_string()], proofs, ..anomaly })
     }
 
     /// The anomaly of the check `lost_appends`, which nothing excuses, with the proof of one case.
     #[doc(hidden)]
     pub fn of_lost_appends(lost: u64, acknowledged: u64, proof: Proof) -> Anomaly {
-        let anomaly = Anomaly::new(
-            AnomalyKind::LostAppends,
-            (lost, acknowledged),
-            Some(proof.witness()),
-        );
+        let anomaly = Anomaly::new(AnomalyKind::LostAppends, (lost, acknowledged), Some(proof.witness()));
         Anomaly {
             checks: vec![CheckName::LostAppends.to_string()],
             proofs: vec![Proof { cases: lost, ..proof }],
@@ -198,10 +179,9 @@ impl Anomaly {
             }
             AnomalyKind::LostAppends => some("acknowledged append") + " lost",
             AnomalyKind::Divergence => some("node") + " kept other data than the rest",
-            AnomalyKind::NotLinearizable => format!(
-                "the history of {} is not linearizable",
-                plural(self.of, "operation")
-            ),
+            AnomalyKind::NotLinearizable => {
+                format!("the history of {} is not linearizable", plural(self.of, "operation"))
+            }
         }
     }
 }
@@ -217,10 +197,6 @@ struct Document<'a> {
 impl Verdict {
     /// The content of `verdict.json`.
     pub fn document<'a>(&'a self, anomalies: &'a [Anomaly]) -> impl Serialize + 'a {
-        Document {
-            verdict: self,
-            allowed_anomaly: self.is_allowed_anomaly(),
-            anomalies,
-        }
+        Document { verdict: self, allowed_anomaly: self.is_allowed_anomaly(), anomalies }
     }
 }

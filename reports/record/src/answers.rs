@@ -322,12 +322,7 @@ impl OperatorLog {
 
     /// All calls, in the order of their requests.
     pub fn answers(&self) -> Vec<Answer> {
-        self.lock()
-            .by_number
-            .values()
-            .cloned()
-            .map(Answer::Operator)
-            .collect()
+        self.lock().by_number.values().cloned().map(Answer::Operator).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, Calls> {
@@ -338,12 +333,6 @@ impl OperatorLog {
 impl OperatorCall {
     /// A valid request without a condition, which has no response yet.
     pub fn of(request: OperatorRequest, begun: Nanos) -> OperatorCall {
-        OperatorCall {
-            begun,
-            request,
-            expected: None,
-            invalid: None,
-            reply: OperatorReply::Unknown,
-        }
+        OperatorCall { begun, request, expected: None, invalid: None, reply: OperatorReply::Unknown }
     }
 }

@@ -86,15 +86,13 @@ impl Cells {
             let row = reached.entry((cell.fault.as_str(), cell.role, cell.nodes));
             row.or_default().extend((*count > 0).then_some(other));
         }
-        let rows = reached
-            .into_iter()
-            .map(|((fault, role, nodes), reached)| CellRow {
-                fault,
-                role,
-                nodes,
-                reached: reached.len(),
-                empty: in_force[&nodes].difference(&reached).copied().collect(),
-            });
+        let rows = reached.into_iter().map(|((fault, role, nodes), reached)| CellRow {
+            fault,
+            role,
+            nodes,
+            reached: reached.len(),
+            empty: in_force[&nodes].difference(&reached).copied().collect(),
+        });
         rows.collect()
     }
 }
@@ -107,11 +105,7 @@ impl From<Vec<CellCount>> for Cells {
 
 impl From<Cells> for Vec<CellCount> {
     fn from(cells: Cells) -> Vec<CellCount> {
-        cells
-            .0
-            .into_iter()
-            .map(|(cell, count)| CellCount { cell, count })
-            .collect()
+        cells.0.into_iter().map(|(cell, count)| CellCount { cell, count }).collect()
     }
 }
 
@@ -144,13 +138,7 @@ mod tests {
         ));
         assert_eq!(cells(&serde_json::to_string(&all).unwrap()), all);
         let rows = all.rows();
-        let rows: Vec<_> = rows
-            .iter()
-            .map(|row| (row.nodes, row.reached, &row.empty[..]))
-            .collect();
-        assert_eq!(
-            rows,
-            [(3, 1, &[None][..]), (5, 1, &[]), (3, 0, &[None, Some("pause")])]
-        );
+        let rows: Vec<_> = rows.iter().map(|row| (row.nodes, row.reached, &row.empty[..])).collect();
+        assert_eq!(rows, [(3, 1, &[None][..]), (5, 1, &[]), (3, 0, &[None, Some("pause")])]);
     }
 }

@@ -152,10 +152,7 @@ check_names! {
 impl CheckName {
     /// Whether the check of this name is one of locks.
     pub fn is_of_locks(name: &str) -> bool {
-        matches!(
-            Self::parse(name),
-            Some(Self::MutualExclusion | Self::FencingTokens | Self::LockExpiry)
-        )
+        matches!(Self::parse(name), Some(Self::MutualExclusion | Self::FencingTokens | Self::LockExpiry))
     }
 
     /// Whether the check of this name is one of transactions.

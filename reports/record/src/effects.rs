@@ -70,11 +70,7 @@ pub enum OnData {
 impl FaultEffect {
     /// The effect of a fault that acts on a process and its files.
     pub fn on_node(process: OnProcess, data: OnData) -> FaultEffect {
-        let mut effect = FaultEffect {
-            process,
-            data,
-            ..FaultEffect::default()
-        };
+        let mut effect = FaultEffect { process, data, ..FaultEffect::default() };
         (effect.blocks_replication, effect.blocks_syncs) = (effect.is_outage(), effect.is_outage());
         effect
     }
@@ -96,11 +92,8 @@ impl FaultEffect {
     /// counts as blocking.
     pub fn of_earlier_release(window: &FaultWindow) -> FaultEffect {
         let says = |words| window.label.contains(words);
-        let blocking = |blocks_syncs| FaultEffect {
-            blocks_replication: true,
-            blocks_syncs,
-            ..FaultEffect::default()
-        };
+        let blocking =
+            |blocks_syncs| FaultEffect { blocks_replication: true, blocks_syncs, ..FaultEffect::default() };
         let intended = match window.kind.as_str() {
             "kill" => Self::on_node(OnProcess::Killed, OnData::Kept),
             "stop" | "move" | "remove" => Self::on_node(OnProcess::Stopped, OnData::Kept),

@@ -93,8 +93,6 @@ impl Episodes {
 
     /// The steps of the background and of all episodes.
     pub fn steps(&self) -> impl Iterator<Item = &StepRun> {
-        self.background
-            .iter()
-            .chain(self.runs.iter().flat_map(|run| &run.steps))
+        self.background.iter().chain(self.runs.iter().flat_map(|run| &run.steps))
     }
 }

@@ -42,18 +42,13 @@ struct Group {
 impl ErrorCounts {
     /// Counts an error, which may be a text of [`ErrorCounts::texts`].
     pub fn add(&mut self, text: &str, times: u64) {
-        let (text, varies) = text
-            .strip_suffix(SIMILAR)
-            .map_or((text, false), |text| (text, true));
+        let (text, varies) = text.strip_suffix(SIMILAR).map_or((text, false), |text| (text, true));
         let Some(shape) = self.place_of(text) else {
             self.others = self.others.saturating_add(times);
             return;
         };
-        let group = self.groups.entry(shape).or_insert_with(|| Group {
-            text: text.to_owned(),
-            varies,
-            count: 0,
-        });
+        let group =
+            self.groups.entry(shape).or_insert_with(|| Group { text: text.to_owned(), varies, count: 0 });
         group.varies |= varies || group.text != text;
         if text < group.text.as_str() {
             text.clone_into(&mut group.text);
@@ -68,22 +63,12 @@ impl ErrorCounts {
             return Some(shape);
         }
         let own = beginning(&shape);
-        let variants: Vec<&String> = self
-            .groups
-            .keys()
-            .filter(|known| beginning(known) == own)
-            .collect();
+        let variants: Vec<&String> = self.groups.keys().filter(|known| beginning(known) == own).collect();
         let has_room = self.groups.len() < TEXTS_MAX && text != OTHERS;
         if has_room && variants.len() < VARIANTS_MAX {
             return Some(shape);
         }
-        let common = |known: &&String| {
-            known
-                .bytes()
-                .zip(shape.bytes())
-                .take_while(|(a, b)| a == b)
-                .count()
-        };
+        let common = |known: &&String| known.bytes().zip(shape.bytes()).take_while(|(a, b)| a == b).count();
         variants.into_iter().max_by_key(common).cloned()
     }
 
@@ -185,12 +170,7 @@ mod tests {
         let cases: [fn(usize) -> String; 5] = [
             |n| format!("rejected: MOVED {n} 10.0.0.{}:6379", n % 3),
             |n| format!("rejected: NOPERM no permission for the key 'kmzx-{n}'"),
-            |n| {
-                format!(
-                    "rejected: {{\"error\":\"full\",\"request\":\"{:04x}\"}}",
-                    0xff00 + n
-                )
-            },
+            |n| format!("rejected: {{\"error\":\"full\",\"request\":\"{:04x}\"}}", 0xff00 + n),
             |n| format!("rejected: too slow: {}ms", n as f64 / 4.0),
             |n| format!("rejected: Schlüssel „k{n}“ ist gesperrt"),
         ];
@@ -232,18 +212,11 @@ mod tests {
     #[test]
     fn timeouts_do_not_displace_a_reason() {
         let mut counts = ErrorCounts::default();
-        for (text, times) in [
-            ("no answer", 90),
-            ("run ended", 5),
-            ("lost", 4),
-            ("rejected: full", 1),
-        ] {
+        for (text, times) in [("no answer", 90), ("run ended", 5), ("lost", 4), ("rejected: full", 1)] {
             counts.add(text, times);
         }
-        let expected = [
-            "most frequent error (90 of 100): no answer",
-            "further error (1 of 100): rejected: full",
-        ];
+        let expected =
+            ["most frequent error (90 of 100): no answer", "further error (1 of 100): rejected: full"];
         assert_eq!(counts.lines(), expected);
     }
 }

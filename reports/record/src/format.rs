@@ -30,11 +30,7 @@ pub fn duration(nanos: Nanos) -> String {
 
 /// Time since the start of the run, in seconds with milliseconds, as in the logs.
 pub fn timestamp(nanos: Nanos) -> String {
-    format!(
-        "{}.{:03} s",
-        grouped(nanos / 1_000_000_000),
-        nanos / 1_000_000 % 1000
-    )
+    format!("{}.{:03} s", grouped(nanos / 1_000_000_000), nanos / 1_000_000 % 1000)
 }
 
 /// A count with thousands separators: `1,234,567`.
@@ -191,35 +187,26 @@ pub fn column_widths(rows: &[Vec<String>]) -> Vec<usize> {
 /// The rows of a table as lines, with two spaces between columns. Columns for which `is_number` holds are right-aligned.
 pub fn aligned(rows: &[Vec<String>], is_number: impl Fn(usize) -> bool) -> Vec<String> {
     let widths = column_widths(rows);
-    let line = |row: &Vec<String>| {
-        let cells = row.iter().zip(&widths).enumerate();
-        let cells = cells.map(|(column, (cell, width))| {
-            if is_number(column) {
-                format!("{cell:>width$}")
-            } else {
-                format!("{cell:<width$}")
-            }
-        });
-        cells.collect::<Vec<String>>().join("  ").trim_end().to_owned()
-    };
+    let line =
+        |row: &Vec<String>| {
+            let cells = row.iter().zip(&widths).enumerate();
+            let cells = cells.map(|(column, (cell, width))| {
+                if is_number(column) { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
+            });
+            cells.collect::<Vec<String>>().join("  ").trim_end().to_owned()
+        };
     rows.iter().map(line).collect()
 }
 
 /// The arguments of this process. Invalid UTF-8 is replaced.
 pub fn command_line() -> Vec<String> {
     let arguments = std::env::args_os();
-    arguments
-        .map(|argument| argument.to_string_lossy().into_owned())
-        .collect()
+    arguments.map(|argument| argument.to_string_lossy().into_owned()).collect()
 }
 
 /// The command, quoted for a shell.
 pub fn command(words: &[String]) -> String {
-    words
-        .iter()
-        .map(|word| quoted(word))
-        .collect::<Vec<_>>()
-        .join(" ")
+    words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
 }
 
 fn quoted(word: &str) -> String {

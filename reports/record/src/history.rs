@@ -53,18 +53,7 @@ pub struct Event {
 impl Event {
     /// An event without any optional field.
     pub fn bare(process: u64, kind: EventKind, f: Function, key: String, value: Value, time: Nanos) -> Event {
-        Event {
-            process,
-            kind,
-            f,
-            key,
-            value,
-            time,
-            index: None,
-            node: None,
-            term: None,
-            error: None,
-        }
+        Event { process, kind, f, key, value, time, index: None, node: None, term: None, error: None }
     }
 }
 
@@ -122,9 +111,7 @@ impl Function {
         match name {
             "get" => Some(Function::Read),
             "put" => Some(Function::Write),
-            _ => Function::ALL
-                .into_iter()
-                .find(|function| function.as_str() == name),
+            _ => Function::ALL.into_iter().find(|function| function.as_str() == name),
         }
     }
 

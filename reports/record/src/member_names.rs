@@ -21,10 +21,7 @@ mod tests {
 
     #[test]
     fn a_replacement_is_recorded_under_its_place() {
-        assert_eq!(
-            [0, 1, 2].map(|count| member_name("n2", count)),
-            ["n2", "n2-2", "n2-3"]
-        );
+        assert_eq!([0, 1, 2].map(|count| member_name("n2", count)), ["n2", "n2-2", "n2-3"]);
         assert_eq!(place_of_member("n12-3"), Some("n12"));
         for other in ["n2", "store-0", "n2-b", "node-1"] {
             assert_eq!(place_of_member(other), None);

@@ -24,12 +24,7 @@ pub struct Latencies {
 
 impl Default for Latencies {
     fn default() -> Self {
-        Latencies {
-            histogram: growing(),
-            min: Nanos::MAX,
-            max: 0,
-            sum: 0,
-        }
+        Latencies { histogram: growing(), min: Nanos::MAX, max: 0, sum: 0 }
     }
 }
 
@@ -65,9 +60,7 @@ impl Latencies {
 
     /// Adds all values of `other`.
     pub fn absorb(&mut self, other: &Latencies) {
-        self.histogram
-            .add(&other.histogram)
-            .expect("the histogram resizes itself");
+        self.histogram.add(&other.histogram).expect("the histogram resizes itself");
         self.min = self.min.min(other.min);
         self.max = self.max.max(other.max);
         self.sum += other.sum;
@@ -81,11 +74,7 @@ impl Latencies {
     /// Number of values above this one, to the precision of the histogram.
     pub fn above(&self, value: Nanos) -> u64 {
         let next = self.histogram.next_non_equivalent(value);
-        if next > self.max {
-            0
-        } else {
-            self.histogram.count_between(next, self.max)
-        }
+        if next > self.max { 0 } else { self.histogram.count_between(next, self.max) }
     }
 
     /// Drops the exact minimum, maximum and sum.
@@ -98,9 +87,7 @@ impl Latencies {
     pub fn at_rank(&self, rank: u64) -> Nanos {
         // The middle between two ranks, so that rounding cannot reach the next one.
         let quantile = (rank as f64 - 0.5) / self.count() as f64;
-        self.histogram
-            .value_at_quantile(quantile)
-            .clamp(self.min, self.max)
+        self.histogram.value_at_quantile(quantile).clamp(self.min, self.max)
     }
 
     /// The percentiles of the statistics registry, without confidence intervals.
@@ -276,27 +263,14 @@ mod tests {
         assert!(p.p50.is_some() && p.p90.is_some());
         assert_eq!((p.p99, p.mean, p.max), (None, None, None), "2 % are infinite");
         // p99 of 1000 values is rank 990: with 11 infinite values it is infinite, with ten it is not.
-        assert_eq!(
-            latencies(std::iter::repeat_n(1, 989))
-                .percentiles_among(1000, 1.0)
-                .p99,
-            None
-        );
-        assert_eq!(
-            latencies(std::iter::repeat_n(1, 990))
-                .percentiles_among(1000, 1.0)
-                .p99,
-            Some(1)
-        );
+        assert_eq!(latencies(std::iter::repeat_n(1, 989)).percentiles_among(1000, 1.0).p99, None);
+        assert_eq!(latencies(std::iter::repeat_n(1, 990)).percentiles_among(1000, 1.0).p99, Some(1));
     }
 
     #[test]
     fn certainly_infinite_percentiles_are_named() {
-        let never = |finite, total| {
-            latencies(std::iter::repeat_n(1000, finite))
-                .percentiles_among(total, 1.0)
-                .never
-        };
+        let never =
+            |finite, total| latencies(std::iter::repeat_n(1000, finite)).percentiles_among(total, 1.0).never;
         assert!(never(500, 500).is_empty() && never(0, 0).is_empty());
         // Too few for a 99th percentile, but nearly half are infinite.
         let above = |least: u32| {

@@ -46,13 +46,7 @@ pub struct Requests(Arc<Mutex<Vec<Request>>>, OperatorLog);
 impl Requests {
     /// Records the first attempt of a request.
     pub fn begin(&self, act: Act, node: &str, now: Nanos) {
-        self.lock().push(Request {
-            act,
-            node: node.to_owned(),
-            asked: now,
-            ended: None,
-            is_done: false,
-        });
+        self.lock().push(Request { act, node: node.to_owned(), asked: now, ended: None, is_done: false });
     }
 
     /// Records the end of the open request for a node, if there is one.

@@ -49,10 +49,7 @@ impl SampleLog {
             comparison_index: (0, 0),
             on_sample,
         };
-        SampleLog {
-            shared: Arc::new(Mutex::new(observed)),
-            requests: Requests::default(),
-        }
+        SampleLog { shared: Arc::new(Mutex::new(observed)), requests: Requests::default() }
     }
 
     /// What an operator has asked of these nodes.
@@ -85,10 +82,7 @@ impl SampleLog {
     pub fn leader(&self) -> Option<usize> {
         let observed = self.lock();
         let leaders = observed.latest.iter().enumerate().filter_map(|(node, sample)| {
-            sample
-                .as_ref()
-                .filter(|sample| sample.role == Role::Leader)
-                .map(|sample| (sample.term, node))
+            sample.as_ref().filter(|sample| sample.role == Role::Leader).map(|sample| (sample.term, node))
         });
         leaders.max().map(|(_, node)| node)
     }
@@ -96,11 +90,7 @@ impl SampleLog {
     /// All nodes that lead, according to the last samples.
     pub fn leaders(&self) -> Vec<usize> {
         let latest = &self.lock().latest;
-        let leads = |node: &usize| {
-            latest[*node]
-                .as_ref()
-                .is_some_and(|sample| sample.role == Role::Leader)
-        };
+        let leads = |node: &usize| latest[*node].as_ref().is_some_and(|sample| sample.role == Role::Leader);
         (0..latest.len()).filter(leads).collect()
     }
 
@@ -152,11 +142,7 @@ impl SampleLog {
         if now.saturating_sub(chosen) < COMPARISON_INTERVAL.as_nanos() as Nanos {
             return index;
         }
-        let responses = observed
-            .latest
-            .iter()
-            .flatten()
-            .filter(|sample| sample.is_answer());
+        let responses = observed.latest.iter().flatten().filter(|sample| sample.is_answer());
         let applied = responses.map(|sample| sample.applied).min().unwrap_or(0);
         observed.comparison_index = (applied, now);
         applied
@@ -185,11 +171,7 @@ impl SampleLog {
 
     /// The highest term in the last responses.
     pub fn term(&self) -> u64 {
-        self.lock()
-            .responses()
-            .map(|sample| sample.term)
-            .max()
-            .unwrap_or(0)
+        self.lock().responses().map(|sample| sample.term).max().unwrap_or(0)
     }
 
     /// The highest commit index in the last responses.
@@ -205,9 +187,7 @@ impl SampleLog {
     }
 
     fn lock(&self) -> MutexGuard<'_, Observations> {
-        self.shared
-            .lock()
-            .expect("no thread panics while it holds the lock")
+        self.shared.lock().expect("no thread panics while it holds the lock")
     }
 }
 
@@ -227,11 +207,7 @@ impl Observations {
     fn commit(&self) -> u64 {
         // Some stores report only the applied index.
         let committed = |sample: &NodeSample| {
-            if sample.commit == 0 {
-                sample.applied
-            } else {
-                sample.commit
-            }
+            if sample.commit == 0 { sample.applied } else { sample.commit }
         };
         self.responses().map(committed).max().unwrap_or(0)
     }
@@ -255,13 +231,7 @@ mod tests {
     fn a_follower_can_lag_in_a_store_without_a_commit_index() {
         let log = SampleLog::new(2, Box::new(|_| {}));
         for (node, role, applied) in [(0, Role::Leader, 90), (1, Role::Follower, 20)] {
-            log.note(
-                node,
-                NodeSample {
-                    applied,
-                    ..NodeSample::bare("", 0, role)
-                },
-            );
+            log.note(node, NodeSample { applied, ..NodeSample::bare("", 0, role) });
         }
         assert_eq!((log.commit(), log.follower_lag()), (90, 70));
     }
@@ -269,10 +239,7 @@ mod tests {
     #[test]
     fn a_node_that_is_down_is_not_the_leader() {
         let log = SampleLog::new(2, Box::new(|_| {}));
-        let leads = || NodeSample {
-            term: 3,
-            ..NodeSample::bare("n1", 0, Role::Leader)
-        };
+        let leads = || NodeSample { term: 3, ..NodeSample::bare("n1", 0, Role::Leader) };
         log.note(0, leads());
         log.note(1, NodeSample::bare("n2", 0, Role::Follower));
         assert_eq!(log.leader(), Some(0));

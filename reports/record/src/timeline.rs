@@ -86,20 +86,12 @@ pub struct Evidence {
 
 /// An observation that shows whether a fault took effect.
 pub fn evidence_of(effective: bool, what: String) -> Evidence {
-    Evidence {
-        what,
-        effective,
-        neutral: false,
-    }
+    Evidence { what, effective, neutral: false }
 }
 
 /// An observation that proves nothing either way.
 pub fn neutral_evidence(what: String) -> Evidence {
-    Evidence {
-        what,
-        effective: false,
-        neutral: true,
-    }
+    Evidence { what, effective: false, neutral: true }
 }
 
 impl FaultWindow {
@@ -110,10 +102,7 @@ impl FaultWindow {
 
     /// Why this fault tests nothing; `None` if it had a measured effect and was healed.
     pub fn doubt(&self) -> Option<&str> {
-        let mut contrary = self
-            .evidence
-            .iter()
-            .filter(|evidence| !evidence.effective && !evidence.neutral);
+        let mut contrary = self.evidence.iter().filter(|evidence| !evidence.effective && !evidence.neutral);
         if let Some(evidence) = contrary.next() {
             return Some(&evidence.what);
         }

@@ -81,12 +81,7 @@ pub struct Check {
 impl Check {
     /// A check without a witness.
     pub fn new(name: &str, status: CheckStatus, detail: String) -> Check {
-        Check {
-            name: name.to_owned(),
-            status,
-            detail,
-            witness: None,
-        }
+        Check { name: name.to_owned(), status, detail, witness: None }
     }
 }
 

@@ -36,9 +36,7 @@ impl CompareArgs {
             return self.show(&columns);
         }
         let sides = self.sides.read()?;
-        let out = self
-            .out
-            .unwrap_or_else(|| sides.new[0].folder.output("comparison.html"));
+        let out = self.out.unwrap_or_else(|| sides.new[0].folder.output("comparison.html"));
         let differences = sides.differences();
         let (mut comparison, mut findings) = (None, findings_in(&Vec::from_iter(&sides.new), false));
         if !differences.iter().any(|(_, difference)| difference.blocks) {
@@ -93,11 +91,7 @@ pub fn page_of_comparison(
     findings: &[Finding],
 ) -> String {
     let details = [details(&sides.base), details(&sides.new)];
-    page(
-        sides,
-        &compared_runs(sides, &details, differences, comparison, noise),
-        findings,
-    )
+    page(sides, &compared_runs(sides, &details, differences, comparison, noise), findings)
 }
 
 fn compared_runs<'a>(
@@ -108,9 +102,7 @@ fn compared_runs<'a>(
     noise: f64,
 ) -> ComparedRuns<'a> {
     let compared = sides.all().filter(|_| comparison.is_some());
-    let doubts = compared
-        .flat_map(|run| Trial::of(&run.label, &run.run))
-        .flat_map(|trial| trial.doubts);
+    let doubts = compared.flat_map(|run| Trial::of(&run.label, &run.run)).flat_map(|trial| trial.doubts);
     ComparedRuns {
         base: latencies(base),
         new: latencies(new),
@@ -136,20 +128,10 @@ fn headline(compared: &ComparedRuns<'_>, findings: &[Finding]) -> ComparisonHead
 /// The comparison page, with the warnings of the runs kept apart from the other notes.
 fn page(sides: &Sides, compared: &ComparedRuns<'_>, findings: &[Finding]) -> String {
     let headline = headline(compared, findings);
-    let is_first_shown = findings
-        .first()
-        .is_some_and(|first| first.word() == headline.word);
-    let further = Vec::from_iter(
-        findings
-            .iter()
-            .skip(is_first_shown.into())
-            .map(Finding::to_string),
-    );
-    let warnings = Vec::from_iter(
-        sides
-            .all()
-            .map(|run| (run.label.as_str(), Trial::unlabelled_warnings(&run.run))),
-    );
+    let is_first_shown = findings.first().is_some_and(|first| first.word() == headline.word);
+    let further = Vec::from_iter(findings.iter().skip(is_first_shown.into()).map(Finding::to_string));
+    let warnings =
+        Vec::from_iter(sides.all().map(|run| (run.label.as_str(), Trial::unlabelled_warnings(&run.run))));
     let mut notes: Vec<Note<'_>> = further.iter().map(|finding| (None, finding.as_str())).collect();
     for (label, warnings) in &warnings {
         notes.extend(warnings.iter().map(|rest| (Some(*label), rest.as_str())));
@@ -164,24 +146,16 @@ fn page(sides: &Sides, compared: &ComparedRuns<'_>, findings: &[Finding]) -> Str
         noise: compared.noise,
     };
     // The notes of a comparison begin with the warnings of its trials.
-    let others = compared
-        .comparison
-        .iter()
-        .flat_map(|comparison| &comparison.notes)
-        .skip(notes.len() - further.len());
+    let others =
+        compared.comparison.iter().flat_map(|comparison| &comparison.notes).skip(notes.len() - further.len());
     notes.extend(others.map(|note| (None, note.as_str())));
     comparison_page(compared, &headline, &notes, Some(&columns_of(sides)))
 }
 
 fn details(runs: &[RecordedRun]) -> Vec<(String, Detail)> {
-    runs.iter()
-        .map(|run| (run.label.clone(), Detail::latencies(&run.folder, &run.run)))
-        .collect()
+    runs.iter().map(|run| (run.label.clone(), Detail::latencies(&run.folder, &run.run))).collect()
 }
 
 fn latencies(details: &[(String, Detail)]) -> Vec<(String, Option<&crate::detail::Slices>)> {
-    details
-        .iter()
-        .map(|(label, detail)| (label.clone(), detail.latencies.as_ref()))
-        .collect()
+    details.iter().map(|(label, detail)| (label.clone(), detail.latencies.as_ref())).collect()
 }

@@ -26,13 +26,7 @@ pub struct ExportArgs {
     #[command(flatten)]
     selection: Selection,
     /// Output file; `-` is standard output.
-    #[arg(
-        short,
-        long = "out",
-        alias = "output",
-        value_name = "FILE",
-        default_value = "-"
-    )]
+    #[arg(short, long = "out", alias = "output", value_name = "FILE", default_value = "-")]
     output: PathBuf,
 }
 
@@ -59,9 +53,7 @@ impl ExportArgs {
         }
         let run = FinishedRun::read(recorded::open(&self.run)?, self.format, &self.selection)?;
         if let Some(line) = run.histograms.as_ref().and_then(|log| log.torn) {
-            note(&format!(
-                "the histogram log was truncated in line {line}; the part before it is used"
-            ));
+            note(&format!("the histogram log was truncated in line {line}; the part before it is used"));
         }
         // Whoever only plots the numbers would not see it in the file.
         if let Some(doubt) = view::doubt(&run.run) {
@@ -92,9 +84,7 @@ impl ExportArgs {
 
 fn no_histograms() -> String {
     let formats = with_histograms();
-    let (last, others) = formats
-        .split_last()
-        .map_or(("none", &[][..]), |(last, others)| (*last, others));
+    let (last, others) = formats.split_last().map_or(("none", &[][..]), |(last, others)| (*last, others));
     format!(
         "--tag, --from and --to select histograms, which this format does not contain; use {} or {last}",
         others.join(", ")
@@ -103,16 +93,9 @@ fn no_histograms() -> String {
 
 /// A suite, sweep or benchmark in a format; `None` for any other directory.
 pub(super) fn of_directory(directory: &Path, format: &dyn Format) -> Result<Option<Vec<u8>>, CommandError> {
-    let suite = if directory.is_dir() {
-        Suite::read(directory)?
-    } else {
-        None
-    };
+    let suite = if directory.is_dir() { Suite::read(directory)? } else { None };
     let mut text = Vec::new();
-    if let Some(suite) = suite
-        .as_ref()
-        .filter(|_| !["csv", "html"].contains(&format.name()))
-    {
+    if let Some(suite) = suite.as_ref().filter(|_| !["csv", "html"].contains(&format.name())) {
         format.write_suite(suite, &mut text)?;
     }
     // The index of a suite may have been copied without its runs.

@@ -56,20 +56,14 @@ impl Finding {
         runs: &[&RecordedRun],
         fails: impl Fn(&Load) -> bool,
     ) -> Option<Finding> {
-        let failed = Vec::from_iter(
-            runs.iter()
-                .filter(|run| run.run.load.as_ref().is_some_and(&fails)),
-        );
+        let failed = Vec::from_iter(runs.iter().filter(|run| run.run.load.as_ref().is_some_and(&fails)));
         let reason = format!(
             "{what} in {} of {}, first in {}",
             failed.len(),
             count(runs.len(), "run"),
             failed.first()?.label
         );
-        Some(Finding {
-            kind,
-            reason: printable(&reason),
-        })
+        Some(Finding { kind, reason: printable(&reason) })
     }
 
     pub(super) fn word(&self) -> &'static str {
@@ -98,11 +92,8 @@ pub fn findings_in(tested: &[&RecordedRun], strict: bool) -> Vec<Finding> {
         |load| load.integrity_errors > 0,
     );
     let loads = tested.iter().filter_map(|run| run.run.load.as_ref());
-    let mut expressions = Vec::from_iter(
-        loads
-            .flat_map(|load| &load.thresholds)
-            .map(|result| &result.expression),
-    );
+    let mut expressions =
+        Vec::from_iter(loads.flat_map(|load| &load.thresholds).map(|result| &result.expression));
     expressions.sort();
     expressions.dedup();
     let failed = expressions.into_iter().filter_map(|expression| {
@@ -110,9 +101,7 @@ pub fn findings_in(tested: &[&RecordedRun], strict: bool) -> Vec<Finding> {
             result.expression == *expression && result.verdict.counts_as_failure(strict)
         };
         let what = format!("the threshold `{expression}` does not hold");
-        Finding::in_runs(FindingKind::Failed, &what, tested, |load| {
-            load.thresholds.iter().any(fails)
-        })
+        Finding::in_runs(FindingKind::Failed, &what, tested, |load| load.thresholds.iter().any(fails))
     });
     corrupt.into_iter().chain(failed).collect()
 }
@@ -127,10 +116,7 @@ pub fn findings_between(
     let mut reasons = Vec::new();
     if !comparison.verdict.is_regression() {
         reasons.extend(more_errors(sides).or_else(|| burst_of_errors(trials)));
-        let undecided = comparison
-            .metrics
-            .iter()
-            .filter(|metric| metric.change == Change::Undecided);
+        let undecided = comparison.metrics.iter().filter(|metric| metric.change == Change::Undecided);
         reasons.extend(
             undecided
                 .filter_map(|metric| withdrawn(metric, noise).or_else(|| far_worse(metric.metric, trials))),
@@ -139,26 +125,16 @@ pub fn findings_between(
             reasons.extend(higher_mean(sides));
         }
     }
-    let inconclusive = reasons.into_iter().map(|reason| Finding {
-        kind: FindingKind::NoConclusion,
-        reason,
-    });
+    let inconclusive = reasons.into_iter().map(|reason| Finding { kind: FindingKind::NoConclusion, reason });
     missing_values(sides).into_iter().chain(inconclusive).collect()
 }
 
 /// The reason for a metric that would have regressed if all runs were valid.
 fn withdrawn(metric: &MetricComparison, noise: f64) -> Option<String> {
     let interval = metric.interval.filter(|_| metric.p_adjusted <= ALPHA)?;
-    let worse_at_least = if metric.metric.wants_much() {
-        interval.high.recip()
-    } else {
-        interval.low
-    };
+    let worse_at_least = if metric.metric.wants_much() { interval.high.recip() } else { interval.low };
     (worse_at_least > 1.0 + noise).then(|| {
-        format!(
-            "{} is significantly worse, but not all runs are valid: see the notes",
-            metric.metric
-        )
+        format!("{} is significantly worse, but not all runs are valid: see the notes", metric.metric)
     })
 }
 
@@ -172,9 +148,7 @@ fn far_worse(metric: Metric, [base, new]: [&[Trial]; 2]) -> Option<String> {
     let shown = |value| quantity(value, metric.unit());
     if metric.wants_much() {
         let [new, base] = gap(&new, &base, factors)?.map(shown);
-        Some(format!(
-            "{metric} is at most {new} in the new runs, and at least {base} in the base. {ADVICE}"
-        ))
+        Some(format!("{metric} is at most {new} in the new runs, and at least {base} in the base. {ADVICE}"))
     } else {
         // No factor measures the distance from a recovery time of 0.
         let gap = gap(&base, &new, factors).filter(|[base, new]| *base > 0.0 || new.is_infinite())?;
@@ -189,32 +163,21 @@ fn higher_mean(sides: &Sides) -> Option<String> {
         all.response.as_ref().or(all.service.as_ref())?.mean
     })?;
     let gap = gap(&base, &new, VOLATILE_FACTORS)?;
-    Some(rise(
-        "mean latency",
-        gap.map(|mean| quantity(mean, ThresholdUnit::Nanoseconds)),
-    ))
+    Some(rise("mean latency", gap.map(|mean| quantity(mean, ThresholdUnit::Nanoseconds))))
 }
 
 fn more_errors(sides: &Sides) -> Option<String> {
-    let [base, new] = of_loads(sides, |load| {
-        Some((load.counts.total() - load.counts.ok, load.counts.total()))
-    })?;
+    let [base, new] =
+        of_loads(sides, |load| Some((load.counts.total() - load.counts.ok, load.counts.total())))?;
     // One stall of the machine fails all operations in flight, but hardly in three runs of one side.
-    let is_telling = new.len() >= 3
-        || new
-            .iter()
-            .all(|(failed, all)| *failed as f64 > *all as f64 * FAILED_SHARE_MAX);
-    Some(rise(
-        ERROR_RATE,
-        higher_share(&base, &new).filter(|_| is_telling)?,
-    ))
+    let is_telling =
+        new.len() >= 3 || new.iter().all(|(failed, all)| *failed as f64 > *all as f64 * FAILED_SHARE_MAX);
+    Some(rise(ERROR_RATE, higher_share(&base, &new).filter(|_| is_telling)?))
 }
 
 fn burst_of_errors(trials: [&[Trial]; 2]) -> Option<String> {
     let [base, new] = trials.map(|trials| values(ERROR_RATE, trials)?.into_iter().reduce(f64::max));
-    let (base, new) = base
-        .zip(new)
-        .filter(|(base, new)| *new > FAILED_SHARE_MAX.max(base * BURST_FACTOR))?;
+    let (base, new) = base.zip(new).filter(|(base, new)| *new > FAILED_SHARE_MAX.max(base * BURST_FACTOR))?;
     Some(format!(
         "{ERROR_RATE} is up to {} in the new runs, and at most {} in the base. {ADVICE}",
         percent(new),
@@ -240,20 +203,11 @@ fn missing_values(sides: &Sides) -> Option<Finding> {
 fn fill_keys_alike(sides: &Sides) -> bool {
     let setting =
         |run: &RecordedRun, name| Some(run.run.manifest.as_ref()?.configuration["load"][name].clone());
-    let is_open = |run: &RecordedRun| {
-        run.run
-            .load
-            .as_ref()
-            .is_some_and(|load| load.kind != LoopKind::Closed)
-    };
+    let is_open = |run: &RecordedRun| run.run.load.as_ref().is_some_and(|load| load.kind != LoopKind::Closed);
     let is_as_long = |run| {
-        ["warmup", "duration"]
-            .into_iter()
-            .all(|name| setting(run, name) == setting(&sides.base[0], name))
+        ["warmup", "duration"].into_iter().all(|name| setting(run, name) == setting(&sides.base[0], name))
     };
-    sides
-        .all()
-        .all(|run| setting(run, "preload") == Some(true.into()))
+    sides.all().all(|run| setting(run, "preload") == Some(true.into()))
         || sides.all().all(|run| is_open(run) && is_as_long(run))
 }
 
@@ -269,9 +223,7 @@ fn higher_share(base: &[(u64, u64)], new: &[(u64, u64)]) -> Option<[String; 2]> 
     let shares =
         |runs: &[(u64, u64)]| Vec::from_iter(runs.iter().map(|(part, all)| *part as f64 / *all as f64));
     let sums = |runs: &[(u64, u64)]| {
-        runs.iter().fold((0.0, 0.0), |sum, (part, all)| {
-            (sum.0 + *part as f64, sum.1 + *all as f64)
-        })
+        runs.iter().fold((0.0, 0.0), |sum, (part, all)| (sum.0 + *part as f64, sum.1 + *all as f64))
     };
     let ((base_part, base_all), (new_part, new_all)) = (sums(base), sums(new));
     let pooled = (base_part + new_part) / (base_all + new_all);
@@ -284,10 +236,7 @@ fn higher_share(base: &[(u64, u64)], new: &[(u64, u64)]) -> Option<[String; 2]> 
 /// The highest of `low` and the lowest of `high`, if they are further apart than the factor for their number.
 fn gap(low: &[f64], high: &[f64], factors: [f64; 3]) -> Option<[f64; 2]> {
     let factor = factors.into_iter().take(low.len().min(high.len())).next_back()?;
-    let (low, high) = (
-        low.iter().copied().reduce(f64::max)?,
-        high.iter().copied().reduce(f64::min)?,
-    );
+    let (low, high) = (low.iter().copied().reduce(f64::max)?, high.iter().copied().reduce(f64::min)?);
     (high > low * factor).then_some([low, high])
 }
 

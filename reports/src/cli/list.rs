@@ -61,10 +61,7 @@ struct Row {
 impl ListArgs {
     /// Prints the list.
     pub fn run(&self) -> Result<(), CommandError> {
-        Ok(print(for_terminal(
-            &list(&self.root, self.json, edges::streams::columns())?,
-            Colours::Escaped,
-        ))?)
+        Ok(print(for_terminal(&list(&self.root, self.json, edges::streams::columns())?, Colours::Escaped))?)
     }
 }
 
@@ -139,12 +136,7 @@ fn row(path: &Path, notes: &mut Vec<String>) -> Result<Row, RecordError> {
         damaged(error);
         None
     });
-    let run = Run {
-        manifest,
-        load,
-        verdict,
-        ..Run::default()
-    };
+    let run = Run { manifest, load, verdict, ..Run::default() };
     let headline = view::headline(&run);
     let (manifest, load) = (run.manifest.as_ref(), run.load.as_ref());
     let latencies = load.and_then(latencies);
@@ -153,11 +145,7 @@ fn row(path: &Path, notes: &mut Vec<String>) -> Result<Row, RecordError> {
         started_at: manifest.map(|manifest| manifest.started_at.clone()),
         name: match manifest {
             Some(manifest) => manifest.name.clone(),
-            None => path
-                .file_name()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into_owned(),
+            None => path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
         },
         kind: manifest.and_then(|manifest| serialized_name(&manifest.kind)),
         target: manifest.and_then(target),
@@ -182,9 +170,7 @@ fn row_of_hunt(path: &Path, hunt: &Hunt) -> Row {
     Row {
         folder: path.to_string_lossy().into_owned(),
         started_at: Some(hunt.started_at.clone()),
-        name: hunt
-            .shard
-            .map_or_else(|| "hunt".to_owned(), |shard| format!("shard {shard}")),
+        name: hunt.shard.map_or_else(|| "hunt".to_owned(), |shard| format!("shard {shard}")),
         kind: Some("hunt".to_owned()),
         target: Some(hunt.store.clone()),
         rate: None,
@@ -205,11 +191,7 @@ fn latencies(load: &Load) -> Option<&Percentiles> {
 
 /// The target in the configuration, or else the store of a user's file, the only endpoint, or the number of nodes.
 fn target(manifest: &Manifest) -> Option<String> {
-    if let Some(target) = manifest
-        .configuration
-        .get("target")
-        .and_then(|target| target.as_str())
-    {
+    if let Some(target) = manifest.configuration.get("target").and_then(|target| target.as_str()) {
         return Some(target.to_owned());
     }
     let is_named = |label: &record::Label| {

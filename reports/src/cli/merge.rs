@@ -105,19 +105,10 @@ impl MergeArgs {
             if folders.is_empty() {
                 note(&format!("there is no hunt in {}", given.display()));
             }
-            for folder in folders
-                .into_iter()
-                .filter(|folder| seen.insert(folder.canonicalize().ok()))
-            {
-                match Hunt::read(&folder)
-                    .map_err(|error| with_causes(&error))
-                    .transpose()
-                {
+            for folder in folders.into_iter().filter(|folder| seen.insert(folder.canonicalize().ok())) {
+                match Hunt::read(&folder).map_err(|error| with_causes(&error)).transpose() {
                     Some(Ok(hunt)) if hunt.is_merged() => {
-                        note(&format!(
-                            "{} is skipped: it is the result of a merge",
-                            folder.display()
-                        ));
+                        note(&format!("{} is skipped: it is the result of a merge", folder.display()));
                     }
                     record => sources.extend(record.map(|record| Source { folder, record })),
                 }
@@ -171,10 +162,7 @@ fn write(merged: &Merged, folder: &RunFolder) -> Result<(), CommandError> {
         if real.is_some_and(|(from, shard)| from.starts_with(shard) && from.is_dir()) {
             copy(&from, &folder.file(name)).map_err(io_error("copy", &from))?;
         } else {
-            note(&format!(
-                "{} is not there, so the page's link to it leads nowhere",
-                from.display()
-            ));
+            note(&format!("{} is not there, so the page's link to it leads nowhere", from.display()));
         }
     }
     folder.write_file(HUNT_PAGE, render_hunt_in(&merged.hunt, folder.path()).as_bytes())?;

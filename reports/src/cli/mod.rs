@@ -134,11 +134,7 @@ impl Command {
             Command::List(arguments) => arguments.run(),
             Command::Export(arguments) => arguments.run(),
             Command::Compare(arguments) => arguments.run(),
-            Command::Index {
-                runs,
-                criterion,
-                site,
-            } => index(&runs, &criterion, site.as_deref()),
+            Command::Index { runs, criterion, site } => index(&runs, &criterion, site.as_deref()),
             Command::Trace { run, out } => trace(&run, out),
             Command::Manual(manual) => Ok(manual.write(Cli::command())?),
         };
@@ -179,10 +175,7 @@ fn place_of(page: &Path) -> Option<&Path> {
 
 fn render_hunt(hunt: &Hunt, folder: &Path, page: &Path) -> Result<(), CommandError> {
     let way = place_of(page).and_then(|page| way_from(page, folder));
-    write_page(
-        page,
-        &hunt_page(hunt, Some(folder), &way.map_or(Links::None, Links::Folder)),
-    )?;
+    write_page(page, &hunt_page(hunt, Some(folder), &way.map_or(Links::None, Links::Folder)))?;
     print_path(page)
 }
 
@@ -190,9 +183,7 @@ fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), Comma
     let (mut index, hunts) = Index::with_hunts(runs);
     if index.runs.is_empty() && hunts.is_empty() && index.mutants.is_none() {
         let none = format!("{} contains no runs", runs.display());
-        return Err(CommandError::Usage(
-            index.notes.into_iter().next().unwrap_or(none),
-        ));
+        return Err(CommandError::Usage(index.notes.into_iter().next().unwrap_or(none)));
     }
     index.benchmarks = benchmarks(criterion);
     if let Some(site) = site {

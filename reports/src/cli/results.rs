@@ -129,9 +129,7 @@ impl ResultArgs {
 
 /// The file with the summary of this step on GitHub.
 fn step_summary() -> Option<PathBuf> {
-    std::env::var_os(STEP_SUMMARY)
-        .filter(|path| !path.is_empty())
-        .map(PathBuf::from)
+    std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
 /// Appends Markdown to an opened file, or else to the summary of a step on GitHub. `within` gives it in a number of bytes, if it can.

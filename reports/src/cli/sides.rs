@@ -80,11 +80,7 @@ pub fn wants_columns(arguments: &ComparisonArgs) -> bool {
 
 /// Reads the given runs as columns, if they are to be shown side by side. Unless it is forced, their conditions have to be equal.
 pub fn read_columns(arguments: &ComparisonArgs, is_forced: bool) -> Result<Option<SideBySide>, CommandError> {
-    let given = arguments
-        .base_run
-        .iter()
-        .chain(&arguments.new_run)
-        .chain(&arguments.more);
+    let given = arguments.base_run.iter().chain(&arguments.new_run).chain(&arguments.more);
     let given = Vec::from_iter(given.map(|name| recorded::run_path(name)));
     if given.is_empty() || (arguments.more.is_empty() && !arguments.side_by_side) {
         return Ok(None);
@@ -94,9 +90,7 @@ pub fn read_columns(arguments: &ComparisonArgs, is_forced: bool) -> Result<Optio
     if is_forced || unequal.is_empty() {
         return Ok(Some(columns.noting(&unequal)));
     }
-    let lines = unequal
-        .iter()
-        .map(|(run, difference)| printable(&format!("  {difference} (in {run})")));
+    let lines = unequal.iter().map(|(run, difference)| printable(&format!("  {difference} (in {run})")));
     Err(CommandError::usage(format!(
         "the runs differ in their load or machine, so they are not comparable:\n{}\nrepeat them under the same conditions, as \
              `chaos bench` does",
@@ -114,26 +108,18 @@ pub fn deciding_checks_of(sides: &Sides) -> Vec<CheckComparison> {
 /// that has decided the verdict stays, with a note.
 pub fn for_people(sides: &Sides, comparison: &Comparison) -> Comparison {
     let mut shown = comparison.clone();
-    if sides
-        .all()
-        .any(|run| run.folder.read_costs().is_ok_and(|costs| costs.len() > 1))
-    {
-        let pooled = [
-            Recovered::NewLeader,
-            Recovered::FirstWrite,
-            Recovered::ThroughputBack,
-        ]
-        .map(Metric::Recovery);
+    if sides.all().any(|run| run.folder.read_costs().is_ok_and(|costs| costs.len() > 1)) {
+        let pooled =
+            [Recovered::NewLeader, Recovered::FirstWrite, Recovered::ThroughputBack].map(Metric::Recovery);
         shown.metrics.retain(|one| {
             !pooled.contains(&one.metric) || matches!(one.change, Change::Improved | Change::Regressed)
         });
         let kept = shown.metrics.iter().filter(|one| pooled.contains(&one.metric));
-        shown.notes.extend(kept.map(|one| {
-            format!(
-                "the {} is a median over unlike faults; read the cost of each",
-                one.metric
-            )
-        }));
+        shown.notes.extend(
+            kept.map(|one| {
+                format!("the {} is a median over unlike faults; read the cost of each", one.metric)
+            }),
+        );
     }
     shown
 }
@@ -156,14 +142,9 @@ impl Sides {
         }
         let (base, new) = (each_run(base), each_run(new));
         if base.len().max(new.len()) > RUNS_MAX {
-            return Err(CommandError::usage(format!(
-                "at most {RUNS_MAX} runs per side are supported"
-            )));
+            return Err(CommandError::usage(format!("at most {RUNS_MAX} runs per side are supported")));
         }
-        let sides = Sides {
-            base: read(&base)?,
-            new: read(&new)?,
-        };
+        let sides = Sides { base: read(&base)?, new: read(&new)? };
         sides.refuse_duplicates()?;
         Ok(sides)
     }
@@ -177,9 +158,7 @@ impl Sides {
     pub fn trials(&self) -> Result<(Vec<Trial>, Vec<Trial>), CommandError> {
         let trials = |runs: &[RecordedRun]| {
             let trials = runs.iter().map(|run| Trial::of(&run.label, &run.run));
-            trials
-                .collect::<Result<Vec<Trial>, _>>()
-                .map_err(|error| CommandError::usage(error.to_string()))
+            trials.collect::<Result<Vec<Trial>, _>>().map_err(|error| CommandError::usage(error.to_string()))
         };
         Ok((trials(&self.base)?, trials(&self.new)?))
     }
@@ -222,11 +201,7 @@ fn each_run<P: AsRef<Path>>(names: &[P]) -> Vec<PathBuf> {
         runs.sort_by_key(|path| (path.is_symlink(), path.clone()));
         let mut seen = BTreeSet::new();
         runs.retain(|path| seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone())));
-        if runs.is_empty() {
-            vec![name.to_owned()]
-        } else {
-            runs
-        }
+        if runs.is_empty() { vec![name.to_owned()] } else { runs }
     };
     names.iter().flat_map(|name| runs(name.as_ref())).collect()
 }
@@ -234,11 +209,7 @@ fn each_run<P: AsRef<Path>>(names: &[P]) -> Vec<PathBuf> {
 fn read(runs: &[PathBuf]) -> Result<Vec<RecordedRun>, CommandError> {
     let read = |name: &PathBuf| {
         let folder = recorded::open(name)?;
-        Ok(RecordedRun {
-            label: printable(&name.display().to_string()),
-            run: Run::read(&folder)?,
-            folder,
-        })
+        Ok(RecordedRun { label: printable(&name.display().to_string()), run: Run::read(&folder)?, folder })
     };
     runs.iter().map(read).collect()
 }

@@ -43,9 +43,7 @@ pub(super) fn write(
         hunt.page = Some(page_of(&hunt.folder));
     }
     let pages = index.runs.iter().map(|run| &run.page);
-    let pages = pages
-        .chain(hunts.iter().map(|hunt| &hunt.page))
-        .filter_map(Option::as_deref);
+    let pages = pages.chain(hunts.iter().map(|hunt| &hunt.page)).filter_map(Option::as_deref);
     let others = [PAGE_FILE, SITE_FILE, NO_JEKYLL_FILE].map(Path::new);
     let files: BTreeSet<String> = pages.chain(others).map(format::relative_url).collect();
     // The list is written first, so that an interrupted call leaves nothing that the next one would refuse.
@@ -98,9 +96,7 @@ fn hide_paths(notes: &mut Vec<String>) {
     notes.iter().for_each(|text| note(text));
     if !notes.is_empty() {
         let items = format::plural(notes.len() as u64, "item");
-        *notes = vec![format!(
-            "{items} could not be read, so this page may be incomplete."
-        )];
+        *notes = vec![format!("{items} could not be read, so this page may be incomplete.")];
     }
 }
 

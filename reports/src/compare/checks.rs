@@ -53,11 +53,7 @@ pub fn found_in_new(checks: &[CheckComparison], count: fn(&Tally) -> u64) -> Str
             (_, 0) => "never in the base".into(),
             (runs, count) => format!("{count} of {runs} in the base"),
         };
-        let now = format!(
-            "{} of {}",
-            count(&check.new),
-            format::plural(check.new.runs(), "run")
-        );
+        let now = format!("{} of {}", count(&check.new), format::plural(check.new.runs(), "run"));
         format!("{} in {now} ({before})", readable(&check.name))
     });
     texts.collect::<Vec<_>>().join(", ")
@@ -71,20 +67,13 @@ pub(crate) fn readable(check: &str) -> String {
 /// The [`checks`] without those in which both sides have an anomaly that the manual allows, and the new side has nothing worse.
 pub(crate) fn deciding_checks(base: &[&Run], new: &[&Run]) -> Vec<CheckComparison> {
     let has = |runs: &[&Run], name: &str, status| {
-        let mut checks = runs
-            .iter()
-            .flat_map(|run| &run.verdict)
-            .flat_map(|verdict| &verdict.checks);
+        let mut checks = runs.iter().flat_map(|run| &run.verdict).flat_map(|verdict| &verdict.checks);
         checks.any(|check| check.name == name && check.status == status)
     };
     let is_shared = |name: &str| {
-        let is_worse = [CheckStatus::Violation, CheckStatus::Liveness]
-            .into_iter()
-            .any(|status| has(new, name, status));
-        [base, new]
-            .iter()
-            .all(|runs| has(runs, name, CheckStatus::NotPromised))
-            && !is_worse
+        let is_worse =
+            [CheckStatus::Violation, CheckStatus::Liveness].into_iter().any(|status| has(new, name, status));
+        [base, new].iter().all(|runs| has(runs, name, CheckStatus::NotPromised)) && !is_worse
     };
     let mut all = checks(base.iter().copied(), new.iter().copied());
     all.retain(|check| !is_shared(&check.name));
@@ -109,11 +98,7 @@ pub fn checks<'a>(
                 });
                 all.len() - 1
             });
-            let side = if is_new {
-                &mut all[index].new
-            } else {
-                &mut all[index].base
-            };
+            let side = if is_new { &mut all[index].new } else { &mut all[index].base };
             side.add(check.status);
         }
     }

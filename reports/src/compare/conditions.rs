@@ -129,32 +129,18 @@ impl Differences {
     fn compare(&mut self, blocks: bool, what: &str, base: impl ToString, new: impl ToString) {
         let (base, new) = (base.to_string(), new.to_string());
         if base != new {
-            self.0.push(Difference {
-                what: what.into(),
-                base,
-                new,
-                blocks,
-            });
+            self.0.push(Difference { what: what.into(), base, new, blocks });
         }
     }
 }
 
 fn manifests(differences: &mut Differences, base: &Manifest, new: &Manifest) {
-    differences.compare(
-        true,
-        "kind of run",
-        format!("{:?}", base.kind),
-        format!("{:?}", new.kind),
-    );
+    differences.compare(true, "kind of run", format!("{:?}", base.kind), format!("{:?}", new.kind));
     // An interrupted run has a shorter tail, and may have been interrupted for a reason. Two interrupted runs are no
     // better than one.
     if base.partial || new.partial {
         let ended = |manifest: &Manifest| {
-            if manifest.partial {
-                "interrupted"
-            } else {
-                "completed"
-            }
+            if manifest.partial { "interrupted" } else { "completed" }
         };
         differences.0.push(Difference {
             what: "end of the run".into(),
@@ -166,31 +152,20 @@ fn manifests(differences: &mut Differences, base: &Manifest, new: &Manifest) {
     differences.compare(true, "nodes", base.nodes.len(), new.nodes.len());
     differences.compare(true, "generator version", &base.tool_version, &new.tool_version);
     // The store of a user's file is among the settings.
-    let built_in = |manifest: &Manifest| {
-        manifest
-            .store()
-            .filter(|_| !has_store_file(&manifest.configuration))
-    };
+    let built_in =
+        |manifest: &Manifest| manifest.store().filter(|_| !has_store_file(&manifest.configuration));
     if let Some((base, new)) = built_in(base).zip(built_in(new)) {
         differences.compare(false, "store", base, new);
     }
     differences.compare(false, "seed", base.seed, new.seed);
     let addresses = |manifest: &Manifest| {
         let nodes = manifest.nodes.iter();
-        nodes
-            .map(|node| node.endpoint.clone())
-            .collect::<Vec<_>>()
-            .join(", ")
+        nodes.map(|node| node.endpoint.clone()).collect::<Vec<_>>().join(", ")
     };
     differences.compare(false, "endpoints", addresses(base), addresses(new));
     differences.compare(false, "commit", text(&base.commit), text(&new.commit));
     let short = |sum: &Option<String>| text(sum).chars().take(12).collect::<String>();
-    differences.compare(
-        false,
-        "generator binary",
-        short(&base.binary_sha256),
-        short(&new.binary_sha256),
-    );
+    differences.compare(false, "generator binary", short(&base.binary_sha256), short(&new.binary_sha256));
 }
 
 fn machines(differences: &mut Differences, base: &Machine, new: &Machine) {
@@ -208,12 +183,7 @@ fn machines(differences: &mut Differences, base: &Machine, new: &Machine) {
         && a.max(b) as f64 > a.min(b) as f64 * FSYNC_FACTOR
     {
         let microseconds = |nanos: u64| format!("{:.0} µs", nanos as f64 / 1e3);
-        differences.compare(
-            false,
-            "median fdatasync of the disk",
-            microseconds(a),
-            microseconds(b),
-        );
+        differences.compare(false, "median fdatasync of the disk", microseconds(a), microseconds(b));
     }
 }
 
@@ -222,24 +192,12 @@ fn hosts(machine: &Machine) -> String {
     let hosts = machine.hosts.iter();
     let hosts = hosts.map(|host| format!("{} with cores: {}", text(&host.os), number(host.cores)));
     let hosts: Vec<String> = hosts.collect();
-    if hosts.is_empty() {
-        "none".to_owned()
-    } else {
-        hosts.join(", ")
-    }
+    if hosts.is_empty() { "none".to_owned() } else { hosts.join(", ") }
 }
 
 fn loads(differences: &mut Differences, base: &Load, new: &Load) {
-    differences.compare(
-        true,
-        "loop",
-        format!("{:?}", base.kind),
-        format!("{:?}", new.kind),
-    );
-    let rate = |load: &Load| {
-        load.rate
-            .map_or_else(|| "none".into(), |rate| format!("{rate}/s"))
-    };
+    differences.compare(true, "loop", format!("{:?}", base.kind), format!("{:?}", new.kind));
+    let rate = |load: &Load| load.rate.map_or_else(|| "none".into(), |rate| format!("{rate}/s"));
     differences.compare(true, "rate", rate(base), rate(new));
 }
 
@@ -309,15 +267,10 @@ pub fn differing_options<'a>(
     let is_uncounted = |options: &BTreeMap<String, Value>| {
         options.contains_key(ALLOW_UNREACHABLE) && !options.contains_key(UNREACHABLE_NODES)
     };
-    let ignored = if is_uncounted(one) || is_uncounted(other) {
-        UNREACHABLE_NODES
-    } else {
-        ALLOW_UNREACHABLE
-    };
+    let ignored =
+        if is_uncounted(one) || is_uncounted(other) { UNREACHABLE_NODES } else { ALLOW_UNREACHABLE };
     let names = one.keys().chain(other.keys()).map(String::as_str);
-    names
-        .filter(|name| *name != ignored && unusual(one, name) != unusual(other, name))
-        .collect()
+    names.filter(|name| *name != ignored && unusual(one, name) != unusual(other, name)).collect()
 }
 
 /// The value of an option, unless it is the usual one that older records lack.

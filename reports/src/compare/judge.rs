@@ -96,20 +96,14 @@ pub struct Comparison {
 impl Comparison {
     /// Whether a regression of any metric is neither shown nor ruled out.
     pub fn has_undecided(&self) -> bool {
-        self.metrics
-            .iter()
-            .any(|metric| metric.change == Change::Undecided)
+        self.metrics.iter().any(|metric| metric.change == Change::Undecided)
     }
 }
 
 /// Compares two sides. Relative changes up to `noise` are ignored. The caller ensures that both have the same conditions
 /// ([`super::differences`]).
 pub fn compare(base: &[Trial], new: &[Trial], noise: f64) -> Comparison {
-    let mut notes: Vec<String> = base
-        .iter()
-        .chain(new)
-        .flat_map(|trial| trial.warnings.clone())
-        .collect();
+    let mut notes: Vec<String> = base.iter().chain(new).flat_map(|trial| trial.warnings.clone()).collect();
     let (dead_base, dead_new) = (is_dead(base), is_dead(new));
     for (dead, side) in [(dead_base, "first"), (dead_new, "second")] {
         if dead {
@@ -129,9 +123,7 @@ pub fn compare(base: &[Trial], new: &[Trial], noise: f64) -> Comparison {
         }
     }
     let has = |percentile| {
-        metrics
-            .iter()
-            .any(|one| matches!(one.metric, Metric::Latency(_, own) if own == percentile))
+        metrics.iter().any(|one| matches!(one.metric, Metric::Latency(_, own) if own == percentile))
     };
     if has(500) && !has(990) {
         notes.push("tail latency was not compared: use longer runs, which have a p99".to_owned());
@@ -152,12 +144,7 @@ pub fn compare(base: &[Trial], new: &[Trial], noise: f64) -> Comparison {
     if !decidable && !certain && !metrics.is_empty() {
         notes.push(too_few(base, new, metrics.len()));
     }
-    Comparison {
-        verdict: overall(&metrics),
-        metrics,
-        trials: (base.len(), new.len()),
-        notes,
-    }
+    Comparison { verdict: overall(&metrics), metrics, trials: (base.len(), new.len()), notes }
 }
 
 /// Trials per side needed for a significant change with this number of metrics.
@@ -219,19 +206,13 @@ fn compare_metric(metric: Metric, base: &[f64], new: &[f64]) -> Option<MetricCom
 fn change(metric: &MetricComparison, noise: f64, certain: bool) -> Change {
     // The reciprocal makes the threshold symmetric on a log scale.
     let (least, most) = (1.0 / (1.0 + noise), 1.0 + noise);
-    let Interval { low, high } = metric.interval.unwrap_or(Interval {
-        low: metric.ratio,
-        high: metric.ratio,
-    });
+    let Interval { low, high } =
+        metric.interval.unwrap_or(Interval { low: metric.ratio, high: metric.ratio });
     let is_significant = certain || metric.p_adjusted <= ALPHA;
     match (low > most, high < least) {
         (false, false) if metric.interval.is_some() && low >= least && high <= most => Change::Unchanged,
         (larger, smaller) if is_significant && (larger || smaller) => {
-            if larger == metric.metric.wants_much() {
-                Change::Improved
-            } else {
-                Change::Regressed
-            }
+            if larger == metric.metric.wants_much() { Change::Improved } else { Change::Regressed }
         }
         _ => Change::Undecided,
     }

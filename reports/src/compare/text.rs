@@ -27,11 +27,7 @@ pub fn text(comparison: &Comparison, differences: &[(String, Difference)], force
 /// Differences in the conditions of the runs, one per line.
 pub fn format_differences(differences: &[(String, Difference)], force: bool) -> String {
     let line = |(run, difference): &(String, Difference)| {
-        let kind = if difference.blocks && force {
-            "FORCED, different"
-        } else {
-            "not the same"
-        };
+        let kind = if difference.blocks && force { "FORCED, different" } else { "not the same" };
         format!("  {kind}: {} (in {run})\n", printable(&difference.to_string()))
     };
     noteworthy(differences).map(line).collect()
@@ -41,14 +37,8 @@ pub fn format_differences(differences: &[(String, Difference)], force: bool) -> 
 pub(crate) fn noteworthy(
     differences: &[(String, Difference)],
 ) -> impl Iterator<Item = &(String, Difference)> {
-    let is_drawn = |what: &str| {
-        what.rsplit('.')
-            .next()
-            .is_some_and(|last| DRAWN_SETTINGS.contains(&last))
-    };
-    differences
-        .iter()
-        .filter(move |(_, difference)| !is_drawn(&difference.what))
+    let is_drawn = |what: &str| what.rsplit('.').next().is_some_and(|last| DRAWN_SETTINGS.contains(&last));
+    differences.iter().filter(move |(_, difference)| !is_drawn(&difference.what))
 }
 
 /// The error for runs with different conditions.
@@ -115,19 +105,12 @@ mod tests {
 
     #[test]
     fn blocking_differences_are_marked_with_force() {
-        let difference = Difference {
-            what: "target".into(),
-            base: "a".into(),
-            new: "b".into(),
-            blocks: true,
-        };
+        let difference =
+            Difference { what: "target".into(), base: "a".into(), new: "b".into(), blocks: true };
         let comparison = compare(&[], &[], NOISE);
         let differences = [("new".to_owned(), difference)];
         assert!(text(&comparison, &differences, true).contains("FORCED, different: target"));
         let text = text(&comparison, &differences, false);
-        assert!(
-            text.contains("  not the same: target") && !text.contains("FORCED"),
-            "{text}"
-        );
+        assert!(text.contains("  not the same: target") && !text.contains("FORCED"), "{text}");
     }
 }

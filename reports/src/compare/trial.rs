@@ -62,12 +62,10 @@ impl Metric {
     /// All metrics in display order: throughput, latency, cost.
     pub fn all() -> Vec<Metric> {
         let mut runs = statistic::of_runs(Output::Compare).map(|statistic| Metric::Run(statistic.name));
-        let latencies = [Measure::Response, Measure::Service]
-            .into_iter()
-            .flat_map(|measure| {
-                let points = statistic::latencies(Output::Compare);
-                points.map(move |(statistic, point)| Metric::latency(measure, statistic, point))
-            });
+        let latencies = [Measure::Response, Measure::Service].into_iter().flat_map(|measure| {
+            let points = statistic::latencies(Output::Compare);
+            points.map(move |(statistic, point)| Metric::latency(measure, statistic, point))
+        });
         let first = runs.next();
         first.into_iter().chain(latencies).chain(runs).collect()
     }
@@ -84,20 +82,17 @@ impl Metric {
 
     /// Whether higher is better.
     pub fn wants_much(self) -> bool {
-        self.statistic()
-            .is_some_and(|statistic| statistic.better == Better::Higher)
+        self.statistic().is_some_and(|statistic| statistic.better == Better::Higher)
     }
 
     /// The unit of the metric's values.
     pub fn unit(self) -> ThresholdUnit {
-        self.statistic()
-            .map_or(ThresholdUnit::Nanoseconds, |statistic| statistic.unit)
+        self.statistic().map_or(ThresholdUnit::Nanoseconds, |statistic| statistic.unit)
     }
 
     /// Whether a valid run can have an infinite value: a cluster that never recovered from a fault.
     pub(super) fn may_be_infinite(self) -> bool {
-        self.statistic()
-            .is_some_and(|statistic| matches!(statistic.source, Source::Faults(_)))
+        self.statistic().is_some_and(|statistic| matches!(statistic.source, Source::Faults(_)))
     }
 
     /// The metric's entry in the registry, if it has the name of one.
@@ -178,9 +173,7 @@ pub(crate) const FAILED_SHARE_MAX: f64 = 0.001;
 impl Trial {
     /// Takes the numbers from a record.
     pub fn of(label: &str, run: &Run) -> Result<Trial, TrialError> {
-        let load = run.load.as_ref().ok_or_else(|| TrialError {
-            label: label.to_owned(),
-        })?;
+        let load = run.load.as_ref().ok_or_else(|| TrialError { label: label.to_owned() })?;
         let doubts = match &run.verdict {
             None => doubts(label, load),
             Some(verdict) => doubts_under_faults(label, load, verdict),
@@ -211,24 +204,15 @@ impl Trial {
 
     /// Adds the nodes' resource usage, for a run that was read without it.
     pub fn with_resources(mut self, resources: Option<&Resources>) -> Trial {
-        self.add_run_metrics(&Run {
-            resources: resources.cloned(),
-            ..Run::default()
-        });
+        self.add_run_metrics(&Run { resources: resources.cloned(), ..Run::default() });
         self
     }
 
     /// Adds recovery times, for a run that was read without them. A cluster that never recovered counts as infinitely
     /// slow.
     pub fn with_recoveries(mut self, faults: &[FaultWindow]) -> Trial {
-        let timeline = Timeline {
-            faults: faults.to_vec(),
-            ..Timeline::default()
-        };
-        self.add_run_metrics(&Run {
-            timeline: Some(timeline),
-            ..Run::default()
-        });
+        let timeline = Timeline { faults: faults.to_vec(), ..Timeline::default() };
+        self.add_run_metrics(&Run { timeline: Some(timeline), ..Run::default() });
         self
     }
 
@@ -270,10 +254,7 @@ fn warnings(label: &str, load: &Load, doubts: &[Doubt]) -> Vec<String> {
         LoadVerdict::Noisy(because) => Some(format!("{label} was noisy: {because}")),
         _ => None,
     };
-    warning
-        .into_iter()
-        .chain(doubts.iter().map(Doubt::to_string))
-        .collect()
+    warning.into_iter().chain(doubts.iter().map(Doubt::to_string)).collect()
 }
 
 /// In a run of `chaos`, failures and waiting are expected.
@@ -281,13 +262,8 @@ fn doubts_under_faults(label: &str, load: &Load, verdict: &Verdict) -> Vec<Doubt
     let mut doubts = doubts(label, load);
     doubts.retain(|doubt| matches!(doubt, Doubt::GeneratorBound(_)));
     if matches!(verdict.outcome, Outcome::Inconclusive | Outcome::Error) {
-        let (outcome, reason) = (
-            verdict.outcome.name(),
-            verdict.reason.lines().next().unwrap_or_default(),
-        );
-        doubts.push(Doubt::Invalid(format!(
-            "{label} has the verdict {outcome}: {reason}"
-        )));
+        let (outcome, reason) = (verdict.outcome.name(), verdict.reason.lines().next().unwrap_or_default());
+        doubts.push(Doubt::Invalid(format!("{label} has the verdict {outcome}: {reason}")));
     }
     doubts
 }
@@ -296,13 +272,10 @@ fn doubts(label: &str, load: &Load) -> Vec<Doubt> {
     let mut doubts = Vec::new();
     match &load.verdict {
         LoadVerdict::Valid | LoadVerdict::Overloaded(_) | LoadVerdict::Noisy(_) => {}
-        LoadVerdict::GeneratorBound(because) => doubts.push(Doubt::GeneratorBound(format!(
-            "{label} was limited by the load generator: {because}"
-        ))),
+        LoadVerdict::GeneratorBound(because) => doubts
+            .push(Doubt::GeneratorBound(format!("{label} was limited by the load generator: {because}"))),
         LoadVerdict::Unsteady(because) => {
-            doubts.push(Doubt::Invalid(format!(
-                "{label} never reached a steady state: {because}"
-            )));
+            doubts.push(Doubt::Invalid(format!("{label} never reached a steady state: {because}")));
         }
         LoadVerdict::TooThin(because) => {
             doubts.push(Doubt::Invalid(format!("{label} is too thin: {because}")));
@@ -311,9 +284,7 @@ fn doubts(label: &str, load: &Load) -> Vec<Doubt> {
     let not_ok = load.counts.total() - load.counts.ok;
     if not_ok as f64 > load.counts.total() as f64 * FAILED_SHARE_MAX {
         let errors = ErrorCounts::of(load.operations.values()).lines();
-        let error = errors
-            .first()
-            .map_or_else(String::new, |line| format!("; {line}"));
+        let error = errors.first().map_or_else(String::new, |line| format!("; {line}"));
         doubts.push(Doubt::Invalid(format!(
             "{label}: {not_ok} of {} did not succeed; latencies cover only the others{error}",
             count(load.counts.total(), "operation")

@@ -35,11 +35,7 @@ pub struct Detail {
 impl Detail {
     /// Builds the detail from latencies in memory. The main latency is the response time, or the service time in a closed loop.
     pub fn of(latencies: &IntervalLog, closed: bool, operations: Option<Operations>) -> Detail {
-        Detail {
-            latencies: Slices::of(latencies, closed),
-            operations,
-            ..Detail::default()
-        }
+        Detail { latencies: Slices::of(latencies, closed), operations, ..Detail::default() }
     }
 
     /// Like [`Detail::read`], from the latencies and the whole history in memory.
@@ -114,13 +110,9 @@ impl Detail {
         self.operations = operations.finish();
         self.surroundings = contexts.finish();
         if truncated {
-            self.operations
-                .iter_mut()
-                .for_each(|operations| operations.cut = true);
+            self.operations.iter_mut().for_each(|operations| operations.cut = true);
             // The writers of an observed value may be in the part that was not read.
-            self.surroundings
-                .iter_mut()
-                .for_each(|context| context.writers = None);
+            self.surroundings.iter_mut().for_each(|context| context.writers = None);
         }
     }
 }

@@ -54,9 +54,7 @@ impl Collector {
     pub(super) fn of(verdict: Option<&Verdict>) -> Collector {
         let checks = verdict.iter().flat_map(|verdict| &verdict.checks);
         let witnesses = checks.filter_map(|check| check.witness.as_ref());
-        Collector {
-            contexts: witnesses.map(ContextBuilder::of).collect(),
-        }
+        Collector { contexts: witnesses.map(ContextBuilder::of).collect() }
     }
 
     pub(super) fn event(&mut self, event: &Event) {
@@ -82,11 +80,7 @@ impl ContextBuilder {
             key: witness.key.clone(),
             from: times.clone().min().unwrap_or(0),
             to: times.max().unwrap_or(0),
-            own: witness
-                .operations
-                .iter()
-                .map(|(invoke, _)| (invoke.process, invoke.time))
-                .collect(),
+            own: witness.operations.iter().map(|(invoke, _)| (invoke.process, invoke.time)).collect(),
             seen: witness.operations.iter().filter_map(seen).collect(),
             open: HashMap::new(),
             concurrent: Vec::new(),
@@ -127,8 +121,7 @@ impl ContextBuilder {
 
     fn keep_nearest(&mut self) {
         let middle = self.from + (self.to - self.from) / 2;
-        self.concurrent
-            .sort_by_key(|(invoke, _)| (invoke.time.abs_diff(middle), invoke.process));
+        self.concurrent.sort_by_key(|(invoke, _)| (invoke.time.abs_diff(middle), invoke.process));
         self.concurrent.truncate(NEIGHBOURS_MAX);
     }
 
@@ -247,15 +240,9 @@ mod tests {
             value: Value::One(value.into()),
             ..event(process, kind, "a", time)
         };
-        let own = (
-            event(1, Invoke, "a", 100),
-            Some(with_value(1, Ok, Function::Read, "x", 200)),
-        );
-        let mut context = ContextBuilder::of(&Witness {
-            key: "a".into(),
-            sentence: String::new(),
-            operations: vec![own],
-        });
+        let own = (event(1, Invoke, "a", 100), Some(with_value(1, Ok, Function::Read, "x", 200)));
+        let mut context =
+            ContextBuilder::of(&Witness { key: "a".into(), sentence: String::new(), operations: vec![own] });
         let write = |process, value, time| with_value(process, Invoke, Function::Write, value, time);
         for event in [
             write(2, "x", 1),

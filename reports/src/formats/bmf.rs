@@ -63,11 +63,7 @@ struct Metric {
 impl From<f64> for Metric {
     /// A metric without bounds.
     fn from(value: f64) -> Metric {
-        Metric {
-            value,
-            lower_value: None,
-            upper_value: None,
-        }
+        Metric { value, lower_value: None, upper_value: None }
     }
 }
 
@@ -86,11 +82,7 @@ fn text(benchmarks: &Benchmarks) -> String {
 
 /// Prefix of a run's benchmark names.
 fn prefix(name: &str) -> String {
-    if name.trim().is_empty() {
-        "run".into()
-    } else {
-        name.chars().take(NAME_CHARS_MAX).collect()
-    }
+    if name.trim().is_empty() { "run".into() } else { name.chars().take(NAME_CHARS_MAX).collect() }
 }
 
 /// Whole-run statistics, as the measure that fits their unit.

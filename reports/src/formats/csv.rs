@@ -89,15 +89,10 @@ pub fn totals(load: &Load) -> String {
 
 fn operation(name: &str, load: &OperationLoad, kind: LoopKind) -> String {
     let measure = Measure::main(kind != LoopKind::Closed).as_str();
-    let good = load
-        .latencies()
-        .map(|(measure, values)| ("good", measure, values));
+    let good = load.latencies().map(|(measure, values)| ("good", measure, values));
     let planned = load.scheduled.iter();
     let planned = planned.map(|values| ("planned", Measure::Response.as_str(), values));
-    let detailed = load
-        .outcomes
-        .iter()
-        .map(|(outcome, load)| (outcome.as_str(), measure, &load.latency));
+    let detailed = load.outcomes.iter().map(|(outcome, load)| (outcome.as_str(), measure, &load.latency));
     good.chain(planned)
         .chain(detailed)
         .map(|(outcome, measure, values)| {
@@ -133,9 +128,5 @@ pub fn field(text: &str) -> String {
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']) && text.parse::<f64>().is_err();
     let guard = if is_formula { "'" } else { "" };
     let text = format!("{guard}{}", edges::text::printable_lines(text));
-    if text.contains([',', '"', '\n']) {
-        format!("\"{}\"", text.replace('"', "\"\""))
-    } else {
-        text
-    }
+    if text.contains([',', '"', '\n']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
 }

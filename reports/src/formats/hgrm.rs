@@ -88,17 +88,11 @@ pub struct HgrmError {
 /// Prints the distribution: values divided by `unit`, `ticks` rows per half distance (0 counts as 1).
 pub fn render(histogram: &Histogram<u64>, ticks: u32, unit: f64) -> String {
     let digits = usize::from(histogram.sigfig());
-    let mut text = format!(
-        "{:>12} {:>14} {:>10} {:>14}\n\n",
-        "Value", "Percentile", "TotalCount", "1/(1-Percentile)"
-    );
+    let mut text =
+        format!("{:>12} {:>14} {:>10} {:>14}\n\n", "Value", "Percentile", "TotalCount", "1/(1-Percentile)");
     for (value, level, count) in levels(histogram, ticks) {
         let percentile = level / 100.0;
-        text += &format!(
-            "{:>12} {} {count:>10}",
-            fixed(value as f64 / unit, digits),
-            fixed(percentile, 12)
-        );
+        text += &format!("{:>12} {} {count:>10}", fixed(value as f64 / unit, digits), fixed(percentile, 12));
         if level != 100.0 {
             text += &format!(" {:>14}", fixed(1.0 / (1.0 - percentile), 2));
         }
@@ -195,9 +189,7 @@ pub fn read(text: &str) -> Result<Distribution, HgrmError> {
         let invalid = |problem| HgrmError { line: last, problem };
         if index == 0 {
             if !line.split_whitespace().eq(HEADER.split_whitespace()) {
-                return Err(invalid(
-                    "is not the header `Value Percentile TotalCount 1/(1-Percentile)`",
-                ));
+                return Err(invalid("is not the header `Value Percentile TotalCount 1/(1-Percentile)`"));
             }
         } else if let Some(footer) = line.strip_prefix("#[") {
             read_footer(footer, &mut distribution)
@@ -232,10 +224,7 @@ fn read_row(line: &str) -> Option<Row> {
     }
     Some(Row {
         value: fields[0].parse().ok()?,
-        percentile: fields[1]
-            .parse()
-            .ok()
-            .filter(|level| (0.0..=1.0).contains(level))?,
+        percentile: fields[1].parse().ok().filter(|level| (0.0..=1.0).contains(level))?,
         total_count: fields[2].parse().ok()?,
     })
 }
@@ -301,10 +290,7 @@ mod tests {
         let text = render(&histogram(&[]), 5, 1e6);
         assert_eq!(text.lines().count(), 5);
         let read = read(&text).unwrap();
-        assert_eq!(
-            (read.rows.len(), read.total_count, read.sub_buckets),
-            (0, 0, 2048)
-        );
+        assert_eq!((read.rows.len(), read.total_count, read.sub_buckets), (0, 0, 2048));
     }
 
     #[test]
@@ -318,12 +304,7 @@ mod tests {
     #[test]
     fn distributions_round_trip() {
         let large = histogram(&[(1_000_000, 900), (2_500_000, 90), (40_000_000, 10)]);
-        let read = read(&render(
-            &large,
-            TICKS_PER_HALF_DISTANCE,
-            NANOSECONDS_AS_MILLISECONDS,
-        ))
-        .unwrap();
+        let read = read(&render(&large, TICKS_PER_HALF_DISTANCE, NANOSECONDS_AS_MILLISECONDS)).unwrap();
         let last = read.rows.last().unwrap();
         assert_eq!((last.percentile, last.total_count), (1.0, 1000));
         assert_eq!(last.value, read.max);

@@ -62,20 +62,13 @@ fn cases(run: &Run, anomalies: &[Anomaly]) -> Vec<TestCase> {
             CheckStatus::Liveness => Outcome::Liveness,
             CheckStatus::Inconclusive | CheckStatus::Skipped => Outcome::Inconclusive,
         };
-        let anomaly = anomalies
-            .iter()
-            .find(|anomaly| anomaly.checks.contains(&check.name));
+        let anomaly = anomalies.iter().find(|anomaly| anomaly.checks.contains(&check.name));
         // These details have the headline and the proof.
         let anomaly = anomaly.filter(|_| !CheckName::is_of_locks(&check.name));
         let detail = anomaly.map_or_else(|| check.detail.clone(), description);
         let ending = Ending::of_outcome(outcome, check.status == CheckStatus::NotPromised, &detail);
         let help = ExplainCommand::of_check(check).map(|command| format!("\nhelp: {command}"));
-        case(
-            run.name(),
-            &check.name,
-            &ending,
-            &(detail + &help.unwrap_or_default()),
-        )
+        case(run.name(), &check.name, &ending, &(detail + &help.unwrap_or_default()))
     });
     let thresholds = run.load.iter().flat_map(|load| &load.thresholds);
     let thresholds = thresholds.map(|threshold| {

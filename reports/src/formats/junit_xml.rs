@@ -21,11 +21,8 @@ pub(super) fn xml(report: &Report) -> Result<String, NotWritten> {
 /// What is neither good nor wrong, such as an allowed anomaly or an inconclusive run, is *skipped*: JUnit has no other result that
 /// neither fails a job nor is green.
 pub(super) fn case(class: &str, name: &str, ending: &Ending, description: &str) -> TestCase {
-    let is_one_of = |outcomes: &[Outcome]| {
-        outcomes
-            .iter()
-            .any(|one| Some(one.exit_code()) == ending.exit_code)
-    };
+    let is_one_of =
+        |outcomes: &[Outcome]| outcomes.iter().any(|one| Some(one.exit_code()) == ending.exit_code);
     let mut status = if ending.is_good() {
         TestCaseStatus::success()
     } else if is_one_of(&[Outcome::Pass, Outcome::Inconclusive, Outcome::Interrupted]) {
@@ -41,10 +38,7 @@ pub(super) fn case(class: &str, name: &str, ending: &Ending, description: &str) 
         _ => ending.headline().to_owned(),
     };
     // A success ignores these.
-    status
-        .set_type(word.to_lowercase())
-        .set_message(message)
-        .set_description(description);
+    status.set_type(word.to_lowercase()).set_message(message).set_description(description);
     let mut case = TestCase::new(name, status);
     case.set_classname(class);
     case

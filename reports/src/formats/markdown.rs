@@ -50,15 +50,8 @@ fn document(judged: &JudgedRun<'_>) -> String {
     text += &verdict_view.leading.as_ref().map(finding).unwrap_or_default();
     let store = run.manifest.as_ref().and_then(record::Manifest::store_with_lacks);
     let notes = verdict_view.statements.iter().cloned().chain(view::notes(run));
-    let drawn = run
-        .manifest
-        .as_ref()
-        .and_then(view::drawn_by)
-        .map(|by| format!("The episodes were {by}."));
-    for note in notes
-        .chain(store.map(|store| format!("The store: {store}.")))
-        .chain(drawn)
-    {
+    let drawn = run.manifest.as_ref().and_then(view::drawn_by).map(|by| format!("The episodes were {by}."));
+    for note in notes.chain(store.map(|store| format!("The store: {store}."))).chain(drawn) {
         text += &format!("- {}\n", escaped(&note));
     }
     text.extend(verdict_view.explain.as_ref().map(explain_item));
@@ -66,12 +59,8 @@ fn document(judged: &JudgedRun<'_>) -> String {
     if !numbers.is_empty() {
         text += "\n| | | |\n|---|--:|---|\n";
         for number in numbers {
-            text += &format!(
-                "| {} | {} | {} |\n",
-                number.name,
-                escaped(&number.value),
-                escaped(&number.detail)
-            );
+            text +=
+                &format!("| {} | {} | {} |\n", number.name, escaped(&number.value), escaped(&number.detail));
         }
     }
     // An indented code block cannot be closed by its content.
@@ -87,11 +76,7 @@ fn finding(finding: &Finding<'_>) -> String {
         text += &proof_table(&transactions::COLUMNS, &transactions::rows(proof));
         text.extend(transactions::models(proof).map(|models| format!("- **models:** {models}\n")));
     } else if let Some(witness) = finding.witness {
-        text += &format!(
-            "**proof:** key {}: {}\n\n",
-            escaped(&witness.key),
-            escaped(&witness.sentence)
-        );
+        text += &format!("**proof:** key {}: {}\n\n", escaped(&witness.key), escaped(&witness.sentence));
         text += &proof_table(&PROOF_COLUMNS, &view::proof_rows(witness));
     }
     for (label, fact) in finding.facts() {
@@ -113,11 +98,7 @@ fn proof_table(columns: &[&str], rows: &[Vec<String>]) -> String {
     let Some(count) = rows.first().map(Vec::len) else {
         return String::new();
     };
-    let mut text = format!(
-        "| {} |\n|{}\n",
-        columns[..count].join(" | "),
-        "---|".repeat(count)
-    );
+    let mut text = format!("| {} |\n|{}\n", columns[..count].join(" | "), "---|".repeat(count));
     for row in rows {
         let cells: Vec<String> = row.iter().map(|cell| escaped(cell)).collect();
         text += &format!("| {} |\n", cells.join(" | "));
@@ -128,57 +109,31 @@ fn proof_table(columns: &[&str], rows: &[Vec<String>]) -> String {
 fn others(findings: &[Finding<'_>]) -> String {
     let mut text = String::new();
     for finding in findings.iter().take(ROWS_MAX) {
-        text += &format!(
-            "\n- **{}**: {}",
-            format::check_status(finding.status),
-            escaped(&finding.listed())
-        );
+        text += &format!("\n- **{}**: {}", format::check_status(finding.status), escaped(&finding.listed()));
     }
     if text.is_empty() { text } else { text + "\n" }
 }
 
 fn faults(judged: &JudgedRun<'_>) -> String {
-    let faults = judged
-        .run
-        .timeline
-        .as_ref()
-        .map_or(&[][..], |timeline| &timeline.faults);
+    let faults = judged.run.timeline.as_ref().map_or(&[][..], |timeline| &timeline.faults);
     if faults.is_empty() {
         return String::new();
     }
     let time = |time: Option<u64>| time.map_or_else(|| "–".into(), format::duration);
     let measures = cost::MEASURES.iter().filter(|_| !judged.costs.is_empty());
-    let headings = Vec::from_iter(
-        measures
-            .map(|measure| measure.heading)
-            .chain(["new leader", "first write"]),
-    );
+    let headings =
+        Vec::from_iter(measures.map(|measure| measure.heading).chain(["new leader", "first write"]));
     let mut text = format!(
         "\n| # | fault | effect | {} |\n|--:|---|---|{}\n",
         headings.join(" | "),
         "--:|".repeat(headings.len())
     );
     for (number, fault) in faults.iter().enumerate().take(ROWS_MAX) {
-        let effect = if view::effective(fault) {
-            "measured"
-        } else {
-            "**not shown**"
-        };
+        let effect = if view::effective(fault) { "measured" } else { "**not shown**" };
         let times = [fault.recovery.new_leader, fault.recovery.first_write].map(time);
-        let cells = Vec::from_iter(
-            judged
-                .costs
-                .get(number)
-                .into_iter()
-                .flat_map(cost::cells)
-                .chain(times),
-        );
-        text += &format!(
-            "| {} | {} | {effect} | {} |\n",
-            number + 1,
-            escaped(&fault.label),
-            cells.join(" | ")
-        );
+        let cells = Vec::from_iter(judged.costs.get(number).into_iter().flat_map(cost::cells).chain(times));
+        text +=
+            &format!("| {} | {} | {effect} | {} |\n", number + 1, escaped(&fault.label), cells.join(" | "));
     }
     let more = faults.len().saturating_sub(ROWS_MAX);
     if more > 0 {

@@ -124,12 +124,7 @@ impl FinishedRun {
         } else {
             None
         };
-        Ok(FinishedRun {
-            run: Run::read(&folder)?,
-            folder,
-            histograms,
-            tag: selection.tag.clone(),
-        })
+        Ok(FinishedRun { run: Run::read(&folder)?, folder, histograms, tag: selection.tag.clone() })
     }
 
     /// The run's load results, which an interrupted run may lack.

@@ -41,11 +41,7 @@ fn named(name: &str, mut schema: Schema) -> Value {
 fn name_keys(schema: &mut Value) {
     // Older records of this schema version use these names for get and put.
     const ALIASES: [&str; 2] = ["read", "write"];
-    let operations: Vec<&str> = Operation::ALL
-        .map(Operation::as_str)
-        .into_iter()
-        .chain(ALIASES)
-        .collect();
+    let operations: Vec<&str> = Operation::ALL.map(Operation::as_str).into_iter().chain(ALIASES).collect();
     let outcomes = OutcomeKind::ALL.map(OutcomeKind::as_str);
     schema["properties"]["operations"]["propertyNames"] = json!({ "enum": operations });
     schema["$defs"]["OperationLoad"]["properties"]["outcomes"]["propertyNames"] = json!({ "enum": outcomes });

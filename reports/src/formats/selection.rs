@@ -87,11 +87,7 @@ impl Selection {
             let tags: Vec<&str> = log.tags().into_iter().flatten().collect();
             return Err(SelectionError::Tag {
                 tag: tag.clone(),
-                known: if tags.is_empty() {
-                    "none".into()
-                } else {
-                    tags.join(", ")
-                },
+                known: if tags.is_empty() { "none".into() } else { tags.join(", ") },
             });
         }
         let ns = |time: Duration| i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);

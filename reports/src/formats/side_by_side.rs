@@ -36,11 +36,8 @@ impl SideBySide {
     /// All figures for a terminal.
     pub fn text(&self) -> String {
         let figures = Figures::of(self);
-        let mut parts = Vec::from_iter(
-            self.columns
-                .iter()
-                .map(|column| description(column).join("\n  ") + "\n"),
-        );
+        let mut parts =
+            Vec::from_iter(self.columns.iter().map(|column| description(column).join("\n  ") + "\n"));
         parts.extend(speed_table(&figures).map(|table| aligned(&table)));
         parts.extend(Some(costs_text(&figures)).filter(|text| !text.is_empty()));
         let answers = answers(&figures).into_iter();
@@ -73,11 +70,7 @@ impl SideBySide {
     pub fn costs_markdown(&self) -> String {
         let figures = Figures::of(self);
         let costs = costs_markdown(&figures);
-        if costs.is_empty() {
-            costs
-        } else {
-            costs + &list(&figures.notes())
-        }
+        if costs.is_empty() { costs } else { costs + &list(&figures.notes()) }
     }
 
     /// A line for each figure.
@@ -92,9 +85,8 @@ impl SideBySide {
     /// The lines of [`SideBySide::csv`], and the notes.
     pub fn json(&self) -> Value {
         let figures = Figures::of(self);
-        let objects = records(&figures)
-            .into_iter()
-            .map(|record| Value::from_iter(FIELDS.into_iter().zip(record)));
+        let objects =
+            records(&figures).into_iter().map(|record| Value::from_iter(FIELDS.into_iter().zip(record)));
         json!({ "schema": 1, "kind": "side-by-side", "figures": Vec::from_iter(objects), "notes": figures.notes() })
     }
 }
@@ -108,12 +100,7 @@ fn description(column: &Column) -> Vec<String> {
     );
     if let Some(promises) = column.promises() {
         lines.push(format!("promises: {}", promises.holds));
-        lines.extend(
-            promises
-                .allows
-                .iter()
-                .map(|exception| format!("except: {exception}")),
-        );
+        lines.extend(promises.allows.iter().map(|exception| format!("except: {exception}")));
     }
     let verdicts = Vec::from_iter(column.verdicts().iter().map(ToString::to_string));
     lines.extend((!verdicts.is_empty()).then(|| format!("verdicts: {}", verdicts.join(", "))));
@@ -125,30 +112,12 @@ fn cell(estimate: Option<Estimate<'_>>) -> String {
 }
 
 fn speed_table(figures: &Figures<'_>) -> Option<Table> {
-    let mut table = vec![
-        ["store", "offered", "throughput", "p50", "p99"]
-            .map(String::from)
-            .to_vec(),
-    ];
+    let mut table = vec![["store", "offered", "throughput", "p50", "p99"].map(String::from).to_vec()];
     for (column, speed) in figures.columns.iter().zip(&figures.speeds) {
         table.extend(speed.points.iter().enumerate().map(|(number, point)| {
-            let name = if number == 0 {
-                column.name.clone()
-            } else {
-                String::new()
-            };
-            let p50 = if point.has_kept_up {
-                cell(point.p50)
-            } else {
-                "fell behind".to_owned()
-            };
-            vec![
-                name,
-                offered(point.offered),
-                point.throughput.text(),
-                p50,
-                cell(point.p99),
-            ]
+            let name = if number == 0 { column.name.clone() } else { String::new() };
+            let p50 = if point.has_kept_up { cell(point.p50) } else { "fell behind".to_owned() };
+            vec![name, offered(point.offered), point.throughput.text(), p50, cell(point.p99)]
         }));
     }
     (table.len() > 1).then_some(table)
@@ -157,28 +126,14 @@ fn speed_table(figures: &Figures<'_>) -> Option<Table> {
 fn cost_table(figures: &Figures<'_>, measures: usize) -> Option<Table> {
     let has_stores = figures.columns.len() > 1;
     let headings = MEASURES[..measures].iter().map(|measure| measure.heading);
-    let headings = ["fault"]
-        .into_iter()
-        .chain(has_stores.then_some("store"))
-        .chain(headings);
+    let headings = ["fault"].into_iter().chain(has_stores.then_some("store")).chain(headings);
     let mut table = vec![Vec::from_iter(headings.map(String::from))];
     for row in figures.faults.iter().take(FAULTS_MAX) {
-        table.extend(
-            figures
-                .columns
-                .iter()
-                .zip(&row.cells)
-                .enumerate()
-                .map(|(number, (column, cells))| {
-                    let fault = if number == 0 {
-                        figures.name_of(row)
-                    } else {
-                        String::new()
-                    };
-                    let names = [fault].into_iter().chain(has_stores.then(|| column.name.clone()));
-                    names.chain(cells[..measures].iter().copied().map(cell)).collect()
-                }),
-        );
+        table.extend(figures.columns.iter().zip(&row.cells).enumerate().map(|(number, (column, cells))| {
+            let fault = if number == 0 { figures.name_of(row) } else { String::new() };
+            let names = [fault].into_iter().chain(has_stores.then(|| column.name.clone()));
+            names.chain(cells[..measures].iter().copied().map(cell)).collect()
+        }));
     }
     (table.len() > 1).then_some(table)
 }
@@ -186,10 +141,7 @@ fn cost_table(figures: &Figures<'_>, measures: usize) -> Option<Table> {
 fn omitted_faults(figures: &Figures<'_>) -> String {
     match figures.faults.len().saturating_sub(FAULTS_MAX) {
         0 => String::new(),
-        more => format!(
-            "The page and the CSV have {}. ",
-            format::count(more, "more fault")
-        ),
+        more => format!("The page and the CSV have {}. ", format::count(more, "more fault")),
     }
 }
 
@@ -209,11 +161,8 @@ fn costs_markdown(figures: &Figures<'_>) -> String {
 
 /// A table whose first cells stand on lines of their own, since a terminal is too narrow for them.
 fn aligned(table: &Table) -> String {
-    let rest = Vec::from_iter(
-        table
-            .iter()
-            .map(|row| row[1..].iter().map(|cell| format::printable(cell)).collect()),
-    );
+    let rest =
+        Vec::from_iter(table.iter().map(|row| row[1..].iter().map(|cell| format::printable(cell)).collect()));
     let mut text = String::new();
     for (number, (row, line)) in table.iter().zip(format::aligned(&rest, |_| false)).enumerate() {
         text.extend((number > 0 && !row[0].is_empty()).then(|| format::printable(&row[0]) + "\n"));
@@ -224,10 +173,7 @@ fn aligned(table: &Table) -> String {
 
 fn markdown_table(table: &Table) -> String {
     let line = |row: &Vec<String>| {
-        format!(
-            "| {} |\n",
-            Vec::from_iter(row.iter().map(|cell| escaped(cell))).join(" | ")
-        )
+        format!("| {} |\n", Vec::from_iter(row.iter().map(|cell| escaped(cell))).join(" | "))
     };
     format!(
         "{}|{}\n{}\n",
@@ -238,15 +184,8 @@ fn markdown_table(table: &Table) -> String {
 }
 
 fn list(lines: &[String]) -> String {
-    let entries: String = lines
-        .iter()
-        .map(|line| format!("- {}\n", escaped(line)))
-        .collect();
-    if entries.is_empty() {
-        entries
-    } else {
-        entries + "\n"
-    }
+    let entries: String = lines.iter().map(|line| format!("- {}\n", escaped(line))).collect();
+    if entries.is_empty() { entries } else { entries + "\n" }
 }
 
 /// The [`FIELDS`] of each figure.
@@ -262,17 +201,9 @@ fn records(figures: &Figures<'_>) -> Vec<[Value; FIELDS.len()]> {
             };
             // JSON has no number for infinity.
             let number = |value: f64| {
-                if value.is_finite() {
-                    json!(value)
-                } else {
-                    json!("inf")
-                }
+                if value.is_finite() { json!(value) } else { json!("inf") }
             };
-            let interval = if one.is_confidence_interval {
-                "95%"
-            } else {
-                "range"
-            };
+            let interval = if one.is_confidence_interval { "95%" } else { "range" };
             records.push([
                 json!(column.name),
                 json!(column.label.store),
@@ -291,14 +222,10 @@ fn records(figures: &Figures<'_>) -> Vec<[Value; FIELDS.len()]> {
         };
         add("", "peak", "throughput", speed.peak);
         for point in &speed.points {
-            let row = point
-                .offered
-                .map_or_else(|| offered(None), |rate| rate.to_string());
-            for (measure, estimate) in [
-                ("throughput", Some(point.throughput)),
-                ("p50", point.p50),
-                ("p99", point.p99),
-            ] {
+            let row = point.offered.map_or_else(|| offered(None), |rate| rate.to_string());
+            for (measure, estimate) in
+                [("throughput", Some(point.throughput)), ("p50", point.p50), ("p99", point.p99)]
+            {
                 add("", &row, measure, estimate);
             }
         }

@@ -55,12 +55,7 @@ pub enum TraceError {
 pub fn write(run: &Run, history: Option<HistoryReader>, out: impl Write) -> Result<(), TraceError> {
     let mut trace = Events { out, first: true };
     write!(trace.out, "{{\"displayTimeUnit\":\"ms\",\"traceEvents\":[")?;
-    for (group, name) in [
-        (FAULTS, "faults"),
-        (NODES, "nodes"),
-        (LOAD, "load"),
-        (CLIENTS, "clients"),
-    ] {
+    for (group, name) in [(FAULTS, "faults"), (NODES, "nodes"), (LOAD, "load"), (CLIENTS, "clients")] {
         trace.name("process_name", group, 0, name)?;
         trace.event(
             &json!({"ph": "M", "pid": group, "name": "process_sort_index", "args": {"sort_index": group}}),
@@ -74,11 +69,7 @@ pub fn write(run: &Run, history: Option<HistoryReader>, out: impl Write) -> Resu
     if let Some(history) = history {
         trace.clients(history)?;
     }
-    writeln!(
-        trace.out,
-        "\n],\"otherData\":{}}}",
-        json!({ "ending": run.ending() })
-    )?;
+    writeln!(trace.out, "\n],\"otherData\":{}}}", json!({ "ending": run.ending() }))?;
     Ok(trace.out.flush()?)
 }
 
@@ -89,11 +80,7 @@ struct Events<W> {
 
 impl<W: Write> Events<W> {
     fn event(&mut self, event: &Value) -> io::Result<()> {
-        let separator = if std::mem::take(&mut self.first) {
-            "\n"
-        } else {
-            ",\n"
-        };
+        let separator = if std::mem::take(&mut self.first) { "\n" } else { ",\n" };
         write!(self.out, "{separator}{event}")
     }
 

@@ -24,10 +24,8 @@ pub(super) fn figure(
 ) -> Option<Figure> {
     let wrote = load.longest_write_gap.is_some() || !load.write_gaps.is_empty();
     // Older records only have the longest gap.
-    let gaps_known = !load.write_gaps.is_empty()
-        || load
-            .longest_write_gap
-            .is_some_and(|(length, _)| length < 100_000_000);
+    let gaps_known =
+        !load.write_gaps.is_empty() || load.longest_write_gap.is_some_and(|(length, _)| length < 100_000_000);
     if !wrote || !gaps_known {
         return None;
     }
@@ -80,11 +78,7 @@ pub(super) fn figure(
 fn table(gaps: &[(Nanos, Nanos)]) -> Table {
     let rows = gaps.iter().map(|(from, length)| {
         let to = from.saturating_add(*length);
-        let cells = vec![
-            format::timestamp(*from),
-            format::timestamp(to),
-            format::duration(*length),
-        ];
+        let cells = vec![format::timestamp(*from), format::timestamp(to), format::duration(*length)];
         ((*from, to), cells)
     });
     Table {

@@ -27,10 +27,7 @@ impl TimeAxis {
         if end > start {
             TimeAxis { start, end }
         } else {
-            TimeAxis {
-                start: start.min(Nanos::MAX - 1),
-                end: start.saturating_add(1),
-            }
+            TimeAxis { start: start.min(Nanos::MAX - 1), end: start.saturating_add(1) }
         }
     }
 
@@ -63,9 +60,7 @@ impl TimeAxis {
     pub(super) fn ticks(&self) -> Vec<(Nanos, String)> {
         let step = time_step(self.span());
         let first = self.start.div_ceil(step);
-        (first..=self.end / step)
-            .map(|n| (n * step, time_label(n * step, step)))
-            .collect()
+        (first..=self.end / step).map(|n| (n * step, time_label(n * step, step))).collect()
     }
 }
 
@@ -76,17 +71,11 @@ fn time_step(span: Nanos) -> Nanos {
     if wanted <= SECOND as f64 {
         return (nice(wanted).round() as Nanos).max(1);
     }
-    let steps = [
-        1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200, 86_400,
-    ];
-    steps
-        .map(|s| s * SECOND)
-        .into_iter()
-        .find(|s| *s as f64 >= wanted)
-        .unwrap_or_else(|| {
-            let days = (wanted / (86_400 * SECOND) as f64).ceil().max(1.0) as Nanos;
-            days.saturating_mul(86_400 * SECOND)
-        })
+    let steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200, 86_400];
+    steps.map(|s| s * SECOND).into_iter().find(|s| *s as f64 >= wanted).unwrap_or_else(|| {
+        let days = (wanted / (86_400 * SECOND) as f64).ceil().max(1.0) as Nanos;
+        days.saturating_mul(86_400 * SECOND)
+    })
 }
 
 fn time_label(time: Nanos, step: Nanos) -> String {
@@ -134,18 +123,8 @@ impl ValueAxis {
         let max = if max.is_finite() && max > 0.0 { max } else { 1.0 };
         let step = nice(max / 4.0);
         let steps = (max / step).ceil().clamp(1.0, 10.0) as u32;
-        let ticks = (0..=steps)
-            .map(|n| f64::from(n) * step)
-            .map(|v| (v, label(v)))
-            .collect();
-        ValueAxis {
-            top,
-            height,
-            low: 0.0,
-            high: f64::from(steps) * step,
-            log: false,
-            ticks,
-        }
+        let ticks = (0..=steps).map(|n| f64::from(n) * step).map(|v| (v, label(v))).collect();
+        ValueAxis { top, height, low: 0.0, high: f64::from(steps) * step, log: false, ticks }
     }
 
     /// Logarithmic, for durations from `min` to `max` nanoseconds.
@@ -161,14 +140,7 @@ impl ValueAxis {
             values = values.iter().copied().step_by(values.len().div_ceil(8)).collect();
         }
         let ticks = values.into_iter().map(|v| (v, tick_duration(v))).collect();
-        ValueAxis {
-            top,
-            height,
-            low,
-            high,
-            log: true,
-            ticks,
-        }
+        ValueAxis { top, height, low, high, log: true, ticks }
     }
 
     /// The lowest and the highest value.
@@ -182,28 +154,16 @@ impl ValueAxis {
         } else {
             (value - self.low) / (self.high - self.low)
         };
-        let part = if part.is_finite() {
-            part.clamp(0.0, 1.0)
-        } else {
-            0.0
-        };
+        let part = if part.is_finite() { part.clamp(0.0, 1.0) } else { 0.0 };
         self.top + self.height * (1.0 - part)
     }
 }
 
 /// Formats a coordinate: finite, to a tenth of a pixel.
 pub(super) fn px(value: f64) -> String {
-    let value = if value.is_finite() {
-        (value * 10.0).round() / 10.0
-    } else {
-        0.0
-    };
+    let value = if value.is_finite() { (value * 10.0).round() / 10.0 } else { 0.0 };
     // No minus zero, and no decimal point for integers.
-    if value == value.trunc() {
-        format!("{:.0}", value + 0.0)
-    } else {
-        format!("{value:.1}")
-    }
+    if value == value.trunc() { format!("{:.0}", value + 0.0) } else { format!("{value:.1}") }
 }
 
 /// Formats a coordinate of a path to a thousandth of a pixel, because zooming stretches paths.
@@ -214,11 +174,7 @@ pub(super) fn fine(value: f64) -> String {
 
 /// The next of 1, 2, 5, 10 … at or above the value.
 fn nice(value: f64) -> f64 {
-    if value.is_finite() && value > 0.0 {
-        ceil_125(value)
-    } else {
-        1.0
-    }
+    if value.is_finite() && value > 0.0 { ceil_125(value) } else { 1.0 }
 }
 
 fn ceil_125(value: f64) -> f64 {
@@ -233,11 +189,7 @@ fn ceil_125(value: f64) -> f64 {
 
 fn floor_125(value: f64) -> f64 {
     let decade = 10f64.powf(value.log10().floor());
-    [5.0, 2.0, 1.0]
-        .into_iter()
-        .map(|m| m * decade)
-        .find(|v| *v <= value * (1.0 + 1e-9))
-        .unwrap_or(decade)
+    [5.0, 2.0, 1.0].into_iter().map(|m| m * decade).find(|v| *v <= value * (1.0 + 1e-9)).unwrap_or(decade)
 }
 
 fn round_125(low: f64, high: f64) -> impl Iterator<Item = f64> {
@@ -272,10 +224,7 @@ mod tests {
             ["0 s", "5 s", "10 s", "15 s", "20 s", "25 s", "30 s"]
         );
         assert_eq!(labels(TimeAxis::new(0, 2_000_000_000))[..2], ["0.0 s", "0.2 s"]);
-        assert_eq!(
-            labels(TimeAxis::new(12_031_000_000, 12_034_000_000))[0],
-            "12,031.0 ms"
-        );
+        assert_eq!(labels(TimeAxis::new(12_031_000_000, 12_034_000_000))[0], "12,031.0 ms");
         assert_eq!(labels(TimeAxis::new(0, 1_800_000_000_000))[1], "5 min");
         assert_eq!(labels(TimeAxis::new(0, 40_000_000))[1], "5 ms");
         assert_eq!(labels(TimeAxis::new(0, 3))[..2], ["0.000 µs", "0.001 µs"]);
@@ -283,11 +232,7 @@ mod tests {
 
     #[test]
     fn an_axis_without_length_is_usable() {
-        for axis in [
-            TimeAxis::new(0, 0),
-            TimeAxis::new(7, 3),
-            TimeAxis::new(u64::MAX, u64::MAX),
-        ] {
+        for axis in [TimeAxis::new(0, 0), TimeAxis::new(7, 3), TimeAxis::new(u64::MAX, u64::MAX)] {
             for time in [0, 3, 7, u64::MAX] {
                 assert!((LEFT..=RIGHT).contains(&axis.x(time)));
             }
@@ -299,10 +244,8 @@ mod tests {
     #[test]
     fn any_value_stays_inside_the_plot() {
         let odd = [f64::NAN, f64::INFINITY, f64::NEG_INFINITY, -5.0, 0.0, 3.0, 1e300];
-        let mut axes: Vec<ValueAxis> = odd
-            .iter()
-            .map(|max| ValueAxis::linear(10.0, 100.0, *max, |v| v.to_string()))
-            .collect();
+        let mut axes: Vec<ValueAxis> =
+            odd.iter().map(|max| ValueAxis::linear(10.0, 100.0, *max, |v| v.to_string())).collect();
         for (min, max) in [(0, 0), (5, 5), (9, 3), (1, u64::MAX)] {
             axes.push(ValueAxis::log_duration(10.0, 100.0, min, max));
         }
@@ -319,12 +262,7 @@ mod tests {
     fn log_ticks_are_round() {
         let axis = ValueAxis::log_duration(0.0, 1.0, 300_000, 42_000_000);
         let labels: Vec<&str> = axis.ticks.iter().map(|(_, l)| l.as_str()).collect();
-        assert_eq!(
-            labels,
-            [
-                "200 µs", "500 µs", "1 ms", "2 ms", "5 ms", "10 ms", "20 ms", "50 ms"
-            ]
-        );
+        assert_eq!(labels, ["200 µs", "500 µs", "1 ms", "2 ms", "5 ms", "10 ms", "20 ms", "50 ms"]);
         let wide = ValueAxis::log_duration(0.0, 1.0, 1_000, 10_000_000_000);
         assert_eq!(wide.ticks.first().map(|t| t.1.as_str()), Some("1 µs"));
         assert_eq!(wide.ticks.last().map(|t| t.1.as_str()), Some("10 s"));

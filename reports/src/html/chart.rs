@@ -167,11 +167,8 @@ pub(super) fn value_grid(axis: &ValueAxis) -> Markup {
 
 /// Vertical grid lines from `top` to `bottom` with labels below.
 pub(super) fn time_grid(axis: &TimeAxis, top: f64, bottom: f64) -> Markup {
-    let ticks: Vec<(f64, String)> = axis
-        .ticks()
-        .into_iter()
-        .map(|(time, label)| (axis.x(time), label))
-        .collect();
+    let ticks: Vec<(f64, String)> =
+        axis.ticks().into_iter().map(|(time, label)| (axis.x(time), label)).collect();
     html! {
         g.grid.ticks data-top=(px(top)) data-bottom=(px(bottom)) {
             @for (x, label) in &ticks {
@@ -197,12 +194,7 @@ impl Spanned {
     pub(super) fn new(axis: &TimeAxis, from: Nanos, to: Nanos) -> Spanned {
         const WIDTH_MIN: f64 = 1.5;
         let x = axis.x(from).min(RIGHT - WIDTH_MIN);
-        Spanned {
-            x,
-            width: (axis.x(to.max(from)) - x).max(WIDTH_MIN),
-            from,
-            to: to.max(from),
-        }
+        Spanned { x, width: (axis.x(to.max(from)) - x).max(WIDTH_MIN), from, to: to.max(from) }
     }
 
     /// Start and end in microseconds, for the script.
@@ -244,11 +236,7 @@ impl FaultSpan {
             let from = injected.clamp(fault.injecting, to);
             (from, fault.healing.unwrap_or(to).clamp(from, to))
         });
-        FaultSpan {
-            from: fault.injecting,
-            solid,
-            to,
-        }
+        FaultSpan { from: fault.injecting, solid, to }
     }
 }
 

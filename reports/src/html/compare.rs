@@ -55,41 +55,22 @@ impl ComparisonHeadline {
         if self.class == "bad" {
             return self;
         }
-        let (class, icon) = if is_proven {
-            ("bad", "✗")
-        } else {
-            ("warning", "?")
-        };
-        ComparisonHeadline {
-            word,
-            reason: sentence(reason) + ".",
-            class,
-            icon,
-        }
+        let (class, icon) = if is_proven { ("bad", "✗") } else { ("warning", "?") };
+        ComparisonHeadline { word, reason: sentence(reason) + ".", class, icon }
     }
 }
 
 /// Renders a comparison page.
 pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
-    let notes = compared
-        .comparison
-        .iter()
-        .flat_map(|comparison| &comparison.notes);
+    let notes = compared.comparison.iter().flat_map(|comparison| &comparison.notes);
     let notes: Vec<Note<'_>> = notes.map(|note| split_note(compared, note)).collect();
     comparison_page(compared, &compared.headline(), &notes, None)
 }
 
 /// Splits the name of a run off a note, for [`render_comparison`], which has only the note's text.
 fn split_note<'a>(compared: &'a ComparedRuns<'_>, note: &'a str) -> Note<'a> {
-    let runs = compared
-        .base
-        .iter()
-        .chain(&compared.new)
-        .map(|(name, _)| name.as_str());
-    let about = runs.filter(|run| {
-        note.strip_prefix(run)
-            .is_some_and(|rest| rest.starts_with([':', ' ']))
-    });
+    let runs = compared.base.iter().chain(&compared.new).map(|(name, _)| name.as_str());
+    let about = runs.filter(|run| note.strip_prefix(run).is_some_and(|rest| rest.starts_with([':', ' '])));
     // The longest match: `run-1` is a prefix of `run-12`.
     let about = about.max_by_key(|run| run.len());
     (about, &note[about.map_or(0, str::len)..])
@@ -103,12 +84,7 @@ pub(crate) fn comparison_page(
     columns: Option<&SideBySide>,
 ) -> String {
     let figures = columns.map(Figures::of);
-    let ComparisonHeadline {
-        word,
-        reason,
-        class,
-        icon,
-    } = headline;
+    let ComparisonHeadline { word, reason, class, icon } = headline;
     let body = html! {
         header {
             p.kind { "Comparison" }
@@ -160,19 +136,11 @@ impl ComparedRuns<'_> {
             None => ("warning", "?", "Not comparable", sentence(&self.refusal())),
             Some(comparison) => self.performance(comparison),
         };
-        ComparisonHeadline {
-            word,
-            reason,
-            class,
-            icon,
-        }
+        ComparisonHeadline { word, reason, class, icon }
     }
 
     fn refusal(&self) -> String {
-        let blocking = self
-            .differences
-            .iter()
-            .filter(|(_, difference)| difference.blocks);
+        let blocking = self.differences.iter().filter(|(_, difference)| difference.blocks);
         let conditions: Vec<String> = blocking.map(|(_, difference)| difference.to_string()).collect();
         format!("the runs have different conditions: {}.", conditions.join("; "))
     }
@@ -181,10 +149,7 @@ impl ComparedRuns<'_> {
         let (class, icon, word, reason) = performance(comparison);
         let undecided = found_in_new(&self.checks, |tally| tally.undecided);
         // Doubts only matter if the result is undecided.
-        let doubts = self
-            .doubts
-            .first()
-            .filter(|_| comparison.verdict == ComparisonVerdict::Undecided);
+        let doubts = self.doubts.first().filter(|_| comparison.verdict == ComparisonVerdict::Undecided);
         let doubt = match (doubts, undecided.as_str()) {
             (Some(doubt), _) => doubt.clone(),
             (None, "") => return (class, icon, word, reason),
@@ -198,18 +163,13 @@ impl ComparedRuns<'_> {
 /// Capitalizes the first letter.
 fn sentence(text: &str) -> String {
     let mut letters = text.chars();
-    letters
-        .next()
-        .map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
+    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
 fn performance(comparison: &Comparison) -> (&'static str, &'static str, &'static str, String) {
     let changed = |change| {
         let metrics = comparison.metrics.iter().filter(|metric| metric.change == change);
-        metrics
-            .map(|metric| metric.metric.to_string())
-            .collect::<Vec<_>>()
-            .join(", ")
+        metrics.map(|metric| metric.metric.to_string()).collect::<Vec<_>>().join(", ")
     };
     let (better, worse) = (changed(Change::Improved), changed(Change::Regressed));
     match comparison.verdict {
@@ -343,14 +303,11 @@ const CELL: (f64, f64) = (220.0, 18.0);
 impl Scale {
     fn of(comparison: &Comparison, noise: f64) -> Scale {
         let bounds = comparison.metrics.iter().flat_map(|metric| {
-            let interval = metric
-                .interval
-                .map_or([metric.ratio; 2], |interval| [interval.low, interval.high]);
+            let interval =
+                metric.interval.map_or([metric.ratio; 2], |interval| [interval.low, interval.high]);
             interval.into_iter().chain([metric.ratio])
         });
-        let widest = bounds
-            .map(|ratio| ratio.ln().abs())
-            .filter(|width| width.is_finite());
+        let widest = bounds.map(|ratio| ratio.ln().abs()).filter(|width| width.is_finite());
         Scale {
             // Keep the noise band narrow.
             widest: widest.fold(4.0 * noise.max(0.005), f64::max) * 1.05,
@@ -392,11 +349,7 @@ fn curves(compared: &ComparedRuns<'_>) -> Option<Markup> {
         .collect();
     let lines: Vec<Line<'_>> = totals
         .iter()
-        .map(|(class, name, values)| Line {
-            class: (*class).to_owned(),
-            name: (*name).clone(),
-            values,
-        })
+        .map(|(class, name, values)| Line { class: (*class).to_owned(), name: (*name).clone(), values })
         .collect();
     let drawing = curve::drawing("compared", &lines)?;
     let legend = html! {

@@ -26,31 +26,18 @@ pub(super) struct Line<'a> {
 
 /// The section with the percentile curves of a load.
 pub(super) fn section(slices: &Slices) -> Option<Markup> {
-    let totals: Vec<(&Series, Buckets)> = slices
-        .series
-        .iter()
-        .map(|series| (series, series.total()))
-        .collect();
+    let totals: Vec<(&Series, Buckets)> =
+        slices.series.iter().map(|series| (series, series.total())).collect();
     let main = slices.series.first()?.measure;
     // All operations together by every measure, and single operations by the main one.
-    let shown = totals
-        .iter()
-        .filter(|(series, _)| series.operation.is_none() || series.measure == main);
+    let shown = totals.iter().filter(|(series, _)| series.operation.is_none() || series.measure == main);
     let shown: Vec<&(&Series, Buckets)> = shown.collect();
-    let single = shown
-        .iter()
-        .filter(|(series, _)| series.operation.is_some())
-        .count()
-        == 1;
+    let single = shown.iter().filter(|(series, _)| series.operation.is_some()).count() == 1;
     let lines = shown
         .iter()
         .filter(|(series, _)| series.operation.is_none() || !single)
         .enumerate()
-        .map(|(n, (series, values))| Line {
-            class: format!("line-{n}"),
-            name: series.name(),
-            values,
-        });
+        .map(|(n, (series, values))| Line { class: format!("line-{n}"), name: series.name(), values });
     let lines: Vec<Line<'_>> = lines.collect();
     let drawing = drawing("curve", &lines)?;
     Some(html! {
@@ -82,11 +69,9 @@ fn summary(slices: &Slices, main: Measure) -> String {
     let all = series.total();
     let at = |quantile: f64| all.at_rank((all.count() as f64 * quantile).ceil() as u64);
     match (at(0.5), at(0.99), all.count()) {
-        (Some(median), Some(slow), 1000..) => format!(
-            "Median {}, p99 {}.",
-            format::duration(median),
-            format::duration(slow)
-        ),
+        (Some(median), Some(slow), 1000..) => {
+            format!("Median {}, p99 {}.", format::duration(median), format::duration(slow))
+        }
         (Some(median), ..) => format!("Median {}.", format::duration(median)),
         _ => String::new(),
     }
@@ -94,20 +79,10 @@ fn summary(slices: &Slices, main: Measure) -> String {
 
 /// The chart; `None` without values.
 pub(super) fn drawing(id: &str, lines: &[Line<'_>]) -> Option<Markup> {
-    let count_max = lines
-        .iter()
-        .map(|line| line.values.count())
-        .max()
-        .filter(|count| *count > 0)?;
-    let decades = (count_max as f64 / BEYOND_MIN as f64)
-        .log10()
-        .ceil()
-        .clamp(1.0, 9.0) as u32;
+    let count_max = lines.iter().map(|line| line.values.count()).max().filter(|count| *count > 0)?;
+    let decades = (count_max as f64 / BEYOND_MIN as f64).log10().ceil().clamp(1.0, 9.0) as u32;
     let low = lines.iter().filter_map(|line| line.values.at_rank(1)).min()?;
-    let high = lines
-        .iter()
-        .filter_map(|line| line.values.at_rank(line.values.count()))
-        .max()?;
+    let high = lines.iter().filter_map(|line| line.values.at_rank(line.values.count())).max()?;
     let axis = ValueAxis::log_duration(TOP, HEIGHT, low, high);
     let (low, high) = axis.bounds();
     Some(html! {
@@ -156,11 +131,7 @@ fn path(values: &Buckets, axis: &ValueAxis, decades: u32) -> String {
             break;
         };
         let command = if path.is_empty() { "M" } else { "L" };
-        path += &format!(
-            "{command}{} {}",
-            px(decade_x(decade, decades)),
-            px(axis.y(latency as f64))
-        );
+        path += &format!("{command}{} {}", px(decade_x(decade, decades)), px(axis.y(latency as f64)));
     }
     path
 }
@@ -175,10 +146,7 @@ mod tests {
         let axis = ValueAxis::log_duration(TOP, HEIGHT, 10_000, 100_000_000);
         let path = path(&values, &axis, 3);
         assert_eq!(path.matches('L').count() as u32, 2 * STEPS);
-        assert_eq!(
-            (tick(0), tick(2), tick(4)),
-            ("0 %".into(), "99 %".into(), "99.99 %".into())
-        );
+        assert_eq!((tick(0), tick(2), tick(4)), ("0 %".into(), "99 %".into(), "99.99 %".into()));
         assert!(drawing("none", &[]).is_none());
     }
 }

@@ -13,13 +13,7 @@ const ROWS_MAX: usize = 200;
 
 /// One row for each episode that began; `None` for a run without episodes. `faults` are those of the timeline.
 pub(super) fn section(episodes: &Episodes, faults: &[FaultWindow], files: RecordFiles) -> Option<Markup> {
-    let head = [
-        Number("#"),
-        Text("episode"),
-        Text("window"),
-        Text("roles"),
-        Text("steps"),
-    ];
+    let head = [Number("#"), Text("episode"), Text("window"), Text("roles"), Text("steps")];
     (!episodes.is_empty()).then(|| html! {
         section id="episodes" {
             h2 { "Episodes" }
@@ -76,10 +70,7 @@ fn load(change: &LoadChange) -> String {
     let Some(until) = change.until.map(format::timestamp) else {
         return start + " until the run ended";
     };
-    let (reads, writes) = (
-        format::plural(change.reads, "read"),
-        format::plural(change.writes, "write"),
-    );
+    let (reads, writes) = (format::plural(change.reads, "read"), format::plural(change.writes, "write"));
     let large = match change.large_values {
         0 => String::new(),
         values => format!(", with {}", format::plural(values.into(), "large value")),

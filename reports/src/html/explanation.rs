@@ -261,15 +261,8 @@ mod tests {
     fn explained(outcome: Outcome, checks: &[(&str, CheckStatus)]) -> Option<String> {
         let checks = checks.iter();
         let checks = checks.map(|(name, status)| Check::new(name, *status, String::new()));
-        let verdict = Verdict {
-            outcome,
-            reason: String::new(),
-            checks: checks.collect(),
-        };
-        let run = Run {
-            verdict: Some(verdict),
-            ..Run::default()
-        };
+        let verdict = Verdict { outcome, reason: String::new(), checks: checks.collect() };
+        let run = Run { verdict: Some(verdict), ..Run::default() };
         section(&run, None, None).map(Markup::into_string)
     }
 
@@ -285,12 +278,8 @@ mod tests {
             (Outcome::Interrupted, Inconclusive, "single copy", "stopped early"),
         ];
         for (outcome, status, property, meaning) in cases {
-            let checks = [
-                ("scans", Skipped),
-                ("unheard_of", status),
-                ("linearizable", Pass),
-                ("lost_writes", status),
-            ];
+            let checks =
+                [("scans", Skipped), ("unheard_of", status), ("linearizable", Pass), ("lost_writes", status)];
             let text = explained(outcome, &checks).unwrap();
             assert!(text.contains(property) && text.contains(meaning), "{text}");
             let text = explained(outcome, &[]).unwrap();
@@ -309,19 +298,11 @@ mod tests {
             (LoadVerdict::Unsteady(why()), "a longer run"),
             (LoadVerdict::TooThin(why()), "may be chance"),
         ] {
-            for (kind, measured) in [
-                (LoopKind::Closed, "How many operations"),
-                (LoopKind::Poisson, "planned rate"),
-            ] {
-                let load = Load {
-                    kind,
-                    verdict: verdict.clone(),
-                    ..Load::default()
-                };
-                let run = Run {
-                    load: Some(load),
-                    ..Run::default()
-                };
+            for (kind, measured) in
+                [(LoopKind::Closed, "How many operations"), (LoopKind::Poisson, "planned rate")]
+            {
+                let load = Load { kind, verdict: verdict.clone(), ..Load::default() };
+                let run = Run { load: Some(load), ..Run::default() };
                 let text = section(&run, None, None).unwrap().into_string();
                 assert!(text.contains(meaning) && text.contains(measured), "{text}");
             }
@@ -332,10 +313,7 @@ mod tests {
     fn without_a_result_nothing_is_shown_that_the_store_does_not_guarantee() {
         for outcome in [Outcome::Inconclusive, Outcome::Error, Outcome::Interrupted] {
             let text = explained(outcome, &[("linearizable", NotPromised), ("lost_writes", Pass)]).unwrap();
-            assert!(
-                text.contains("never lost") && !text.contains("single copy"),
-                "{text}"
-            );
+            assert!(text.contains("never lost") && !text.contains("single copy"), "{text}");
         }
     }
 
@@ -353,28 +331,11 @@ mod tests {
             evidence: Vec::new(),
             recovery: Recovery::default(),
         };
-        let faults = vec![
-            fault("late", 9, Some(9)),
-            fault("never", 1, None),
-            fault("early", 5, Some(6)),
-        ];
-        let timeline = Timeline {
-            faults,
-            ..Timeline::default()
-        };
-        let mut run = Run {
-            timeline: Some(timeline),
-            ..Run::default()
-        };
-        assert_eq!(
-            events(&run, None, None),
-            "The test injected 2 faults on purpose: first “early”."
-        );
-        run.timeline
-            .as_mut()
-            .unwrap()
-            .faults
-            .retain(|fault| fault.injected.is_none());
+        let faults = vec![fault("late", 9, Some(9)), fault("never", 1, None), fault("early", 5, Some(6))];
+        let timeline = Timeline { faults, ..Timeline::default() };
+        let mut run = Run { timeline: Some(timeline), ..Run::default() };
+        assert_eq!(events(&run, None, None), "The test injected 2 faults on purpose: first “early”.");
+        run.timeline.as_mut().unwrap().faults.retain(|fault| fault.injected.is_none());
         assert_eq!(events(&run, None, None), "");
     }
 

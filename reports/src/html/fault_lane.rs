@@ -37,11 +37,7 @@ pub(super) fn figure(timeline: &Timeline, time: &TimeAxis, files: RecordFiles) -
             }
         }
     };
-    let effective = timeline
-        .faults
-        .iter()
-        .filter(|f| crate::view::effective(f))
-        .count() as u64;
+    let effective = timeline.faults.iter().filter(|f| crate::view::effective(f)).count() as u64;
     Figure {
         id: "faults-lane",
         heading: "Faults",
@@ -87,10 +83,7 @@ fn table(faults: &[FaultWindow], not_drawn: usize, time: &TimeAxis, files: Recor
 }
 
 fn left_out(not_drawn: usize, not_listed: usize, files: RecordFiles) -> Option<String> {
-    let parts = [
-        (not_drawn, "not drawn, for lack of space"),
-        (not_listed, "not listed"),
-    ];
+    let parts = [(not_drawn, "not drawn, for lack of space"), (not_listed, "not listed")];
     let notes: Vec<String> = parts
         .into_iter()
         .filter(|(n, _)| *n > 0)
@@ -113,14 +106,7 @@ fn fault_bar(
     let (x, end) = (whole.x, whole.end());
     let long = format!("#{} {}", number + 1, fault.label);
     let short = format!("#{}", number + 1);
-    let label = place_label(
-        &long,
-        &short,
-        x,
-        end,
-        if first_in_row { x - LEFT } else { 0.0 },
-        next_x - end,
-    );
+    let label = place_label(&long, &short, x, end, if first_in_row { x - LEFT } else { 0.0 }, next_x - end);
     html! {
         g.fault data-long=(long) data-short=(short) data-on="on-bar" {
             title { (long) ", " (chart::window(fault)) }

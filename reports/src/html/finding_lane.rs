@@ -17,16 +17,11 @@ const BARS_MAX: usize = 200;
 
 /// One row for each finding that has a time; `None` if none has.
 pub(super) fn figure(marks: &[Mark], time: &TimeAxis) -> Option<Figure> {
-    let timed: Vec<_> = marks
-        .iter()
-        .filter_map(|mark| Some((mark, mark.extent()?)))
-        .collect();
+    let timed: Vec<_> = marks.iter().filter_map(|mark| Some((mark, mark.extent()?))).collect();
     let (gravest, _) = timed.first()?;
     let drawn = &timed[..timed.len().min(ROWS_MAX)];
     let top_of = |row: usize| TOP + row as f64 * ROW + (ROW - BAR) / 2.0;
-    let rows = timed
-        .iter()
-        .map(|(mark, extent)| (*extent, vec![mark.headline.clone(), mark.when()]));
+    let rows = timed.iter().map(|(mark, extent)| (*extent, vec![mark.headline.clone(), mark.when()]));
     let count = match timed.len() {
         1 => "1 finding".to_owned(),
         count => format!("{count} findings; the first row"),

@@ -24,10 +24,10 @@ pub struct GalleryJudgement {
 
 /// Renders the page, with relative links to the reports of the runs.
 pub fn render_gallery(gallery: &Gallery) -> String {
-    let by_counts = gallery.cells.iter().map(|cell| GalleryJudgement {
-        as_expected: cell.is_as_expected(),
-        ..GalleryJudgement::default()
-    });
+    let by_counts = gallery
+        .cells
+        .iter()
+        .map(|cell| GalleryJudgement { as_expected: cell.is_as_expected(), ..GalleryJudgement::default() });
     render_judged_gallery(gallery, &by_counts.collect::<Vec<_>>())
 }
 
@@ -78,11 +78,7 @@ fn row(cell: &GalleryCell, judgement: &GalleryJudgement) -> Markup {
 }
 
 fn settings(cell: &GalleryCell) -> String {
-    let settings: Vec<String> = cell
-        .with
-        .iter()
-        .map(|(name, value)| format!("{name}: {value}"))
-        .collect();
+    let settings: Vec<String> = cell.with.iter().map(|(name, value)| format!("{name}: {value}")).collect();
     match settings[..] {
         [] => "defaults".to_owned(),
         _ => settings.join(", "),
@@ -124,10 +120,8 @@ mod tests {
             folder: "redis-failover/1".into(),
             ..GalleryCell::default()
         };
-        let missing = GalleryCell {
-            missing: Some("apt-get install valkey-server".into()),
-            ..GalleryCell::default()
-        };
+        let missing =
+            GalleryCell { missing: Some("apt-get install valkey-server".into()), ..GalleryCell::default() };
         let page = render_gallery(&Gallery {
             started_at: "2026-01-02T03:04:05Z".into(),
             cells: vec![found, missing],

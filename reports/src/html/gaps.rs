@@ -30,15 +30,8 @@ pub(super) fn section(counts: &HuntCounts) -> Option<Markup> {
 /// A row for each fault and role, and a column for each size.
 fn cells(rows: &[CellRow<'_>]) -> Markup {
     let sizes: BTreeSet<u32> = rows.iter().map(|row| row.nodes).collect();
-    let titles: Vec<String> = sizes
-        .iter()
-        .map(|nodes| record::format::count(nodes, "node"))
-        .collect();
-    let columns: Vec<_> = ["fault"]
-        .into_iter()
-        .chain(titles.iter().map(String::as_str))
-        .map(Text)
-        .collect();
+    let titles: Vec<String> = sizes.iter().map(|nodes| record::format::count(nodes, "node")).collect();
+    let columns: Vec<_> = ["fault"].into_iter().chain(titles.iter().map(String::as_str)).map(Text).collect();
     html! {
         p {
             (view::cells(rows)) " cells were reached. A cell is a fault, the role of its target, the size of the cluster, and another fault "
@@ -58,11 +51,7 @@ fn cells(rows: &[CellRow<'_>]) -> Markup {
 }
 
 fn entry(row: &CellRow<'_>) -> Markup {
-    let empty: Vec<&str> = row
-        .empty
-        .iter()
-        .map(|other| other.unwrap_or("no other fault"))
-        .collect();
+    let empty: Vec<&str> = row.empty.iter().map(|other| other.unwrap_or("no other fault")).collect();
     html! {
         @if row.reached == 0 {
             strong { "never" }

@@ -55,30 +55,19 @@ pub(super) fn figure(slices: &Slices, faults: &[FaultWindow], time: &TimeAxis) -
             "The darker a point, the more operations of that time slice had this latency; even a single one is visible. Two dark \
              bands mean a bimodal distribution, which a median would hide. The axis is logarithmic."
         },
-        table: Table {
-            head: Vec::new(),
-            rows: Vec::new(),
-            left_out: None,
-        },
+        table: Table { head: Vec::new(), rows: Vec::new(), left_out: None },
     })
 }
 
 /// The slice of each column. Columns have equal lengths, slices may not.
 fn columns<'a>(slices: &Slices, of: &'a [Buckets], from: Nanos, to: Nanos) -> Vec<Option<&'a Buckets>> {
-    let shortest = slices
-        .bounds
-        .iter()
-        .map(|(start, end)| end - start)
-        .filter(|length| *length > 0);
+    let shortest = slices.bounds.iter().map(|(start, end)| end - start).filter(|length| *length > 0);
     let shortest = shortest.min().unwrap_or(1);
     let count = ((to - from).div_ceil(shortest) as usize).clamp(1, COLUMNS_MAX);
     let width = (to - from) as f64 / count as f64;
     let at = |column: usize| {
         let middle = from + ((column as f64 + 0.5) * width) as Nanos;
-        let index = slices
-            .bounds
-            .partition_point(|(start, _)| *start <= middle)
-            .checked_sub(1)?;
+        let index = slices.bounds.partition_point(|(start, _)| *start <= middle).checked_sub(1)?;
         (middle < slices.bounds[index].1).then(|| &of[index])
     };
     (0..count).map(at).collect()
@@ -126,10 +115,8 @@ mod tests {
                 slices: vec![one.clone(), one.clone(), one],
             }],
         };
-        let present: Vec<bool> = columns(&slices, &slices.series[0].slices, 0, 50)
-            .iter()
-            .map(Option::is_some)
-            .collect();
+        let present: Vec<bool> =
+            columns(&slices, &slices.series[0].slices, 0, 50).iter().map(Option::is_some).collect();
         assert_eq!(present, [true, true, false, false, true]);
     }
 }

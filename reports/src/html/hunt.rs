@@ -120,11 +120,7 @@ fn key_numbers(hunt: &Hunt) -> Markup {
     let numbers = [
         ("Runs", format::grouped(hunt.counts.runs()), view::outcomes(hunt)),
         ("Episodes", format::grouped(hunt.counts.episodes), operations),
-        (
-            "Situations reached",
-            view::situations(hunt),
-            "that are possible here".to_owned(),
-        ),
+        ("Situations reached", view::situations(hunt), "that are possible here".to_owned()),
         (
             "Failover time T",
             chart::or_dash(view::failover_times(hunt), |times| times),
@@ -251,12 +247,7 @@ fn situations(hunt: &Hunt) -> Markup {
 }
 
 fn crash_points(hunt: &Hunt) -> Markup {
-    let columns = [
-        Text("operation"),
-        Text("files"),
-        Number("cuts before"),
-        Number("cuts after"),
-    ];
+    let columns = [Text("operation"), Text("files"), Number("cuts before"), Number("cuts after")];
     html! {
         section #crash-points {
             h2 { "Crash points" }
@@ -284,11 +275,7 @@ fn runs(hunt: &Hunt, links: &Links<'_>) -> Markup {
         Number("operations"),
         Number("seed"),
     ];
-    let table = chart::table(
-        "data",
-        &columns,
-        &html! { @for one in &hunt.runs { (run(one, links)) } },
-    );
+    let table = chart::table("data", &columns, &html! { @for one in &hunt.runs { (run(one, links)) } });
     let unlisted = hunt.counts.runs().saturating_sub(hunt.runs.len() as u64);
     html! {
         section #runs {
@@ -306,11 +293,7 @@ fn runs(hunt: &Hunt, links: &Links<'_>) -> Markup {
 
 fn run(run: &HuntRun, links: &Links<'_>) -> Markup {
     let headline = view::of_run(run);
-    let settings: Vec<String> = run
-        .with
-        .iter()
-        .map(|(name, value)| format!("{name}: {value}"))
-        .collect();
+    let settings: Vec<String> = run.with.iter().map(|(name, value)| format!("{name}: {value}")).collect();
     html! {
         tr {
             td.number { @if let Some(shard) = run.shard { (shard) "-" } (run.number) }
@@ -358,11 +341,7 @@ mod tests {
 
     #[test]
     fn a_hunt_that_was_killed_is_no_pass() {
-        let hunt = Hunt {
-            end: HuntEnd::Unfinished,
-            outcome: Outcome::Pass,
-            ..view::example()
-        };
+        let hunt = Hunt { end: HuntEnd::Unfinished, outcome: Outcome::Pass, ..view::example() };
         assert!(render_hunt(&hunt).contains("<title>Unfinished: "));
     }
 }

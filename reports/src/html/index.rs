@@ -194,11 +194,7 @@ fn result_counts<'a>(runs: impl IntoIterator<Item = &'a IndexedRun>) -> String {
 /// Commit and time of a run.
 fn commit_and_time(run: &IndexedRun) -> String {
     let commit = run.manifest.commit.as_deref().unwrap_or("no commit");
-    format!(
-        "{}, {}",
-        commit.chars().take(10).collect::<String>(),
-        run.manifest.started_at
-    )
+    format!("{}, {}", commit.chars().take(10).collect::<String>(), run.manifest.started_at)
 }
 
 /// A line through the values; a dash if no run has one.
@@ -207,26 +203,16 @@ fn trend(
     value: impl Fn(&IndexedRun) -> Option<f64>,
     text: impl Fn(f64) -> String,
 ) -> Markup {
-    let values: Vec<Option<f64>> = runs
-        .iter()
-        .map(|run| value(run).filter(|value| value.is_finite()))
-        .collect();
+    let values: Vec<Option<f64>> =
+        runs.iter().map(|run| value(run).filter(|value| value.is_finite())).collect();
     let known: Vec<f64> = values.iter().copied().flatten().collect();
-    let (Some(low), Some(high)) = (
-        known.iter().copied().reduce(f64::min),
-        known.iter().copied().reduce(f64::max),
-    ) else {
+    let (Some(low), Some(high)) =
+        (known.iter().copied().reduce(f64::min), known.iter().copied().reduce(f64::max))
+    else {
         return html! { "–" };
     };
     let step = CELL.0 / (runs.len() - 1).max(1) as f64;
-    let y = |value: f64| {
-        26.0 - 22.0
-            * if high > low {
-                (value - low) / (high - low)
-            } else {
-                0.5
-            }
-    };
+    let y = |value: f64| 26.0 - 22.0 * if high > low { (value - low) / (high - low) } else { 0.5 };
     let mut path = String::new();
     let mut before: Option<&IndexedRun> = None;
     for (place, (run, value)) in runs.iter().zip(&values).enumerate() {

@@ -56,9 +56,7 @@ fn measures(operation: &OperationLoad) -> Vec<(&'static str, &Percentiles)> {
         ("service", &operation.service),
         (INCLUDING_FAILURES, &operation.scheduled),
     ];
-    all.into_iter()
-        .filter_map(|(name, p)| p.as_ref().map(|p| (name, p)))
-        .collect()
+    all.into_iter().filter_map(|(name, p)| p.as_ref().map(|p| (name, p))).collect()
 }
 
 /// `scheduled` has the counts if the sample includes operations that did not succeed.

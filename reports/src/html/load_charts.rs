@@ -31,10 +31,7 @@ impl Slots {
         let mut valid: Vec<&Interval> = intervals.iter().filter(|i| i.end > i.start).collect();
         valid.sort_by_key(|i| i.start);
         let merged = valid.len().div_ceil(SLOTS_MAX).max(1);
-        Slots {
-            slots: valid.chunks(merged).filter_map(merge).collect(),
-            merged,
-        }
+        Slots { slots: valid.chunks(merged).filter_map(merge).collect(), merged }
     }
 
     /// The columns for rates. A short last one has too few operations for a rate, so the one before includes it.
@@ -115,13 +112,7 @@ pub(super) fn throughput(
         .fold(0.0, f64::max);
     let axis = ValueAxis::linear(TOP, HEIGHT, max, format::rate);
     let area = |above: fn(&Interval) -> u64, below: fn(&Interval) -> u64| {
-        stacked(
-            all,
-            time,
-            &axis,
-            |s| per_second(s, below(s)),
-            |s| per_second(s, above(s)),
-        )
+        stacked(all, time, &axis, |s| per_second(s, below(s)), |s| per_second(s, above(s)))
     };
     let content = html! {
         path.ok d=(area(|s| s.counts.ok, |_| 0)) {}
@@ -186,9 +177,7 @@ fn throughput_summary(traffic: &Traffic<'_>, slots: &[Interval]) -> String {
 }
 
 fn throughput_table(slots: &[Interval], offered: bool) -> Table {
-    let mut head = ["from", "to", "ok", "failed", "unknown"]
-        .map(Column::Number)
-        .to_vec();
+    let mut head = ["from", "to", "ok", "failed", "unknown"].map(Column::Number).to_vec();
     if offered {
         head.insert(2, Column::Number("planned"));
     }
@@ -196,16 +185,9 @@ fn throughput_table(slots: &[Interval], offered: bool) -> Table {
         let counts = [s.counts.ok, s.counts.failed, s.counts.unknown].map(format::grouped);
         let planned = offered.then(|| format::grouped(s.planned));
         let times = [format::timestamp(s.start), format::timestamp(s.end)];
-        (
-            (s.start, s.end),
-            times.into_iter().chain(planned).chain(counts).collect(),
-        )
+        ((s.start, s.end), times.into_iter().chain(planned).chain(counts).collect())
     });
-    Table {
-        head,
-        rows: rows.collect(),
-        left_out: None,
-    }
+    Table { head, rows: rows.collect(), left_out: None }
 }
 
 /// Latency percentiles on a logarithmic axis. `None` without latencies.
@@ -225,10 +207,7 @@ pub(super) fn latency(
     };
     let axis = ValueAxis::log_duration(TOP, HEIGHT, values().min()?, values().max()?);
     let line = |point| steps(all, time, |slot| Some(axis.y(slot.latency.at(point)? as f64)));
-    let without_success = || {
-        all.iter()
-            .filter(|slot| slot.planned > 0 && slot.latency.count == 0)
-    };
+    let without_success = || all.iter().filter(|slot| slot.planned > 0 && slot.latency.count == 0);
     let content = html! {
         (chart::fault_bands(faults, time, TOP, HEIGHT))
         @for slot in without_success() {
@@ -296,36 +275,21 @@ fn class(point: Point) -> &'static str {
 /// Description of a measure, and of the time that an operation is counted at.
 fn measure(measure: Measure) -> (&'static str, &'static str) {
     match measure {
-        Measure::Response => (
-            "Response time, from the planned start to the outcome,",
-            "were planned to start",
-        ),
+        Measure::Response => {
+            ("Response time, from the planned start to the outcome,", "were planned to start")
+        }
         Measure::Service => ("Service time, from the first attempt to the outcome,", "started"),
         Measure::Attempt => ("Time of single attempts, from request to response,", "were sent"),
-        Measure::Lag => (
-            "Lag, from the planned start to the first attempt,",
-            "were planned to start",
-        ),
+        Measure::Lag => ("Lag, from the planned start to the first attempt,", "were planned to start"),
     }
 }
 
 fn latency_summary(traffic: &Traffic<'_>, slots: &[Interval]) -> String {
-    let kind = if traffic.measure == Measure::Response {
-        "Response"
-    } else {
-        "Service"
-    };
+    let kind = if traffic.measure == Measure::Response { "Response" } else { "Service" };
     let mut text = format!("{kind} time");
-    let worst = slots
-        .iter()
-        .filter_map(|s| s.latency.max.map(|max| (max, s)))
-        .max_by_key(|(max, _)| *max);
+    let worst = slots.iter().filter_map(|s| s.latency.max.map(|max| (max, s))).max_by_key(|(max, _)| *max);
     if let Some((max, slot)) = worst {
-        text += &format!(
-            ": maximum {}, around {}",
-            format::duration(max),
-            format::timestamp(slot.start)
-        );
+        text += &format!(": maximum {}, around {}", format::duration(max), format::timestamp(slot.start));
     }
     text += ".";
     if !any_has(slots, P99) {
@@ -335,31 +299,19 @@ fn latency_summary(traffic: &Traffic<'_>, slots: &[Interval]) -> String {
 }
 
 fn latency_table(slots: &Slots) -> Table {
-    let columns: Vec<_> = statistic::latencies(Output::Screen)
-        .filter(|(_, point)| any_has(&slots.slots, *point))
-        .collect();
+    let columns: Vec<_> =
+        statistic::latencies(Output::Screen).filter(|(_, point)| any_has(&slots.slots, *point)).collect();
     let mut head = ["from", "to", "samples"].map(Column::Number).to_vec();
-    head.extend(
-        columns
-            .iter()
-            .map(|(statistic, point)| slots.label(statistic, *point)),
-    );
+    head.extend(columns.iter().map(|(statistic, point)| slots.label(statistic, *point)));
     let rows = slots.slots.iter().map(|slot| {
         let latency = &slot.latency;
-        let mut cells = vec![
-            format::timestamp(slot.start),
-            format::timestamp(slot.end),
-            format::grouped(latency.count),
-        ];
+        let mut cells =
+            vec![format::timestamp(slot.start), format::timestamp(slot.end), format::grouped(latency.count)];
         let latencies = columns.iter().map(|(_, point)| latency.at(*point));
         cells.extend(latencies.map(|latency| chart::or_dash(latency, format::duration)));
         ((slot.start, slot.end), cells)
     });
-    Table {
-        head,
-        rows: rows.collect(),
-        left_out: Some("–: too few samples in this interval.".into()),
-    }
+    Table { head, rows: rows.collect(), left_out: Some("–: too few samples in this interval.".into()) }
 }
 
 fn columns_note(slots: &Slots) -> Markup {
@@ -398,11 +350,7 @@ fn stacked(
 
 /// A step line with gaps where there is no value.
 fn steps(slots: &[Interval], time: &TimeAxis, y: impl Fn(&Interval) -> Option<f64>) -> String {
-    time.steps(
-        slots
-            .iter()
-            .filter_map(|slot| Some((slot.start, slot.end, y(slot)?))),
-    )
+    time.steps(slots.iter().filter_map(|slot| Some((slot.start, slot.end, y(slot)?))))
 }
 
 /// Short dashes at a fixed height over matching columns.
@@ -410,12 +358,7 @@ fn marks(slots: &[Interval], time: &TimeAxis, y: f64, has: impl Fn(&Interval) ->
     let mut path = String::new();
     for slot in slots.iter().filter(|s| has(s)) {
         let from = time.x(slot.start).min(RIGHT - 2.0);
-        path += &format!(
-            "M{} {}H{}",
-            fine(from),
-            px(y),
-            fine(time.x(slot.end).max(from + 2.0))
-        );
+        path += &format!("M{} {}H{}", fine(from), px(y), fine(time.x(slot.end).max(from + 2.0)));
     }
     path
 }
@@ -430,42 +373,24 @@ mod tests {
             start,
             end,
             planned: ok,
-            counts: Counts {
-                ok,
-                ..Counts::default()
-            },
-            latency: Percentiles {
-                count: ok,
-                p50,
-                max: p50,
-                ..Percentiles::default()
-            },
+            counts: Counts { ok, ..Counts::default() },
+            latency: Percentiles { count: ok, p50, max: p50, ..Percentiles::default() },
         }
     }
 
     #[test]
     fn merged_columns_show_and_name_the_highest_percentile() {
-        let many: Vec<Interval> = (0..1500)
-            .map(|n| interval(n, n + 1, 2, (n == 4).then_some(99)))
-            .collect();
+        let many: Vec<Interval> = (0..1500).map(|n| interval(n, n + 1, 2, (n == 4).then_some(99))).collect();
         let slots = Slots::of(&many);
         assert_eq!(slots.merged, 3);
         assert_eq!(slots.slots.len(), 500);
         assert_eq!(slots.slots.iter().map(|s| s.counts.ok).sum::<u64>(), 3000);
         assert_eq!(slots.slots[1].latency.p50, Some(99));
         assert_eq!(slots.slots[2].latency.p50, None);
-        let names = |slots: &Slots| {
-            latency_table(slots)
-                .head
-                .into_iter()
-                .map(Column::name)
-                .collect::<Vec<_>>()
-        };
+        let names =
+            |slots: &Slots| latency_table(slots).head.into_iter().map(Column::name).collect::<Vec<_>>();
         assert_eq!(names(&slots), ["from", "to", "samples", "highest p50", "max"]);
-        assert_eq!(
-            names(&Slots::of(&many[..600])),
-            ["from", "to", "samples", "p50", "max"]
-        );
+        assert_eq!(names(&Slots::of(&many[..600])), ["from", "to", "samples", "p50", "max"]);
     }
 
     #[test]
@@ -485,9 +410,8 @@ mod tests {
     #[test]
     fn lines_have_gaps_where_there_is_no_value() {
         let time = TimeAxis::new(0, 400);
-        let all: Vec<Interval> = (0..4)
-            .map(|n| interval(n * 100, n * 100 + 100, 1, (n != 1).then_some(7)))
-            .collect();
+        let all: Vec<Interval> =
+            (0..4).map(|n| interval(n * 100, n * 100 + 100, 1, (n != 1).then_some(7))).collect();
         let path = steps(&Slots::of(&all).slots, &time, |s| s.latency.p50.map(|_| 50.0));
         assert_eq!(path.matches('M').count(), 2, "{path}");
     }

@@ -22,10 +22,7 @@ pub(super) fn section(logs: &[Excerpt], course: Option<&Course>) -> Markup {
     let resolution = logs.iter().filter_map(|log| log.resolution).max();
     let course = course.filter(|_| resolution.is_some());
     let has_lines = |log: &&Excerpt| log.selection.as_ref().is_ok_and(|shown| !shown.lines.is_empty());
-    let untimed = logs
-        .iter()
-        .filter(has_lines)
-        .filter(|log| log.resolution.is_none());
+    let untimed = logs.iter().filter(has_lines).filter(|log| log.resolution.is_none());
     let untimed: Vec<&str> = untimed.map(|log| log.node.as_str()).collect();
     let title = course.map_or("The end of the logs", |_| "Logs around the proof");
     fold::section(

@@ -24,10 +24,7 @@ pub(super) fn figure(resources: &Resources, faults: &[FaultWindow], time: &TimeA
         .map(|process| (process, usage_intervals(resources, process)))
         .filter(|(_, intervals)| !intervals.is_empty())
         .collect();
-    let most = lines
-        .iter()
-        .flat_map(|(_, line)| line)
-        .map(|interval| interval.cores);
+    let most = lines.iter().flat_map(|(_, line)| line).map(|interval| interval.cores);
     let axis = ValueAxis::linear(TOP, HEIGHT, most.reduce(f64::max)?, |cores| format!("{cores:.1}"));
     let name = |process: usize| resources.processes[process].name.as_str();
     Some(Figure {
@@ -55,10 +52,7 @@ pub(super) fn figure(resources: &Resources, faults: &[FaultWindow], time: &TimeA
                 .map(|(process, interval)| {
                     let times = [format::timestamp(interval.from), format::timestamp(interval.to)];
                     let cells = [name(process).to_owned(), format!("{:.2}", interval.cores)];
-                    (
-                        (interval.from, interval.to),
-                        times.into_iter().chain(cells).collect(),
-                    )
+                    ((interval.from, interval.to), times.into_iter().chain(cells).collect())
                 })
                 .collect(),
             left_out: None,
@@ -81,20 +75,13 @@ fn usage_intervals(resources: &Resources, process: usize) -> Vec<UsageInterval> 
         };
         let (from, to) = (pair[0].time, pair[1].time);
         let spent = used(1)?.saturating_sub(used(0)?);
-        (to > from).then(|| UsageInterval {
-            from,
-            to,
-            cores: spent as f64 / (to - from) as f64,
-        })
+        (to > from).then(|| UsageInterval { from, to, cores: spent as f64 / (to - from) as f64 })
     });
     pairs.collect()
 }
 
 fn path(line: &[UsageInterval], time: &TimeAxis, axis: &ValueAxis) -> String {
-    time.steps(
-        line.iter()
-            .map(|interval| (interval.from, interval.to, axis.y(interval.cores))),
-    )
+    time.steps(line.iter().map(|interval| (interval.from, interval.to, axis.y(interval.cores))))
 }
 
 fn summary(resources: &Resources) -> String {

@@ -20,10 +20,8 @@ const TOP: f64 = 26.0;
 pub(super) fn section(messages: &Messages) -> Option<Markup> {
     let all = &messages.messages;
     let drawn = &all[all.len().saturating_sub(DRAWN_MAX)..];
-    let mut nodes: Vec<&str> = drawn
-        .iter()
-        .flat_map(|message| [message.from.as_str(), message.to.as_str()])
-        .collect();
+    let mut nodes: Vec<&str> =
+        drawn.iter().flat_map(|message| [message.from.as_str(), message.to.as_str()]).collect();
     nodes.sort_unstable();
     nodes.dedup();
     if nodes.is_empty() {
@@ -75,22 +73,14 @@ fn summary(drawn: &[PassedMessage], earlier: u64) -> String {
 fn arrow(message: &PassedMessage, from: f64, to: f64, top: f64) -> Markup {
     let (start, end) = (top + 3.0, top + ROW - 3.0);
     // A message that has not arrived is drawn for two thirds of the way.
-    let to = if message.arrived.is_some() {
-        to
-    } else {
-        from + (to - from) * 0.66
-    };
+    let to = if message.arrived.is_some() { to } else { from + (to - from) * 0.66 };
     let back = if to > from { -5.0 } else { 5.0 };
     // An arrow, or a cross.
     let head = match message.arrived {
         Some(_) => [((0.0, 0.0), (back, -4.0)), ((0.0, 0.0), (back, 2.0))],
         None => [((-3.0, -3.0), (3.0, 3.0)), ((-3.0, 3.0), (3.0, -3.0))],
     };
-    let class = if message.arrived.is_some() {
-        "delivered"
-    } else {
-        "lost"
-    };
+    let class = if message.arrived.is_some() { "delivered" } else { "lost" };
     html! {
         g.(class) {
             text.when x="4" y=(px(end)) { (format::timestamp(message.sent)) }

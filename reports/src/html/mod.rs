@@ -93,18 +93,11 @@ pub(crate) fn render_in_site(run: &JudgedRun<'_>, detail: &Detail, index: &str) 
 
 /// Renders the verdict on a history that belongs to no run, with the proofs of its transactions. `name` is the heading.
 pub fn render_check(name: &str, verdict: &Verdict, anomalies: Vec<Anomaly>) -> String {
-    let run = Run {
-        verdict: Some(verdict.clone()),
-        ..Run::default()
-    };
+    let run = Run { verdict: Some(verdict.clone()), ..Run::default() };
     let judged = JudgedRun::new(&run, anomalies);
     let mut verdict_view = judged.page_verdict_view();
     // The reason of a mere check is the whole sentence of its proof.
-    if let Some(leading) = verdict_view
-        .leading
-        .as_ref()
-        .filter(|leading| !leading.proofs.is_empty())
-    {
+    if let Some(leading) = verdict_view.leading.as_ref().filter(|leading| !leading.proofs.is_empty()) {
         verdict_view.headline.reason.clone_from(&leading.headline);
     }
     let files = RecordFiles::Unpublished;
@@ -137,10 +130,7 @@ fn body(
     let verdict = run.verdict.as_ref().filter(|verdict| !verdict.checks.is_empty());
     let checks = verdict.map(tables::checks).unwrap_or_default();
     let course = verdict_view.course.as_ref();
-    let has_failed = run
-        .verdict
-        .as_ref()
-        .is_some_and(|verdict| verdict.outcome >= Outcome::Liveness);
+    let has_failed = run.verdict.as_ref().is_some_and(|verdict| verdict.outcome >= Outcome::Liveness);
     let notes = [view::notes(run), detail.notes.clone()].concat();
     let proofs = proofs(judged, verdict_view.leading.as_ref(), detail, files, timeline);
     let numbers = key_numbers(judged, traffic.as_ref());
@@ -242,14 +232,8 @@ fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>) -> Markup 
 
 /// The diagram of the last messages, only if the run did not pass; they are in the run folder anyway.
 fn last_messages(run: &Run) -> Option<Markup> {
-    let passed = run
-        .verdict
-        .as_ref()
-        .is_some_and(|verdict| verdict.outcome == Outcome::Pass);
-    run.messages
-        .as_ref()
-        .filter(|_| !passed)
-        .and_then(messages::section)
+    let passed = run.verdict.as_ref().is_some_and(|verdict| verdict.outcome == Outcome::Pass);
+    run.messages.as_ref().filter(|_| !passed).and_then(messages::section)
 }
 
 /// The sections with proofs.
@@ -279,10 +263,7 @@ fn proofs(
     let anchor = witnesses.0.is_empty().then_some("witness");
     let transactions = transactions::section(&judged.anomalies, &timeline.faults, files, anchor);
     if leading.is_some() && of_operations.is_none() {
-        Proofs {
-            leading: transactions,
-            others: witnesses,
-        }
+        Proofs { leading: transactions, others: witnesses }
     } else {
         Proofs {
             leading: html! {},
@@ -303,10 +284,7 @@ fn witnesses(
     timeline: &Timeline,
 ) -> Markup {
     let is_replaced = |check: &Check| {
-        let mut proved = judged
-            .anomalies
-            .iter()
-            .filter(|anomaly| !anomaly.proofs.is_empty());
+        let mut proved = judged.anomalies.iter().filter(|anomaly| !anomaly.proofs.is_empty());
         proved.any(|anomaly| anomaly.checks.contains(&check.name))
     };
     let checks = judged.run.verdict.iter().flat_map(|v| &v.checks);
@@ -316,10 +294,7 @@ fn witnesses(
         .filter(|(_, (check, _))| !is_replaced(check))
         .map(|(n, (check, witness))| {
             // The operations around a witness are those of single keys, which have nothing to do with transactions.
-            let context = detail
-                .surroundings
-                .get(n)
-                .filter(|_| !CheckName::is_of_transactions(&check.name));
+            let context = detail.surroundings.get(n).filter(|_| !CheckName::is_of_transactions(&check.name));
             (check.name.replace('_', " "), witness, context)
         })
         .collect();
@@ -328,10 +303,8 @@ fn witnesses(
             other.operations.len() == proof.operations.len()
                 && other.operations.iter().all(|one| proof.operations.contains(one))
         });
-        let first = same.map_or_else(
-            || (finding.headline.clone(), proof, None),
-            |same| witnesses.remove(same),
-        );
+        let first =
+            same.map_or_else(|| (finding.headline.clone(), proof, None), |same| witnesses.remove(same));
         witnesses.insert(0, first);
     }
     if witnesses.is_empty() {

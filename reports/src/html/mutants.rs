@@ -80,10 +80,8 @@ fn row(mutant: &MutantRuns) -> Markup {
 type Cell = Option<(u64, u64)>;
 
 fn by_scenario(mutant: &MutantRuns, scenario: &str) -> Cell {
-    let trials = mutant
-        .scenarios
-        .iter()
-        .filter(|trials| trials.scenario == scenario && trials.aim != Aim::Outside);
+    let trials =
+        mutant.scenarios.iter().filter(|trials| trials.scenario == scenario && trials.aim != Aim::Outside);
     total(trials.map(|trials| (trials.caught, trials.runs)))
 }
 

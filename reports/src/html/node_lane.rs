@@ -20,10 +20,7 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
     if role_segments.is_empty() {
         return None;
     }
-    let rivals: Vec<u64> = conflicting_leaders(&timeline.samples)
-        .into_iter()
-        .map(|(term, _)| term)
-        .collect();
+    let rivals: Vec<u64> = conflicting_leaders(&timeline.samples).into_iter().map(|(term, _)| term).collect();
     let height = role_segments.len() as f64 * ROW;
     let top_of = |row: usize| TOP + row as f64 * ROW + (ROW - BAR) / 2.0;
     let frame =
@@ -36,14 +33,8 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
             }
         }
     };
-    let roles = [
-        Role::Leader,
-        Role::Follower,
-        Role::Candidate,
-        Role::PreCandidate,
-        Role::Down,
-        Role::Unreachable,
-    ];
+    let roles =
+        [Role::Leader, Role::Follower, Role::Candidate, Role::PreCandidate, Role::Down, Role::Unreachable];
     let seen = |role: Role| role_segments.iter().flat_map(|(_, s)| s).any(|s| s.role == role);
     Some(Figure {
         id: "nodes-lane",
@@ -77,9 +68,7 @@ fn role_bar(segment: &Segment, earlier: &[Segment], rivals: &[u64], time: &TimeA
         term_changed || (segment.role == Role::Leader && before.is_none_or(|b| b.role != Role::Leader));
     let long = format!("{} t{}", format::role(segment.role), segment.term);
     let short = format!("t{}", segment.term);
-    let label = [&long, &short]
-        .into_iter()
-        .find(|text| is_change && text_width(text) + 8.0 < span.width);
+    let label = [&long, &short].into_iter().find(|text| is_change && text_width(text) + 8.0 < span.width);
     // A node that does not answer has no incarnation, and may only be paused.
     let restarted = segment.incarnation.as_ref().is_some_and(|new| {
         let old = earlier.iter().rev().find_map(|one| one.incarnation.as_ref());
@@ -108,18 +97,12 @@ fn is_unresponsive(segment: &Segment) -> bool {
 }
 
 fn table(role_segments: &[(String, Vec<Segment>)]) -> Table {
-    let mut all: Vec<(&String, &Segment)> = role_segments
-        .iter()
-        .flat_map(|(n, s)| s.iter().map(move |s| (n, s)))
-        .collect();
+    let mut all: Vec<(&String, &Segment)> =
+        role_segments.iter().flat_map(|(n, s)| s.iter().map(move |s| (n, s))).collect();
     all.sort_by_key(|(node, s)| (s.from, node.as_str()));
     let hidden = all.len().saturating_sub(TABLE_ROWS_MAX);
     let rows = all.into_iter().take(TABLE_ROWS_MAX).map(|(node, s)| {
-        let term = if is_unresponsive(s) {
-            "–".into()
-        } else {
-            s.term.to_string()
-        };
+        let term = if is_unresponsive(s) { "–".into() } else { s.term.to_string() };
         let times = [format::timestamp(s.from), format::timestamp(s.to)];
         let rest = [node.clone(), format::role(s.role).to_owned(), term];
         ((s.from, s.to), times.into_iter().chain(rest).collect())
@@ -150,17 +133,10 @@ fn nodes_summary(samples: &[NodeSample]) -> String {
         [] => "No leader was observed.".into(),
         [(node, term)] => format!("{node} was the only leader, in term {term}."),
         all => {
-            let named: Vec<String> = all
-                .iter()
-                .take(8)
-                .map(|(node, term)| format!("{node} (term {term})"))
-                .collect();
+            let named: Vec<String> =
+                all.iter().take(8).map(|(node, term)| format!("{node} (term {term})")).collect();
             let more = all.len().saturating_sub(8);
-            let tail = if more > 0 {
-                format!(" and {more} more")
-            } else {
-                String::new()
-            };
+            let tail = if more > 0 { format!(" and {more} more") } else { String::new() };
             format!("Leaders in order: {}{tail}.", named.join(", "))
         }
     }

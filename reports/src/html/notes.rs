@@ -58,20 +58,13 @@ mod tests {
 
     #[test]
     fn a_repeated_note_stands_once_and_keeps_what_differs() {
-        let notes = [
-            (Some("a"), " waited 1.2 s"),
-            (None, "no p99"),
-            (Some("b"), " waited 900 ms"),
-            (None, "no p99"),
-        ];
+        let notes =
+            [(Some("a"), " waited 1.2 s"), (None, "no p99"), (Some("b"), " waited 900 ms"), (None, "no p99")];
         let expected = [
             "a waited 1.2 s<details><summary class=\"repeats\">2 times, for different runs, with different numbers</summary>\
              <ul><li>b waited 900 ms</li></ul></details>",
             "no p99 <span class=\"repeats\">(2 times)</span>",
         ];
-        assert_eq!(
-            Vec::from_iter(merged(&notes).into_iter().map(Markup::into_string)),
-            expected
-        );
+        assert_eq!(Vec::from_iter(merged(&notes).into_iter().map(Markup::into_string)), expected);
     }
 }

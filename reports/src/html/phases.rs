@@ -14,9 +14,7 @@ use crate::detail::{Buckets, Slices};
 /// One row per phase; `None` if there is only one.
 pub(super) fn section(phases: &[Phase], slices: &Slices) -> Option<Markup> {
     let series = slices.series.first().filter(|_| phases.len() > 1)?;
-    let rows = phases
-        .iter()
-        .map(|phase| (phase, slices.between(series, phase.start, phase.end)));
+    let rows = phases.iter().map(|phase| (phase, slices.between(series, phase.start, phase.end)));
     let rows: Vec<(&Phase, Buckets)> = rows.collect();
     let percentiles = statistic::latencies(Output::Page).filter_map(|(statistic, point)| match point {
         Point::Percentile(millionths) => Some((statistic.label, millionths)),

@@ -31,11 +31,7 @@ pub(super) fn data_url(width: usize, points: &[u8]) -> String {
         packed.write_all(&[0]).expect("writing to memory cannot fail");
         packed.write_all(row).expect("writing to memory cannot fail");
     }
-    chunk(
-        &mut png,
-        b"IDAT",
-        &packed.finish().expect("writing to memory cannot fail"),
-    );
+    chunk(&mut png, b"IDAT", &packed.finish().expect("writing to memory cannot fail"));
     chunk(&mut png, b"IEND", &[]);
     format!("data:image/png;base64,{}", STANDARD.encode(png))
 }

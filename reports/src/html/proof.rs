@@ -16,24 +16,14 @@ const OPERATIONS_MAX: usize = 20;
 pub(super) fn of(witness: &Witness, context: &WitnessContext) -> Option<String> {
     let writers = context.writers.as_ref()?;
     let register = [Function::Read, Function::Write, Function::Cas, Function::Delete];
-    if !witness
-        .operations
-        .iter()
-        .all(|(invoke, _)| register.contains(&invoke.f) && invoke.key == witness.key)
+    if !witness.operations.iter().all(|(invoke, _)| register.contains(&invoke.f) && invoke.key == witness.key)
     {
         return None;
     }
-    let own = witness
-        .operations
-        .iter()
-        .filter_map(|operation| operation_json(operation, true));
-    let others = writers
-        .iter()
-        .filter_map(|operation| operation_json(operation, false));
+    let own = witness.operations.iter().filter_map(|operation| operation_json(operation, true));
+    let others = writers.iter().filter_map(|operation| operation_json(operation, false));
     let all: Vec<Value> = own.chain(others).collect();
-    (2..=OPERATIONS_MAX)
-        .contains(&all.len())
-        .then(|| Value::Array(all).to_string())
+    (2..=OPERATIONS_MAX).contains(&all.len()).then(|| Value::Array(all).to_string())
 }
 
 /// `from` and `to` are nanoseconds; `sees` and `writes` are lists of at most one value, in which `null` is an absent key.

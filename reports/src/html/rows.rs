@@ -54,26 +54,11 @@ pub(super) fn place_label<'a>(
     [long, short].into_iter().find_map(|text| {
         let needed = text_width(text) + 8.0;
         if needed < end - start {
-            Some(Label {
-                text,
-                x: start + 4.0,
-                anchor: "start",
-                class: "on-bar",
-            })
+            Some(Label { text, x: start + 4.0, anchor: "start", class: "on-bar" })
         } else if needed < room_behind {
-            Some(Label {
-                text,
-                x: end + 4.0,
-                anchor: "start",
-                class: "beside",
-            })
+            Some(Label { text, x: end + 4.0, anchor: "start", class: "beside" })
         } else if needed < room_before {
-            Some(Label {
-                text,
-                x: start - 4.0,
-                anchor: "end",
-                class: "beside",
-            })
+            Some(Label { text, x: start - 4.0, anchor: "end", class: "beside" })
         } else {
             None
         }

@@ -64,15 +64,9 @@ mod tests {
         assert!(SCRIPT.len() < 40_000);
         let plot = format!("LEFT = {}, RIGHT = {};", axis::LEFT, axis::RIGHT);
         assert!(SCRIPT.contains(&plot), "the script must contain {plot}");
-        for forbidden in [
-            "innerHTML",
-            "outerHTML",
-            "insertAdjacentHTML",
-            "document.write",
-            "eval(",
-            "fetch(",
-            "</script",
-        ] {
+        for forbidden in
+            ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "fetch(", "</script"]
+        {
             assert!(!SCRIPT.contains(forbidden), "{forbidden}");
         }
     }

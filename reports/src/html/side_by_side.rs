@@ -90,13 +90,10 @@ fn page(all: &SideBySide, path: Option<&Path>) -> String {
 fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
     let columns = figures.columns;
     let headings = Vec::from_iter(
-        [Text("median (interval)")]
-            .into_iter()
-            .chain(columns.iter().map(|column| Text(&column.name))),
+        [Text("median (interval)")].into_iter().chain(columns.iter().map(|column| Text(&column.name))),
     );
-    let has_verdicts = columns
-        .iter()
-        .any(|column| !column.verdicts().is_empty() || !column.failures.is_empty());
+    let has_verdicts =
+        columns.iter().any(|column| !column.verdicts().is_empty() || !column.failures.is_empty());
     let rows = html! {
         @if columns.iter().any(|column| !column.label.settings.is_empty()) {
             tr { th scope="row" { "settings" } @for column in columns { td.promise { (settings(column, columns.len())) } } }
@@ -142,11 +139,7 @@ fn fault_row(figures: &Figures<'_>, row: &FaultRow<'_>, links: RunLinks<'_>) -> 
 
 fn settings(column: &Column, columns: usize) -> Markup {
     let (all, count) = (column.label.settings.join(", "), column.label.settings.len());
-    let room = if columns > WIDE_COLUMNS_MAX {
-        NARROW_CHARACTERS
-    } else {
-        WIDE_CHARACTERS
-    };
+    let room = if columns > WIDE_COLUMNS_MAX { NARROW_CHARACTERS } else { WIDE_CHARACTERS };
     html! {
         @if count == 0 { "the defaults" }
         @else if all.len() <= room { (all) }
@@ -169,9 +162,7 @@ fn promises(column: &Column) -> Markup {
 fn verdicts(column: &Column, links: RunLinks<'_>) -> Markup {
     let verdicts = column.verdicts();
     // The passes matter only if there is nothing else.
-    let shown = verdicts
-        .iter()
-        .filter(|same| same.headline.tone != Tone::Good || verdicts.len() == 1);
+    let shown = verdicts.iter().filter(|same| same.headline.tone != Tone::Good || verdicts.len() == 1);
     html! {
         @for same in shown {
             @let tone = same.headline.tone;
@@ -214,13 +205,7 @@ pub(super) fn costs(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
 }
 
 fn speeds(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
-    let headings = [
-        Text("store"),
-        Number("offered"),
-        Text("throughput"),
-        Text("p50"),
-        Text("p99"),
-    ];
+    let headings = [Text("store"), Number("offered"), Text("throughput"), Text("p50"), Text("p99")];
     let rows = html! {
         @for (column, speed) in figures.columns.iter().zip(&figures.speeds) {
             @for point in &speed.points {
@@ -238,9 +223,7 @@ fn speeds(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
 fn method(all: &SideBySide) -> Markup {
     let runs = all.columns.iter().flat_map(|column| &column.runs);
     let mut manifests = runs.filter_map(|run| run.conditions.manifest.as_ref());
-    let syncs = manifests
-        .clone()
-        .filter_map(|manifest| Some(manifest.machine.fsync_p50? as f64));
+    let syncs = manifests.clone().filter_map(|manifest| Some(manifest.machine.fsync_p50? as f64));
     let sync = record::statistics::median(&Vec::from_iter(syncs));
     let machine = manifests.next_back().map(|manifest| {
         let machine = &manifest.machine;
@@ -256,10 +239,7 @@ fn method(all: &SideBySide) -> Markup {
         } else {
             " The nodes ran on other hosts, which each run names."
         };
-        format!(
-            "The machine: {}.{nodes}",
-            Vec::from_iter(facts.into_iter().flatten()).join(", ")
-        )
+        format!("The machine: {}.{nodes}", Vec::from_iter(facts.into_iter().flatten()).join(", "))
     });
     let command = html! { pre.command { code { (format::command(&all.command)) } } };
     html! {

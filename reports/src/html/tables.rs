@@ -177,12 +177,7 @@ fn evidence(faults: &[FaultWindow]) -> Markup {
             }
         }
     };
-    fold::section(
-        "evidence",
-        "Evidence",
-        "what was measured to show that each fault took effect",
-        &content,
-    )
+    fold::section("evidence", "Evidence", "what was measured to show that each fault took effect", &content)
 }
 
 fn sign(evidence: &Evidence) -> &'static str {
@@ -242,12 +237,7 @@ fn distributions(faults: &[FaultWindow]) -> Markup {
 pub(super) fn errors(traffic: &Traffic<'_>, files: RecordFiles) -> Option<Markup> {
     let mut rows: Vec<(u64, &str, &str)> = Vec::new();
     for (f, operation) in traffic.operations {
-        rows.extend(
-            operation
-                .errors
-                .iter()
-                .map(|(text, n)| (*n, f.as_str(), text.as_str())),
-        );
+        rows.extend(operation.errors.iter().map(|(text, n)| (*n, f.as_str(), text.as_str())));
     }
     if rows.is_empty() {
         return None;
@@ -274,10 +264,7 @@ pub(super) fn errors(traffic: &Traffic<'_>, files: RecordFiles) -> Option<Markup
 pub(super) fn environment(manifest: &Manifest) -> Markup {
     let m = &manifest.machine;
     let fsync = m.fsync_p50.map(|p50| {
-        let p99 = m
-            .fsync_p99
-            .map(|p99| format!(", p99 {}", format::duration(p99)))
-            .unwrap_or_default();
+        let p99 = m.fsync_p99.map(|p99| format!(", p99 {}", format::duration(p99))).unwrap_or_default();
         format!(
             "median {}{p99}, measured before the run on the disk of local nodes, or else of this record",
             format::duration(p50)
@@ -289,12 +276,7 @@ pub(super) fn environment(manifest: &Manifest) -> Markup {
         ("episodes", view::drawn_by(manifest)),
         ("seed", Some(manifest.seed.to_string())),
         ("started", Some(manifest.started_at.clone())),
-        (
-            "duration",
-            Some(manifest.duration)
-                .filter(|duration| *duration > 0)
-                .map(format::duration),
-        ),
+        ("duration", Some(manifest.duration).filter(|duration| *duration > 0).map(format::duration)),
         ("commit", manifest.commit.clone()),
         ("tool version", Some(manifest.tool_version.clone())),
         ("binary SHA-256", manifest.binary_sha256.clone()),
@@ -309,10 +291,7 @@ pub(super) fn environment(manifest: &Manifest) -> Markup {
         ("load average before", m.load_average.map(|l| format!("{l:.2}"))),
         ("fdatasync of 4 KiB", fsync),
         ("nodes", Some(nodes(manifest)).filter(|text| !text.is_empty())),
-        (
-            "hosts",
-            (!m.hosts.is_empty()).then(|| m.hosts.iter().map(host).collect::<Vec<_>>().join("; ")),
-        ),
+        ("hosts", (!m.hosts.is_empty()).then(|| m.hosts.iter().map(host).collect::<Vec<_>>().join("; "))),
     ]
     .into_iter()
     .filter_map(|(name, value)| value.map(|value| (name, value)))
@@ -332,13 +311,10 @@ pub(super) fn environment(manifest: &Manifest) -> Markup {
 }
 
 fn nodes(manifest: &Manifest) -> String {
-    let named = manifest.nodes.iter().map(|n| {
-        if n.id == n.endpoint {
-            n.id.clone()
-        } else {
-            format!("{} at {}", n.id, n.endpoint)
-        }
-    });
+    let named = manifest
+        .nodes
+        .iter()
+        .map(|n| if n.id == n.endpoint { n.id.clone() } else { format!("{} at {}", n.id, n.endpoint) });
     named.collect::<Vec<_>>().join(", ")
 }
 
@@ -372,12 +348,7 @@ mod tests {
         };
         let expected = "db2: 8 cores, Linux 6.1.0, 420 µs away, its clock 12 ms ahead";
         assert_eq!(host(&known), expected);
-        let unknown = HostInfo {
-            clock_offset_ms: -3,
-            os: None,
-            cores: None,
-            ..known
-        };
+        let unknown = HostInfo { clock_offset_ms: -3, os: None, cores: None, ..known };
         assert_eq!(host(&unknown), "db2: 420 µs away, its clock 3 ms behind");
     }
 }

@@ -47,10 +47,8 @@ pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Marku
         )
     }));
     let latencies = || lines.iter().flatten().map(|(_, latency)| latency);
-    let (low, high) = (
-        latencies().map(|one| one.low).reduce(f64::min)?,
-        latencies().map(|one| one.high).reduce(f64::max)?,
-    );
+    let (low, high) =
+        (latencies().map(|one| one.low).reduce(f64::min)?, latencies().map(|one| one.high).reduce(f64::max)?);
     let axis = ValueAxis::log_duration(TOP, HEIGHT, low as Nanos, high as Nanos);
     let peaks = figures.speeds.iter().filter_map(|speed| Some(speed.peak?.median));
     let served = Vec::from_iter(
@@ -94,11 +92,7 @@ pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Marku
 
 /// `500/s`, `20k/s`.
 fn tick(rate: f64) -> String {
-    if rate < 1000.0 {
-        format!("{rate}/s")
-    } else {
-        format!("{}k/s", rate / 1000.0)
-    }
+    if rate < 1000.0 { format!("{rate}/s") } else { format!("{}k/s", rate / 1000.0) }
 }
 
 fn line(
@@ -109,22 +103,15 @@ fn line(
     links: RunLinks<'_>,
 ) -> Markup {
     let at = |point: &Point<'_>, latency: &Estimate<'_>| {
-        format!(
-            "{} {}",
-            px(rates.x(point.throughput.median)),
-            px(axis.y(latency.median))
-        )
+        format!("{} {}", px(rates.x(point.throughput.median)), px(axis.y(latency.median)))
     };
     let steps = points.iter().enumerate().map(|(number, (point, latency))| {
-        let is_joined = points[..number]
-            .last()
-            .is_some_and(|(before, _)| speed.are_neighbours(before, point));
+        let is_joined =
+            points[..number].last().is_some_and(|(before, _)| speed.are_neighbours(before, point));
         format!("{}{}", if is_joined { 'L' } else { 'M' }, at(point, latency))
     });
     let path = String::from_iter(steps);
-    let limit = speed
-        .peak
-        .filter(|peak| !peak.is_lower_bound && peak.median > 0.0);
+    let limit = speed.peak.filter(|peak| !peak.is_lower_bound && peak.median > 0.0);
     html! {
         @if !points.is_empty() { path d=(path) {} }
         @if let Some(peak) = limit {

@@ -31,11 +31,7 @@ pub(super) fn section(
     let mut figures: Vec<Figure> = Vec::new();
     if !faults.is_empty() {
         figures.push(fault_lane::figure(timeline, &time, files));
-        figures.extend(
-            run.load
-                .as_ref()
-                .and_then(|load| availability::figure(load, faults, lost, &time)),
-        );
+        figures.extend(run.load.as_ref().and_then(|load| availability::figure(load, faults, lost, &time)));
     }
     if let Some(traffic) = traffic {
         let slots = Slots::of(traffic.intervals);
@@ -44,18 +40,9 @@ pub(super) fn section(
             figures.extend(load_charts::latency(traffic, &slots, faults, &time));
         }
     }
-    figures.extend(
-        detail
-            .latencies
-            .as_ref()
-            .and_then(|slices| heat::figure(slices, faults, &time)),
-    );
+    figures.extend(detail.latencies.as_ref().and_then(|slices| heat::figure(slices, faults, &time)));
     figures.extend(node_lane::figure(timeline, known, &time));
-    figures.extend(
-        run.resources
-            .as_ref()
-            .and_then(|resources| machine::figure(resources, faults, &time)),
-    );
+    figures.extend(run.resources.as_ref().and_then(|resources| machine::figure(resources, faults, &time)));
     for figure in &mut figures {
         finding_lane::overlay(figure, &marks, &time);
     }
@@ -80,14 +67,7 @@ pub(super) fn section(
 
 /// Zoom buttons and the latencies of the visible range, both filled in by the script.
 fn zoom_controls(latencies: Option<&Slices>) -> Markup {
-    let names = |slices: &Slices| {
-        slices
-            .series
-            .iter()
-            .map(Series::name)
-            .collect::<Vec<_>>()
-            .join("|")
-    };
+    let names = |slices: &Slices| slices.series.iter().map(Series::name).collect::<Vec<_>>().join("|");
     html! {
         div #zoom hidden data-packed=[latencies.map(Slices::packed)] data-series=[latencies.map(names)]
             data-percentiles=(percentiles()) {
@@ -107,11 +87,9 @@ fn zoom_controls(latencies: Option<&Slices>) -> Markup {
 /// Label and quantile of the percentiles that the script computes for the visible range.
 fn percentiles() -> String {
     let shown = statistic::latencies(Output::Page).filter_map(|(statistic, point)| match point {
-        Point::Percentile(millionths) => Some(format!(
-            "{} {}",
-            statistic.label,
-            f64::from(millionths) / f64::from(QUANTILE_SCALE)
-        )),
+        Point::Percentile(millionths) => {
+            Some(format!("{} {}", statistic.label, f64::from(millionths) / f64::from(QUANTILE_SCALE)))
+        }
         _ => None,
     });
     shown.collect::<Vec<_>>().join("|")

@@ -96,12 +96,7 @@ pub(super) fn events(course: &Course) -> Markup {
         }))
         @if let Some(omission) = course.omission() { p.muted { (omission) } }
     };
-    fold::section(
-        "events",
-        "Events",
-        "the faults and leaders that led up to the violation",
-        &content,
-    )
+    fold::section("events", "Events", "the faults and leaders that led up to the violation", &content)
 }
 
 /// The share of the acknowledged writes that was lost, as a bar. `rest` describes the others.
@@ -132,21 +127,12 @@ pub(super) fn with_code(text: &str) -> Markup {
 /// The sentence, and the operations as a table.
 fn proof(witness: &Witness, telling: Option<&Operation>) -> Markup {
     let order = |(invoke, _): &Operation| (invoke.time, invoke.process);
-    let telling_row = telling.map(|telling| {
-        witness
-            .operations
-            .iter()
-            .filter(|one| order(one) < order(telling))
-            .count()
-    });
+    let telling_row =
+        telling.map(|telling| witness.operations.iter().filter(|one| order(one) < order(telling)).count());
     let rows = view::proof_rows(witness);
     let titles = PROOF_COLUMNS.into_iter().take(rows.first().map_or(0, Vec::len));
     let column = |(n, title)| {
-        if view::is_number_in_proof(n) {
-            Column::Number(title)
-        } else {
-            Column::Text(title)
-        }
+        if view::is_number_in_proof(n) { Column::Number(title) } else { Column::Text(title) }
     };
     let columns: Vec<Column> = titles.enumerate().map(column).collect();
     html! {

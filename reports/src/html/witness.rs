@@ -79,10 +79,7 @@ fn drawing(
         .filter(|f| f.injecting <= time.end && f.healed.is_none_or(|healed| healed >= time.start))
         .cloned()
         .collect();
-    let (title_id, desc_id) = (
-        format!("witness-{number}-title"),
-        format!("witness-{number}-desc"),
-    );
+    let (title_id, desc_id) = (format!("witness-{number}-title"), format!("witness-{number}-desc"));
     html! {
         figure {
             div.timeline { div.wide {

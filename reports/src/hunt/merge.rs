@@ -43,18 +43,10 @@ pub(crate) fn merge(sources: &[Source]) -> Option<Merged> {
     let mut parts: Vec<Part<'_>> = sources.iter().filter_map(Part::of).collect();
     // Of two records of one shard, the more complete one counts.
     parts.sort_by_key(|part| {
-        (
-            part.shard.number(),
-            Reverse((part.hunt.end.is_final(), part.hunt.counts.runs())),
-        )
+        (part.shard.number(), Reverse((part.hunt.end.is_final(), part.hunt.counts.runs())))
     });
     let (counted, mut shards) = select(&parts)?;
-    shards.extend(
-        sources
-            .iter()
-            .filter(|source| Part::of(source).is_none())
-            .map(unusable),
-    );
+    shards.extend(sources.iter().filter(|source| Part::of(source).is_none()).map(unusable));
     let first = counted.first()?;
     let is_absent = |shard: &Shard| counted.iter().all(|part| part.shard.number() != shard.number());
     shards.extend(first.shard.all().filter(is_absent).map(missing));
@@ -69,10 +61,7 @@ pub(crate) fn merge(sources: &[Source]) -> Option<Merged> {
     let mut hunt = Hunt {
         started_at: hunts().map(|hunt| &hunt.started_at).min()?.clone(),
         // A shard without a run has not learnt the version.
-        store: hunts()
-            .map(|hunt| &hunt.store)
-            .max_by_key(|store| store.len())?
-            .clone(),
+        store: hunts().map(|hunt| &hunt.store).max_by_key(|store| store.len())?.clone(),
         duration: hunts().map(|hunt| hunt.duration).max()?,
         end: end(&counted),
         runs: runs(&counted, &mut folders),
@@ -99,9 +88,7 @@ fn select<'a>(parts: &[Part<'a>]) -> Option<(Vec<Part<'a>>, Vec<MergedShard>)> {
         candidates.min_by_key(|one| Reverse((one.hunt.store != one.hunt.store_name(), agreeing(one))))?;
     let (mut counted, mut entries) = (Vec::<Part<'_>>::new(), Vec::new());
     for part in parts {
-        let twin = counted
-            .iter()
-            .find(|other| other.shard.number() == part.shard.number());
+        let twin = counted.iter().find(|other| other.shard.number() == part.shard.number());
         entries.push(match (part.mismatch(model), twin) {
             (Some(why), _) => left_out(part.folder, part.hunt, ShardState::Mismatched, why),
             (None, Some(twin)) => {
@@ -120,11 +107,7 @@ fn select<'a>(parts: &[Part<'a>]) -> Option<(Vec<Part<'a>>, Vec<MergedShard>)> {
 impl<'a> Part<'a> {
     fn of(source: &'a Source) -> Option<Part<'a>> {
         let hunt = source.record.as_ref().ok()?;
-        Some(Part {
-            shard: hunt.shard?,
-            folder: &source.folder,
-            hunt,
-        })
+        Some(Part { shard: hunt.shard?, folder: &source.folder, hunt })
     }
 
     /// How this shard differs from one of the hunt, if it does.
@@ -168,12 +151,7 @@ impl<'a> Part<'a> {
                 }
             }
         };
-        MergedShard {
-            state,
-            outcome,
-            reason,
-            ..entry(self.folder, hunt)
-        }
+        MergedShard { state, outcome, reason, ..entry(self.folder, hunt) }
     }
 
     /// The path in the merged hunt of a path in this shard: `runs/7` of shard 2 becomes `runs/2-7`.
@@ -226,9 +204,7 @@ fn left_out(folder: &Path, hunt: &Hunt, state: ShardState, mut reason: String) -
     }
     MergedShard {
         state,
-        outcome: violation.map_or(Outcome::Inconclusive, |find| {
-            find.outcome.max(Outcome::Inconclusive)
-        }),
+        outcome: violation.map_or(Outcome::Inconclusive, |find| find.outcome.max(Outcome::Inconclusive)),
         reason: Some(reason),
         ..entry(folder, hunt)
     }
@@ -237,12 +213,7 @@ fn left_out(folder: &Path, hunt: &Hunt, state: ShardState, mut reason: String) -
 /// The entry of a record that is unreadable, or not of a shard.
 fn unusable(source: &Source) -> MergedShard {
     match &source.record {
-        Ok(hunt) => left_out(
-            &source.folder,
-            hunt,
-            ShardState::Mismatched,
-            "it has no --shard".to_owned(),
-        ),
+        Ok(hunt) => left_out(&source.folder, hunt, ShardState::Mismatched, "it has no --shard".to_owned()),
         Err(why) => MergedShard {
             state: ShardState::Unreadable,
             outcome: Outcome::Error,
@@ -256,15 +227,11 @@ fn unusable(source: &Source) -> MergedShard {
 /// The end of the shard that is furthest from having had its time.
 fn end(counted: &[Part<'_>]) -> HuntEnd {
     use HuntEnd::{Error, FirstFind, Interrupted, Time, Unfinished};
-    if counted
-        .iter()
-        .any(|part| part.shard.count() as usize != counted.len())
-    {
+    if counted.iter().any(|part| part.shard.count() as usize != counted.len()) {
         return Unfinished;
     }
     let mut ends = [Unfinished, Interrupted, Error, FirstFind].into_iter();
-    ends.find(|end| counted.iter().any(|part| part.hunt.end == *end))
-        .unwrap_or(Time)
+    ends.find(|end| counted.iter().any(|part| part.hunt.end == *end)).unwrap_or(Time)
 }
 
 /// Each find once, with the run and the scenario of the shard that has shrunk it best.
@@ -279,9 +246,7 @@ fn finds(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>
         }
     }
     let rank = |find: &Find| {
-        let shrunk = find
-            .shrunk()
-            .map(|shrunk| (shrunk.is_minimal, Reverse(shrunk.steps.len())));
+        let shrunk = find.shrunk().map(|shrunk| (shrunk.is_minimal, Reverse(shrunk.steps.len())));
         (find.needs_fast_clock(), Reverse(shrunk), find.after)
     };
     let merged = groups.iter().filter_map(|group| {
@@ -303,11 +268,7 @@ fn finds(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>
                 part.keep(folder, folders);
             }
             let scenario = part.moved(&shrunk.scenario);
-            for word in shrunk
-                .command
-                .iter_mut()
-                .filter(|word| word.ends_with(&shrunk.scenario))
-            {
+            for word in shrunk.command.iter_mut().filter(|word| word.ends_with(&shrunk.scenario)) {
                 word.clone_from(&scenario);
             }
             shrunk.scenario = scenario;

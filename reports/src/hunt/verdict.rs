@@ -26,9 +26,7 @@ pub fn judge(hunt: &mut Hunt) {
 
 fn statements(hunt: &Hunt) -> Vec<Statement> {
     let mut statements = violations(hunt);
-    let has_violation = statements
-        .iter()
-        .any(|(outcome, _)| *outcome >= Outcome::Liveness);
+    let has_violation = statements.iter().any(|(outcome, _)| *outcome >= Outcome::Liveness);
     statements.extend(hunt.error.clone().map(|error| (Outcome::Error, error)));
     statements.extend(shard_problems(&hunt.shards));
     statements.extend((hunt.counts.unconfirmed > 0).then(|| {
@@ -41,66 +39,43 @@ fn statements(hunt: &Hunt) -> Vec<Statement> {
         // Only a hunt that had its time is expected to have covered everything.
         HuntEnd::Time if has_violation => None,
         HuntEnd::Time if hunt.is_merged() => missed_situations(hunt).or_else(|| missed_crash_points(hunt)),
-        HuntEnd::Time => lack_of_verdicts(hunt)
-            .or_else(|| missed_situations(hunt))
-            .or_else(|| missed_crash_points(hunt)),
+        HuntEnd::Time => {
+            lack_of_verdicts(hunt).or_else(|| missed_situations(hunt)).or_else(|| missed_crash_points(hunt))
+        }
         _ if hunt.is_merged() => None,
-        HuntEnd::Interrupted => Some((
-            Outcome::Interrupted,
-            "interrupted before its time was over".to_owned(),
-        )),
-        HuntEnd::Unfinished => Some((
-            Outcome::Interrupted,
-            "the hunt goes on, or it was killed".to_owned(),
-        )),
+        HuntEnd::Interrupted => {
+            Some((Outcome::Interrupted, "interrupted before its time was over".to_owned()))
+        }
+        HuntEnd::Unfinished => Some((Outcome::Interrupted, "the hunt goes on, or it was killed".to_owned())),
         HuntEnd::FirstFind | HuntEnd::Error => None,
     });
-    let (decided, undecided) = (
-        hunt.counts.runs_with(|outcome| outcome == Outcome::Pass),
-        undecided(hunt),
-    );
+    let (decided, undecided) = (hunt.counts.runs_with(|outcome| outcome == Outcome::Pass), undecided(hunt));
     let is_hidden = |shard: &MergedShard| shard.outcome >= Outcome::Liveness;
     if !has_violation && decided > 0 && !hunt.shards.iter().any(is_hidden) {
         let allowed = hunt.finds.iter().find(|find| find.outcome == Outcome::Pass);
         statements.extend(allowed.map(|allowed| (Outcome::Pass, allowed.reason.clone())));
-        statements.push((
-            Outcome::Pass,
-            format!("no violation in {}", plural(decided, "run")),
-        ));
+        statements.push((Outcome::Pass, format!("no violation in {}", plural(decided, "run"))));
     }
     if hunt.counts.safety_only > 0 {
         let runs = plural(hunt.counts.safety_only, "run");
-        statements.push((
-            Outcome::Pass,
-            format!("no safety violation in {runs} whose deadlines were not judged"),
-        ));
+        statements
+            .push((Outcome::Pass, format!("no safety violation in {runs} whose deadlines were not judged")));
     }
     if undecided > 0 {
         let runs = plural(undecided, "run");
-        statements.push((
-            Outcome::Pass,
-            format!("{runs} decided nothing; the page says why"),
-        ));
+        statements.push((Outcome::Pass, format!("{runs} decided nothing; the page says why")));
     }
     statements
 }
 
 fn violations(hunt: &Hunt) -> Vec<Statement> {
-    let violations: Vec<&Find> = hunt
-        .finds
-        .iter()
-        .filter(|find| find.outcome != Outcome::Pass)
-        .collect();
+    let violations: Vec<&Find> = hunt.finds.iter().filter(|find| find.outcome != Outcome::Pass).collect();
     let Some(worst) = violations.first() else {
         return Vec::new();
     };
     let failed = hunt.counts.runs_with(|outcome| outcome >= Outcome::Liveness);
     let (finds, runs) = (count(violations.len(), "find"), plural(hunt.counts.runs(), "run"));
-    let clock = if worst.needs_fast_clock() {
-        "only on a fast clock: "
-    } else {
-        ""
-    };
+    let clock = if worst.needs_fast_clock() { "only on a fast clock: " } else { "" };
     vec![
         (worst.standing(), format!("{clock}{}", worst.reason)),
         (worst.standing(), format!("{finds}: {failed} of {runs} failed")),
@@ -115,10 +90,7 @@ fn missed_crash_points(hunt: &Hunt) -> Option<Statement> {
     has_missed.then(|| {
         (
             Outcome::Inconclusive,
-            format!(
-                "the power was cut at none of {}; hunt for longer",
-                count(points.len(), "crash point")
-            ),
+            format!("the power was cut at none of {}; hunt for longer", count(points.len(), "crash point")),
         )
     })
 }
@@ -170,13 +142,8 @@ fn shard_problems(shards: &[MergedShard]) -> Vec<Statement> {
     let others = problems.split_off(problems.len().min(SHARDS_NAMED_MAX));
     let others = others.first().map(|worst| {
         let shards = count(others.len(), "more shard");
-        (
-            worst.outcome,
-            format!("{shards} with a problem; the page has all"),
-        )
+        (worst.outcome, format!("{shards} with a problem; the page has all"))
     });
-    let named = problems
-        .into_iter()
-        .map(|shard| (shard.outcome, shard_problem(shard)));
+    let named = problems.into_iter().map(|shard| (shard.outcome, shard_problem(shard)));
     named.chain(others).collect()
 }

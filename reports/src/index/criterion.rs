@@ -66,10 +66,7 @@ fn collect(folder: &Path, names: &mut Vec<String>, found: &mut Vec<Benchmark>) {
 fn estimate(path: &Path) -> Option<(f64, (f64, f64))> {
     let estimates: Estimates = serde_json::from_slice(&edges::input::read_document(path).ok()?).ok()?;
     let interval = estimates.mean.confidence_interval;
-    Some((
-        estimates.mean.point_estimate,
-        (interval.lower_bound, interval.upper_bound),
-    ))
+    Some((estimates.mean.point_estimate, (interval.lower_bound, interval.upper_bound)))
 }
 
 #[cfg(test)]
@@ -94,10 +91,8 @@ mod tests {
         write("wal/append/change/estimates.json", -0.1);
         write("single/new/estimates.json", 3.0);
         let found = benchmarks(folder.path());
-        let names: Vec<(&str, bool)> = found
-            .iter()
-            .map(|one| (one.name.as_str(), one.change.is_some()))
-            .collect();
+        let names: Vec<(&str, bool)> =
+            found.iter().map(|one| (one.name.as_str(), one.change.is_some())).collect();
         assert_eq!(names, [("single", false), ("wal/append", true)]);
         assert_eq!(benchmarks(&folder.path().join("none")), []);
     }

@@ -87,9 +87,7 @@ impl Index {
         if folder.join(MANIFEST_FILE).is_file() {
             match IndexedRun::read(root, folder) {
                 Ok(run) => self.runs.push(run),
-                Err(why) => self
-                    .notes
-                    .push(format!("{} was skipped: {why}", folder.display())),
+                Err(why) => self.notes.push(format!("{} was skipped: {why}", folder.display())),
             }
             return;
         }
@@ -114,14 +112,10 @@ impl Index {
         let entries = match fs::read_dir(folder) {
             Ok(entries) => entries,
             Err(error) => {
-                return self
-                    .notes
-                    .push(format!("{} was skipped: {error}", folder.display()));
+                return self.notes.push(format!("{} was skipped: {error}", folder.display()));
             }
         };
-        let folders = entries
-            .flatten()
-            .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+        let folders = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
         for entry in folders.filter(|_| depth > 0) {
             self.collect(root, &entry.path(), depth - 1, hunts);
         }

@@ -62,13 +62,9 @@ pub(crate) struct SameVerdict<'a> {
 
 impl fmt::Display for SameVerdict<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (word, runs) = (
-            self.headline.word.to_lowercase(),
-            format::count(self.judged, "run"),
-        );
+        let (word, runs) = (self.headline.word.to_lowercase(), format::count(self.judged, "run"));
         write!(f, "{word} in {} of {runs}", self.count)?;
-        self.scenario
-            .map_or(Ok(()), |scenario| write!(f, " ({scenario})"))
+        self.scenario.map_or(Ok(()), |scenario| write!(f, " ({scenario})"))
     }
 }
 
@@ -90,29 +86,17 @@ impl Column {
         let has_verdicts = runs.iter().any(|run| run.verdict.is_some());
         let deciding = runs.iter().filter(|run| run.verdict.is_some() == has_verdicts);
         let of_scenarios = repeats::grouped(deciding, |run| run.scenario());
-        let labels = Vec::from_iter(
-            of_scenarios
-                .iter()
-                .filter_map(|same| same.iter().find_map(|run| run.label())),
-        );
+        let labels =
+            Vec::from_iter(of_scenarios.iter().filter_map(|same| same.iter().find_map(|run| run.label())));
         let label = labels.first().cloned().map(|mut common| {
-            common
-                .settings
-                .retain(|setting| labels.iter().all(|label| label.settings.contains(setting)));
-            let have_more = labels
-                .iter()
-                .any(|label| label.settings.len() > common.settings.len());
-            common
-                .settings
-                .extend(have_more.then(|| "further settings in some scenarios".to_owned()));
+            common.settings.retain(|setting| labels.iter().all(|label| label.settings.contains(setting)));
+            let have_more = labels.iter().any(|label| label.settings.len() > common.settings.len());
+            common.settings.extend(have_more.then(|| "further settings in some scenarios".to_owned()));
             common
         });
         let mut column = Column {
             name: name.to_owned(),
-            label: label.unwrap_or_else(|| Label {
-                store: name.to_owned(),
-                settings: Vec::new(),
-            }),
+            label: label.unwrap_or_else(|| Label { store: name.to_owned(), settings: Vec::new() }),
             runs,
             failures: Vec::new(),
             lacks_leader: false,
@@ -125,11 +109,9 @@ impl Column {
     pub(super) fn read(directory: &Path) -> Result<Vec<Column>, RecordError> {
         let mut folders = match Suite::read(directory).ok().flatten() {
             // Its index lacks the runs that were repeated alone.
-            Some(suite) => suite
-                .runs
-                .iter()
-                .flat_map(|run| runs_in(&directory.join(&run.folder), 0))
-                .collect(),
+            Some(suite) => {
+                suite.runs.iter().flat_map(|run| runs_in(&directory.join(&run.folder), 0)).collect()
+            }
             None => runs_in(directory, DEPTH_MAX),
         };
         if folders.is_empty() {
@@ -141,19 +123,13 @@ impl Column {
             measure(&folders)?.into_iter().partition(Measured::is_complete);
         for run in complete.into_iter().chain(rest) {
             let store = run.label().map(|label| label.store);
-            match stores
-                .iter_mut()
-                .find(|(known, _)| *known == store || !run.is_complete())
-            {
+            match stores.iter_mut().find(|(known, _)| *known == store || !run.is_complete()) {
                 Some((_, runs)) => runs.push(run),
                 None => stores.push((store, vec![run])),
             }
         }
         let name = directory.display().to_string();
-        Ok(stores
-            .into_iter()
-            .map(|(_, runs)| Column::new(&name, runs))
-            .collect())
+        Ok(stores.into_iter().map(|(_, runs)| Column::new(&name, runs)).collect())
     }
 
     pub(super) fn of_bench(
@@ -161,40 +137,23 @@ impl Column {
         bench: &Bench,
         column: &BenchColumn,
     ) -> Result<Column, RecordError> {
-        let finished = column
-            .finished
-            .keys()
-            .map(|step| directory.join(&column.folder).join(step));
+        let finished = column.finished.keys().map(|step| directory.join(&column.folder).join(step));
         let mut folders = Vec::from_iter(finished.flat_map(|step| runs_in(&step, 1)));
         // A run may have lost writes before it ended with an error, and a later try does not undo that.
-        let steps = column
-            .steps
-            .keys()
-            .map(|step| directory.join(&column.folder).join(step));
+        let steps = column.steps.keys().map(|step| directory.join(&column.folder).join(step));
         for run in steps.flat_map(|step| runs_in(&step, 1)) {
             let is_new = folders.iter().all(|known| known.path() != run.path());
             folders.extend((is_new && Bench::has_lost_writes(&run)).then_some(run));
         }
-        let mut read = Column::new(
-            if folders.is_empty() {
-                &column.target
-            } else {
-                &column.folder
-            },
-            measure(&folders)?,
-        );
+        let mut read =
+            Column::new(if folders.is_empty() { &column.target } else { &column.folder }, measure(&folders)?);
         // The rows then have the order of the steps.
         read.runs.sort_by_cached_key(|run| {
-            run.conditions
-                .manifest
-                .as_ref()
-                .map(|manifest| manifest.started_at.clone())
+            run.conditions.manifest.as_ref().map(|manifest| manifest.started_at.clone())
         });
         for run in &mut read.runs {
-            if let Some((name, cost)) = run
-                .scenario()
-                .and_then(|name| bench.rows.get(name))
-                .zip(run.costs.first_mut())
+            if let Some((name, cost)) =
+                run.scenario().and_then(|name| bench.rows.get(name)).zip(run.costs.first_mut())
             {
                 cost.planned_fault.clone_from(name);
                 // The name of the row stands for the fault, whose target is another one in a store without a leader.
@@ -230,18 +189,12 @@ impl Column {
     }
 
     pub(crate) fn promises(&self) -> Option<Promises> {
-        self.runs
-            .iter()
-            .find_map(|run| Promises::of(run.conditions.manifest.as_ref()?))
+        self.runs.iter().find_map(|run| Promises::of(run.conditions.manifest.as_ref()?))
     }
 
     /// The verdicts of the runs of `chaos`, the gravest first.
     pub(crate) fn verdicts(&self) -> Vec<SameVerdict<'_>> {
-        let judged = Vec::from_iter(
-            self.runs
-                .iter()
-                .filter_map(|run| Some((run.verdict.as_ref()?, run))),
-        );
+        let judged = Vec::from_iter(self.runs.iter().filter_map(|run| Some((run.verdict.as_ref()?, run))));
         let groups = repeats::grouped(&judged, |((_, headline), _)| headline.word);
         let mut verdicts = Vec::from_iter(groups.iter().map(|same| {
             let ((outcome, headline), first) = *same[0];
@@ -249,9 +202,7 @@ impl Column {
             let tells_apart =
                 same.iter().all(|(_, run)| is_alike(run)) && !judged.iter().all(|(_, run)| is_alike(run));
             SameVerdict {
-                scenario: first
-                    .scenario()
-                    .filter(|_| tells_apart && headline.tone != Tone::Good),
+                scenario: first.scenario().filter(|_| tells_apart && headline.tone != Tone::Good),
                 outcome: *outcome,
                 headline,
                 first,
@@ -270,13 +221,7 @@ fn runs_in(directory: &Path, depth: usize) -> Vec<RunFolder> {
     if let Ok(run) = RunFolder::open(directory) {
         return vec![run];
     }
-    let entries = directory
-        .read_dir()
-        .ok()
-        .filter(|_| depth > 0)
-        .into_iter()
-        .flatten()
-        .flatten();
+    let entries = directory.read_dir().ok().filter(|_| depth > 0).into_iter().flatten().flatten();
     // A link, such as `latest`, leads to one of the others.
     let below = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     let mut below = Vec::from_iter(below.map(|entry| entry.path()));
@@ -285,35 +230,21 @@ fn runs_in(directory: &Path, depth: usize) -> Vec<RunFolder> {
 }
 
 fn measure(folders: &[RunFolder]) -> Result<Vec<Measured>, RecordError> {
-    folders
-        .iter()
-        .map(|folder| Ok(Measured::of(folder, &Run::read(folder)?)))
-        .collect()
+    folders.iter().map(|folder| Ok(Measured::of(folder, &Run::read(folder)?))).collect()
 }
 
 impl Measured {
     pub(super) fn of(folder: &RunFolder, run: &Run) -> Measured {
         let judged = JudgedRun::new(run, folder.read_anomalies().unwrap_or_default());
-        Measured::new(
-            folder.origin(),
-            &judged.with_costs(folder.read_costs().unwrap_or_default()),
-        )
+        Measured::new(folder.origin(), &judged.with_costs(folder.read_costs().unwrap_or_default()))
     }
 
     pub(super) fn new(folder: &Path, judged: &JudgedRun<'_>) -> Measured {
         let (run, headline) = (judged.run, judged.verdict_view().headline);
-        let load = run.load.as_ref().map(|load| Load {
-            kind: load.kind,
-            rate: load.rate,
-            ..Load::default()
-        });
+        let load = run.load.as_ref().map(|load| Load { kind: load.kind, rate: load.rate, ..Load::default() });
         let mut measured = Measured {
             folder: folder.to_owned(),
-            conditions: Run {
-                manifest: run.manifest.clone(),
-                load,
-                ..Run::default()
-            },
+            conditions: Run { manifest: run.manifest.clone(), load, ..Run::default() },
             verdict: run.verdict.as_ref().map(|verdict| (verdict.outcome, headline)),
             probe: None,
             costs: Vec::new(),
@@ -339,18 +270,10 @@ impl Measured {
             self.doubts
                 .push("it has no costs of faults, which releases before 1.0.0 did not record".to_owned());
         }
-        let outcome = run
-            .verdict
-            .as_ref()
-            .map_or(Outcome::Error, |verdict| verdict.outcome);
-        let is_stopped = run
-            .timeline
-            .as_ref()
-            .is_some_and(|timeline| timeline.halt.is_some());
-        let is_bound = run
-            .load
-            .as_ref()
-            .is_some_and(|load| matches!(load.verdict, LoadVerdict::GeneratorBound(_)));
+        let outcome = run.verdict.as_ref().map_or(Outcome::Error, |verdict| verdict.outcome);
+        let is_stopped = run.timeline.as_ref().is_some_and(|timeline| timeline.halt.is_some());
+        let is_bound =
+            run.load.as_ref().is_some_and(|load| matches!(load.verdict, LoadVerdict::GeneratorBound(_)));
         // The outcome of a violation hides that of this check.
         let mut checks = run.verdict.iter().flat_map(|verdict| &verdict.checks);
         let lacks_traffic =
@@ -371,17 +294,12 @@ impl Measured {
                     lost_writes: cost.lost_writes.filter(|lost| *lost > 0),
                     ..FaultCost::default()
                 },
-                None if is_bound => FaultCost {
-                    p99: None,
-                    is_p99_infinite: false,
-                    ..cost.clone()
-                },
+                None if is_bound => FaultCost { p99: None, is_p99_infinite: false, ..cost.clone() },
                 None => cost.clone(),
             });
             let limit =
                 is_bound.then(|| "the load generator was the limit, which concerns only the p99".to_owned());
-            self.doubts
-                .extend(doubt.or(limit).filter(|doubt| !self.doubts.contains(doubt)));
+            self.doubts.extend(doubt.or(limit).filter(|doubt| !self.doubts.contains(doubt)));
         }
     }
 
@@ -392,10 +310,7 @@ impl Measured {
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        self.conditions
-            .manifest
-            .as_ref()
-            .is_some_and(|manifest| !manifest.partial)
+        self.conditions.manifest.as_ref().is_some_and(|manifest| !manifest.partial)
     }
 
     /// Whether no write of the load is overwritten, so that the final reads miss every one that is lost.
@@ -424,10 +339,7 @@ impl Probe {
             LoadVerdict::Valid | LoadVerdict::Noisy(_) => true,
         };
         let throughput = load.ok_per_second().ok_or("it has no length")?;
-        let (all, failed) = (
-            load.counts.total() as f64,
-            (load.counts.total() - load.counts.ok) as f64,
-        );
+        let (all, failed) = (load.counts.total() as f64, (load.counts.total() - load.counts.ok) as f64);
         let in_time = load.ok_in_time.unwrap_or(load.counts.ok) as f64;
         let has_kept_up = is_steady && failed <= all * FAILED_SHARE_MAX && in_time >= all * KEPT_UP_SHARE;
         let total = all_operations(load).filter(|_| has_kept_up);

@@ -65,20 +65,12 @@ impl<'a> Estimate<'a> {
 
     /// The value with its interval.
     pub(crate) fn text(&self) -> String {
-        self.value()
-            + &self
-                .interval()
-                .map(|interval| format!(" ({interval})"))
-                .unwrap_or_default()
+        self.value() + &self.interval().map(|interval| format!(" ({interval})")).unwrap_or_default()
     }
 
     /// What the interval is.
     pub(crate) fn basis(&self) -> String {
-        let kind = if self.is_confidence_interval {
-            "95 % confidence interval"
-        } else {
-            "range"
-        };
+        let kind = if self.is_confidence_interval { "95 % confidence interval" } else { "range" };
         format!("median and {kind} of {}", format::count(self.runs, "run"))
     }
 }

@@ -50,17 +50,14 @@ impl<'a> Figures<'a> {
         let columns = &all.columns[..];
         let runs = Vec::from_iter(columns.iter().flat_map(|column| &column.runs));
         let planned = runs.iter().flat_map(|run| {
-            run.costs
-                .iter()
-                .map(|cost| (run.scenario().unwrap_or_default(), cost.planned_fault.as_str()))
+            run.costs.iter().map(|cost| (run.scenario().unwrap_or_default(), cost.planned_fault.as_str()))
         });
         let planned = repeats::grouped(planned, |key| *key);
         let rows = planned.iter().filter_map(|same| {
             let (scenario, fault) = same[0];
             // Each run draws its own random faults.
-            let of_scenario = runs
-                .iter()
-                .filter(|run| run.scenario() == Some(scenario) && !run.costs.is_empty());
+            let of_scenario =
+                runs.iter().filter(|run| run.scenario() == Some(scenario) && !run.costs.is_empty());
             let is_repeated = same.len() * 2 > of_scenario.count();
             is_repeated.then(|| FaultRow::new(columns, scenario, fault))
         });
@@ -87,28 +84,13 @@ impl<'a> Figures<'a> {
             notes.extend(column.lacks_leader.then(|| {
                 format!("{}: no leader is known, so the faults of the leader hit the node n1, and that of a follower n2", column.name)
             }));
-            notes.extend(
-                column
-                    .failures
-                    .iter()
-                    .map(|failure| format!("{}: {failure}", column.name)),
-            );
-            let doubts = column
-                .runs
-                .iter()
-                .flat_map(|run| run.doubts.iter().map(move |doubt| (doubt, run)));
-            notes.extend(
-                repeats::grouped(doubts, |(doubt, _)| repeats::pattern(doubt))
-                    .iter()
-                    .map(|same| {
-                        let ((doubt, first), runs) = (same[0], format::count(same.len(), "run"));
-                        let folder = first.folder.display();
-                        format!(
-                            "{}: figures of {runs} are left out, such as those of {folder}: {doubt}",
-                            column.name
-                        )
-                    }),
-            );
+            notes.extend(column.failures.iter().map(|failure| format!("{}: {failure}", column.name)));
+            let doubts = column.runs.iter().flat_map(|run| run.doubts.iter().map(move |doubt| (doubt, run)));
+            notes.extend(repeats::grouped(doubts, |(doubt, _)| repeats::pattern(doubt)).iter().map(|same| {
+                let ((doubt, first), runs) = (same[0], format::count(same.len(), "run"));
+                let folder = first.folder.display();
+                format!("{}: figures of {runs} are left out, such as those of {folder}: {doubt}", column.name)
+            }));
         }
         notes
     }
@@ -118,10 +100,7 @@ impl<'a> Figures<'a> {
         let shares_scenario = |other: &&FaultRow<'_>| other.scenario == row.scenario;
         let (siblings, twins) = (
             self.faults.iter().filter(shares_scenario).count(),
-            self.faults
-                .iter()
-                .filter(|other| other.fault == row.fault)
-                .count(),
+            self.faults.iter().filter(|other| other.fault == row.fault).count(),
         );
         if siblings == self.faults.len() || (siblings, twins) == (1, 1) {
             row.fault.to_owned()
@@ -141,9 +120,7 @@ impl<'a> FaultRow<'a> {
                 }));
             std::array::from_fn(|number| {
                 let measure = &MEASURES[number];
-                let values = costs
-                    .iter()
-                    .filter_map(|(cost, run)| Some(((measure.of)(cost)?, *run)));
+                let values = costs.iter().filter_map(|(cost, run)| Some(((measure.of)(cost)?, *run)));
                 Some(Estimate {
                     is_lower_bound: number == WITHOUT_WRITE
                         && costs.iter().any(|(cost, _)| cost.is_lower_bound),
@@ -151,11 +128,7 @@ impl<'a> FaultRow<'a> {
                 })
             })
         });
-        FaultRow {
-            scenario,
-            fault,
-            cells: cells.collect(),
-        }
+        FaultRow { scenario, fault, cells: cells.collect() }
     }
 }
 
@@ -170,29 +143,22 @@ impl<'a> Speed<'a> {
         let mut probes = Vec::from_iter(column.runs.iter().filter_map(|run| Some((run.probe?, run))));
         let rate = |(probe, _): &(super::column::Probe, &Measured)| probe.offered.unwrap_or(f64::INFINITY);
         probes.sort_by(|one, other| rate(one).total_cmp(&rate(other)));
-        let points = probes
-            .chunk_by(|one, other| rate(one) == rate(other))
-            .filter_map(|same| {
-                let has_kept_up = same.iter().filter(|(probe, _)| probe.has_kept_up).count() * 2 > same.len();
-                let estimate = |value: fn(&super::column::Probe) -> Option<f64>, unit| {
-                    Estimate::of(
-                        same.iter().filter_map(|(probe, run)| Some((value(probe)?, *run))),
-                        unit,
-                    )
-                };
-                let latency = |value| estimate(value, ThresholdUnit::Nanoseconds).filter(|_| has_kept_up);
-                Some(Point {
-                    offered: same[0].0.offered,
-                    throughput: estimate(|probe| Some(probe.throughput), ThresholdUnit::PerSecond)?,
-                    has_kept_up,
-                    p50: latency(|probe| probe.p50),
-                    p99: latency(|probe| probe.p99),
-                })
-            });
+        let points = probes.chunk_by(|one, other| rate(one) == rate(other)).filter_map(|same| {
+            let has_kept_up = same.iter().filter(|(probe, _)| probe.has_kept_up).count() * 2 > same.len();
+            let estimate = |value: fn(&super::column::Probe) -> Option<f64>, unit| {
+                Estimate::of(same.iter().filter_map(|(probe, run)| Some((value(probe)?, *run))), unit)
+            };
+            let latency = |value| estimate(value, ThresholdUnit::Nanoseconds).filter(|_| has_kept_up);
+            Some(Point {
+                offered: same[0].0.offered,
+                throughput: estimate(|probe| Some(probe.throughput), ThresholdUnit::PerSecond)?,
+                has_kept_up,
+                p50: latency(|probe| probe.p50),
+                p99: latency(|probe| probe.p99),
+            })
+        });
         let points = Vec::from_iter(points);
-        let is_saturated = points
-            .last()
-            .is_some_and(|last| !last.has_kept_up || last.offered.is_none());
+        let is_saturated = points.last().is_some_and(|last| !last.has_kept_up || last.offered.is_none());
         // Repeated sweeps may have ended at different rates, so each has a peak of its own.
         let sweeps = repeats::grouped(&probes, |(_, run)| run.folder.parent());
         let peaks = sweeps.iter().filter_map(|sweep| {
@@ -209,13 +175,8 @@ impl<'a> Speed<'a> {
         };
         let loads = column.runs.iter().filter(|run| run.scenario().is_none());
         Speed {
-            tried: loads
-                .filter_map(|run| run.conditions.load.as_ref()?.rate)
-                .collect(),
-            peak: peak.map(|peak| Estimate {
-                is_lower_bound: !is_saturated,
-                ..peak
-            }),
+            tried: loads.filter_map(|run| run.conditions.load.as_ref()?.rate).collect(),
+            peak: peak.map(|peak| Estimate { is_lower_bound: !is_saturated, ..peak }),
             points,
         }
     }

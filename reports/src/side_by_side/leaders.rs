@@ -30,10 +30,7 @@ pub(crate) fn answers(figures: &Figures<'_>) -> Vec<(&'static str, Vec<String>)>
     ];
     // The table of a single column lacks only the losses of faults that have no row.
     let is_wanted = figures.columns.len() > 1 || figures.rowless > 0;
-    answers
-        .into_iter()
-        .filter(|(_, lines)| is_wanted && !lines.is_empty())
-        .collect()
+    answers.into_iter().filter(|(_, lines)| is_wanted && !lines.is_empty()).collect()
 }
 
 /// The best column, or those that no other is clearly better than; `None` unless two have a value.
@@ -41,13 +38,10 @@ fn best(figures: &Figures<'_>, estimates: &[Option<Estimate<'_>>]) -> Option<Str
     let named = figures.columns.iter().zip(estimates);
     let named =
         Vec::from_iter(named.filter_map(|(column, estimate)| Some((column.name.as_str(), (*estimate)?))));
-    let (unbeaten, beaten): (Vec<_>, Vec<_>) = named
-        .iter()
-        .partition(|(_, own)| !named.iter().any(|(_, other)| is_clearly_better(other, own)));
+    let (unbeaten, beaten): (Vec<_>, Vec<_>) =
+        named.iter().partition(|(_, own)| !named.iter().any(|(_, other)| is_clearly_better(other, own)));
     let listed = |columns: &[&(&str, Estimate<'_>)]| {
-        let each = columns
-            .iter()
-            .map(|(name, estimate)| format!("{name} ({})", estimate.value()));
+        let each = columns.iter().map(|(name, estimate)| format!("{name} ({})", estimate.value()));
         Vec::from_iter(each).join(" and ")
     };
     let repeated = named.iter().filter(|(_, estimate)| estimate.runs >= RUNS_MIN);
@@ -73,22 +67,14 @@ pub(super) fn is_clearly_better(one: &Estimate<'_>, other: &Estimate<'_>) -> boo
 fn losses(figures: &Figures<'_>) -> Vec<String> {
     const NONE: &str = "none";
     let (mut lines, mut others) = (Vec::new(), Vec::new());
-    if figures
-        .columns
-        .iter()
-        .flat_map(|column| &column.runs)
-        .all(|run| run.costs.is_empty())
-    {
+    if figures.columns.iter().flat_map(|column| &column.runs).all(|run| run.costs.is_empty()) {
         return lines;
     }
     for (number, column) in figures.columns.iter().enumerate() {
         let runs = || column.runs.iter().filter(|run| !run.costs.is_empty());
         let counts = Vec::from_iter(runs().flat_map(|run| &run.costs).map(|cost| cost.lost_writes));
         let lost: u64 = counts.iter().flatten().sum();
-        let has_every_row = figures
-            .faults
-            .iter()
-            .all(|row| row.cells[number][LOST_WRITES].is_some());
+        let has_every_row = figures.faults.iter().all(|row| row.cells[number][LOST_WRITES].is_some());
         let kind = if lost > 0 {
             let losing = counts.iter().filter(|count| **count > Some(0)).count();
             let (lost, faults) = (format::grouped(lost), format::count(counts.len(), "fault"));
@@ -110,11 +96,7 @@ fn losses(figures: &Figures<'_>) -> Vec<String> {
     }
     let kinds = repeats::grouped(others, |(kind, _)| *kind).into_iter();
     lines.extend(kinds.map(|same| {
-        format!(
-            "{}: {}",
-            Vec::from_iter(same.iter().map(|(_, name)| *name)).join(", "),
-            same[0].0
-        )
+        format!("{}: {}", Vec::from_iter(same.iter().map(|(_, name)| *name)).join(", "), same[0].0)
     }));
     lines
 }

@@ -57,10 +57,7 @@ impl SideBySide {
             }
             if directories.len() == 1 {
                 // It may have gone on on another machine.
-                let unequal = all
-                    .columns
-                    .iter()
-                    .flat_map(|column| unequal_among(column.runs.iter()));
+                let unequal = all.columns.iter().flat_map(|column| unequal_among(column.runs.iter()));
                 all.forced = unequal
                     .map(|(run, difference)| format!("the runs differ: {difference} (in {run})"))
                     .collect();
@@ -78,26 +75,15 @@ impl SideBySide {
         // The runs in any other directory need have nothing in common.
         let indexes = [BENCH_FILE, record::SUITE_FILE, "sweep.json", "search.json"];
         let has_index = indexes.iter().any(|file| directory.join(file).is_file());
-        has_index
-            .then(|| SideBySide::read(&[directory.to_owned()]))
-            .transpose()
+        has_index.then(|| SideBySide::read(&[directory.to_owned()])).transpose()
     }
 
     /// Columns of runs that are in memory, each with its name in the place of a directory.
     pub fn of_runs(columns: &[(&str, Vec<(&RunFolder, &Run)>)]) -> SideBySide {
         let columns = columns.iter().map(|(name, runs)| {
-            Column::new(
-                name,
-                runs.iter()
-                    .map(|(folder, run)| Measured::of(folder, run))
-                    .collect(),
-            )
+            Column::new(name, runs.iter().map(|(folder, run)| Measured::of(folder, run)).collect())
         });
-        SideBySide {
-            columns: columns.collect(),
-            ..SideBySide::default()
-        }
-        .with_distinct_names()
+        SideBySide { columns: columns.collect(), ..SideBySide::default() }.with_distinct_names()
     }
 
     /// Adds to the names that several columns share what tells these apart: a setting, or else the directory.
@@ -106,14 +92,7 @@ impl SideBySide {
         for column in &mut self.columns {
             let namesakes = Vec::from_iter(labels.iter().filter(|other| other.store == column.label.store));
             let is_shared = |setting: &String| namesakes.iter().all(|other| other.settings.contains(setting));
-            let own = Vec::from_iter(
-                column
-                    .label
-                    .settings
-                    .iter()
-                    .filter(|one| !is_shared(one))
-                    .cloned(),
-            );
+            let own = Vec::from_iter(column.label.settings.iter().filter(|one| !is_shared(one)).cloned());
             if namesakes.iter().filter(|other| ***other == column.label).count() > 1 {
                 column.name = format!("{} ({})", column.label.store, column.name);
             } else if own.is_empty() {
@@ -170,17 +149,12 @@ fn unequal_among<'a>(runs: impl Iterator<Item = &'a Measured>) -> Vec<(String, D
     let runs = Vec::from_iter(runs.filter(|run| run.is_complete()));
     let mut unequal: Vec<(String, Difference)> = Vec::new();
     for run in &runs {
-        let first = runs
-            .iter()
-            .find(|first| first.scenario() == run.scenario())
-            .unwrap_or(run);
+        let first = runs.iter().find(|first| first.scenario() == run.scenario()).unwrap_or(run);
         for difference in differences(&first.conditions, &run.conditions) {
             let is_new = unequal.iter().all(|(_, known)| known.what != difference.what);
             // The rate is the axis of a sweep.
             let is_axis = run.scenario().is_none()
-                && ["rate", "arrivals"]
-                    .iter()
-                    .any(|axis| difference.what.starts_with(axis));
+                && ["rate", "arrivals"].iter().any(|axis| difference.what.starts_with(axis));
             if difference.blocks && is_new && !is_axis && !is_of_store(&difference.what) {
                 unequal.push((run.folder.display().to_string(), difference));
             }
@@ -192,7 +166,5 @@ fn unequal_among<'a>(runs: impl Iterator<Item = &'a Measured>) -> Vec<(String, D
 /// Whether a condition says what was tested or demanded, and not with which load or on which machine.
 fn is_of_store(condition: &str) -> bool {
     ["target", "node_arguments", "nodes", "about"].contains(&condition)
-        || ["cluster.", "checks."]
-            .iter()
-            .any(|prefix| condition.starts_with(prefix))
+        || ["cluster.", "checks."].iter().any(|prefix| condition.starts_with(prefix))
 }

@@ -52,28 +52,18 @@ fn faulted(store: &str, costs: &[(u64, u64)], change: impl FnOnce(&mut Run)) -> 
     let mut run = Run {
         manifest: Some(manifest(RunKind::Chaos, store, &[])),
         load: Some(Load::default()),
-        timeline: Some(Timeline {
-            faults: vec![window; costs.len()],
-            ..Timeline::default()
-        }),
-        verdict: Some(Verdict {
-            outcome: Outcome::Pass,
-            reason: "fine".into(),
-            checks: Vec::new(),
-        }),
+        timeline: Some(Timeline { faults: vec![window; costs.len()], ..Timeline::default() }),
+        verdict: Some(Verdict { outcome: Outcome::Pass, reason: "fine".into(), checks: Vec::new() }),
         ..Run::default()
     };
     change(&mut run);
-    let costs = costs
-        .iter()
-        .enumerate()
-        .map(|(number, (millis, lost))| FaultCost {
-            planned_fault: format!("fault {number}"),
-            time_without_write: Some(millis * MS),
-            lost_writes: Some(*lost),
-            p99: Some(MS),
-            ..FaultCost::default()
-        });
+    let costs = costs.iter().enumerate().map(|(number, (millis, lost))| FaultCost {
+        planned_fault: format!("fault {number}"),
+        time_without_write: Some(millis * MS),
+        lost_writes: Some(*lost),
+        p99: Some(MS),
+        ..FaultCost::default()
+    });
     Measured::new(Path::new("run"), &JudgedRun::of(&run).with_costs(costs.collect()))
 }
 
@@ -81,45 +71,24 @@ fn faulted(store: &str, costs: &[(u64, u64)], change: impl FnOnce(&mut Run)) -> 
 fn probe(store: &str, offered: u64, served: u64, verdict: LoadVerdict) -> Measured {
     let load = Load {
         rate: Some(offered as f64),
-        counts: Counts {
-            ok: served,
-            unsent: offered - served,
-            ..Counts::default()
-        },
+        counts: Counts { ok: served, unsent: offered - served, ..Counts::default() },
         ok_in_time: Some(served),
-        phases: vec![LoadPhase {
-            name: "steady".into(),
-            start: 0,
-            end: 1000 * MS,
-        }],
+        phases: vec![LoadPhase { name: "steady".into(), start: 0, end: 1000 * MS }],
         verdict,
         ..Load::default()
     };
-    let run = Run {
-        manifest: Some(manifest(RunKind::Load, store, &[])),
-        load: Some(load),
-        ..Run::default()
-    };
+    let run = Run { manifest: Some(manifest(RunKind::Load, store, &[])), load: Some(load), ..Run::default() };
     Measured::new(Path::new("probe"), &JudgedRun::of(&run))
 }
 
 fn side_by_side(columns: impl IntoIterator<Item = Vec<Measured>>) -> SideBySide {
-    let columns = columns
-        .into_iter()
-        .enumerate()
-        .map(|(number, runs)| Column::new(&number.to_string(), runs));
-    SideBySide {
-        columns: columns.collect(),
-        ..SideBySide::default()
-    }
-    .with_distinct_names()
+    let columns =
+        columns.into_iter().enumerate().map(|(number, runs)| Column::new(&number.to_string(), runs));
+    SideBySide { columns: columns.collect(), ..SideBySide::default() }.with_distinct_names()
 }
 
 fn answered(all: &SideBySide) -> Vec<String> {
-    answers(&Figures::of(all))
-        .into_iter()
-        .flat_map(|(_, lines)| lines)
-        .collect()
+    answers(&Figures::of(all)).into_iter().flat_map(|(_, lines)| lines).collect()
 }
 
 #[test]
@@ -136,14 +105,9 @@ fn each_fault_has_its_own_answer_and_one_lossy_run_is_not_hidden() {
             "b: none",
         ]
     );
+    assert!(all.markdown().contains("| fault 0 | a | 3.00 s | 0 (0–7) |"), "{}", all.markdown());
     assert!(
-        all.markdown().contains("| fault 0 | a | 3.00 s | 0 (0–7) |"),
-        "{}",
-        all.markdown()
-    );
-    assert!(
-        all.csv()
-            .contains("a,a,,trial,fault 0,lost_writes,count,0.0,0.0,7.0,range,3,false"),
+        all.csv().contains("a,a,,trial,fault 0,lost_writes,count,0.0,0.0,7.0,range,3,false"),
         "{}",
         all.csv()
     );
@@ -154,24 +118,14 @@ fn each_fault_has_its_own_answer_and_one_lossy_run_is_not_hidden() {
 fn a_store_is_not_told_from_itself() {
     let mut random = ChaCha8Rng::seed_from_u64(testkit::seed_or(1));
     // An election of etcd takes one or two timeouts, and a split vote another one.
-    let mut election = || {
-        1000 + random.next_u64() % 1000
-            + if random.next_u64().is_multiple_of(10) {
-                1500
-            } else {
-                0
-            }
-    };
+    let mut election =
+        || 1000 + random.next_u64() % 1000 + if random.next_u64().is_multiple_of(10) { 1500 } else { 0 };
     let mut column =
         || Vec::from_iter((0..3).map(|_| faulted("a", &[(); 3].map(|()| (election(), 0)), |_| {})));
     let is_told = |lines: Vec<String>| {
-        lines
-            .iter()
-            .any(|line| line.starts_with("fault") && !line.contains("no clear difference"))
+        lines.iter().any(|line| line.starts_with("fault") && !line.contains("no clear difference"))
     };
-    let told = (0..500)
-        .filter(|_| is_told(answered(&side_by_side([column(), column()]))))
-        .count();
+    let told = (0..500).filter(|_| is_told(answered(&side_by_side([column(), column()])))).count();
     assert!(told <= 25, "{told} of 500");
 }
 
@@ -184,14 +138,8 @@ fn a_number_that_its_run_disowns_is_left_out_but_never_a_loss() {
             |run| run.load.as_mut().unwrap().verdict = LoadVerdict::GeneratorBound(String::new()),
             [true, false],
         ),
-        (
-            |run| run.verdict.as_mut().unwrap().outcome = Outcome::Inconclusive,
-            [false, false],
-        ),
-        (
-            |run| run.verdict.as_mut().unwrap().outcome = Outcome::Error,
-            [false, false],
-        ),
+        (|run| run.verdict.as_mut().unwrap().outcome = Outcome::Inconclusive, [false, false]),
+        (|run| run.verdict.as_mut().unwrap().outcome = Outcome::Error, [false, false]),
         (
             |run| {
                 let verdict = run.verdict.as_mut().unwrap();
@@ -200,10 +148,7 @@ fn a_number_that_its_run_disowns_is_left_out_but_never_a_loss() {
             },
             [false, false],
         ),
-        (
-            |run| run.timeline.as_mut().unwrap().faults[0].evidence.clear(),
-            [false, false],
-        ),
+        (|run| run.timeline.as_mut().unwrap().faults[0].evidence.clear(), [false, false]),
     ];
     for (change, expected) in changes {
         let all = side_by_side([vec![faulted("a", &[(500, 3)], change)]]);
@@ -218,33 +163,19 @@ fn a_number_that_its_run_disowns_is_left_out_but_never_a_loss() {
 #[test]
 fn a_store_that_the_generator_could_not_saturate_is_never_called_slower() {
     let sweep = |store, top: (u64, LoadVerdict)| {
-        let round = |_| {
-            [
-                probe(store, 1000, 1000, LoadVerdict::Valid),
-                probe(store, 8000, top.0, top.1.clone()),
-            ]
-        };
+        let round =
+            |_| [probe(store, 1000, 1000, LoadVerdict::Valid), probe(store, 8000, top.0, top.1.clone())];
         Vec::from_iter((0..3).flat_map(round))
     };
     let behind = |served| (served, LoadVerdict::Overloaded(String::new()));
     assert_eq!(
-        answered(&side_by_side([
-            sweep("a", behind(5000)),
-            sweep("b", behind(2000))
-        ])),
+        answered(&side_by_side([sweep("a", behind(5000)), sweep("b", behind(2000))])),
         ["a (5,000/s)"]
     );
     let bound = (7000, LoadVerdict::GeneratorBound(String::new()));
     let all = side_by_side([sweep("a", behind(5000)), sweep("b", bound)]);
-    assert_eq!(
-        answered(&all),
-        ["no clear difference between a (5,000/s) and b (≥ 1,000/s)"]
-    );
-    assert!(
-        all.text().contains("the load generator was the limit"),
-        "{}",
-        all.text()
-    );
+    assert_eq!(answered(&all), ["no clear difference between a (5,000/s) and b (≥ 1,000/s)"]);
+    assert!(all.text().contains("the load generator was the limit"), "{}", all.text());
     assert!(all.unequal_conditions().is_empty());
 }
 
@@ -253,40 +184,24 @@ fn stores_and_settings_may_differ_but_not_load_or_machine() {
     let unequal = |change: fn(&mut Manifest)| {
         let other = faulted("b", &[(1, 0)], |run| change(run.manifest.as_mut().unwrap()));
         let all = side_by_side([vec![faulted("a", &[(1, 0)], |_| {})], vec![other]]);
-        Vec::from_iter(
-            all.unequal_conditions()
-                .into_iter()
-                .map(|(_, difference)| difference.what),
-        )
+        Vec::from_iter(all.unequal_conditions().into_iter().map(|(_, difference)| difference.what))
     };
     assert!(
         unequal(|manifest| manifest.configuration["cluster"]["with"] = json!({ "sync": "no" })).is_empty()
     );
-    assert_eq!(
-        unequal(|manifest| manifest.configuration["workload"]["clients"] = json!(9)),
-        ["clients"]
-    );
+    assert_eq!(unequal(|manifest| manifest.configuration["workload"]["clients"] = json!(9)), ["clients"]);
     assert_eq!(unequal(|manifest| manifest.machine.cores = Some(64)), ["cores"]);
 }
 
 #[test]
 fn columns_of_one_store_are_named_by_what_differs_and_a_column_has_one_store() {
     let with = |settings: &[&str]| {
-        faulted("a", &[(1, 0)], |run| {
-            run.manifest = Some(manifest(RunKind::Chaos, "a", settings))
-        })
+        faulted("a", &[(1, 0)], |run| run.manifest = Some(manifest(RunKind::Chaos, "a", settings)))
     };
-    let all = side_by_side([
-        vec![with(&["x=1"])],
-        vec![with(&["x=1", "y=<2>"]), with(&[])],
-        vec![with(&["x=1"])],
-    ]);
+    let all =
+        side_by_side([vec![with(&["x=1"])], vec![with(&["x=1", "y=<2>"]), with(&[])], vec![with(&["x=1"])]]);
     assert_eq!(all.title(), "a (0) vs. a (y=<2>) vs. a (2)");
-    assert!(
-        all.text().contains("it has tested a, and not a with x=1, y=<2>"),
-        "{}",
-        all.text()
-    );
+    assert!(all.text().contains("it has tested a, and not a with x=1, y=<2>"), "{}", all.text());
     assert!(!all.page(None).contains("<2>") && !all.markdown().contains("<2>"));
 }
 
@@ -310,13 +225,7 @@ fn a_load_that_overwrites_its_keys_cannot_say_that_none_was_lost() {
         }
     };
     let all = side_by_side([vec![faulted("a", &[(100, 0)], overwriting)], Vec::new()]);
-    assert_eq!(
-        answered(&all),
-        [
-            "a: none seen, but overwritten writes cannot be counted",
-            "1: not measured"
-        ]
-    );
+    assert_eq!(answered(&all), ["a: none seen, but overwritten writes cannot be counted", "1: not measured"]);
 }
 
 #[test]
@@ -326,18 +235,11 @@ fn a_bad_verdict_names_its_scenario_and_the_only_worse_store_is_not_taken_for_th
             run.manifest.as_mut().unwrap().name = "cut".into();
             run.verdict.as_mut().unwrap().outcome = Outcome::Liveness;
         });
-        Vec::from_iter(
-            (0..3)
-                .map(|_| faulted(store, &[(millis, 0)], |_| {}))
-                .chain([stuck]),
-        )
+        Vec::from_iter((0..3).map(|_| faulted(store, &[(millis, 0)], |_| {})).chain([stuck]))
     };
     let stores = [("a", 0), ("b", 0), ("c", 0), ("d", 0), ("e", 9000)];
     let all = side_by_side(stores.map(|(store, millis)| column(store, millis)));
-    assert_eq!(
-        answered(&all),
-        ["fault 0: no clear best; worse: e (9.00 s)", "none in these runs"]
-    );
+    assert_eq!(answered(&all), ["fault 0: no clear best; worse: e (9.00 s)", "none in these runs"]);
     let verdicts = "verdicts: liveness violation in 1 of 4 runs (cut), pass in 3 of 4 runs\n";
     assert!(all.text().contains(verdicts), "{}", all.text());
 }
@@ -348,9 +250,6 @@ fn a_curve_has_a_gap_where_a_rate_is_left_out() {
     let bound = probe("a", 4000, 4000, LoadVerdict::GeneratorBound(String::new()));
     let all = side_by_side([vec![valid(1000), valid(2000), bound, valid(8000)]]);
     let speed = &Figures::of(&all).speeds[0];
-    let joined = speed
-        .points
-        .windows(2)
-        .map(|pair| speed.are_neighbours(&pair[0], &pair[1]));
+    let joined = speed.points.windows(2).map(|pair| speed.are_neighbours(&pair[0], &pair[1]));
     assert_eq!(Vec::from_iter(joined), [true, false]);
 }

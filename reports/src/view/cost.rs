@@ -69,29 +69,17 @@ pub(crate) fn shown(value: f64, unit: ThresholdUnit) -> String {
 pub(crate) fn cells(cost: &FaultCost) -> [String; MEASURES.len()] {
     std::array::from_fn(|number| {
         let measure = &MEASURES[number];
-        let bound = if number == WITHOUT_WRITE && cost.is_lower_bound {
-            "≥ "
-        } else {
-            ""
-        };
-        (measure.of)(cost).map_or_else(
-            || "–".to_owned(),
-            |value| format!("{bound}{}", shown(value, measure.unit)),
-        )
+        let bound = if number == WITHOUT_WRITE && cost.is_lower_bound { "≥ " } else { "" };
+        (measure.of)(cost)
+            .map_or_else(|| "–".to_owned(), |value| format!("{bound}{}", shown(value, measure.unit)))
     })
 }
 
 /// `1.20 s without a write, 0 writes lost`; `None` if no write was tried.
 pub(crate) fn phrase(cost: &FaultCost) -> Option<String> {
     cost.time_without_write?;
-    let lost = cost
-        .lost_writes
-        .map(|lost| format!(", {} lost", format::plural(lost, "write")));
-    Some(format!(
-        "{} without a write{}",
-        cells(cost)[WITHOUT_WRITE],
-        lost.unwrap_or_default()
-    ))
+    let lost = cost.lost_writes.map(|lost| format!(", {} lost", format::plural(lost, "write")));
+    Some(format!("{} without a write{}", cells(cost)[WITHOUT_WRITE], lost.unwrap_or_default()))
 }
 
 /// Adds the cost of each fault to a run.
@@ -104,8 +92,6 @@ impl JudgedRun<'_> {
     pub(crate) fn costliest_fault(&self) -> Option<(&FaultWindow, &FaultCost)> {
         let faults = self.run.timeline.as_ref()?.faults.iter().zip(&self.costs);
         let measured = faults.filter(|(_, cost)| cost.time_without_write.is_some());
-        measured
-            .rev()
-            .max_by_key(|(_, cost)| (cost.lost_writes, cost.time_without_write))
+        measured.rev().max_by_key(|(_, cost)| (cost.lost_writes, cost.time_without_write))
     }
 }

@@ -62,22 +62,14 @@ impl StepKind {
     }
 
     fn at(self, time: Nanos, text: String) -> Step {
-        Step {
-            time,
-            kind: self,
-            text,
-        }
+        Step { time, kind: self, text }
     }
 }
 
 impl Course {
     /// `None` unless the finding is a safety violation at a known time.
     pub(super) fn of(judged: &JudgedRun<'_>, finding: &Finding<'_>) -> Option<Course> {
-        let timeline = judged
-            .run
-            .timeline
-            .as_ref()
-            .filter(|_| finding.status == CheckStatus::Violation)?;
+        let timeline = judged.run.timeline.as_ref().filter(|_| finding.status == CheckStatus::Violation)?;
         let of_transactions = finding.proofs.first().map(transactions);
         let proof = finding.witness.zip(finding.telling_operation());
         let proof = proof.filter(|_| of_transactions.is_none());
@@ -88,64 +80,37 @@ impl Course {
                 Some(vec![StepKind::Violation.at(halt.seen, halt.sentence.clone())])
             })?;
         steps.extend(
-            proof
-                .and_then(|(_, telling)| first_violation(judged, known_at(telling)))
-                .into_iter()
-                .flatten(),
+            proof.and_then(|(_, telling)| first_violation(judged, known_at(telling))).into_iter().flatten(),
         );
         let from = steps.iter().map(|step| step.time).min()?;
         let violations = steps.iter().filter(|step| step.kind == StepKind::Violation);
         let shown_at = violations.map(|step| step.time).max()?;
         let episode = judged.episodes.runs.iter().rfind(|episode| episode.began <= from);
-        let since = from
-            .saturating_sub(LEAD_IN)
-            .min(episode.map_or(from, |episode| episode.began));
-        let faults = timeline
-            .faults
-            .iter()
-            .filter(|fault| fault.healed.is_none_or(|at| at >= since));
+        let since = from.saturating_sub(LEAD_IN).min(episode.map_or(from, |episode| episode.began));
+        let faults = timeline.faults.iter().filter(|fault| fault.healed.is_none_or(|at| at >= since));
         steps.extend(faults.flat_map(fault_steps).filter(|step| step.time <= shown_at));
         // For a store without terms, samples have numbers that its observer has made up.
         let mut checks = judged.run.verdict.iter().flat_map(|verdict| &verdict.checks);
         let has_terms = checks
             .any(|check| check.name == CheckName::OneLeaderPerTerm && check.status != CheckStatus::Skipped);
-        steps.extend(roles(
-            &timeline.samples,
-            has_terms,
-            since,
-            shown_at.saturating_add(POLLING_DELAY),
-        ));
-        let course = Course {
-            since,
-            from,
-            shown_at,
-            steps,
-            omitted: 0,
-        };
+        steps.extend(roles(&timeline.samples, has_terms, since, shown_at.saturating_add(POLLING_DELAY)));
+        let course = Course { since, from, shown_at, steps, omitted: 0 };
         Some(course.limited_to(STEPS_MAX))
     }
 
     /// The course with only the steps that are nearest to the proof, and the last leader before it.
     pub(crate) fn limited_to(mut self, limit: usize) -> Course {
-        let of_proof = self
-            .steps
-            .iter()
-            .filter(|step| matches!(step.kind, StepKind::Client | StepKind::Violation));
+        let of_proof =
+            self.steps.iter().filter(|step| matches!(step.kind, StepKind::Client | StepKind::Violation));
         let times: Vec<Nanos> = of_proof.map(|step| step.time).collect();
         let between = self.from..=self.shown_at;
-        let leaders = self
-            .steps
-            .iter()
-            .filter(|step| step.kind == StepKind::Leader && step.time < self.from);
+        let leaders = self.steps.iter().filter(|step| step.kind == StepKind::Leader && step.time < self.from);
         let last_election = leaders.map(|step| step.time).max();
         self.steps.sort_by_key(|step| {
             if Some(step.time) == last_election {
                 return (false, Some(1));
             }
-            (
-                !between.contains(&step.time),
-                times.iter().map(|time| time.abs_diff(step.time)).min(),
-            )
+            (!between.contains(&step.time), times.iter().map(|time| time.abs_diff(step.time)).min())
         });
         self.omitted += self.steps.len().saturating_sub(limit);
         self.steps.truncate(limit);
@@ -155,20 +120,14 @@ impl Course {
 
     /// Says how many steps are left out, if any are.
     pub(crate) fn omission(&self) -> Option<String> {
-        (self.omitted > 0).then(|| {
-            format!(
-                "and {} further from the proof",
-                format::count(self.omitted, "event")
-            )
-        })
+        (self.omitted > 0)
+            .then(|| format!("and {} further from the proof", format::count(self.omitted, "event")))
     }
 
     /// The time of the step that is nearest to `time`.
     pub(crate) fn step_nearest_to(&self, time: Nanos) -> Nanos {
         let times = self.steps.iter().map(|step| step.time);
-        times
-            .min_by_key(|step| step.abs_diff(time))
-            .unwrap_or(self.shown_at)
+        times.min_by_key(|step| step.abs_diff(time)).unwrap_or(self.shown_at)
     }
 }
 
@@ -189,39 +148,26 @@ impl<'a> Finding<'a> {
         let operations = proof.operations.iter().filter(|one| !is_stray_write(proof, one));
         let is_loss = self.lost.is_some() || self.check == CheckName::LostWrites.as_str();
         let reads = operations.clone().filter(|(_, end)| {
-            is_loss
-                && end
-                    .as_ref()
-                    .is_some_and(|end| end.f == Function::Read || end.kind == EventKind::Fail)
+            is_loss && end.as_ref().is_some_and(|end| end.f == Function::Read || end.kind == EventKind::Fail)
         });
-        reads
-            .min_by_key(|one| known_at(one))
-            .or_else(|| operations.max_by_key(|one| known_at(one)))
+        reads.min_by_key(|one| known_at(one)).or_else(|| operations.max_by_key(|one| known_at(one)))
     }
 }
 
 /// Whether another operation of the proof has seen the value of this write, although it has failed or was for another key.
 fn is_stray_write(proof: &record::Witness, write: &Operation) -> bool {
     let has_failed = write.1.as_ref().is_some_and(|end| end.kind == EventKind::Fail);
-    let Some(name) = written(&write.0)
-        .flatten()
-        .filter(|_| has_failed || write.0.key != proof.key)
-    else {
+    let Some(name) = written(&write.0).flatten().filter(|_| has_failed || write.0.key != proof.key) else {
         return false;
     };
     let others = proof.operations.iter().filter(|other| *other != write);
     // The history has a value of another key in full: its name, a colon and more.
-    others
-        .filter_map(|other| seen(other)?)
-        .any(|text| text.split(':').next() == Some(&name))
+    others.filter_map(|other| seen(other)?).any(|text| text.split(':').next() == Some(&name))
 }
 
 /// When an operation was answered; without an answer, when it was invoked.
 fn known_at((invoke, end): &Operation) -> Nanos {
-    end.as_ref()
-        .filter(|end| end.kind != EventKind::Info)
-        .unwrap_or(invoke)
-        .time
+    end.as_ref().filter(|end| end.kind != EventKind::Info).unwrap_or(invoke).time
 }
 
 /// The operations at which the history ceased to be linearizable, if that was `before` the gravest anomaly showed. A lost write that is
@@ -231,11 +177,8 @@ fn first_violation(judged: &JudgedRun<'_>, before: Nanos) -> Option<Vec<Step>> {
     let check = checks
         .find(|check| check.name == CheckName::Linearizable && check.status == CheckStatus::Violation)?;
     let proof = check.witness.as_ref()?;
-    let telling = proof
-        .operations
-        .iter()
-        .max_by_key(|one| known_at(one))
-        .filter(|one| known_at(one) < before)?;
+    let telling =
+        proof.operations.iter().max_by_key(|one| known_at(one)).filter(|one| known_at(one) < before)?;
     let mut steps = operations(proof, telling);
     for step in &mut steps {
         step.text += &format!(" (first violation of the run, key {})", proof.key);
@@ -253,31 +196,21 @@ fn operations(proof: &record::Witness, telling: &Operation) -> Vec<Step> {
         let (invoke, end) = (&operation.0, operation.1.as_ref());
         let node = end.and_then(|end| end.node.as_deref()).unwrap_or("the store");
         let term = in_term(end.and_then(|end| end.term).unwrap_or(0));
-        kind.at(
-            known_at(operation),
-            format!("{node}{term}: {}", operation_text_in(&proof.key, invoke, end)),
-        )
+        kind.at(known_at(operation), format!("{node}{term}: {}", operation_text_in(&proof.key, invoke, end)))
     };
-    let mut steps = Vec::from_iter(
-        earlier
-            .max_by_key(|one| known_at(one))
-            .map(|one| answer(StepKind::Client, one)),
-    );
-    for write in proof
-        .operations
-        .iter()
-        .filter(|one| *one != telling && is_stray_write(proof, one))
-    {
-        steps.push(StepKind::Client.at(
-            write.0.time,
-            format!("the {} of the wrong value is invoked", write.0.f.as_str()),
-        ));
+    let mut steps =
+        Vec::from_iter(earlier.max_by_key(|one| known_at(one)).map(|one| answer(StepKind::Client, one)));
+    for write in proof.operations.iter().filter(|one| *one != telling && is_stray_write(proof, one)) {
+        steps.push(
+            StepKind::Client
+                .at(write.0.time, format!("the {} of the wrong value is invoked", write.0.f.as_str())),
+        );
         steps.push(answer(StepKind::Client, write));
     }
-    steps.push(StepKind::Client.at(
-        telling.0.time,
-        format!("the {} of the violation is invoked", telling.0.f.as_str()),
-    ));
+    steps.push(
+        StepKind::Client
+            .at(telling.0.time, format!("the {} of the violation is invoked", telling.0.f.as_str())),
+    );
     steps.push(answer(StepKind::Violation, telling));
     steps
 }
@@ -287,21 +220,13 @@ fn transactions(proof: &Proof) -> Vec<Step> {
     let shown = || proof.transactions.iter().zip(1..).take(TRANSACTIONS_MAX);
     let acknowledged =
         shown().filter(|(one, number)| one.outcome == EventKind::Ok && !proof.is_only_source(number - 1));
-    let last = acknowledged
-        .max_by_key(|(one, _)| one.end)
-        .map(|(_, number)| number);
+    let last = acknowledged.max_by_key(|(one, _)| one.end).map(|(_, number)| number);
     let mut steps = Vec::new();
     for (transaction, number) in shown() {
         let node = transaction.node.as_deref().unwrap_or("the store");
-        let kind = if Some(number) == last {
-            StepKind::Violation
-        } else {
-            StepKind::Client
-        };
-        let (began, ended) = (
-            format!("{node}: T{number} begins"),
-            format!("{node}: T{number} → {}", outcome(transaction)),
-        );
+        let kind = if Some(number) == last { StepKind::Violation } else { StepKind::Client };
+        let (began, ended) =
+            (format!("{node}: T{number} begins"), format!("{node}: T{number} → {}", outcome(transaction)));
         steps.extend(transaction.start.map(|start| StepKind::Client.at(start, began)));
         steps.extend(transaction.end.map(|end| kind.at(end, ended)));
     }
@@ -313,9 +238,7 @@ fn fault_steps(fault: &FaultWindow) -> impl Iterator<Item = Step> {
         (StepKind::Fault, Some(fault.injecting)),
         (StepKind::Heal, fault.healing.filter(|_| !fault.lacks_heal)),
     ];
-    times
-        .into_iter()
-        .filter_map(|(kind, time)| Some(kind.at(fault.injected.and(time)?, fault.label.clone())))
+    times.into_iter().filter_map(|(kind, time)| Some(kind.at(fault.injected.and(time)?, fault.label.clone())))
 }
 
 /// The beginning and the end of each leadership that overlaps a period.
@@ -325,35 +248,20 @@ fn roles(samples: &[NodeSample], has_terms: bool, since: Nanos, until: Nanos) ->
             "{} is {}{}",
             sample.node,
             format::role(sample.role),
-            in_term(if has_terms && sample.is_answer() {
-                sample.term
-            } else {
-                0
-            })
+            in_term(if has_terms && sample.is_answer() { sample.term } else { 0 })
         );
-        let kind = if sample.role == Role::Leader {
-            StepKind::Leader
-        } else {
-            StepKind::Role
-        };
+        let kind = if sample.role == Role::Leader { StepKind::Leader } else { StepKind::Role };
         kind.at(sample.time, text)
     };
     let (mut leaders, mut steps) = (BTreeMap::<&str, &NodeSample>::new(), Vec::new());
-    for (number, sample) in samples
-        .iter()
-        .enumerate()
-        .filter(|(_, sample)| sample.time <= until)
-    {
+    for (number, sample) in samples.iter().enumerate().filter(|(_, sample)| sample.time <= until) {
         let (node, leads) = (sample.node.as_str(), sample.role == Role::Leader);
         // One poll without an answer ends no leadership.
         let next = || samples[number + 1..].iter().find(|next| next.node == node);
         if sample.role == Role::Unreachable && next().is_some_and(|next| next.role == Role::Leader) {
             continue;
         }
-        if leaders
-            .get(node)
-            .is_some_and(|first| leads && first.term == sample.term)
-        {
+        if leaders.get(node).is_some_and(|first| leads && first.term == sample.term) {
             continue;
         }
         if let Some(first) = leaders.remove(node).filter(|_| sample.time >= since) {
@@ -382,22 +290,15 @@ pub(crate) mod tests {
     pub(crate) const SECOND: Nanos = 1_000_000_000;
 
     fn leader(node: &str, at: u64, term: u64) -> NodeSample {
-        NodeSample {
-            term,
-            ..NodeSample::bare(node, at * SECOND, Role::Leader)
-        }
+        NodeSample { term, ..NodeSample::bare(node, at * SECOND, Role::Leader) }
     }
 
     /// A write at 19 s that reads miss at 23 s and at 87 s.
     pub(crate) fn lost_write() -> Run {
         let operation = |f, value, node: &str, at: u64| {
             let invoke = Event::bare(at, EventKind::Invoke, f, "k".into(), value, at * SECOND - 1);
-            let end = Event {
-                kind: EventKind::Ok,
-                time: at * SECOND,
-                node: Some(node.into()),
-                ..invoke.clone()
-            };
+            let end =
+                Event { kind: EventKind::Ok, time: at * SECOND, node: Some(node.into()), ..invoke.clone() };
             (invoke, Some(end))
         };
         let fault = |at: u64| FaultWindow {
@@ -426,10 +327,7 @@ pub(crate) mod tests {
             verdict: Some(Verdict {
                 outcome: Outcome::Violation,
                 reason: "lost".into(),
-                checks: vec![
-                    check,
-                    CheckName::OneLeaderPerTerm.check(CheckStatus::Pass, String::new()),
-                ],
+                checks: vec![check, CheckName::OneLeaderPerTerm.check(CheckStatus::Pass, String::new())],
             }),
             timeline: Some(Timeline {
                 faults: [2, 20, 50].map(fault).into(),
@@ -450,9 +348,8 @@ pub(crate) mod tests {
     fn faults_and_leaders_stand_between_a_write_and_the_first_read_that_misses_it() {
         let text = JudgedRun::of(&lost_write()).verdict_text();
         let events = text.split_once("events:").expect(&text).1.lines();
-        let events: Vec<String> = events
-            .map(|line| Vec::from_iter(line.split_whitespace()).join(" "))
-            .collect();
+        let events: Vec<String> =
+            events.map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect();
         let expected = [
             "5.000 s role n1 is leader in term 2",
             "19.000 s client n1: write “a” → ok",
@@ -492,34 +389,18 @@ pub(crate) mod tests {
 
     #[test]
     fn leaders_of_shards_are_named_once_each_and_without_terms() {
-        let samples = [
-            leader("n1", 1, 1),
-            leader("n2", 1, 2),
-            leader("n1", 2, 1),
-            leader("n2", 2, 2),
-        ];
-        let steps = roles(&samples, false, 0, Nanos::MAX)
-            .into_iter()
-            .map(|step| step.text);
+        let samples = [leader("n1", 1, 1), leader("n2", 1, 2), leader("n1", 2, 1), leader("n2", 2, 2)];
+        let steps = roles(&samples, false, 0, Nanos::MAX).into_iter().map(|step| step.text);
         assert_eq!(Vec::from_iter(steps), ["n1 is leader", "n2 is leader"]);
     }
 
     #[test]
     fn a_leadership_ends_when_its_node_stops_answering() {
         let silent = |at: u64| NodeSample::bare("n1", at * SECOND, Role::Unreachable);
-        let samples = [
-            leader("n1", 1, 1),
-            silent(2),
-            leader("n1", 3, 1),
-            silent(4),
-            silent(5),
-        ];
+        let samples = [leader("n1", 1, 1), silent(2), leader("n1", 3, 1), silent(4), silent(5)];
         let steps = roles(&samples, true, 0, Nanos::MAX);
         let steps = steps.iter().map(|step| (step.time / SECOND, step.text.as_str()));
-        assert_eq!(
-            Vec::from_iter(steps),
-            [(1, "n1 is leader in term 1"), (4, "n1 is unreachable")]
-        );
+        assert_eq!(Vec::from_iter(steps), [(1, "n1 is leader in term 1"), (4, "n1 is unreachable")]);
         assert!(roles(&samples, true, 9 * SECOND, Nanos::MAX).is_empty());
     }
 
@@ -548,17 +429,13 @@ pub(crate) mod tests {
     #[test]
     fn the_events_begin_with_the_write_of_a_failed_or_foreign_value() {
         let run = lost_write();
-        for (key, outcome, answer) in [
-            ("k", EventKind::Fail, "→ failed"),
-            ("j", EventKind::Ok, "→ ok (key j)"),
-        ] {
+        for (key, outcome, answer) in
+            [("k", EventKind::Fail, "→ failed"), ("j", EventKind::Ok, "→ ok (key j)")]
+        {
             let judged = JudgedRun::new(&run, vec![stray_value(key, outcome)]);
             let course = judged.verdict_view().course.expect("it has a proof");
             assert_eq!((course.from, course.shown_at), (3 * SECOND, 23 * SECOND));
-            assert!(
-                course.steps.iter().any(|step| step.text.ends_with(answer)),
-                "{course:?}"
-            );
+            assert!(course.steps.iter().any(|step| step.text.ends_with(answer)), "{course:?}");
         }
     }
 
@@ -567,11 +444,7 @@ pub(crate) mod tests {
         let run = lost_write();
         let page = JudgedRun::new(&run, vec![stray_value("k", EventKind::Fail)]).page(&Default::default());
         let proofs = page.split_once("id=\"witness\"").expect("it has proofs").1;
-        let order = [
-            ">stray<",
-            "pause at 20, healed at 22.000",
-            "Another proof: lost writes",
-        ];
+        let order = [">stray<", "pause at 20, healed at 22.000", "Another proof: lost writes"];
         assert!(order.map(|text| proofs.find(text).expect(text)).is_sorted());
     }
 }

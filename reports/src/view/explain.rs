@@ -24,10 +24,7 @@ impl ExplainCommand {
             Outcome::Error => ("error", false),
             Outcome::Interrupted => ("interrupted", false),
         };
-        let known = checks
-            .into_iter()
-            .filter_map(CheckName::parse)
-            .filter(|_| is_of_checks);
+        let known = checks.into_iter().filter_map(CheckName::parse).filter(|_| is_of_checks);
         let known = Vec::from_iter(known);
         // A node that has crashed fails other checks of liveness too, and their advice is for a node that runs.
         let crash = known.iter().find(|check| **check == CheckName::NoCrashes);
@@ -53,13 +50,8 @@ impl ExplainCommand {
 
     /// The same, for an output that begins with the check `leading`.
     pub(crate) fn led_by(leading: Option<&str>, verdict: &Verdict) -> Option<ExplainCommand> {
-        let deciding = verdict
-            .checks
-            .iter()
-            .filter(|check| outcome_of(check) == verdict.outcome);
-        let names = leading
-            .into_iter()
-            .chain(deciding.map(|check| check.name.as_str()));
+        let deciding = verdict.checks.iter().filter(|check| outcome_of(check) == verdict.outcome);
+        let names = leading.into_iter().chain(deciding.map(|check| check.name.as_str()));
         ExplainCommand::new(verdict.outcome, verdict.is_allowed_anomaly(), names)
     }
 }
@@ -88,32 +80,12 @@ mod tests {
         for (outcome, is_allowed, checks, expected) in [
             (Outcome::Pass, false, &[][..], None),
             (Outcome::Pass, true, &["lost_writes"], Some("allowed-anomaly")),
-            (
-                Outcome::Violation,
-                false,
-                &["; reboot", "scans", "watches"],
-                Some("scans"),
-            ),
-            (
-                Outcome::Violation,
-                false,
-                &["of_a_later_version"],
-                Some("violation"),
-            ),
+            (Outcome::Violation, false, &["; reboot", "scans", "watches"], Some("scans")),
+            (Outcome::Violation, false, &["of_a_later_version"], Some("violation")),
             (Outcome::Liveness, false, &[], Some("liveness-violation")),
-            (
-                Outcome::Liveness,
-                false,
-                &["converges", "no_crashes"],
-                Some("no_crashes"),
-            ),
+            (Outcome::Liveness, false, &["converges", "no_crashes"], Some("no_crashes")),
             (Outcome::Violation, false, &["scans", "no_crashes"], Some("scans")),
-            (
-                Outcome::Inconclusive,
-                false,
-                &["traffic"],
-                Some("inconclusive traffic"),
-            ),
+            (Outcome::Inconclusive, false, &["traffic"], Some("inconclusive traffic")),
             (Outcome::Error, false, &["traffic"], Some("error")),
         ] {
             let command = ExplainCommand::new(outcome, is_allowed, checks.iter().copied());

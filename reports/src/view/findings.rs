@@ -155,11 +155,7 @@ impl<'a> Finding<'a> {
     fn of(anomaly: &'a Anomaly) -> Finding<'a> {
         let is_excused = anomaly.allowed || anomaly.demand.is_some();
         Finding {
-            status: if anomaly.allowed {
-                CheckStatus::NotPromised
-            } else {
-                CheckStatus::Violation
-            },
+            status: if anomaly.allowed { CheckStatus::NotPromised } else { CheckStatus::Violation },
             check: anomaly.checks.first().map_or("", String::as_str),
             headline: anomaly.headline(),
             detail: None,
@@ -171,10 +167,7 @@ impl<'a> Finding<'a> {
                 if is_excused {
                     cause.clone()
                 } else {
-                    format!(
-                        "only {} of them are explained by {cause}",
-                        grouped(anomaly.excused)
-                    )
+                    format!("only {} of them are explained by {cause}", grouped(anomaly.excused))
                 }
             }),
             guarantee: (anomaly.guarantee.as_ref())
@@ -210,10 +203,7 @@ impl<'a> Finding<'a> {
 
     /// What follows the proof: labels and sentences.
     pub(crate) fn facts(&self) -> Vec<(&'static str, &str)> {
-        let facts = [
-            ("cause", self.cause.as_deref()),
-            ("demand", self.demand.as_deref()),
-        ];
+        let facts = [("cause", self.cause.as_deref()), ("demand", self.demand.as_deref())];
         let facts = facts.into_iter();
         facts.filter_map(|(label, text)| Some((label, text?))).collect()
     }
@@ -241,11 +231,7 @@ impl<'a> Shortened<'a> {
     /// The detail of a check, after its name if there is room for both.
     fn of_check(check: &'a Check) -> Shortened<'a> {
         let headline = format!("{}: {}", check.name, check.detail);
-        if fits(&headline) {
-            Shortened { headline, rest: None }
-        } else {
-            Shortened::new(&check.detail)
-        }
+        if fits(&headline) { Shortened { headline, rest: None } } else { Shortened::new(&check.detail) }
     }
 
     /// The first line of a [`record::Verdict::reason`].
@@ -261,11 +247,7 @@ fn fits(text: &str) -> bool {
 /// The beginning of a long text, and its [`Shortened::rest`].
 fn cut(text: &str) -> (String, &str) {
     let end = text.char_indices().nth(HEADLINE_MAX - 2).map_or(0, |(at, _)| at);
-    let ends = [
-        text[..end].find("; "),
-        text[..end].rfind(": "),
-        text[..end].rfind(" ("),
-    ];
+    let ends = [text[..end].find("; "), text[..end].rfind(": "), text[..end].rfind(" (")];
     // One word, such as the name of a check or a node, is no clause.
     let ends_clause = |at: &usize| {
         let mut clauses = text[..*at].split(": ");
@@ -273,14 +255,8 @@ fn cut(text: &str) -> (String, &str) {
         clauses.any(|clause| clause.contains(' ')) && count('`').is_multiple_of(2) && count('(') == count(')')
     };
     match ends.into_iter().flatten().find(ends_clause) {
-        Some(at) => (
-            text[..at].to_owned(),
-            text[at..].strip_prefix(": ").unwrap_or(text),
-        ),
-        None => (
-            format!("{} …", &text[..text[..end].rfind(' ').unwrap_or(end)]),
-            text,
-        ),
+        Some(at) => (text[..at].to_owned(), text[at..].strip_prefix(": ").unwrap_or(text)),
+        None => (format!("{} …", &text[..text[..end].rfind(' ').unwrap_or(end)]), text),
     }
 }
 
@@ -300,13 +276,8 @@ pub(crate) fn proof_rows(witness: &Witness) -> Vec<Vec<String>> {
     operations.sort_by_key(|(invoke, _)| (invoke.time, invoke.process));
     let index = |end: &Option<Event>| end.as_ref()?.index;
     let has_indexes = operations.iter().any(|(_, end)| index(end).is_some());
-    let time = |event: &Event| {
-        format!(
-            "{}.{:06} s",
-            event.time / 1_000_000_000,
-            event.time % 1_000_000_000 / 1000
-        )
-    };
+    let time =
+        |event: &Event| format!("{}.{:06} s", event.time / 1_000_000_000, event.time % 1_000_000_000 / 1000);
     let rows = operations.into_iter().take(ROWS_MAX).map(|(invoke, end)| {
         let node = end.as_ref().and_then(|end| end.node.clone());
         let mut row = vec![
@@ -324,22 +295,14 @@ pub(crate) fn proof_rows(witness: &Witness) -> Vec<Vec<String>> {
 /// [`operation_text`] in a proof about `key`. It names any other key.
 pub(crate) fn operation_text_in(key: &str, invoke: &Event, end: Option<&Event>) -> String {
     let text = operation_text(invoke, end);
-    if invoke.key == key {
-        text
-    } else {
-        format!("{text} (key {})", invoke.key)
-    }
+    if invoke.key == key { text } else { format!("{text} (key {})", invoke.key) }
 }
 
 /// `read → "a"`, `write "b"`, `cas "a" to "b" → failed`.
 pub(crate) fn operation_text(invoke: &Event, end: Option<&Event>) -> String {
     let request = match (&invoke.f, &invoke.value) {
         (Function::Cas, Value::Pair(expected, new)) => {
-            format!(
-                "cas {} to {}",
-                quoted(expected.as_deref()),
-                quoted(new.as_deref())
-            )
+            format!("cas {} to {}", quoted(expected.as_deref()), quoted(new.as_deref()))
         }
         (f, Value::One(value)) => format!("{} {}", f.as_str(), quoted(Some(value))),
         (f, _) => f.as_str().to_owned(),
@@ -364,19 +327,12 @@ fn result(value: &Value) -> String {
         Value::Absent => "absent".into(),
         Value::One(value) => quoted(Some(value)),
         Value::Pair(a, b) => format!("{}, {}", quoted(a.as_deref()), quoted(b.as_deref())),
-        Value::List(all) => all
-            .iter()
-            .map(|one| quoted(Some(one)))
-            .collect::<Vec<_>>()
-            .join(", "),
+        Value::List(all) => all.iter().map(|one| quoted(Some(one))).collect::<Vec<_>>().join(", "),
     }
 }
 
 fn quoted(value: Option<&str>) -> String {
-    value.map_or_else(
-        || "absent".into(),
-        |v| format!("“{}”", beginning(v, VALUE_CHARS_MAX)),
-    )
+    value.map_or_else(|| "absent".into(), |v| format!("“{}”", beginning(v, VALUE_CHARS_MAX)))
 }
 
 /// The first characters of a text, and `…` if it has more.
@@ -395,22 +351,10 @@ mod tests {
     fn a_headline_ends_with_a_clause_or_a_word() {
         let long = "ä".repeat(75);
         for (name, detail, expected) in [
-            (
-                "converges",
-                "n1 is down".to_owned(),
-                "converges: n1 is down".to_owned(),
-            ),
+            ("converges", "n1 is down".to_owned(), "converges: n1 is down".to_owned()),
             ("converges", long.clone(), long.clone()),
-            (
-                "lost_writes",
-                format!("3 of 9 lost: {long}"),
-                "3 of 9 lost".to_owned(),
-            ),
-            (
-                "scans",
-                format!("one thing; another: {long}"),
-                "one thing".to_owned(),
-            ),
+            ("lost_writes", format!("3 of 9 lost: {long}"), "3 of 9 lost".to_owned()),
+            ("scans", format!("one thing; another: {long}"), "one thing".to_owned()),
             ("traffic", format!("too few {long}"), "too few …".to_owned()),
             ("scans", long.repeat(2), format!("{} …", "ä".repeat(78))),
         ] {

@@ -54,12 +54,7 @@ impl From<Ending> for Headline {
             Kind::NoVerdict => "partial",
             kind => kind.name(),
         };
-        Headline {
-            tone,
-            word: ending.kind.word(),
-            name,
-            reason: ending.reason,
-        }
+        Headline { tone, word: ending.kind.word(), name, reason: ending.reason }
     }
 }
 
@@ -98,9 +93,8 @@ impl JudgedRun<'_> {
         let mut headline = headline(self.run);
         if !names.is_empty() {
             let (listed, counted) = (names.join(", "), format::count(names.len(), "other"));
-            headline.reason = headline
-                .reason
-                .replace(&format!("not checked: {listed}"), &format!("{counted} skipped"));
+            headline.reason =
+                headline.reason.replace(&format!("not checked: {listed}"), &format!("{counted} skipped"));
         }
         self.view_under(headline)
     }
@@ -108,11 +102,7 @@ impl JudgedRun<'_> {
     /// A run that a broken invariant has stopped is explained by that invariant, and not by `online`.
     fn explain_command(&self, leading: Option<&Finding<'_>>) -> Option<ExplainCommand> {
         let verdict = self.run.verdict.as_ref()?;
-        let halt = self
-            .run
-            .timeline
-            .as_ref()
-            .and_then(|timeline| timeline.halt.as_ref());
+        let halt = self.run.timeline.as_ref().and_then(|timeline| timeline.halt.as_ref());
         let check = leading.map(|finding| match halt.and_then(|halt| halt.invariant.as_deref()) {
             Some(invariant) if finding.check == CheckName::Online.as_str() => invariant,
             _ => finding.check,

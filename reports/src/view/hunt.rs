@@ -15,11 +15,7 @@ fn is_unfinished(hunt: &Hunt) -> bool {
 }
 
 pub(crate) fn ending(hunt: &Hunt) -> Ending {
-    let outcome = if is_unfinished(hunt) {
-        hunt.outcome.max(Outcome::Interrupted)
-    } else {
-        hunt.outcome
-    };
+    let outcome = if is_unfinished(hunt) { hunt.outcome.max(Outcome::Interrupted) } else { hunt.outcome };
     Ending::of_outcome(outcome, !hunt.finds.is_empty(), &hunt.reason)
 }
 
@@ -28,10 +24,7 @@ pub(crate) fn headline(hunt: &Hunt) -> (Headline, Vec<&str>) {
     let mut lines = hunt.reason.lines();
     let first = lines.next().unwrap_or_default();
     let headline = if is_unfinished(hunt) {
-        Headline {
-            word: "Unfinished",
-            ..Ending::of_outcome(Outcome::Interrupted, false, first).into()
-        }
+        Headline { word: "Unfinished", ..Ending::of_outcome(Outcome::Interrupted, false, first).into() }
     } else {
         Ending::of_outcome(hunt.outcome, !hunt.finds.is_empty(), first).into()
     };
@@ -87,11 +80,7 @@ pub(crate) fn shard_problem(one: &MergedShard) -> String {
         ShardState::Unreadable => "is unreadable",
     };
     let reason = one.reason.as_ref().map(|reason| format!(": {reason}"));
-    format!(
-        "{name}{} {what}{}",
-        source.unwrap_or_default(),
-        reason.unwrap_or_default()
-    )
+    format!("{name}{} {what}{}", source.unwrap_or_default(), reason.unwrap_or_default())
 }
 
 /// The command with which a hunt in `folder` goes on, if it was stopped.
@@ -109,11 +98,7 @@ pub(crate) fn resume_command(hunt: &Hunt, folder: &Path) -> Option<String> {
             _ => words.push(word.clone()),
         }
     }
-    words.extend([
-        "--out".to_owned(),
-        folder.display().to_string(),
-        "--resume".to_owned(),
-    ]);
+    words.extend(["--out".to_owned(), folder.display().to_string(), "--resume".to_owned()]);
     Some(format::command(&words))
 }
 
@@ -130,8 +115,7 @@ pub(crate) fn facts(find: &Find, folder: &Path) -> Vec<(&'static str, String)> {
             ("clock", text + &run.unwrap_or_default())
         }),
         reproduction(find).map(|text| ("scenario", text)),
-        find.shrunk()
-            .map(|shrunk| ("repeat", format::command(&shrunk.command))),
+        find.shrunk().map(|shrunk| ("repeat", format::command(&shrunk.command))),
         explain_find(find).map(|command| ("help", command.to_string())),
     ];
     facts.into_iter().flatten().collect()
@@ -185,10 +169,7 @@ pub(crate) fn clock(find: &Find) -> Option<String> {
             "on the real clock it showed beside other clusters, and no run alone has confirmed it".to_owned()
         }
         (None, 0) => "no run has decided it on the real clock; `--clock-rate 1` hunts on that".to_owned(),
-        (None, tries) => format!(
-            "it did not show in {} on the real clock",
-            format::count(tries, "run")
-        ),
+        (None, tries) => format!("it did not show in {} on the real clock", format::count(tries, "run")),
     };
     Some(format!("found with clocks {} times as fast; {real}", fast.rate))
 }
@@ -257,19 +238,13 @@ pub(crate) fn faults(hunt: &Hunt) -> Option<String> {
     const HOUR: f64 = 3600e9;
     let proven = hunt.counts.proven_faults.filter(|_| hunt.duration > 0)?;
     let hourly = (proven as f64 * HOUR / hunt.duration as f64).round() as u64;
-    Some(format!(
-        "{} proven, {} an hour",
-        format::grouped(proven),
-        format::grouped(hourly)
-    ))
+    Some(format!("{} proven, {} an hour", format::grouped(proven), format::grouped(hourly)))
 }
 
 /// `starting 20 %, episodes 61 %, …; 2.8 jobs at a time`. Simulated runs have no such times.
 pub(crate) fn time_spent(hunt: &Hunt) -> Option<String> {
     let times = hunt.counts.times;
-    hunt.counts
-        .proven_faults
-        .filter(|_| times.starting > 0 && hunt.duration > 0)?;
+    hunt.counts.proven_faults.filter(|_| times.starting > 0 && hunt.duration > 0)?;
     let parts = [
         ("starting", times.starting),
         ("episodes", times.episodes),
@@ -282,22 +257,14 @@ pub(crate) fn time_spent(hunt: &Hunt) -> Option<String> {
     let spent = parts.into_iter().filter(|(_, time)| *time > 0);
     let shares =
         Vec::from_iter(spent.map(|(name, time)| format!("{name} {:.0} %", 100.0 * time as f64 / total)));
-    Some(format!(
-        "{}; {:.1} jobs at a time",
-        shares.join(", "),
-        total / hunt.duration as f64
-    ))
+    Some(format!("{}; {:.1} jobs at a time", shares.join(", "), total / hunt.duration as f64))
 }
 
 /// `210 ms to 1.40 s`.
 pub(crate) fn failover_times(hunt: &Hunt) -> Option<String> {
     let (shortest, longest) = hunt.counts.failover_times?;
     let (shortest, longest) = (format::duration(shortest), format::duration(longest));
-    Some(if shortest == longest {
-        shortest
-    } else {
-        format!("{shortest} to {longest}")
-    })
+    Some(if shortest == longest { shortest } else { format!("{shortest} to {longest}") })
 }
 
 /// `9 of 11`: the reached situations, out of the reachable ones.
@@ -310,11 +277,7 @@ pub(crate) fn situations(hunt: &Hunt) -> String {
 pub(crate) fn cells(rows: &[CellRow<'_>]) -> String {
     let reached: usize = rows.iter().map(|row| row.reached).sum();
     let all = reached + rows.iter().map(|row| row.empty.len()).sum::<usize>();
-    format!(
-        "{} of {}",
-        format::grouped(reached as u64),
-        format::grouped(all as u64)
-    )
+    format!("{} of {}", format::grouped(reached as u64), format::grouped(all as u64))
 }
 
 /// The faults and roles that were drawn, and reached in no cluster.
@@ -346,9 +309,7 @@ fn example_finds() -> Vec<Find> {
             runs: 5,
             is_minimal: true,
             example: Some("finds/1/example".into()),
-            command: ["chaos", "run", "a hunt/finds/1/scenario.yaml"]
-                .map(String::from)
-                .into(),
+            command: ["chaos", "run", "a hunt/finds/1/scenario.yaml"].map(String::from).into(),
         }),
     };
     let allowed = Find {
@@ -358,9 +319,7 @@ fn example_finds() -> Vec<Find> {
         reason: "1 of 8 acknowledged writes lost".into(),
         runs: 1,
         folder: "runs/1".into(),
-        reproduction: Reproduction::NotTried {
-            why: NotShrunk::Allowed,
-        },
+        reproduction: Reproduction::NotTried { why: NotShrunk::Allowed },
         ..find.clone()
     };
     vec![find, allowed]
@@ -379,12 +338,7 @@ pub(crate) fn example() -> Hunt {
         unreachable: unreachable.map(str::to_owned),
     };
     let cell = |role, count| {
-        let cell = record::Cell {
-            fault: "kill".to_owned(),
-            role,
-            nodes: 3,
-            in_force: None,
-        };
+        let cell = record::Cell { fault: "kill".to_owned(), role, nodes: 3, in_force: None };
         (cell, count)
     };
     Hunt {
@@ -412,17 +366,9 @@ pub(crate) fn example() -> Hunt {
                 situation("impossible", 0, Some("etcd cannot skew clocks")),
             ],
             cells: record::Cells(
-                [
-                    cell(record::TargetRole::Leader, 2),
-                    cell(record::TargetRole::Follower, 0),
-                ]
-                .into(),
+                [cell(record::TargetRole::Leader, 2), cell(record::TargetRole::Follower, 0)].into(),
             ),
-            exclusions: [(
-                "damaged <files>".to_owned(),
-                "it need not survive them".to_owned(),
-            )]
-            .into(),
+            exclusions: [("damaged <files>".to_owned(), "it need not survive them".to_owned())].into(),
             ..HuntCounts::default()
         },
         runs: vec![HuntRun {

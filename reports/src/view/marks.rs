@@ -31,11 +31,7 @@ impl JudgedRun<'_> {
         } else {
             finding.check
         };
-        let halt = self
-            .run
-            .timeline
-            .as_ref()
-            .and_then(|timeline| timeline.halt.as_ref());
+        let halt = self.run.timeline.as_ref().and_then(|timeline| timeline.halt.as_ref());
         let halt = halt
             .filter(|halt| check == CheckName::Online.as_str() || halt.invariant.as_deref() == Some(check));
         let (proved_at, mut periods) = (finding.proved_at(), self.periods.of(check).to_vec());
@@ -58,11 +54,7 @@ impl JudgedRun<'_> {
 impl Mark {
     /// The first and the last time; `None` if no time is known.
     pub(crate) fn extent(&self) -> Option<(Nanos, Nanos)> {
-        let times = self
-            .periods
-            .iter()
-            .flat_map(|period| [period.from, period.until])
-            .chain(self.proved_at);
+        let times = self.periods.iter().flat_map(|period| [period.from, period.until]).chain(self.proved_at);
         times.clone().min().zip(times.max())
     }
 
@@ -83,9 +75,7 @@ impl Mark {
                 _ => format!("{what} between {from} and {until}"),
             }
         });
-        let proof = self
-            .proved_at
-            .map(|at| format!("proof at {}", format::timestamp(at)));
+        let proof = self.proved_at.map(|at| format!("proof at {}", format::timestamp(at)));
         Vec::from_iter(periods.chain(proof)).join(", ")
     }
 }

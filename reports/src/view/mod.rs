@@ -60,11 +60,7 @@ impl<'a> Traffic<'a> {
     pub(crate) fn of(run: &'a Run) -> Option<Traffic<'a>> {
         let duration_of = |intervals: &[Interval]| {
             let measured = intervals.iter().map(|i| i.end).max().unwrap_or(0);
-            run.manifest
-                .as_ref()
-                .map(|m| m.duration)
-                .filter(|d| *d > 0)
-                .unwrap_or(measured)
+            run.manifest.as_ref().map(|m| m.duration).filter(|d| *d > 0).unwrap_or(measured)
         };
         if let Some(load) = &run.load {
             let open_loop = load.kind != LoopKind::Closed;
@@ -112,11 +108,7 @@ impl<'a> Traffic<'a> {
         for (name, operation) in self.operations {
             let mut errors: Vec<_> = operation.errors.iter().collect();
             errors.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-            lines.extend(
-                errors
-                    .into_iter()
-                    .map(|(text, count)| format!("  {count} {name}: {text}")),
-            );
+            lines.extend(errors.into_iter().map(|(text, count)| format!("  {count} {name}: {text}")));
         }
         lines
     }
@@ -173,21 +165,14 @@ pub(crate) fn has_store_file(configuration: &serde_json::Value) -> bool {
 
 /// Whether the target of a run only answers, and keeps no values.
 pub(crate) fn stores_nothing(run: &Run) -> bool {
-    let target = run
-        .manifest
-        .as_ref()
-        .and_then(|manifest| manifest.configuration["target"].as_str());
+    let target = run.manifest.as_ref().and_then(|manifest| manifest.configuration["target"].as_str());
     target.is_some_and(|url| url.starts_with("null:") || url.starts_with("echo:"))
 }
 
 /// [`missed_reads`] as text: `12 of 3,000 reads found nothing`.
 pub(crate) fn missed_reads_text(load: &Load) -> Option<String> {
     let (missed, all) = missed_reads(load)?;
-    Some(format!(
-        "{} of {} found nothing",
-        format::grouped(missed),
-        format::plural(all, "read")
-    ))
+    Some(format!("{} of {} found nothing", format::grouped(missed), format::plural(all, "read")))
 }
 
 /// Whether the fault had a measured effect and was healed. The verdict uses the same rule.
@@ -228,18 +213,10 @@ pub(crate) fn run_end(run: &Run) -> Nanos {
     let timeline = run.timeline.as_ref().and_then(|t| {
         let phases = t.phases.iter().map(|p| p.end);
         let samples = t.samples.iter().map(|s| s.time);
-        let faults = t
-            .faults
-            .iter()
-            .map(|f| f.healed.or(f.healing).or(f.injected).unwrap_or(f.injecting));
+        let faults = t.faults.iter().map(|f| f.healed.or(f.healing).or(f.injected).unwrap_or(f.injecting));
         phases.chain(samples).chain(faults).max()
     });
-    [manifest, intervals, history, timeline]
-        .into_iter()
-        .flatten()
-        .max()
-        .unwrap_or(0)
-        .max(1)
+    [manifest, intervals, history, timeline].into_iter().flatten().max().unwrap_or(0).max(1)
 }
 
 /// The duration of the run. A killed one did not record it, so only the time of its last event is known.
@@ -272,53 +249,31 @@ pub(crate) fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>)
     if !faults.is_empty() {
         numbers.extend(fault_numbers(judged, faults));
     }
-    numbers.extend(
-        statistic::of_run(Output::Headline, run).map(|(statistic, value)| KeyNumber {
-            name: statistic.label,
-            value: format::quantity(value, statistic.unit),
-            detail: String::new(),
-        }),
-    );
+    numbers.extend(statistic::of_run(Output::Headline, run).map(|(statistic, value)| KeyNumber {
+        name: statistic.label,
+        value: format::quantity(value, statistic.unit),
+        detail: String::new(),
+    }));
     if let Some((length, began)) = traffic.and_then(|t| t.longest_write_gap) {
         let detail = format!("from {}", format::timestamp(began));
-        numbers.push(KeyNumber {
-            name: "longest write gap",
-            value: format::duration(length),
-            detail,
-        });
+        numbers.push(KeyNumber { name: "longest write gap", value: format::duration(length), detail });
     }
     numbers
 }
 
 fn traffic_numbers(t: &Traffic<'_>, with_median: bool) -> Vec<KeyNumber> {
     let all = t.counts.total();
-    let kinds = [
-        (t.counts.failed, "failed"),
-        (t.counts.unknown, "unknown"),
-        (t.counts.unsent, "unsent"),
-    ];
-    let not_acknowledged = kinds
-        .iter()
-        .filter(|k| k.0 > 0)
-        .map(|(n, kind)| format!("{} {kind}", format::grouped(*n)));
+    let kinds = [(t.counts.failed, "failed"), (t.counts.unknown, "unknown"), (t.counts.unsent, "unsent")];
+    let not_acknowledged =
+        kinds.iter().filter(|k| k.0 > 0).map(|(n, kind)| format!("{} {kind}", format::grouped(*n)));
     let mut numbers = vec![KeyNumber {
         name: "acknowledged",
         value: format::grouped(t.counts.ok),
-        detail: format!(
-            "{} of {}",
-            format::share(t.counts.ok, all),
-            format::plural(all, "operation")
-        ),
+        detail: format!("{} of {}", format::share(t.counts.ok, all), format::plural(all, "operation")),
     }];
     if let Some(rate) = t.ok_rate() {
-        let detail = t
-            .offered
-            .map_or_else(String::new, |r| format!("{} offered", format::rate(r)));
-        numbers.push(KeyNumber {
-            name: "throughput",
-            value: format::rate(rate),
-            detail,
-        });
+        let detail = t.offered.map_or_else(String::new, |r| format!("{} offered", format::rate(r)));
+        numbers.push(KeyNumber { name: "throughput", value: format::rate(rate), detail });
     }
     numbers.push(KeyNumber {
         name: "not acknowledged",
@@ -340,11 +295,7 @@ fn latency_numbers(t: &Traffic<'_>, with_median: bool) -> Vec<KeyNumber> {
         let value = p.at(point)?;
         let interval = match (point, p.interval(point)) {
             (Point::Percentile(_), Some((low, high))) => {
-                format!(
-                    "; 95 % CI {} to {}",
-                    format::duration(low),
-                    format::duration(high)
-                )
+                format!("; 95 % CI {} to {}", format::duration(low), format::duration(high))
             }
             (Point::Percentile(_), None) if p.confidence.is_some() => {
                 "; effective sample size too small for an interval".into()
@@ -364,20 +315,13 @@ fn latency_numbers(t: &Traffic<'_>, with_median: bool) -> Vec<KeyNumber> {
 }
 
 fn fault_numbers(judged: &JudgedRun<'_>, faults: &[FaultWindow]) -> Vec<KeyNumber> {
-    let (with_effect, all) = (
-        faults.iter().filter(|f| effective(f)).count() as u64,
-        faults.len() as u64,
-    );
+    let (with_effect, all) = (faults.iter().filter(|f| effective(f)).count() as u64, faults.len() as u64);
     let detail = if with_effect == all {
         "all with a measured effect".into()
     } else {
         format!("{} with a measured effect", format::grouped(with_effect))
     };
-    let mut numbers = vec![KeyNumber {
-        name: "faults",
-        value: format::grouped(all),
-        detail,
-    }];
+    let mut numbers = vec![KeyNumber { name: "faults", value: format::grouped(all), detail }];
     if let Some((fault, cost)) = judged.costliest_fault() {
         let [without_write, lost, ..] = cost::cells(cost);
         numbers.push(KeyNumber {
@@ -388,22 +332,17 @@ fn fault_numbers(judged: &JudgedRun<'_>, faults: &[FaultWindow]) -> Vec<KeyNumbe
         return numbers;
     }
     // An older run has no costs.
-    numbers.extend(
-        slowest(judged.run, |f| f.recovery.first_write).map(|(time, fault)| KeyNumber {
-            name: "longest time to first write",
-            value: format::duration(time),
-            detail: fault.label.clone(),
-        }),
-    );
+    numbers.extend(slowest(judged.run, |f| f.recovery.first_write).map(|(time, fault)| KeyNumber {
+        name: "longest time to first write",
+        value: format::duration(time),
+        detail: fault.label.clone(),
+    }));
     numbers
 }
 
 /// The generator that has drawn the episodes of a run, if one has.
 pub(crate) fn drawn_by(manifest: &record::Manifest) -> Option<String> {
-    Some(format!(
-        "drawn by generator {}",
-        manifest.configuration["generator"].as_u64()?
-    ))
+    Some(format!("drawn by generator {}", manifest.configuration["generator"].as_u64()?))
 }
 
 /// The limits of the store that the simulator has made small, if any.

@@ -27,10 +27,7 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
             };
             format!("All nodes were paused {when}, with their data and logs")
         };
-        let final_reads_from = run
-            .timeline
-            .as_ref()
-            .and_then(|timeline| timeline.final_reads_from);
+        let final_reads_from = run.timeline.as_ref().and_then(|timeline| timeline.final_reads_from);
         let seen = halt.seen as f64 / 1e9;
         notes.push(if halt.invariant.is_none() && final_reads_from.is_some_and(|from| (halt.seen..=halt.frozen).contains(&from)) {
             format!("A response at {seen:.3} s ended the load early. The keys were read again; the rest of the plan was skipped.")
@@ -44,15 +41,10 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
     notes.extend(source_note(run));
     if let Some(history) = &run.history {
         if let Some(torn) = history.torn {
-            notes.push(format!(
-                "history.jsonl ends inside line {}: its writer was stopped.",
-                torn.line
-            ));
+            notes.push(format!("history.jsonl ends inside line {}: its writer was stopped.", torn.line));
         }
         if let Some(damaged) = &history.damaged {
-            notes.push(format!(
-                "history.jsonl is damaged; everything after this is ignored: {damaged}"
-            ));
+            notes.push(format!("history.jsonl is damaged; everything after this is ignored: {damaged}"));
         }
     }
     notes.extend(load_notes(run));
@@ -101,10 +93,7 @@ fn load_notes(run: &Run) -> Vec<String> {
     let reports_them =
         |check: &Check| check.name == CheckName::Integrity && check.status == CheckStatus::Violation;
     if load.integrity_errors > 0
-        && run
-            .verdict
-            .as_ref()
-            .is_some_and(|verdict| !verdict.checks.iter().any(reports_them))
+        && run.verdict.as_ref().is_some_and(|verdict| !verdict.checks.iter().any(reports_them))
     {
         notes.push(format!(
             "{} returned a value never written to that key.",
@@ -193,12 +182,7 @@ fn verdict_notes(run: &Run) -> Vec<String> {
         }
     }
     if verdict.outcome == Outcome::Pass {
-        let idle = run
-            .timeline
-            .iter()
-            .flat_map(|t| &t.faults)
-            .filter(|f| !effective(f))
-            .count() as u64;
+        let idle = run.timeline.iter().flat_map(|t| &t.faults).filter(|f| !effective(f)).count() as u64;
         if idle > 0 {
             notes.push(format!(
                 "The verdict says “{}”, but {} showed no effect.",

@@ -53,9 +53,7 @@ pub(crate) fn of_lines<T>(lines: Vec<T>, text: impl Fn(&T) -> &str) -> Vec<Vec<T
 /// What a line has in common with its repeats. They all have the same number of [`tokens`].
 pub(crate) fn pattern(line: &str) -> String {
     let tokens = tokens(line).into_iter();
-    tokens
-        .map(|token| if token.is_variable { "0" } else { token.text })
-        .collect()
+    tokens.map(|token| if token.is_variable { "0" } else { token.text }).collect()
 }
 
 /// Splits a line, and loses nothing of it.
@@ -70,14 +68,8 @@ pub(crate) fn tokens(line: &str) -> Vec<Token<'_>> {
             rest.find(char::is_alphanumeric).unwrap_or(rest.len())
         } else {
             previous = word;
-            let next = rest[word.len()..]
-                .strip_prefix(' ')
-                .filter(|_| is_variable)
-                .map(first_word);
-            word.len()
-                + next
-                    .filter(|next| UNITS.contains(next))
-                    .map_or(0, |unit| 1 + unit.len())
+            let next = rest[word.len()..].strip_prefix(' ').filter(|_| is_variable).map(first_word);
+            word.len() + next.filter(|next| UNITS.contains(next)).map_or(0, |unit| 1 + unit.len())
         };
         let (text, after) = rest.split_at(length);
         tokens.push(Token { text, is_variable });
@@ -98,8 +90,7 @@ fn first_word(text: &str) -> &str {
 
 /// Whether a word names a node or a percentile: `n2`, `p99.9`.
 fn is_name(word: &str) -> bool {
-    word.strip_prefix(['n', 'p'])
-        .is_some_and(|number| number.parse::<f64>().is_ok())
+    word.strip_prefix(['n', 'p']).is_some_and(|number| number.parse::<f64>().is_ok())
 }
 
 #[cfg(test)]
@@ -109,9 +100,7 @@ mod tests {
     #[test]
     fn a_few_variants_of_a_log_line_stay_apart() {
         let votes = ["8e9e", "b71f", "8e9e"].map(|id| format!("voted for {id} at term 3"));
-        let lines = votes
-            .into_iter()
-            .chain((1..=5).map(|time| format!("took {time} ms")));
+        let lines = votes.into_iter().chain((1..=5).map(|time| format!("took {time} ms")));
         let groups = of_lines(lines.collect(), String::as_str);
         assert_eq!(Vec::from_iter(groups.iter().map(Vec::len)), [2, 1, 5]);
     }

@@ -57,15 +57,9 @@ impl Shown<'_> {
 
 /// The process and the node of a transaction, as far as they are known.
 pub(crate) fn client(transaction: &ProofTransaction) -> String {
-    let process = transaction
-        .process
-        .as_ref()
-        .map(|process| format!("process {process}"));
+    let process = transaction.process.as_ref().map(|process| format!("process {process}"));
     let node = transaction.node.as_ref().map(|node| format!("at {node}"));
-    beginning(
-        &Vec::from_iter(process.into_iter().chain(node)).join(" "),
-        CHARS_MAX,
-    )
+    beginning(&Vec::from_iter(process.into_iter().chain(node)).join(" "), CHARS_MAX)
 }
 
 pub(crate) fn outcome(transaction: &ProofTransaction) -> &'static str {
@@ -96,13 +90,7 @@ pub(crate) fn rows(proof: &Proof) -> Vec<Vec<String>> {
             steps.join(", "),
         ]
     };
-    proof
-        .transactions
-        .iter()
-        .enumerate()
-        .take(TRANSACTIONS_MAX)
-        .map(row)
-        .collect()
+    proof.transactions.iter().enumerate().take(TRANSACTIONS_MAX).map(row).collect()
 }
 
 /// The transactions of a proof as an aligned table, with a heading.
@@ -118,8 +106,5 @@ pub fn proof_lines(proof: &Proof) -> Vec<String> {
 /// The weakest model that is broken and the strongest that holds; `None` if the proof is about no model.
 pub(crate) fn models(proof: &Proof) -> Option<String> {
     let holds = proof.holds.map_or("none", Isolation::as_str);
-    Some(format!(
-        "weakest broken: {}; strongest that holds: {holds}",
-        proof.broken?
-    ))
+    Some(format!("weakest broken: {}; strongest that holds: {holds}", proof.broken?))
 }

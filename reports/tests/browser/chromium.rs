@@ -28,41 +28,26 @@ pub(crate) struct Browser {
 impl Browser {
     /// Starts the browser.
     pub(crate) fn start() -> Browser {
-        let name = ["chromium", "chromium-browser", "google-chrome"]
-            .into_iter()
-            .find(|name| {
-                let mut asked = Command::new(name);
-                asked.arg("--version").stdout(Stdio::null()).stderr(Stdio::null());
-                asked.status().is_ok_and(|status| status.success())
-            });
+        let name = ["chromium", "chromium-browser", "google-chrome"].into_iter().find(|name| {
+            let mut asked = Command::new(name);
+            asked.arg("--version").stdout(Stdio::null()).stderr(Stdio::null());
+            asked.status().is_ok_and(|status| status.success())
+        });
         let name = name.expect("a browser is installed (Debian: chromium)");
         let home = tempfile::tempdir().unwrap();
         let pipes = ["to", "from"].map(|name| home.path().join(name));
         assert!(Command::new("mkfifo").args(&pipes).status().unwrap().success());
         let child = Command::new("sh")
-            .args([
-                "-c",
-                r#"to=$1 from=$2; shift 2; exec "$@" 3<"$to" 4>"$from""#,
-                "sh",
-            ])
+            .args(["-c", r#"to=$1 from=$2; shift 2; exec "$@" 3<"$to" 4>"$from""#, "sh"])
             .args(&pipes)
-            .args([
-                name,
-                "--headless",
-                "--no-sandbox",
-                "--disable-gpu",
-                "--remote-debugging-pipe",
-            ])
+            .args([name, "--headless", "--no-sandbox", "--disable-gpu", "--remote-debugging-pipe"])
             .args([
                 "--no-first-run",
                 "--disable-dev-shm-usage",
                 "--hide-scrollbars",
                 "--force-color-profile=srgb",
             ])
-            .arg(format!(
-                "--user-data-dir={}",
-                home.path().join("profile").display()
-            ))
+            .arg(format!("--user-data-dir={}", home.path().join("profile").display()))
             .env("TMPDIR", home.path())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
@@ -81,15 +66,8 @@ impl Browser {
                 }
             }
         });
-        let mut browser = Browser {
-            child,
-            to,
-            from,
-            session: String::new(),
-            number: 0,
-            problems: Vec::new(),
-            _home: home,
-        };
+        let mut browser =
+            Browser { child, to, from, session: String::new(), number: 0, problems: Vec::new(), _home: home };
         let target = browser.call("Target.createTarget", json!({"url": "about:blank"}));
         let asked = json!({"targetId": target["targetId"], "flatten": true});
         let attached = browser.call("Target.attachToTarget", asked);
@@ -131,17 +109,13 @@ impl Browser {
 
     /// Evaluates an expression in the page.
     pub(crate) fn value(&mut self, expression: &str) -> Value {
-        self.try_value(expression)
-            .unwrap_or_else(|| panic!("cannot evaluate {expression}"))
+        self.try_value(expression).unwrap_or_else(|| panic!("cannot evaluate {expression}"))
     }
 
     fn try_value(&mut self, expression: &str) -> Option<Value> {
         let asked = json!({"expression": expression, "awaitPromise": true, "returnByValue": true});
         let answer = self.try_call("Runtime.evaluate", asked)?;
-        answer
-            .get("exceptionDetails")
-            .is_none()
-            .then(|| answer["result"]["value"].clone())
+        answer.get("exceptionDetails").is_none().then(|| answer["result"]["value"].clone())
     }
 
     /// The centre of the first matching element on the screen, once its layout is stable.
@@ -209,8 +183,7 @@ impl Browser {
     }
 
     fn call(&mut self, method: &str, parameters: Value) -> Value {
-        self.try_call(method, parameters)
-            .unwrap_or_else(|| panic!("{method} was refused"))
+        self.try_call(method, parameters).unwrap_or_else(|| panic!("{method} was refused"))
     }
 
     fn try_call(&mut self, method: &str, parameters: Value) -> Option<Value> {
@@ -221,10 +194,7 @@ impl Browser {
         }
         self.to.write_all(format!("{message}\0").as_bytes()).unwrap();
         loop {
-            let answer = self
-                .from
-                .recv_timeout(TIMEOUT)
-                .unwrap_or_else(|_| panic!("{method} has no answer"));
+            let answer = self.from.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("{method} has no answer"));
             if answer["id"] == json!(self.number) {
                 return answer.get("result").cloned();
             }
@@ -241,9 +211,7 @@ impl Browser {
             Some("Log.entryAdded") => Some(parameters["entry"]["text"].to_string()),
             Some("Network.requestWillBeSent") => {
                 let url = parameters["request"]["url"].as_str().unwrap_or_default();
-                let own = ["file:", "data:", "about:"]
-                    .iter()
-                    .any(|scheme| url.starts_with(scheme));
+                let own = ["file:", "data:", "about:"].iter().any(|scheme| url.starts_with(scheme));
                 (!own).then(|| format!("asked for {url}"))
             }
             _ => None,

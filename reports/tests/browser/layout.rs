@@ -29,10 +29,7 @@ pub(super) fn busy_violation() -> (TempDir, PathBuf) {
     for node in ["n1", "n2", "n3"] {
         let (mut log, mut growth) = (String::new(), LogGrowth::default());
         for n in 0..1500 {
-            log += &format!(
-                "{}\n",
-                json!({ "term": n / 10, "took": n, "request": "x".repeat(300) })
-            );
+            log += &format!("{}\n", json!({ "term": n / 10, "took": n, "request": "x".repeat(300) }));
             growth.lengths.push((log.len() as u64, n * SECOND / 100));
         }
         fs::create_dir_all(folder.node_dir(node)).unwrap();
@@ -50,9 +47,8 @@ fn is_visible(browser: &mut Browser, selector: &str) -> bool {
 /// The position of one side of a visible element in the window.
 fn edge(browser: &mut Browser, selector: &str, side: &str) -> f64 {
     assert!(is_visible(browser, selector), "{selector} is hidden");
-    let position = browser.value(&format!(
-        "document.querySelector({selector:?}).getBoundingClientRect().{side}"
-    ));
+    let position =
+        browser.value(&format!("document.querySelector({selector:?}).getBoundingClientRect().{side}"));
     position.as_f64().unwrap()
 }
 
@@ -65,23 +61,12 @@ fn a_violation_begins_like_the_picture_of_the_readme() {
     let (_folder, artificial) = busy_violation();
     browser.size(1280, 800);
     browser.open(real.as_ref().unwrap_or(&artificial), "");
-    assert_eq!(
-        browser.value("document.querySelector('h1 .store').textContent"),
-        "on etcd 3.4.23"
-    );
-    let parts = [
-        "h1 .store",
-        ".banner.bad",
-        "#finding .telling",
-        "#charts",
-        "#findings-lane .finding-moment",
-    ];
+    assert_eq!(browser.value("document.querySelector('h1 .store').textContent"), "on etcd 3.4.23");
+    let parts =
+        ["h1 .store", ".banner.bad", "#finding .telling", "#charts", "#findings-lane .finding-moment"];
     let tops = parts.map(|part| edge(&mut browser, part, "top"));
     println!("{parts:?} begin at {tops:?} px");
-    assert!(
-        tops.is_sorted() && tops.iter().all(|top| *top < 1000.0),
-        "{tops:?}"
-    );
+    assert!(tops.is_sorted() && tops.iter().all(|top| *top < 1000.0), "{tops:?}");
     let [lane, chart] = ["#findings-lane", "#throughput"]
         .map(|chart| edge(&mut browser, &format!("{chart} .finding-moment"), "left"));
     assert!((lane - chart).abs() < 3.0, "{lane} and {chart}");
@@ -91,11 +76,7 @@ fn a_violation_begins_like_the_picture_of_the_readme() {
     if real.is_some() {
         let bottom = edge(&mut browser, "#throughput", "bottom");
         browser.size(1280, bottom as u32);
-        fs::write(
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("report.png"),
-            browser.picture(),
-        )
-        .unwrap();
+        fs::write(Path::new(env!("CARGO_MANIFEST_DIR")).join("report.png"), browser.picture()).unwrap();
     }
 }
 
@@ -110,10 +91,7 @@ fn links_lead_into_folded_parts() {
     for target in ["#evidence-17", "#witness", "#witness"] {
         browser.value("document.querySelectorAll('details').forEach((fold) => { fold.open = false; })");
         browser.click(&format!("a[href='{target}']"));
-        assert!(
-            (-1.0..900.0).contains(&edge(&mut browser, target, "top")),
-            "{target}"
-        );
+        assert!((-1.0..900.0).contains(&edge(&mut browser, target, "top")), "{target}");
     }
     assert_eq!(browser.problems, [""; 0]);
 }

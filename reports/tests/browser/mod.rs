@@ -52,11 +52,7 @@ fn every_kind() -> Vec<(&'static str, TempDir, PathBuf)> {
     let page = several::comparison(runs.path());
     pages.push(("comparison", runs, page));
     let runs = several::two_sides(false);
-    assert!(
-        several::reports_in(runs.path(), &["compare", "a1", "a2", "b1", "b2"])
-            .status
-            .success()
-    );
+    assert!(several::reports_in(runs.path(), &["compare", "a1", "a2", "b1", "b2"]).status.success());
     let page = runs.path().join("comparison.html");
     pages.push(("side by side", runs, page));
     let (folder, page) = several::index();
@@ -97,20 +93,14 @@ fn charts_of_a_long_run_can_be_zoomed() {
     let shown = browser.value("document.querySelector('.measured tr:nth-child(2)').textContent");
     assert!(shown.as_str().unwrap().contains("ms"), "{shown}");
     let curve = browser.value("document.querySelector('.of-window').getAttribute('d').length");
-    assert!(
-        curve.as_u64().unwrap() > 50,
-        "the curve of the visible range is drawn"
-    );
+    assert!(curve.as_u64().unwrap() > 50, "the curve of the visible range is drawn");
 
     // The URL restores the same range.
     browser.open(&page, &part);
     browser.until("document.querySelectorAll('.measured tr').length > 1");
     assert_eq!(browser.value("location.hash"), json!(part));
     browser.click("[data-do=all]");
-    assert_eq!(
-        browser.value("document.querySelectorAll('.measured tr').length"),
-        json!(0)
-    );
+    assert_eq!(browser.value("document.querySelectorAll('.measured tr').length"), json!(0));
 
     // Exactly the operations that started in a very short range: one every 6 ms, of which the first failed.
     browser.open(&page, "#t=300-300.1");
@@ -124,13 +114,7 @@ fn charts_of_a_long_run_can_be_zoomed() {
     // Keyboard only.
     browser.value("document.querySelector('#throughput svg.plot').focus()");
     browser.key("+");
-    assert!(
-        browser
-            .value("location.hash")
-            .as_str()
-            .unwrap()
-            .starts_with("#t=")
-    );
+    assert!(browser.value("location.hash").as_str().unwrap().starts_with("#t="));
     browser.key("0");
     browser.key("ArrowRight");
     let tooltip = browser.value("document.querySelector('.reading').textContent");
@@ -145,15 +129,9 @@ fn lines_can_be_hidden() {
     let (_folder, page) = rendered_fixture("chaos-pass");
     browser.open(&page, "");
     browser.click("#latency .legend [role=switch]");
-    assert_eq!(
-        browser.value("document.querySelectorAll('#latency svg .off').length > 0"),
-        json!(true)
-    );
+    assert_eq!(browser.value("document.querySelectorAll('#latency svg .off').length > 0"), json!(true));
     browser.click("#latency .legend [role=switch]");
-    assert_eq!(
-        browser.value("document.querySelectorAll('#latency svg .off').length"),
-        json!(0)
-    );
+    assert_eq!(browser.value("document.querySelectorAll('#latency svg .off').length"), json!(0));
 }
 
 #[test]
@@ -165,10 +143,7 @@ fn the_page_verifies_a_witness() {
     browser.click(".witness button");
     browser.until("document.querySelector('.answer').textContent !== ''");
     let answer = browser.value("document.querySelector('.answer').textContent");
-    assert!(
-        answer.as_str().unwrap().starts_with("No order explains them."),
-        "{answer}"
-    );
+    assert!(answer.as_str().unwrap().starts_with("No order explains them."), "{answer}");
 
     // If the read returned the latest value, an order exists, and the page must say so.
     let answer = browser.value(
@@ -178,10 +153,7 @@ fn the_page_verifies_a_witness() {
          witness.dataset.proof = JSON.stringify(pieces); \
          witness.querySelector('button').click(); return document.querySelector('.answer').textContent; })()",
     );
-    assert!(
-        answer.as_str().unwrap().starts_with("There is an order"),
-        "{answer}"
-    );
+    assert!(answer.as_str().unwrap().starts_with("There is an order"), "{answer}");
 }
 
 /// Takes the screenshot of the manual from the run in `WHITEWATER_PICTURES`: `WHITEWATER_PICTURES=RUN cargo test -p reports --test
@@ -191,10 +163,8 @@ fn the_page_verifies_a_witness() {
 fn pictures_can_be_taken_in_light_in_the_dark_and_from_close_by() {
     let mut browser = Browser::start();
     let folder = std::env::var_os("WHITEWATER_PICTURES");
-    let record = folder.as_ref().map_or_else(
-        || fixture("chaos-pass"),
-        |folder| RunFolder::open(folder).unwrap(),
-    );
+    let record =
+        folder.as_ref().map_or_else(|| fixture("chaos-pass"), |folder| RunFolder::open(folder).unwrap());
     let run = Run::read(&record).unwrap();
     let (_folder, page) = write_page(&reports::render(&run, &Detail::read(&record, &run)));
     browser.open(&page, "");
@@ -210,11 +180,7 @@ fn pictures_can_be_taken_in_light_in_the_dark_and_from_close_by() {
     let close = browser.picture();
     assert!(close != light);
     if folder.is_some() {
-        fs::write(
-            PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("report-closer.png"),
-            close,
-        )
-        .unwrap();
+        fs::write(PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("report-closer.png"), close).unwrap();
     }
 }
 
@@ -232,10 +198,7 @@ fn an_index_can_be_filtered() {
         browser.write(letter);
     }
     assert_eq!(browser.value(rows), json!(1));
-    assert_eq!(
-        browser.value("document.querySelector('#found').textContent"),
-        json!("1 of 5")
-    );
+    assert_eq!(browser.value("document.querySelector('#found').textContent"), json!("1 of 5"));
     browser.open(&page, "#load%20valid");
     assert_eq!(browser.value(rows), json!(1));
     assert_eq!(browser.problems, [""; 0]);
@@ -262,11 +225,7 @@ fn pages_are_accessible() {
                  node.any.map((one) => one.message)).join(' | ')}`))",
             );
             let found = found.as_array().unwrap();
-            all.extend(
-                found
-                    .iter()
-                    .map(|found| format!("{name}, {scheme}, {width} wide: {found}")),
-            );
+            all.extend(found.iter().map(|found| format!("{name}, {scheme}, {width} wide: {found}")));
         }
     }
     assert!(all.is_empty(), "{}", all.join("\n"));

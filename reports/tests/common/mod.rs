@@ -13,9 +13,7 @@ pub(crate) const SECOND: Nanos = 1_000_000_000;
 
 /// A small run, recorded by an earlier version.
 pub(crate) fn fixture(name: &str) -> RunFolder {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/fixtures")
-        .join(name);
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(name);
     RunFolder::open(path).unwrap()
 }
 
@@ -30,9 +28,7 @@ pub(crate) fn golden(name: &str, page: &str) {
         assert!(page.contains(part), "{name} lacks its style sheet or its script");
     }
     let page = &without_content(&without_content(page, "style"), "script");
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/golden")
-        .join(format!("{name}.html"));
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(format!("{name}.html"));
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         fs::write(&path, page).unwrap();
     }
@@ -80,24 +76,13 @@ pub(crate) fn fault(kind: &str, from: Nanos, healed: Option<Nanos>) -> FaultWind
         healing: healed.map(|h| h.saturating_sub(SECOND / 20)),
         healed,
         lacks_heal: false,
-        evidence: vec![Evidence {
-            what: "the old process is gone".into(),
-            effective: true,
-            neutral: false,
-        }],
-        recovery: Recovery {
-            first_write: Some(SECOND / 2),
-            ..Recovery::default()
-        },
+        evidence: vec![Evidence { what: "the old process is gone".into(), effective: true, neutral: false }],
+        recovery: Recovery { first_write: Some(SECOND / 2), ..Recovery::default() },
     }
 }
 
 pub(crate) fn sample(time: Nanos, node: &str, role: Role, term: u64) -> NodeSample {
-    NodeSample {
-        term,
-        incarnation: Some("aa".into()),
-        ..NodeSample::bare(node, time, role)
-    }
+    NodeSample { term, incarnation: Some("aa".into()), ..NodeSample::bare(node, time, role) }
 }
 
 pub(crate) fn manifest(seconds: u64) -> Manifest {
@@ -114,10 +99,7 @@ pub(crate) fn manifest(seconds: u64) -> Manifest {
         commit: None,
         binary_sha256: None,
         machine: Machine::default(),
-        nodes: vec![NodeInfo {
-            id: "n1".into(),
-            endpoint: "127.0.0.1:50051".into(),
-        }],
+        nodes: vec![NodeInfo { id: "n1".into(), endpoint: "127.0.0.1:50051".into() }],
         configuration: serde_json::Value::Null,
         partial: false,
         ending: None,
@@ -142,12 +124,7 @@ pub(crate) fn ten_minutes() -> Run {
         start: n * SECOND,
         end: (n + 1) * SECOND,
         planned: 167,
-        counts: Counts {
-            ok: 160 + n % 7,
-            failed: n % 3,
-            unknown: u64::from(n % 10 == 0),
-            unsent: 0,
-        },
+        counts: Counts { ok: 160 + n % 7, failed: n % 3, unknown: u64::from(n % 10 == 0), unsent: 0 },
         latency: percentiles(n, 160),
     });
     let intervals: Vec<Interval> = intervals.collect();
@@ -165,13 +142,7 @@ pub(crate) fn ten_minutes() -> Run {
         errors: (0..80).map(|n| (format!("unavailable: node {n}"), n)).collect(),
         ..OperationLoad::default()
     };
-    let roles = [
-        Role::Leader,
-        Role::Follower,
-        Role::Candidate,
-        Role::Down,
-        Role::Unreachable,
-    ];
+    let roles = [Role::Leader, Role::Follower, Role::Candidate, Role::Down, Role::Unreachable];
     let samples = (0..seconds * 2).flat_map(|n| {
         (0..5u64).map(move |node| {
             let role = roles[((n / 4 + node) % 5) as usize];
@@ -193,23 +164,13 @@ pub(crate) fn ten_minutes() -> Run {
             ..Load::default()
         }),
         timeline: Some(Timeline {
-            phases: vec![Phase {
-                name: "during".into(),
-                start: 0,
-                end: seconds * SECOND,
-            }],
-            faults: (0..60)
-                .map(|n| fault("kill", n * 10 * SECOND, Some((n * 10 + 4) * SECOND)))
-                .collect(),
+            phases: vec![Phase { name: "during".into(), start: 0, end: seconds * SECOND }],
+            faults: (0..60).map(|n| fault("kill", n * 10 * SECOND, Some((n * 10 + 4) * SECOND))).collect(),
             samples: samples.collect(),
             final_reads_from: Some(seconds * SECOND),
             halt: None,
         }),
-        verdict: Some(Verdict {
-            outcome: Outcome::Pass,
-            reason: "All held.".into(),
-            checks: vec![],
-        }),
+        verdict: Some(Verdict { outcome: Outcome::Pass, reason: "All held.".into(), checks: vec![] }),
         resources: None,
         messages: None,
         history: None,
@@ -248,21 +209,13 @@ pub(crate) fn recorded_ten_minutes() -> tempfile::TempDir {
             node: Some("n1".into()),
             ..event(process, kind, f, value.clone(), begin + took)
         };
-        events.extend([
-            Event {
-                key,
-                ..event(process, EventKind::Invoke, f, value, begin)
-            },
-            end,
-        ]);
+        events.extend([Event { key, ..event(process, EventKind::Invoke, f, value, begin) }, end]);
         slice.record(took).unwrap();
         if n * 6_000_000 / SECOND != (n + 1) * 6_000_000 / SECOND {
             let second = (begin / SECOND * SECOND) as i64;
             log.interval(None, second, SECOND as i64, &slice).unwrap();
-            log.interval(Some("get.ok.response"), second, SECOND as i64, &slice)
-                .unwrap();
-            log.interval(Some("get.ok.service"), second, SECOND as i64, &slice)
-                .unwrap();
+            log.interval(Some("get.ok.response"), second, SECOND as i64, &slice).unwrap();
+            log.interval(Some("get.ok.service"), second, SECOND as i64, &slice).unwrap();
             slice.reset();
         }
     }

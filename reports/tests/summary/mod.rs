@@ -21,16 +21,9 @@ fn load() -> Run {
     let load = run.load.as_mut().unwrap();
     load.rate = Some(50.0);
     load.planned = 589;
-    load.counts = Counts {
-        ok: 589,
-        ..Counts::default()
-    };
+    load.counts = Counts { ok: 589, ..Counts::default() };
     load.ok_in_time = Some(400);
-    load.phases = vec![LoadPhase {
-        name: "steady".into(),
-        start: 2 * S,
-        end: 12 * S,
-    }];
+    load.phases = vec![LoadPhase { name: "steady".into(), start: 2 * S, end: 12 * S }];
     load.intervals.truncate(17);
     load.operations.remove(&Operation::Put);
     let get = load.operations.get_mut(&Operation::Get).unwrap();
@@ -42,11 +35,7 @@ fn load() -> Run {
 #[test]
 fn throughput_excludes_the_drain() {
     let mut run = load();
-    assert!(
-        summary(&run).contains("load: 40.0/s ok of 58.9/s offered; 589 ok"),
-        "{}",
-        summary(&run)
-    );
+    assert!(summary(&run).contains("load: 40.0/s ok of 58.9/s offered; 589 ok"), "{}", summary(&run));
     let json = summary_json(&run);
     assert_eq!(json["load"]["ok_rate"], 40.0);
     assert_eq!(json["load"]["offered_rate"], 58.9);
@@ -76,10 +65,7 @@ fn a_killed_run_says_what_its_history_does_not_tell() {
     manifest.configuration = json!({"load": {"preload": true, "warmup": "2s"}});
     let text = summary(&run);
     assert!(text.contains(", at least 3.00 s, "), "{text}");
-    assert!(
-        text.contains("They include the preload and the warm-up."),
-        "{text}"
-    );
+    assert!(text.contains("They include the preload and the warm-up."), "{text}");
     let json = summary_json(&run);
     assert_eq!(json["duration"], json!(null));
     // One write in the two seconds since the load began.
@@ -93,19 +79,10 @@ fn reads_of_missing_keys_are_reported_with_a_warning_without_preload() {
     let mut run = load();
     assert!(!summary(&run).contains("found nothing"));
     assert!(summary_json(&run)["load"]["reads_missed"].is_null());
-    let get = run
-        .load
-        .as_mut()
-        .unwrap()
-        .operations
-        .get_mut(&Operation::Get)
-        .unwrap();
+    let get = run.load.as_mut().unwrap().operations.get_mut(&Operation::Get).unwrap();
     get.outcomes = BTreeMap::from([(
         OutcomeKind::NotFound,
-        OutcomeLoad {
-            count: 588,
-            latency: Percentiles::default(),
-        },
+        OutcomeLoad { count: 588, latency: Percentiles::default() },
     )]);
     assert!(summary(&run).contains("; 588 of 589 reads found nothing\n"));
     assert!(!summary(&run).contains("note:"));
@@ -113,11 +90,7 @@ fn reads_of_missing_keys_are_reported_with_a_warning_without_preload() {
     for (preload, warned) in [(true, false), (false, true)] {
         run.manifest.as_mut().unwrap().configuration = serde_json::json!({ "load": { "preload": preload } });
         let text = summary(&run);
-        assert_eq!(
-            text.contains("note: 588 of 589 reads found nothing"),
-            warned,
-            "{text}"
-        );
+        assert_eq!(text.contains("note: 588 of 589 reads found nothing"), warned, "{text}");
     }
 }
 
@@ -125,34 +98,15 @@ fn reads_of_missing_keys_are_reported_with_a_warning_without_preload() {
 fn infinite_and_uncertain_percentiles_are_marked() {
     let mut run = load();
     assert!(!summary(&run).contains("including failures"));
-    let get = run
-        .load
-        .as_mut()
-        .unwrap()
-        .operations
-        .get_mut(&Operation::Get)
-        .unwrap();
-    get.scheduled = Some(Percentiles {
-        count: 589,
-        never: vec!["p99".into()],
-        ..Percentiles::default()
-    });
+    let get = run.load.as_mut().unwrap().operations.get_mut(&Operation::Get).unwrap();
+    get.scheduled = Some(Percentiles { count: 589, never: vec!["p99".into()], ..Percentiles::default() });
     let response = get.response.as_mut().unwrap();
-    response.confidence = Some(Box::new(Confidence {
-        effective_count: 42.3,
-        p50: Some((1, 2)),
-        ..Confidence::default()
-    }));
+    response.confidence =
+        Some(Box::new(Confidence { effective_count: 42.3, p50: Some((1, 2)), ..Confidence::default() }));
     let text = summary(&run);
     assert!(text.contains("; p99 including failures ∞\n"), "{text}");
-    assert!(
-        text.contains("(effective sample size 42, too small for an interval)"),
-        "{text}"
-    );
-    assert!(
-        text.contains("p50 900 µs  "),
-        "the median has an interval: {text}"
-    );
+    assert!(text.contains("(effective sample size 42, too small for an interval)"), "{text}");
+    assert!(text.contains("p50 900 µs  "), "the median has an interval: {text}");
     let get = &summary_json(&run)["load"]["operations"]["get"];
     assert_eq!(get["scheduled"]["never"], serde_json::json!(["p99"]));
     assert_eq!(get["response"]["never"], serde_json::json!([]));
@@ -201,11 +155,7 @@ fn the_full_summary_omits_nothing() {
     let text = full_summary(&run);
     assert!(!text.contains("\n  … "), "{text}");
     for (begin, count) in [("note: note ", 10), ("pass         check ", 10), ("#", 60)] {
-        assert_eq!(
-            text.matches(&format!("\n  {begin}")).count(),
-            count,
-            "{begin}: {text}"
-        );
+        assert_eq!(text.matches(&format!("\n  {begin}")).count(), count, "{begin}: {text}");
     }
 }
 
@@ -246,16 +196,10 @@ fn the_brief_summary_has_everything_that_qualifies_its_numbers() {
     load.verdict = LoadVerdict::Noisy("two halves differ".into());
     let get = load.operations.get_mut(&Operation::Get).unwrap();
     get.ok_in_time = Some(400);
-    let missed = OutcomeLoad {
-        count: 588,
-        latency: Percentiles::default(),
-    };
+    let missed = OutcomeLoad { count: 588, latency: Percentiles::default() };
     get.outcomes = BTreeMap::from([(OutcomeKind::NotFound, missed)]);
-    get.response.as_mut().unwrap().confidence = Some(Box::new(Confidence {
-        effective_count: 42.3,
-        p50: Some((1, 2)),
-        ..Confidence::default()
-    }));
+    get.response.as_mut().unwrap().confidence =
+        Some(Box::new(Confidence { effective_count: 42.3, p50: Some((1, 2)), ..Confidence::default() }));
     get.scheduled.as_mut().unwrap().never = vec!["p99".into()];
     let expected = [
         "NOISY  These results may not be reproducible: two halves differ",
@@ -279,10 +223,7 @@ fn the_brief_summary_counts_reads_that_found_nothing() {
     let mut run = load();
     run.manifest.as_mut().unwrap().kind = RunKind::Load;
     let operations = &mut run.load.as_mut().unwrap().operations;
-    let missed = OutcomeLoad {
-        count: 12,
-        latency: Percentiles::default(),
-    };
+    let missed = OutcomeLoad { count: 12, latency: Percentiles::default() };
     operations.get_mut(&Operation::Get).unwrap().outcomes = BTreeMap::from([(OutcomeKind::NotFound, missed)]);
     let line = "  12 of 589 reads found nothing".to_owned();
     for preload in [true, false] {
@@ -296,11 +237,7 @@ fn the_brief_summary_counts_reads_that_found_nothing() {
 fn operations_that_were_never_sent_have_a_column() {
     let mut run = load();
     run.manifest.as_mut().unwrap().kind = RunKind::Load;
-    let unsent = Counts {
-        ok: 0,
-        unsent: 589,
-        ..Counts::default()
-    };
+    let unsent = Counts { ok: 0, unsent: 589, ..Counts::default() };
     let load = run.load.as_mut().unwrap();
     (load.counts, load.ok_in_time) = (unsent, Some(0));
     let get = load.operations.get_mut(&Operation::Get).unwrap();

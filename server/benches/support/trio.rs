@@ -80,9 +80,7 @@ impl Trio {
 
     fn read(&mut self, at: usize) {
         self.reads_asked += 1;
-        self.cores[at]
-            .read(self.reads_asked)
-            .expect("the first core leads and the others know it");
+        self.cores[at].read(self.reads_asked).expect("the first core leads and the others know it");
         self.settle(at);
     }
 
@@ -100,9 +98,7 @@ impl Trio {
                 if message.is_response() {
                     self.cores[to].receive_response(from, 1, message);
                 } else {
-                    self.cores[to]
-                        .receive_request(from, message)
-                        .expect("no core breaks the protocol");
+                    self.cores[to].receive_request(from, message).expect("no core breaks the protocol");
                 }
             }
             self.turn(to);

@@ -40,9 +40,8 @@ impl FromStr for PeerAddress {
             return Err("separate addresses by commas".to_owned());
         }
         let expected = "expected host:port, such as localhost:50052";
-        let (host, port) = address
-            .rsplit_once(':')
-            .ok_or_else(|| format!("{expected}: the port is missing"))?;
+        let (host, port) =
+            address.rsplit_once(':').ok_or_else(|| format!("{expected}: the port is missing"))?;
         if host.parse::<Ipv6Addr>().is_ok() {
             return Err(format!("an IPv6 address needs brackets, as in [{host}]:{port}"));
         }
@@ -50,10 +49,7 @@ impl FromStr for PeerAddress {
             return Err(format!("{expected}: {host:?} is no host"));
         }
         match port.parse::<u16>() {
-            Ok(port) if port > 0 => Ok(PeerAddress {
-                name,
-                address: address.to_owned(),
-            }),
+            Ok(port) if port > 0 => Ok(PeerAddress { name, address: address.to_owned() }),
             _ => Err(format!("{expected}: {port:?} is no port")),
         }
     }
@@ -67,15 +63,8 @@ mod tests {
     fn blanks_around_an_address_do_not_count() {
         let parse = |text: &str| text.parse().map(|peer: PeerAddress| (peer.name, peer.address));
         assert_eq!(parse(" a:1\n"), Ok((None, "a:1".to_owned())));
-        assert_eq!(
-            parse(" n2 = [::1]:1"),
-            Ok((Some("n2".to_owned()), "[::1]:1".to_owned()))
-        );
-        for (text, advice) in [
-            ("a:1 b:2", "by commas"),
-            (" ", "extra comma"),
-            ("::1:5", "[::1]:5"),
-        ] {
+        assert_eq!(parse(" n2 = [::1]:1"), Ok((Some("n2".to_owned()), "[::1]:1".to_owned())));
+        for (text, advice) in [("a:1 b:2", "by commas"), (" ", "extra comma"), ("::1:5", "[::1]:5")] {
             assert!(parse(text).is_err_and(|error| error.contains(advice)), "{text}");
         }
     }

@@ -205,30 +205,15 @@ struct Output {
 
 impl From<String> for Output {
     fn from(text: String) -> Output {
-        Output {
-            text,
-            exit_code: ExitCode::SUCCESS,
-        }
+        Output { text, exit_code: ExitCode::SUCCESS }
     }
 }
 
 async fn execute(args: CtlArgs, files: &dyn Files) -> Result<Output, CtlError> {
-    let token = args
-        .token_file
-        .as_deref()
-        .map(|file| files.token(file))
-        .transpose();
+    let token = args.token_file.as_deref().map(|file| files.token(file)).transpose();
     let token = token.map_err(CtlError::Usage)?;
-    let endpoints: Vec<String> = args
-        .endpoint
-        .iter()
-        .map(|endpoint| endpoint.address.clone())
-        .collect();
-    let make_endpoint = files.tls(
-        args.tls_ca.as_deref(),
-        args.tls_cert.as_deref(),
-        args.tls_key.as_deref(),
-    );
+    let endpoints: Vec<String> = args.endpoint.iter().map(|endpoint| endpoint.address.clone()).collect();
+    let make_endpoint = files.tls(args.tls_ca.as_deref(), args.tls_cert.as_deref(), args.tls_key.as_deref());
     let mut client = Client::new(
         endpoints.clone(),
         token,
@@ -240,18 +225,12 @@ async fn execute(args: CtlArgs, files: &dyn Files) -> Result<Output, CtlError> {
     match args.command {
         Command::Status { wait } => {
             let health = check_health(&client, &endpoints, args.timeout, wait).await?;
-            let text = if json {
-                show::status_json(&health)
-            } else {
-                show::status(&health)
-            };
+            let text = if json { show::status_json(&health) } else { show::status(&health) };
             let exit_code = ExitCode::from(u8::from(health.problem.is_some()));
             Ok(Output { text, exit_code })
         }
         Command::Dump { digest_at } => {
-            let request = DumpStateRequest {
-                digest_index: digest_at,
-            };
+            let request = DumpStateRequest { digest_index: digest_at };
             let dump = client.dump(request).await?;
             Ok(show::dump_json(&dump).into())
         }
@@ -272,9 +251,7 @@ async fn execute(args: CtlArgs, files: &dyn Files) -> Result<Output, CtlError> {
             let node_id = node.unwrap_or_default();
             let request = TransferLeadershipRequest { node_id };
             let done = client.on_leader(Purpose::Transfer, &request, |channel, request| async move {
-                AdminServiceClient::new(channel)
-                    .transfer_leadership(request)
-                    .await
+                AdminServiceClient::new(channel).transfer_leadership(request).await
             });
             let done = done.await?;
             let (leader, term) = (done.leader_id, done.header.unwrap_or_default().term);
@@ -324,11 +301,7 @@ async fn change_member(client: &mut Client, member: Member, json: bool) -> Resul
                 AdminServiceClient::new(channel).get_membership(request).await
             });
             let found = found.await?;
-            return Ok(if json {
-                show::members_json(&found)
-            } else {
-                show::members(&found)
-            });
+            return Ok(if json { show::members_json(&found) } else { show::members(&found) });
         }
         Member::Add { node, address, only } => {
             let missing = match client.answers(&address.address).await {
@@ -339,11 +312,8 @@ async fn change_member(client: &mut Client, member: Member, json: bool) -> Resul
                 ),
             };
             let what = format!("{node} is a learner now; promote it when it has caught up{missing}");
-            let request = AddMemberRequest {
-                node_id: node,
-                address: address.address,
-                expected_index: only.index,
-            };
+            let request =
+                AddMemberRequest { node_id: node, address: address.address, expected_index: only.index };
             let done = client.on_leader(Purpose::Change, &request, |channel, request| async move {
                 AdminServiceClient::new(channel).add_member(request).await
             });
@@ -351,30 +321,19 @@ async fn change_member(client: &mut Client, member: Member, json: bool) -> Resul
         }
         Member::Promote { node, only } => {
             let what = format!("{node} votes now");
-            let request = PromoteMemberRequest {
-                node_id: node,
-                expected_index: only.index,
-            };
+            let request = PromoteMemberRequest { node_id: node, expected_index: only.index };
             let done = client.on_leader(Purpose::Change, &request, |channel, request| async move {
                 AdminServiceClient::new(channel).promote_member(request).await
             });
             (done.await?, what)
         }
-        Member::Update {
-            node,
-            address,
-            no_check,
-            only,
-        } => {
+        Member::Update { node, address, no_check, only } => {
             if !no_check {
                 client.check_address(&node, &address.address).await?;
             }
             let what = format!("{node} is reached at {} now", address.address);
-            let request = UpdateMemberRequest {
-                node_id: node,
-                address: address.address,
-                expected_index: only.index,
-            };
+            let request =
+                UpdateMemberRequest { node_id: node, address: address.address, expected_index: only.index };
             let done = client.on_leader(Purpose::Change, &request, |channel, request| async move {
                 MembershipServiceClient::new(channel).update_member(request).await
             });
@@ -382,10 +341,7 @@ async fn change_member(client: &mut Client, member: Member, json: bool) -> Resul
         }
         Member::Remove { node, only } => {
             let what = format!("{node} is removed; stop it");
-            let request = RemoveMemberRequest {
-                node_id: node,
-                expected_index: only.index,
-            };
+            let request = RemoveMemberRequest { node_id: node, expected_index: only.index };
             let done = client.on_leader(Purpose::Change, &request, |channel, request| async move {
                 AdminServiceClient::new(channel).remove_member(request).await
             });

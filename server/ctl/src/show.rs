@@ -7,9 +7,8 @@ use super::health::{Health, NodeStatuses};
 
 /// A table of all nodes, followed by their problems and the cluster's problems.
 pub(super) fn status(health: &Health) -> String {
-    let titles = [
-        "NODE", "ADDRESS", "ROLE", "MEMBER", "TERM", "LEADER", "COMMIT", "APPLIED", "LOG", "SNAPSHOT",
-    ];
+    let titles =
+        ["NODE", "ADDRESS", "ROLE", "MEMBER", "TERM", "LEADER", "COMMIT", "APPLIED", "LOG", "SNAPSHOT"];
     let mut rows = vec![titles.map(str::to_owned).to_vec()];
     let mut remarks = Vec::new();
     for (address, node) in &health.nodes {
@@ -24,9 +23,7 @@ pub(super) fn status(health: &Health) -> String {
             Ok(node) => {
                 let header = node.header.clone().unwrap_or_default();
                 remarks.extend(
-                    health
-                        .node_problem(address)
-                        .map(|problem| format!("{} {problem}", header.node_id)),
+                    health.node_problem(address).map(|problem| format!("{} {problem}", header.node_id)),
                 );
                 rows.push(vec![
                     header.node_id,
@@ -110,11 +107,7 @@ pub(super) fn members(found: &GetMembershipResponse) -> String {
             if member.connected { "yes" } else { "no" }.to_owned(),
         ]
     }));
-    let committed = if found.committed {
-        ""
-    } else {
-        ", not committed yet"
-    };
+    let committed = if found.committed { "" } else { ", not committed yet" };
     let joint = if found.joint { ", joint" } else { "" };
     let mut text = table(&rows) + &format!("configuration at index {}{committed}{joint}\n", found.index);
     if !found.removed.is_empty() {
@@ -199,18 +192,10 @@ fn member_role(role: MemberRole) -> &'static str {
 /// Aligns the columns.
 fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.first().map_or(0, Vec::len);
-    let width = |column: usize| {
-        rows.iter()
-            .map(|row| row[column].chars().count())
-            .max()
-            .unwrap_or(0)
-    };
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let widths: Vec<usize> = (0..columns).map(width).collect();
     let line = |row: &Vec<String>| {
-        let cells = row
-            .iter()
-            .zip(&widths)
-            .map(|(cell, width)| format!("{cell:<width$}"));
+        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
     };
     rows.iter().map(line).collect()

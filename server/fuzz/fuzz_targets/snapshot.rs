@@ -30,10 +30,7 @@ fn real() -> &'static (DiskState, PathBuf, u64) {
         let mut store = Store::restore(50, keys, []);
         let disk = MemDisk::default();
         let (dir, _) = SnapshotDir::open(Arc::new(disk.clone()), Path::new(DIR)).expect("the disk works");
-        let meta = SnapshotMeta {
-            last: Position { term: 3, index: 50 },
-            configuration: None,
-        };
+        let meta = SnapshotMeta { last: Position { term: 3, index: 50 }, configuration: None };
         let state = store.freeze().expect("nobody else reads it");
         dir.write(&state, meta).expect("the disk works");
         let names = disk.list(Path::new(DIR)).expect("the disk works");

@@ -189,12 +189,7 @@ impl Disk for OsDisk {
 
     fn lock(&self, path: &Path) -> Result<Box<dyn DiskLock>, LockError> {
         // Not truncated on opening: the lock may be held, and the file contains the holder's note.
-        let file = File::options()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path)?;
+        let file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
         let mut lock = OsLock::take(file)?;
         lock.0.set_len(0)?;
         writeln!(lock.0, "process {}", std::process::id())?;
@@ -214,9 +209,7 @@ impl OsLock {
                 let mut note = String::new();
                 let noted = file.read_to_string(&mut note).is_ok_and(|len| len > 0);
                 let holder = if noted { note.trim() } else { "another process" };
-                Err(LockError::Held {
-                    holder: holder.to_owned(),
-                })
+                Err(LockError::Held { holder: holder.to_owned() })
             }
             Err(TryLockError::Error(error)) => Err(error.into()),
         }
@@ -276,12 +269,7 @@ impl DiskFile for OsFile {
     fn forget_cache(&self) -> io::Result<()> {
         use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 
-        Ok(posix_fadvise(
-            &self.0,
-            0,
-            0,
-            PosixFadviseAdvice::POSIX_FADV_DONTNEED,
-        )?)
+        Ok(posix_fadvise(&self.0, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED)?)
     }
 }
 
@@ -295,10 +283,7 @@ mod tests {
     fn a_file_system_that_cannot_make_names_durable_is_named_as_the_cause() {
         // Nothing in `/proc` can be synced, as in directories shared with a virtual machine.
         let error = OsDisk.sync_dir(Path::new("/proc")).unwrap_err().to_string();
-        assert!(
-            error.contains("cannot make the names of files durable"),
-            "{error}"
-        );
+        assert!(error.contains("cannot make the names of files durable"), "{error}");
         OsDisk.sync_dir(&std::env::temp_dir()).unwrap();
     }
 }

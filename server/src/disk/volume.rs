@@ -29,10 +29,7 @@ impl Volume for OsVolume {
     fn free_bytes(&self, dir: &Path) -> Option<u64> {
         let found = statvfs(dir).ok().filter(|found| found.blocks() > 0)?;
         #[allow(clippy::useless_conversion, reason = "the types differ between platforms")]
-        let (blocks, block_bytes) = (
-            u64::from(found.blocks_available()),
-            u64::from(found.fragment_size()),
-        );
+        let (blocks, block_bytes) = (u64::from(found.blocks_available()), u64::from(found.fragment_size()));
         Some(blocks.saturating_mul(block_bytes))
     }
 

@@ -48,21 +48,14 @@ impl ClockReading {
 
 impl Default for FaultyClock {
     fn default() -> FaultyClock {
-        FaultyClock {
-            adjustment: Mutex::new(Adjustment::none()),
-            looks: AtomicU64::new(0),
-        }
+        FaultyClock { adjustment: Mutex::new(Adjustment::none()), looks: AtomicU64::new(0) }
     }
 }
 
 impl Adjustment {
     fn none() -> Adjustment {
         let at = OsClock.now();
-        Adjustment {
-            at,
-            shown: at + INITIAL_LEAD,
-            drift: 0.0,
-        }
+        Adjustment { at, shown: at + INITIAL_LEAD, drift: 0.0 }
     }
 
     fn at(&self, machine: Duration) -> Duration {
@@ -172,13 +165,7 @@ mod tests {
         clock.set(-3_600_000, 0.0).unwrap();
         let reading = clock.reading();
         assert!(reading.shows_ns > 0 && reading.looks == 0 && !reading.is_right());
-        for (by_ms, drift) in [
-            (i64::MIN, 0.0),
-            (i64::MAX, 0.0),
-            (0, -1.0),
-            (0, f64::NAN),
-            (0, 11.0),
-        ] {
+        for (by_ms, drift) in [(i64::MIN, 0.0), (i64::MAX, 0.0), (0, -1.0), (0, f64::NAN), (0, 11.0)] {
             assert!(clock.set(by_ms, drift).is_err(), "{by_ms} {drift}");
         }
         let later = clock.reading();

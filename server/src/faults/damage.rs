@@ -89,12 +89,7 @@ impl DamageKind {
         let (file, offset, bit) = random_bit();
         if self == DamageKind::BitFlip {
             let before = read(&*disk.open(file)?, offset, 1)?;
-            return Ok(Patch {
-                file: file.clone(),
-                offset,
-                after: vec![before[0] ^ (1 << bit)],
-                before,
-            });
+            return Ok(Patch { file: file.clone(), offset, after: vec![before[0] ^ (1 << bit)], before });
         }
         let sector = |file: &Path, offset: u64| -> io::Result<(u64, Vec<u8>)> {
             let offset = offset / SECTOR_BYTES * SECTOR_BYTES;
@@ -105,12 +100,7 @@ impl DamageKind {
             let (other, at, _) = random_bit();
             let (_, after) = sector(other, at)?;
             if after != before {
-                return Ok(Patch {
-                    file: file.clone(),
-                    offset,
-                    before,
-                    after,
-                });
+                return Ok(Patch { file: file.clone(), offset, before, after });
             }
         }
         Err(io::Error::other("the log still has only one distinct sector"))
@@ -123,12 +113,7 @@ impl Patch {
         let mut pairs = (self.offset..).zip(self.before.iter().zip(&self.after));
         let first = pairs.find(|(_, (before, after))| before != after);
         let (offset, (before, after)) = first.expect("a patch changes something");
-        Damaged {
-            file: self.file.clone(),
-            offset,
-            before: *before,
-            after: *after,
-        }
+        Damaged { file: self.file.clone(), offset, before: *before, after: *after }
     }
 }
 
@@ -140,18 +125,13 @@ fn newest_snapshot(
     is_safe: impl Fn(&Path, u64) -> bool,
 ) -> io::Result<Vec<DataRange>> {
     let names = disk.list(dir).unwrap_or_default();
-    let snapshots = names
-        .iter()
-        .filter(|name| name.starts_with("snap-") && name.ends_with(".snap"));
+    let snapshots = names.iter().filter(|name| name.starts_with("snap-") && name.ends_with(".snap"));
     let Some(file) = snapshots.max().map(|name| dir.join(name)) else {
         return Ok(Vec::new());
     };
     let len = disk.open(&file)?.len_bytes()?;
     let is_synced = len > 0 && is_safe(&file, len - 1);
-    Ok(is_synced
-        .then_some(DataRange { file, range: 0..len })
-        .into_iter()
-        .collect())
+    Ok(is_synced.then_some(DataRange { file, range: 0..len }).into_iter().collect())
 }
 
 fn data_ranges(

@@ -55,10 +55,7 @@ impl FaultyDisk {
             power_cut: Mutex::new(PowerCutPhase::NotRequested),
             power_cut_changed: Condvar::new(),
         };
-        FaultyDisk {
-            disk,
-            shared: Arc::new(shared),
-        }
+        FaultyDisk { disk, shared: Arc::new(shared) }
     }
 
     pub(super) fn active_faults(&self) -> &ActiveFaults {
@@ -90,11 +87,7 @@ impl FaultyDisk {
 
     fn handle(&self, open: Arc<OpenFile>) -> Box<dyn DiskFile> {
         let shared = Arc::clone(&self.shared);
-        Box::new(FaultyFile {
-            has_failed: AtomicBool::new(false),
-            open,
-            shared,
-        })
+        Box::new(FaultyFile { has_failed: AtomicBool::new(false), open, shared })
     }
 }
 
@@ -105,16 +98,11 @@ impl Shared {
     }
 
     fn files(&self) -> MutexGuard<'_, OpenFiles> {
-        self.files
-            .lock()
-            .expect("the lock of the open files is not poisoned")
+        self.files.lock().expect("the lock of the open files is not poisoned")
     }
 
     fn wait_for_unsynced_data(&self, within: Duration) {
-        let mut power_cut = self
-            .power_cut
-            .lock()
-            .expect("the power cut's lock is not poisoned");
+        let mut power_cut = self.power_cut.lock().expect("the power cut's lock is not poisoned");
         *power_cut = PowerCutPhase::WaitingForSync;
         let waited = self
             .power_cut_changed
@@ -124,20 +112,14 @@ impl Shared {
 
     /// Called before a sync of unsynced data. Blocks for ever if a power cut is waiting for this moment.
     fn before_sync(&self) {
-        let mut power_cut = self
-            .power_cut
-            .lock()
-            .expect("the power cut's lock is not poisoned");
+        let mut power_cut = self.power_cut.lock().expect("the power cut's lock is not poisoned");
         if *power_cut == PowerCutPhase::NotRequested {
             return;
         }
         *power_cut = PowerCutPhase::AtSync;
         self.power_cut_changed.notify_all();
         loop {
-            power_cut = self
-                .power_cut_changed
-                .wait(power_cut)
-                .expect("the power cut's lock is not poisoned");
+            power_cut = self.power_cut_changed.wait(power_cut).expect("the power cut's lock is not poisoned");
         }
     }
 }

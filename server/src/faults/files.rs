@@ -32,8 +32,7 @@ impl OpenFile {
 
     /// Writes lost data back, given with its offsets.
     pub(super) fn restore(&self, lost: &[(u64, Vec<u8>)]) -> io::Result<()> {
-        lost.iter()
-            .try_for_each(|(at, old)| self.file.write_all_at(old, *at))
+        lost.iter().try_for_each(|(at, old)| self.file.write_all_at(old, *at))
     }
 }
 

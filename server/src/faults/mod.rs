@@ -131,19 +131,12 @@ pub struct Faults {
 impl Faults {
     /// Wraps `disk`, which holds the log in `log_dir`.
     pub fn new(disk: Arc<dyn Disk>, log_dir: PathBuf) -> Faults {
-        Faults {
-            disk: Arc::new(FaultyDisk::new(disk)),
-            clock: Arc::new(FaultyClock::default()),
-            log_dir,
-        }
+        Faults { disk: Arc::new(FaultyDisk::new(disk)), clock: Arc::new(FaultyClock::default()), log_dir }
     }
 
     /// The disk and clock for a node to use.
     pub fn machine(&self) -> Machine {
-        Machine {
-            disk: self.disk.clone(),
-            clock: self.clock.clone(),
-        }
+        Machine { disk: self.disk.clone(), clock: self.clock.clone() }
     }
 
     /// Runs a command. After a power cut, every write blocks for ever.
@@ -160,13 +153,7 @@ impl Faults {
             }
         }
         let (trouble, disk) = self.disk.active_faults().state();
-        Ok(Answer {
-            clock: self.clock.reading(),
-            trouble,
-            disk,
-            damaged,
-            loss,
-        })
+        Ok(Answer { clock: self.clock.reading(), trouble, disk, damaged, loss })
     }
 }
 

@@ -17,10 +17,7 @@ pub struct Names<F> {
 
 impl<F> Default for Names<F> {
     fn default() -> Names<F> {
-        Names {
-            files: BTreeMap::new(),
-            changes: Vec::new(),
-        }
+        Names { files: BTreeMap::new(), changes: Vec::new() }
     }
 }
 

@@ -13,9 +13,7 @@ pub struct Survival<'a> {
 impl<'a> Survival<'a> {
     /// Each unsynced sector survives with this probability. If it is 0, nothing else survives either.
     pub fn of_sectors(probability: f64, rng: &'a mut ChaCha8Rng) -> Survival<'a> {
-        Survival {
-            torn: (probability > 0.0).then_some((probability, rng)),
-        }
+        Survival { torn: (probability > 0.0).then_some((probability, rng)) }
     }
 
     /// Whether the next sector survives.

@@ -60,11 +60,7 @@ pub fn whole_sectors(offset: u64, len: usize) -> Range<u64> {
 impl Unsynced {
     /// A fully synced file.
     pub fn fully_synced(len_bytes: u64) -> Unsynced {
-        Unsynced {
-            len_bytes,
-            len_durable: len_bytes,
-            ..Unsynced::default()
-        }
+        Unsynced { len_bytes, len_durable: len_bytes, ..Unsynced::default() }
     }
 
     /// Records a write to these [`whole_sectors`], and their previous data, whose trailing zeros may be left out.
@@ -88,19 +84,12 @@ impl Unsynced {
 
     /// The state that a sync started now will make durable.
     pub fn sync_point(&self) -> SyncPoint {
-        SyncPoint {
-            next_write: self.next_write,
-            len_bytes: self.len_bytes,
-        }
+        SyncPoint { next_write: self.next_write, len_bytes: self.len_bytes }
     }
 
     /// Records that the sync started at `sync_point` has succeeded.
     pub fn synced(&mut self, sync_point: SyncPoint) {
-        while self
-            .replaced
-            .front()
-            .is_some_and(|replaced| replaced.write < sync_point.next_write)
-        {
+        while self.replaced.front().is_some_and(|replaced| replaced.write < sync_point.next_write) {
             self.replaced.pop_front();
         }
         self.len_durable = self.len_durable.max(sync_point.len_bytes);

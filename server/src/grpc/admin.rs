@@ -68,11 +68,7 @@ pub(crate) struct AdminHandler {
 
 impl AdminHandler {
     pub(crate) fn new(node: Handle, node_id: &str, access: AdminAccess) -> AdminHandler {
-        AdminHandler {
-            node,
-            node_id: node_id.into(),
-            access,
-        }
+        AdminHandler { node, node_id: node_id.into(), access }
     }
 
     /// Authorises a call. Returns its message, and the time at which the node gives up on it.
@@ -168,9 +164,7 @@ mod tests {
         let request = |authorization: Option<&str>| {
             let mut request = Request::new(());
             if let Some(value) = authorization {
-                request
-                    .metadata_mut()
-                    .insert("authorization", value.parse().unwrap());
+                request.metadata_mut().insert("authorization", value.parse().unwrap());
             }
             request
         };
@@ -184,10 +178,7 @@ mod tests {
         let code =
             |access: &AdminAccess, value| access.check(&request(value)).map_err(|status| status.code());
         assert_eq!(code(&AdminAccess::Open, None), Ok(()));
-        assert_eq!(
-            code(&AdminAccess::Closed, Some("Bearer secret")),
-            Err(Code::PermissionDenied)
-        );
+        assert_eq!(code(&AdminAccess::Closed, Some("Bearer secret")), Err(Code::PermissionDenied));
         assert_eq!(code(&token, Some("Bearer secret")), Ok(()));
         assert_eq!(code(&token, Some("Bearer wrong")), Err(Code::PermissionDenied));
         for value in [None, Some("secret"), Some("Basic secret")] {

@@ -16,10 +16,7 @@ impl TryFrom<AddMemberRequest> for Admin {
 
     fn try_from(request: AddMemberRequest) -> Result<Admin, Status> {
         let (name, address) = (check_name(&request.node_id)?, request.address);
-        Ok(Admin::Change {
-            change: MemberChange::Add { name, address },
-            expected: request.expected_index,
-        })
+        Ok(Admin::Change { change: MemberChange::Add { name, address }, expected: request.expected_index })
     }
 }
 
@@ -28,10 +25,7 @@ impl TryFrom<PromoteMemberRequest> for Admin {
 
     fn try_from(request: PromoteMemberRequest) -> Result<Admin, Status> {
         let name = check_name(&request.node_id)?;
-        Ok(Admin::Change {
-            change: MemberChange::Promote { name },
-            expected: request.expected_index,
-        })
+        Ok(Admin::Change { change: MemberChange::Promote { name }, expected: request.expected_index })
     }
 }
 
@@ -40,10 +34,7 @@ impl TryFrom<RemoveMemberRequest> for Admin {
 
     fn try_from(request: RemoveMemberRequest) -> Result<Admin, Status> {
         let name = check_name(&request.node_id)?;
-        Ok(Admin::Change {
-            change: MemberChange::Remove { name },
-            expected: request.expected_index,
-        })
+        Ok(Admin::Change { change: MemberChange::Remove { name }, expected: request.expected_index })
     }
 }
 
@@ -52,10 +43,7 @@ impl TryFrom<UpdateMemberRequest> for Admin {
 
     fn try_from(request: UpdateMemberRequest) -> Result<Admin, Status> {
         let (name, address) = (check_name(&request.node_id)?, request.address);
-        Ok(Admin::Change {
-            change: MemberChange::Update { name, address },
-            expected: request.expected_index,
-        })
+        Ok(Admin::Change { change: MemberChange::Update { name, address }, expected: request.expected_index })
     }
 }
 
@@ -64,9 +52,7 @@ impl TryFrom<TransferLeadershipRequest> for Admin {
 
     fn try_from(request: TransferLeadershipRequest) -> Result<Admin, Status> {
         let name = Some(request.node_id).filter(|name| !name.is_empty());
-        Ok(Admin::Transfer {
-            name: name.as_deref().map(check_name).transpose()?,
-        })
+        Ok(Admin::Transfer { name: name.as_deref().map(check_name).transpose()? })
     }
 }
 
@@ -82,10 +68,9 @@ impl AdminDone {
     /// The response of the node `node_id` to a change of members.
     pub fn changed(self, node_id: &str) -> Result<MembershipChanged, Status> {
         match self {
-            AdminDone::Changed { index, term } => Ok(MembershipChanged {
-                header: header(node_id, term),
-                index,
-            }),
+            AdminDone::Changed { index, term } => {
+                Ok(MembershipChanged { header: header(node_id, term), index })
+            }
             other => Err(unexpected(&other)),
         }
     }
@@ -93,10 +78,9 @@ impl AdminDone {
     /// Its response to a leadership transfer.
     pub fn transferred(self, node_id: &str) -> Result<TransferLeadershipResponse, Status> {
         match self {
-            AdminDone::Transferred { term, leader } => Ok(TransferLeadershipResponse {
-                header: header(node_id, term),
-                leader_id: leader,
-            }),
+            AdminDone::Transferred { term, leader } => {
+                Ok(TransferLeadershipResponse { header: header(node_id, term), leader_id: leader })
+            }
             other => Err(unexpected(&other)),
         }
     }
@@ -122,7 +106,5 @@ pub(super) fn unexpected(done: &AdminDone) -> Status {
 
 fn check_name(name: &str) -> Result<String, Status> {
     let parsed = name.parse::<NodeName>();
-    parsed
-        .map(|name| name.0)
-        .map_err(|why| not_executed(Code::InvalidArgument, &why))
+    parsed.map(|name| name.0).map_err(|why| not_executed(Code::InvalidArgument, &why))
 }

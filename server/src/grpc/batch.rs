@@ -102,11 +102,7 @@ impl Stream {
             let mut outcomes = Vec::new();
             let may_respond = async {
                 let permit = responses.reserve().await;
-                if self
-                    .ready
-                    .front()
-                    .is_some_and(|next| next.result.encoded_len() > SMALL_BYTES_MAX)
-                {
+                if self.ready.front().is_some_and(|next| next.result.encoded_len() > SMALL_BYTES_MAX) {
                     self.backlog.until_room().await;
                 }
                 permit
@@ -143,10 +139,7 @@ impl Stream {
     /// Whether to read another message. A refusal would end the stream, so it waits for its own large messages while memory is scarce.
     fn has_room(&self) -> bool {
         let has_to_wait = self.memory.requests.is_scarce()
-            && self
-                .in_flight
-                .values()
-                .any(|operation| operation.request.is_some());
+            && self.in_flight.values().any(|operation| operation.request.is_some());
         self.unanswered() + OPERATIONS_MAX <= IN_FLIGHT_MAX && !has_to_wait
     }
 
@@ -176,8 +169,7 @@ impl Stream {
             }
         }
         if let Err(failure) = self.node.batch(begun) {
-            ids.into_iter()
-                .for_each(|id| self.complete((id, Err(failure.clone()))));
+            ids.into_iter().for_each(|id| self.complete((id, Err(failure.clone()))));
         }
         Ok(())
     }
@@ -188,20 +180,13 @@ impl Stream {
             let text = format!("operation {id} of this stream is still in flight; use another id");
             return Err(not_executed(Code::InvalidArgument, &text));
         }
-        let reply = Responder::Batch {
-            id,
-            results: self.results.clone(),
-            interest: None,
-        };
+        let reply = Responder::Batch { id, results: self.results.clone(), interest: None };
         Ok(ClientRequest::new(node_request(operation)?, None, reply))
     }
 
     /// Queues the result of an operation in flight, or a refusal if the node has no room for the value that it has read.
     fn complete(&mut self, (id, outcome): Outcome) {
-        let operation = self
-            .in_flight
-            .remove(&id)
-            .expect("each operation in flight gets one result");
+        let operation = self.in_flight.remove(&id).expect("each operation in flight gets one result");
         let mut hold = None;
         let found = outcome.map_err(failure_status).and_then(|answer| {
             self.term = Some(answer.term);
@@ -233,11 +218,7 @@ impl Stream {
 
     /// Encodes as many results as fit into a message, and at least one.
     fn next_response(&mut self) -> Outgoing {
-        let bytes_max = if self.backlog.has_room() {
-            MESSAGE_BYTES
-        } else {
-            SMALL_BYTES_MAX
-        };
+        let bytes_max = if self.backlog.has_room() { MESSAGE_BYTES } else { SMALL_BYTES_MAX };
         let mut bytes = 0;
         let fitting = self.ready.iter().take_while(|ready| {
             bytes += ready.result.encoded_len();

@@ -23,10 +23,7 @@ pub fn node_request(Operation { kind, session, .. }: Operation) -> Result<NodeRe
         operation::Kind::Put(put) => {
             check_key(&put.key)?;
             check_value(&put.value)?;
-            Kind::Put(Put {
-                key: put.key,
-                value: put.value,
-            })
+            Kind::Put(Put { key: put.key, value: put.value })
         }
         operation::Kind::Delete(delete) => {
             check_key(&delete.key)?;
@@ -35,11 +32,7 @@ pub fn node_request(Operation { kind, session, .. }: Operation) -> Result<NodeRe
         operation::Kind::CompareAndSwap(swap) => {
             check_key(&swap.key)?;
             check_value(&swap.value)?;
-            Kind::CompareAndSwap(CompareAndSwap {
-                key: swap.key,
-                expected: swap.expected,
-                value: swap.value,
-            })
+            Kind::CompareAndSwap(CompareAndSwap { key: swap.key, expected: swap.expected, value: swap.value })
         }
     };
     Ok(write(command, session))
@@ -47,11 +40,7 @@ pub fn node_request(Operation { kind, session, .. }: Operation) -> Result<NodeRe
 
 /// The result of an operation that has failed.
 pub fn failed(id: u64, status: &Status) -> OperationResult {
-    OperationResult {
-        id,
-        error: Some(operation_error(status)),
-        ..OperationResult::default()
-    }
+    OperationResult { id, error: Some(operation_error(status)), ..OperationResult::default() }
 }
 
 /// The kind of an operation, to check that a reply belongs to it.
@@ -116,11 +105,5 @@ pub fn result(
             }
         }
     };
-    Ok(OperationResult {
-        id,
-        index,
-        done,
-        value,
-        error: None,
-    })
+    Ok(OperationResult { id, index, done, value, error: None })
 }

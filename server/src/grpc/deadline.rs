@@ -26,10 +26,7 @@ impl Deadline {
 
     /// The deadline of a call whose headers have `arrived` then; `None` if it is beyond the end of the clock.
     pub fn after(arrived: Instant, timeout: Duration) -> Option<Deadline> {
-        Some(Deadline {
-            at: arrived.checked_add(timeout)?,
-            margin: MARGIN_MAX.min(timeout / 10),
-        })
+        Some(Deadline { at: arrived.checked_add(timeout)?, margin: MARGIN_MAX.min(timeout / 10) })
     }
 
     /// The time at which the node gives up on the call.

@@ -81,10 +81,7 @@ impl KeyValueHandler {
             "GetClusterStatus" => self.cluster_status(call).await,
             "Watch" => self.watch(call).await,
             "Batch" => Ok(Response::new(batch::serve(self, call.requests?, call.backlog))),
-            _ => Err(not_executed(
-                Code::Unimplemented,
-                "raft.KeyValueService has no such method",
-            )),
+            _ => Err(not_executed(Code::Unimplemented, "raft.KeyValueService has no such method")),
         }
     }
 
@@ -98,8 +95,7 @@ impl KeyValueHandler {
     }
 
     async fn cluster_status(&self, call: KeyValueCall) -> Result<Responses, Status> {
-        self.receive::<GetClusterStatusRequest>(call.requests, None)
-            .await?;
+        self.receive::<GetClusterStatusRequest>(call.requests, None).await?;
         let status = self.node.status(call.deadline).await.map_err(failure_status)?;
         let mut response = one_message(&status, &call.backlog);
         self.problems.attach(response.metadata_mut());
@@ -108,9 +104,7 @@ impl KeyValueHandler {
 
     async fn watch(&self, call: KeyValueCall) -> Result<Responses, Status> {
         let (request, _share) = self.receive(call.requests, None).await?;
-        let watched = self
-            .watchers
-            .watch(self.node.clone(), &self.node_id, request, call.backlog);
+        let watched = self.watchers.watch(self.node.clone(), &self.node_id, request, call.backlog);
         watched.await.map(Response::new)
     }
 
@@ -122,13 +116,9 @@ impl KeyValueHandler {
     ) -> Result<(M, Option<Share>), Status> {
         let decoded = async {
             let message = requests?.try_next().await?;
-            message
-                .ok_or_else(|| Status::internal("the request has no message"))?
-                .decode()
+            message.ok_or_else(|| Status::internal("the request has no message"))?.decode()
         };
-        decoded
-            .await
-            .map_err(|error| self.refuse_undecoded(operation, error, REQUEST_BYTES_MAX))
+        decoded.await.map_err(|error| self.refuse_undecoded(operation, error, REQUEST_BYTES_MAX))
     }
 }
 
@@ -173,12 +163,7 @@ impl UnaryRequest for ScanRequest {
         let Scanned { entries, next } = found_range(found.read)?;
         let entries = entries.into_iter().map(|(key, version)| {
             let (value, value_bytes) = text_or_bytes(version.value.unwrap_or_default());
-            KeyValue {
-                key,
-                value,
-                value_bytes,
-                index: version.index,
-            }
+            KeyValue { key, value, value_bytes, index: version.index }
         });
         Ok(ScanResponse {
             header,
@@ -195,10 +180,7 @@ impl UnaryRequest for OpenSessionRequest {
     const OPERATION: Operation = Operation::Write;
 
     fn into_node_request(self) -> Result<(NodeRequest, String), Status> {
-        Ok((
-            write(Kind::OpenSession(storage::OpenSession {}), None),
-            String::new(),
-        ))
+        Ok((write(Kind::OpenSession(storage::OpenSession {}), None), String::new()))
     }
 
     fn respond(
@@ -206,10 +188,7 @@ impl UnaryRequest for OpenSessionRequest {
         _: String,
         answered: ResultValue,
     ) -> Result<OpenSessionResponse, Status> {
-        Ok(OpenSessionResponse {
-            header,
-            session_id: written(answered)?.index,
-        })
+        Ok(OpenSessionResponse { header, session_id: written(answered)?.index })
     }
 }
 
@@ -232,11 +211,7 @@ impl UnaryRequest for CloseSessionRequest {
         let Reply::SessionClosed { existed } = closed.reply else {
             return Err(stamp_reused(&closed));
         };
-        Ok(CloseSessionResponse {
-            header,
-            index: closed.index,
-            existed,
-        })
+        Ok(CloseSessionResponse { header, index: closed.index, existed })
     }
 }
 
@@ -278,10 +253,8 @@ mod tests {
     /// The text travels in a header, and clients limit those to a few KiB.
     #[test]
     fn the_error_for_a_reused_stamp_names_the_index_and_not_the_value() {
-        let reply = Reply::NotSwapped(Versioned {
-            value: Some(vec![b'x'; VALUE_BYTES_MAX].into()),
-            index: 3,
-        });
+        let reply =
+            Reply::NotSwapped(Versioned { value: Some(vec![b'x'; VALUE_BYTES_MAX].into()), index: 3 });
         let error = stamp_reused(&Applied { index: 77, reply });
         let text = error.message();
         assert!(text.len() < 200, "{} bytes", text.len());

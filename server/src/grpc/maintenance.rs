@@ -60,17 +60,8 @@ impl MaintenanceHandler {
         snapshots: SnapshotDir,
         rate: u64,
     ) -> MaintenanceHandler {
-        let source = Source {
-            node,
-            node_id: node_id.into(),
-            snapshots,
-            rate,
-        };
-        MaintenanceHandler {
-            source,
-            access,
-            backups: Arc::new(Semaphore::new(BACKUPS_MAX)),
-        }
+        let source = Source { node, node_id: node_id.into(), snapshots, rate };
+        MaintenanceHandler { source, access, backups: Arc::new(Semaphore::new(BACKUPS_MAX)) }
     }
 }
 
@@ -90,10 +81,7 @@ impl MaintenanceService for MaintenanceHandler {
         let found = self.source.node.read(read, Consistency::Linearizable, deadline);
         let found = found.await.map_err(failure_status)?;
         let (chunks, stream) = mpsc::channel(1);
-        let backup = self
-            .source
-            .clone()
-            .run(found.term, found.value.applied, chunks, permit);
+        let backup = self.source.clone().run(found.term, found.value.applied, chunks, permit);
         tokio::spawn(backup);
         Ok(Response::new(ReceiverStream::new(stream)))
     }
@@ -159,9 +147,7 @@ impl Source {
             let Ok((_, bytes)) = snapshot::encode(&frozen.state, &frozen.meta, |_| Ok::<_, Infallible>(()));
             (frozen, bytes)
         });
-        let (frozen, bytes) = measured
-            .await
-            .map_err(|panic| Status::internal(panic.to_string()))?;
+        let (frozen, bytes) = measured.await.map_err(|panic| Status::internal(panic.to_string()))?;
         let last = frozen.meta.last;
         Ok((Content::Encoded(encode(frozen)), last, bytes))
     }
@@ -169,12 +155,7 @@ impl Source {
     /// A snapshot with at least the state at `index`.
     async fn snapshot(&self, index: Index) -> Result<SnapshotFile, Status> {
         loop {
-            match self
-                .node
-                .admin(Admin::Snapshot, None)
-                .await
-                .map_err(failure_status)?
-            {
+            match self.node.admin(Admin::Snapshot, None).await.map_err(failure_status)? {
                 // That snapshot was started before this backup; take another one.
                 AdminDone::Snapshot { last, .. } if last.index < index => {}
                 AdminDone::Snapshot { .. } => break,

@@ -75,10 +75,7 @@ pub fn failure_status(failure: Failure) -> Status {
     match failure {
         Failure::NotLeader { term, leader } => not_leader(term, leader),
         Failure::Transferring => with_metadata(
-            not_executed(
-                Code::Unavailable,
-                "a leadership transfer is in progress; retry shortly",
-            ),
+            not_executed(Code::Unavailable, "a leadership transfer is in progress; retry shortly"),
             metadata::REASON,
             metadata::TRANSFERRING,
         ),
@@ -103,18 +100,13 @@ pub fn failure_status(failure: Failure) -> Status {
         ),
         Failure::NotAllowed(why) => not_executed(Code::FailedPrecondition, &why),
         Failure::Failed(why) => not_executed(Code::Unavailable, &why),
-        Failure::Overloaded => not_executed(
-            Code::ResourceExhausted,
-            "too many requests are queued; retry after a pause",
-        ),
+        Failure::Overloaded => {
+            not_executed(Code::ResourceExhausted, "too many requests are queued; retry after a pause")
+        }
         Failure::Stopping => not_executed(Code::Unavailable, "this node is stopping; try another"),
         Failure::Replaced { term } => {
             let text = "a new leader replaced the write before it was committed; it was not executed";
-            with_metadata(
-                not_executed(Code::Unavailable, text),
-                metadata::TERM,
-                &term.to_string(),
-            )
+            with_metadata(not_executed(Code::Unavailable, text), metadata::TERM, &term.to_string())
         }
         Failure::Interrupted => with_metadata(
             Status::unavailable(
@@ -138,23 +130,11 @@ fn not_leader(term: Term, leader: Option<(String, String)>) -> Status {
         return with_metadata(not_executed(Code::Unavailable, text), metadata::TERM, &term);
     };
     // If the leader has connected to this node but not the reverse, only its name is known.
-    let at = if address.is_empty() {
-        String::new()
-    } else {
-        format!(", at {address}")
-    };
+    let at = if address.is_empty() { String::new() } else { format!(", at {address}") };
     let text = format!("this node is not the leader; {id} does{at}");
     let status = not_executed(Code::FailedPrecondition, &text);
-    let status = with_metadata(
-        with_metadata(status, metadata::TERM, &term),
-        metadata::LEADER_ID,
-        &id,
-    );
-    if address.is_empty() {
-        status
-    } else {
-        with_metadata(status, metadata::LEADER_ADDRESS, &address)
-    }
+    let status = with_metadata(with_metadata(status, metadata::TERM, &term), metadata::LEADER_ID, &id);
+    if address.is_empty() { status } else { with_metadata(status, metadata::LEADER_ADDRESS, &address) }
 }
 
 pub(super) fn not_executed(code: Code, text: &str) -> Status {
@@ -193,67 +173,25 @@ mod tests {
     fn every_failure_says_whether_it_happened() {
         let leader = Some(("node2".to_owned(), "localhost:2".to_owned()));
         let table = [
-            (
-                Failure::NotLeader { term: 3, leader },
-                Code::FailedPrecondition,
-                metadata::NOT_EXECUTED,
-            ),
-            (
-                Failure::NotLeader {
-                    term: 3,
-                    leader: None,
-                },
-                Code::Unavailable,
-                metadata::NOT_EXECUTED,
-            ),
-            (
-                Failure::Overloaded,
-                Code::ResourceExhausted,
-                metadata::NOT_EXECUTED,
-            ),
+            (Failure::NotLeader { term: 3, leader }, Code::FailedPrecondition, metadata::NOT_EXECUTED),
+            (Failure::NotLeader { term: 3, leader: None }, Code::Unavailable, metadata::NOT_EXECUTED),
+            (Failure::Overloaded, Code::ResourceExhausted, metadata::NOT_EXECUTED),
             (Failure::Stopping, Code::Unavailable, metadata::NOT_EXECUTED),
-            (
-                Failure::Replaced { term: 3 },
-                Code::Unavailable,
-                metadata::NOT_EXECUTED,
-            ),
-            (
-                Failure::LeadershipLost { term: 3 },
-                Code::Unavailable,
-                metadata::UNKNOWN,
-            ),
+            (Failure::Replaced { term: 3 }, Code::Unavailable, metadata::NOT_EXECUTED),
+            (Failure::LeadershipLost { term: 3 }, Code::Unavailable, metadata::UNKNOWN),
             (Failure::Interrupted, Code::Unavailable, metadata::UNKNOWN),
             (Failure::Transferring, Code::Unavailable, metadata::NOT_EXECUTED),
             (Failure::DiskFull, Code::ResourceExhausted, metadata::NOT_EXECUTED),
-            (
-                Failure::DeadlineExceeded { begun: false },
-                Code::DeadlineExceeded,
-                metadata::NOT_EXECUTED,
-            ),
-            (
-                Failure::DeadlineExceeded { begun: true },
-                Code::DeadlineExceeded,
-                metadata::UNKNOWN,
-            ),
-            (
-                Failure::NotAllowed("why".into()),
-                Code::FailedPrecondition,
-                metadata::NOT_EXECUTED,
-            ),
-            (
-                Failure::Failed("why".into()),
-                Code::Unavailable,
-                metadata::NOT_EXECUTED,
-            ),
+            (Failure::DeadlineExceeded { begun: false }, Code::DeadlineExceeded, metadata::NOT_EXECUTED),
+            (Failure::DeadlineExceeded { begun: true }, Code::DeadlineExceeded, metadata::UNKNOWN),
+            (Failure::NotAllowed("why".into()), Code::FailedPrecondition, metadata::NOT_EXECUTED),
+            (Failure::Failed("why".into()), Code::Unavailable, metadata::NOT_EXECUTED),
         ];
         for (failure, code, outcome) in table {
             let hint = matches!(&failure, Failure::NotLeader { leader: Some(_), .. });
             let status = failure_status(failure);
             assert_eq!(status.code(), code);
-            let value = status
-                .metadata()
-                .get(metadata::OUTCOME)
-                .map(|value| value.as_bytes());
+            let value = status.metadata().get(metadata::OUTCOME).map(|value| value.as_bytes());
             assert_eq!(value, Some(outcome.as_bytes()));
             assert_eq!(status.metadata().contains_key(metadata::LEADER_ID), hint);
         }
@@ -271,10 +209,7 @@ mod tests {
     fn keys_and_values_have_limits() {
         assert!(check_key("k").is_ok() && check_key(&"k".repeat(KEY_BYTES_MAX)).is_ok());
         for bad in [String::new(), "k".repeat(KEY_BYTES_MAX + 1)] {
-            assert_eq!(
-                check_key(&bad).map_err(|status| status.code()),
-                Err(Code::InvalidArgument)
-            );
+            assert_eq!(check_key(&bad).map_err(|status| status.code()), Err(Code::InvalidArgument));
         }
         assert!(check_value(&vec![1; VALUE_BYTES_MAX]).is_ok());
         assert!(check_value(&vec![1; VALUE_BYTES_MAX + 1]).is_err());

@@ -56,11 +56,8 @@ impl KeyValueHandler {
         let (request, key) = call
             .into_node_request()
             .inspect_err(|refused| self.counters.count_error(C::OPERATION, refused))?;
-        let pending = PendingCall {
-            guard: self.counters.begin(C::OPERATION),
-            key,
-            is_write: request.is_write(),
-        };
+        let pending =
+            PendingCall { guard: self.counters.begin(C::OPERATION), key, is_write: request.is_write() };
         Ok((request, pending))
     }
 
@@ -93,11 +90,7 @@ impl KeyValueHandler {
 }
 
 pub(super) fn write(kind: Kind, stamp: Option<Stamp>) -> NodeRequest {
-    NodeRequest::Write(Command {
-        kind: Some(kind),
-        stamp: stamp.map(stamp_to_storage),
-        ..Command::default()
-    })
+    NodeRequest::Write(Command { kind: Some(kind), stamp: stamp.map(stamp_to_storage), ..Command::default() })
 }
 
 /// The result of a write, or an error if its session did not allow it.
@@ -128,10 +121,7 @@ impl UnaryRequest for PutRequest {
         let Reply::Put = written.reply else {
             return Err(stamp_reused(&written));
         };
-        Ok(PutResponse {
-            header,
-            index: written.index,
-        })
+        Ok(PutResponse { header, index: written.index })
     }
 }
 
@@ -184,11 +174,7 @@ impl UnaryRequest for DeleteRequest {
         let Reply::Delete { existed } = written.reply else {
             return Err(stamp_reused(&written));
         };
-        Ok(DeleteResponse {
-            header,
-            index: written.index,
-            existed,
-        })
+        Ok(DeleteResponse { header, index: written.index, existed })
     }
 }
 
@@ -213,12 +199,8 @@ impl UnaryRequest for CompareAndSwapRequest {
         answered: ResultValue,
     ) -> Result<CompareAndSwapResponse, Status> {
         let written = written(answered)?;
-        let mut response = CompareAndSwapResponse {
-            header,
-            swapped: true,
-            index: written.index,
-            current: None,
-        };
+        let mut response =
+            CompareAndSwapResponse { header, swapped: true, index: written.index, current: None };
         match written.reply {
             Reply::Swapped => {}
             Reply::NotSwapped(version) => {

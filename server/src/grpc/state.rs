@@ -26,11 +26,7 @@ pub(crate) struct StateHandler {
 
 impl StateHandler {
     pub(crate) fn new(node: Handle, members: Arc<Members>) -> StateHandler {
-        StateHandler {
-            node,
-            members,
-            role_watches: Arc::new(Semaphore::new(ROLE_WATCHES_MAX)),
-        }
+        StateHandler { node, members, role_watches: Arc::new(Semaphore::new(ROLE_WATCHES_MAX)) }
     }
 }
 

@@ -47,18 +47,9 @@ impl Watchers {
             not_executed(Code::ResourceExhausted, &text)
         })?;
         let (prefix, from, bytes_max) = state.first_read();
-        let (_, found) = node
-            .events(prefix, from, bytes_max)
-            .await
-            .map_err(failure_status)?;
+        let (_, found) = node.events(prefix, from, bytes_max).await.map_err(failure_status)?;
         WatchState::check_first_read(found)?;
-        let watch = Watch {
-            node,
-            node_id: node_id.to_owned(),
-            state,
-            backlog,
-            _permit: permit,
-        };
+        let watch = Watch { node, node_id: node_id.to_owned(), state, backlog, _permit: permit };
         let messages = futures_util::stream::try_unfold(watch, |mut watch| async move {
             let message = watch.next_message().await?;
             Ok(Some((watch.backlog.track(framing::encode(&message)), watch)))
@@ -71,11 +62,7 @@ fn too_old(TooOld { first }: TooOld) -> Status {
     let text = format!(
         "changes before index {first} are no longer available; read the current state and watch from there"
     );
-    with_metadata(
-        not_executed(Code::OutOfRange, &text),
-        metadata::FIRST_INDEX,
-        &first.to_string(),
-    )
+    with_metadata(not_executed(Code::OutOfRange, &text), metadata::FIRST_INDEX, &first.to_string())
 }
 
 /// The position of a watch.
@@ -98,10 +85,7 @@ impl WatchCursor {
             0 => applied + 1,
             index => index,
         };
-        Ok(WatchCursor {
-            prefix: request.prefix,
-            next,
-        })
+        Ok(WatchCursor { prefix: request.prefix, next })
     }
 
     /// Makes a message of the changes that the node has found at this position, and moves on. An error ends the watch.
@@ -114,18 +98,9 @@ impl WatchCursor {
         self.next = found.up_to + 1;
         let events = found.events.into_iter().map(|event| {
             let (value, value_bytes) = event.value.map(text_or_bytes).unzip();
-            Event {
-                key: event.key,
-                value,
-                value_bytes: value_bytes.flatten(),
-                index: event.index,
-            }
+            Event { key: event.key, value, value_bytes: value_bytes.flatten(), index: event.index }
         });
-        Ok(WatchResponse {
-            header,
-            events: events.collect(),
-            index: found.up_to,
-        })
+        Ok(WatchResponse { header, events: events.collect(), index: found.up_to })
     }
 }
 
@@ -230,9 +205,7 @@ impl Watch {
                 };
                 self.backlog.until_room().await;
             }
-            return self
-                .state
-                .message(header(&self.node_id, term), found, Instant::now());
+            return self.state.message(header(&self.node_id, term), found, Instant::now());
         }
     }
 }

@@ -7,11 +7,7 @@ impl Store {
     /// The index of a change in the earlier of two states that the later one neither contains nor has overwritten. Then they
     /// come from different logs. Takes one pass over both.
     pub(crate) fn divergence(&self, other: &Store) -> Option<Index> {
-        let (earlier, later) = if self.applied <= other.applied {
-            (self, other)
-        } else {
-            (other, self)
-        };
+        let (earlier, later) = if self.applied <= other.applied { (self, other) } else { (other, self) };
         let mut later_keys = later.map.range("").peekable();
         earlier.map.range("").find_map(|(key, version)| {
             while later_keys.next_if(|(other, _)| *other < key).is_some() {}
@@ -19,10 +15,7 @@ impl Store {
                 Some((_, now)) => now.index > earlier.applied || now == version,
                 // The key's tombstone may have been purged.
                 None => {
-                    let deleted = version
-                        .value
-                        .as_ref()
-                        .map_or(version.index, |_| earlier.applied + 1);
+                    let deleted = version.value.as_ref().map_or(version.index, |_| earlier.applied + 1);
                     deleted.saturating_add(DELETION_ENTRIES) <= later.applied
                 }
             };

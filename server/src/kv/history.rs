@@ -99,20 +99,12 @@ impl History {
         bytes_max: usize,
     ) -> Result<Events, TooOld> {
         if from <= self.events_after {
-            return Err(TooOld {
-                first: self.events_after + 1,
-            });
+            return Err(TooOld { first: self.events_after + 1 });
         }
-        let mut found = Events {
-            events: Vec::new(),
-            up_to: applied.max(from - 1),
-        };
+        let mut found = Events { events: Vec::new(), up_to: applied.max(from - 1) };
         let mut bytes = 0;
         let first = self.events.partition_point(|event| event.index < from);
-        let wanted = self
-            .events
-            .range(first..)
-            .filter(|event| event.key.starts_with(prefix));
+        let wanted = self.events.range(first..).filter(|event| event.key.starts_with(prefix));
         for event in wanted {
             if bytes > 0 && bytes + event.bytes() > bytes_max {
                 found.up_to = event.index - 1;

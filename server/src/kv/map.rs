@@ -25,10 +25,7 @@ pub(super) struct Map {
 
 impl Map {
     pub(super) fn of(keys: BTreeMap<String, Versioned>) -> Map {
-        Map {
-            keys: Arc::new(keys),
-            ..Map::default()
-        }
+        Map { keys: Arc::new(keys), ..Map::default() }
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&Versioned> {
@@ -46,11 +43,7 @@ impl Map {
                 before.unwrap_or_else(|| self.keys.get(&key).cloned())
             }
             Some((keys, overlay)) => {
-                let newest = if held_out!(H21) {
-                    overlay.get(&key).cloned()
-                } else {
-                    overlay.remove(&key)
-                };
+                let newest = if held_out!(H21) { overlay.get(&key).cloned() } else { overlay.remove(&key) };
                 let older = keys.insert(key, version);
                 newest.unwrap_or(older)
             }
@@ -117,15 +110,8 @@ impl Map {
     #[allow(clippy::type_complexity)]
     fn both_unless_frozen(
         &mut self,
-    ) -> Option<(
-        &mut BTreeMap<String, Versioned>,
-        &mut BTreeMap<String, Option<Versioned>>,
-    )> {
-        if self.frozen {
-            None
-        } else {
-            Some((Arc::get_mut(&mut self.keys)?, &mut self.overlay))
-        }
+    ) -> Option<(&mut BTreeMap<String, Versioned>, &mut BTreeMap<String, Option<Versioned>>)> {
+        if self.frozen { None } else { Some((Arc::get_mut(&mut self.keys)?, &mut self.overlay)) }
     }
 }
 
@@ -170,9 +156,7 @@ mod tests {
 
     fn content(map: &Map, start: &str) -> Vec<(String, Versioned)> {
         let range = map.range(start);
-        range
-            .map(|(key, version)| (key.clone(), version.clone()))
-            .collect()
+        range.map(|(key, version)| (key.clone(), version.clone())).collect()
     }
 
     proptest! {
@@ -237,10 +221,7 @@ mod tests {
         loop {
             let left = map.overlay.len();
             let settled = map.settle();
-            assert!(
-                left - map.overlay.len() <= SETTLE_KEYS_MAX,
-                "each step is bounded"
-            );
+            assert!(left - map.overlay.len() <= SETTLE_KEYS_MAX, "each step is bounded");
             if settled {
                 break;
             }

@@ -135,19 +135,14 @@ pub struct Frozen {
 /// The command that sets the cluster id. Releases that do not know the field close session 0 instead, which is never open, so
 /// nothing changes there.
 pub fn set_cluster_id_command(cluster_id: u64) -> Command {
-    Command {
-        kind: Some(Kind::CloseSession(CloseSession { session_id: 0 })),
-        stamp: None,
-        cluster_id,
-    }
+    Command { kind: Some(Kind::CloseSession(CloseSession { session_id: 0 })), stamp: None, cluster_id }
 }
 
 /// The cluster id set in these log entries, if it is certainly committed. A later command proves that, because the leader accepts
 /// no writes before.
 pub fn cluster_id_of(entries: &[Entry]) -> u64 {
-    let mut payloads = entries
-        .iter()
-        .filter(|entry| entry.kind == EntryKind::Command && !entry.payload.is_empty());
+    let mut payloads =
+        entries.iter().filter(|entry| entry.kind == EntryKind::Command && !entry.payload.is_empty());
     let may_set_id = |entry: &&Entry| entry.payload.len() == set_cluster_id_command(1).encoded_len();
     let found = payloads.by_ref().filter(may_set_id).find_map(|entry| {
         let command = Command::decode(entry.payload.clone()).ok()?;
@@ -165,10 +160,7 @@ pub fn is_command(payload: &Bytes) -> bool {
 /// The first entry with a command that this release does not know, so another release wrote it.
 pub fn first_unknown(entries: &[Entry]) -> Option<Index> {
     let is_known = |entry: &&Entry| entry.kind != EntryKind::Command || is_command(&entry.payload);
-    entries
-        .iter()
-        .find(|entry| !is_known(entry))
-        .map(|entry| entry.index)
+    entries.iter().find(|entry| !is_known(entry)).map(|entry| entry.index)
 }
 
 fn is_valid(command: &Command) -> bool {
@@ -182,11 +174,7 @@ fn is_valid(command: &Command) -> bool {
 impl Store {
     /// Applies the next entry. Returns `None` if it has no command.
     pub fn apply(&mut self, entry: &Entry) -> Option<Applied> {
-        assert_eq!(
-            entry.index,
-            self.applied + 1,
-            "entries are applied in order, each exactly once"
-        );
+        assert_eq!(entry.index, self.applied + 1, "entries are applied in order, each exactly once");
         self.applied = entry.index;
         if held_out!(H40) && entry.payload.is_empty() {
             self.sessions.forget_replies();
@@ -212,15 +200,8 @@ impl Store {
         let Some(stamp) = stamp else {
             return self.execute(kind, entry.payload.len());
         };
-        let Stamp {
-            session_id,
-            sequence,
-            acknowledged,
-        } = stamp;
-        match self
-            .sessions
-            .check(session_id, sequence, acknowledged, entry.index)
-        {
+        let Stamp { session_id, sequence, acknowledged } = stamp;
+        match self.sessions.check(session_id, sequence, acknowledged, entry.index) {
             Verdict::New => {
                 let applied = self.execute(kind, entry.payload.len());
                 let reply = applied.reply.clone();
@@ -228,10 +209,7 @@ impl Store {
                 applied
             }
             Verdict::Done(index, reply) => Applied { index, reply },
-            Verdict::Refused(reply) => Applied {
-                index: entry.index,
-                reply,
-            },
+            Verdict::Refused(reply) => Applied { index: entry.index, reply },
         }
     }
 
@@ -245,9 +223,7 @@ impl Store {
             }
             // Deleting a key that does not exist leaves no tombstone.
             Kind::Delete(delete) if self.map.get(&delete.key).is_none() => Reply::Delete { existed: false },
-            Kind::Delete(delete) => Reply::Delete {
-                existed: self.set(delete.key, None).value.is_some(),
-            },
+            Kind::Delete(delete) => Reply::Delete { existed: self.set(delete.key, None).value.is_some() },
             Kind::CompareAndSwap(swap) => {
                 let current = self.get(&swap.key);
                 if current.value == swap.expected {
@@ -357,11 +333,7 @@ impl Store {
     pub fn freeze(&mut self) -> Option<Frozen> {
         Some(Frozen {
             keys: self.map.freeze()?,
-            sessions: self
-                .sessions
-                .iter()
-                .map(|(id, session)| (id, session.clone()))
-                .collect(),
+            sessions: self.sessions.iter().map(|(id, session)| (id, session.clone())).collect(),
             applied: self.applied,
             digest: self.digest(),
             cluster_id: self.cluster_id,
@@ -385,15 +357,9 @@ impl Store {
         keys: impl IntoIterator<Item = (String, Versioned)>,
         sessions: impl IntoIterator<Item = (u64, Session)>,
     ) -> Store {
-        let mut store = Store {
-            applied,
-            history: History::starting_after(applied),
-            ..Store::default()
-        };
+        let mut store = Store { applied, history: History::starting_after(applied), ..Store::default() };
         // From keys that are sorted already, the map is built without a search.
-        let keys = keys
-            .into_iter()
-            .filter(|(_, version)| !(mutant!(M33) && version.index == applied));
+        let keys = keys.into_iter().filter(|(_, version)| !(mutant!(M33) && version.index == applied));
         let keys: BTreeMap<String, Versioned> = keys.collect();
         for (key, version) in &keys {
             store.map_digest = store.map_digest.wrapping_add(fingerprint(key, version));
@@ -419,15 +385,8 @@ impl Store {
     }
 
     fn set(&mut self, key: String, value: Option<Bytes>) -> Versioned {
-        let version = Versioned {
-            value,
-            index: self.applied,
-        };
-        let event = Event {
-            index: self.applied,
-            key: key.clone(),
-            value: version.value.clone(),
-        };
+        let version = Versioned { value, index: self.applied };
+        let event = Event { index: self.applied, key: key.clone(), value: version.value.clone() };
         self.history.changed(event, &self.limits);
         self.put_version(key, version)
     }
@@ -479,11 +438,7 @@ fn value_bytes(version: &Versioned) -> u64 {
 /// Decides how to store a value, which is a slice of the entry's payload. A value that makes up most of the payload shares its
 /// memory with the log. A smaller one is copied, so that it does not keep the rest of the payload alive.
 fn compact_value(value: Bytes, payload_bytes: usize) -> Bytes {
-    if value.len() >= payload_bytes / 4 * 3 {
-        value
-    } else {
-        Bytes::copy_from_slice(&value)
-    }
+    if value.len() >= payload_bytes / 4 * 3 { value } else { Bytes::copy_from_slice(&value) }
 }
 
 /// A 64-bit checksum of a key and its version. 32 of the bits depend on the value.

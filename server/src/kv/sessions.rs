@@ -96,13 +96,7 @@ impl Sessions {
         {
             self.close(oldest);
         }
-        self.restore(
-            id,
-            Session {
-                used_at: id,
-                ..Session::default()
-            },
-        );
+        self.restore(id, Session { used_at: id, ..Session::default() });
     }
 
     /// Closes a session. Returns whether it was open.
@@ -124,10 +118,7 @@ impl Sessions {
         session.used_at = index;
         self.by_use.insert((index, id));
         // An acknowledgement cannot be withdrawn, nor go beyond the last reply.
-        let known = session
-            .replies
-            .last_key_value()
-            .map_or(session.acknowledged, |(last, _)| *last);
+        let known = session.replies.last_key_value().map_or(session.acknowledged, |(last, _)| *last);
         session.acknowledged = session.acknowledged.max(acknowledged.min(known));
         let kept_after = session.acknowledged;
         session.replies.retain(|sequence, _| *sequence > kept_after);

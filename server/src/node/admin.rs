@@ -86,10 +86,9 @@ impl Service<'_> {
     /// Reports the end of a snapshot to the replica, and answers the requests for it. `newest` is the snapshot that the disk has now, or
     /// why there is none.
     pub fn snapshot_ended(&mut self, result: SnapshotResult, newest: Result<&Stored, String>) {
-        let done = newest.map_err(Failure::Failed).map(|stored| AdminDone::Snapshot {
-            last: stored.meta.last,
-            bytes: stored.bytes,
-        });
+        let done = newest
+            .map_err(Failure::Failed)
+            .map(|stored| AdminDone::Snapshot { last: stored.meta.last, bytes: stored.bytes });
         for reply in self.replica.snapshot_taken(result) {
             let _ = reply.send(done.clone());
         }
@@ -208,14 +207,10 @@ impl Service<'_> {
         let name = |id| self.directory.name_and_address(id).0;
         match outcome {
             AdminOutcome::Changed(index) => Ok(AdminDone::Changed { index, term }),
-            AdminOutcome::Transferred(leader) => Ok(AdminDone::Transferred {
-                term,
-                leader: name(leader),
-            }),
-            AdminOutcome::OtherLeader(leader) => Err(Failure::Failed(format!(
-                "leadership moved to {} instead, in term {term}",
-                name(leader)
-            ))),
+            AdminOutcome::Transferred(leader) => Ok(AdminDone::Transferred { term, leader: name(leader) }),
+            AdminOutcome::OtherLeader(leader) => {
+                Err(Failure::Failed(format!("leadership moved to {} instead, in term {term}", name(leader))))
+            }
             AdminOutcome::StillLeads => {
                 let why = "the transfer timed out; this node is still the leader";
                 Err(Failure::Failed(why.to_owned()))

@@ -143,9 +143,8 @@ impl Driver {
     }
 
     fn tick(&mut self) {
-        let segments_max = self
-            .replica
-            .set_log_space(self.parts.wal.space(), self.snapshots.dir.incoming_lacks_room());
+        let segments_max =
+            self.replica.set_log_space(self.parts.wal.space(), self.snapshots.dir.incoming_lacks_room());
         self.parts.wal.limit_segments(segments_max);
         let progress = self.parts.wal.progress();
         if std::mem::replace(&mut self.progress_seen, progress) != progress {
@@ -212,17 +211,13 @@ impl Driver {
     fn serve_slow_reads(&mut self) {
         if !self.slow_reads.is_empty() {
             let began = std::time::Instant::now();
-            self.service()
-                .serve_slow_reads(|| began.elapsed() >= SLOW_READ_TIME_PER_TURN);
+            self.service().serve_slow_reads(|| began.elapsed() >= SLOW_READ_TIME_PER_TURN);
         }
     }
 
     /// Ends the turn: carries out the replica's effects, first those that others wait for.
     fn apply_effects(&mut self, effects: &mut Effects<Clients>) {
-        let founding = InitialMembers {
-            members: &self.parts.members,
-            own_address: &self.parts.own_address,
-        };
+        let founding = InitialMembers { members: &self.parts.members, own_address: &self.parts.own_address };
         self.replica.poll(effects, &founding);
         for (to, message) in effects.send.drain(..) {
             self.send(to, message);
@@ -287,17 +282,11 @@ impl Driver {
     /// Publishes the role of this node and the last applied index.
     fn update_watches(&self) {
         let core = self.replica.core();
-        self.parts
-            .roles
-            .record(core.term(), core.role(), core.vote(), core.leader());
+        self.parts.roles.record(core.term(), core.role(), core.vote(), core.leader());
         let has_leader = core.leader().is_some();
-        self.parts
-            .has_leader
-            .send_if_modified(|known| std::mem::replace(known, has_leader) != has_leader);
+        self.parts.has_leader.send_if_modified(|known| std::mem::replace(known, has_leader) != has_leader);
         let applied = self.replica.store().applied();
-        self.parts
-            .applied
-            .send_if_modified(|known| std::mem::replace(known, applied) != applied);
+        self.parts.applied.send_if_modified(|known| std::mem::replace(known, applied) != applied);
     }
 
     /// Rejects requests that were still queued at shutdown: none was executed.

@@ -105,9 +105,7 @@ impl Driver {
 
     /// Handles a peer's refusal of this process as a duplicate of its node: the other process receives data that this one lacks.
     pub(super) fn on_refused(&mut self, by: &str) {
-        self.mark_state_lost(&format!(
-            "{by} refuses this process while another one of the same name runs"
-        ));
+        self.mark_state_lost(&format!("{by} refuses this process while another one of the same name runs"));
     }
 
     fn mark_state_lost(&mut self, why: &str) {

@@ -139,14 +139,8 @@ mod tests {
             durable_in.send(Ok(seq)).unwrap();
             control_in.try_send(Control::Stop).ok().unwrap();
             let peer = NodeId::of("n2");
-            links_in
-                .try_send(LinkEvent::Down { peer, epoch: seq })
-                .ok()
-                .unwrap();
-            requests_in
-                .try_send(ClientRequest::Several(Vec::new()))
-                .ok()
-                .unwrap();
+            links_in.try_send(LinkEvent::Down { peer, epoch: seq }).ok().unwrap();
+            requests_in.try_send(ClientRequest::Several(Vec::new())).ok().unwrap();
         }
         let long_ago = Some(Instant::now());
         assert!(inbox.wait(&mut ticks, long_ago).await, "the tick was due first");
@@ -162,11 +156,7 @@ mod tests {
         }
         let mut taken = Vec::new();
         drain_queue(&mut queue, &mut taken, |weight| *weight);
-        assert_eq!(
-            taken,
-            [1000, 20, 500],
-            "the third exceeds the limit, and nothing comes after it"
-        );
+        assert_eq!(taken, [1000, 20, 500], "the third exceeds the limit, and nothing comes after it");
         assert_eq!(queue.try_recv(), Ok(7));
     }
 }

@@ -38,16 +38,9 @@ impl Driver {
         }
         let (index, configuration) = core.configuration().unzip();
         let voters = configuration.map_or(core.voters_told(), |known| known.voters().count());
-        let connected: Vec<String> = self
-            .links
-            .keys()
-            .map(|peer| self.parts.members.name_and_address(*peer).0)
-            .collect();
-        let connected = if connected.is_empty() {
-            "no other node".to_owned()
-        } else {
-            connected.join(", ")
-        };
+        let connected: Vec<String> =
+            self.links.keys().map(|peer| self.parts.members.name_and_address(*peer).0).collect();
+        let connected = if connected.is_empty() { "no other node".to_owned() } else { connected.join(", ") };
         let seconds = WARN_AFTER.as_secs();
         tracing::warn!(
             voters,

@@ -11,18 +11,9 @@ use crate::transport::{LinkEvent, StreamCloser};
 impl Driver {
     pub(super) fn on_link(&mut self, event: LinkEvent) {
         match event {
-            LinkEvent::Up {
-                peer,
-                epoch,
-                link,
-                store_id,
-                min_election_timeout_ms,
-            } => {
-                let greeting = PeerInfo {
-                    store_id,
-                    min_election_timeout_ms,
-                    stores_cluster_id: link.keeps_identity,
-                };
+            LinkEvent::Up { peer, epoch, link, store_id, min_election_timeout_ms } => {
+                let greeting =
+                    PeerInfo { store_id, min_election_timeout_ms, stores_cluster_id: link.keeps_identity };
                 self.links.insert(peer, (epoch, link));
                 self.replica.peer_up(peer, epoch, greeting);
             }
@@ -35,49 +26,23 @@ impl Driver {
             }
             LinkEvent::DataLost { loss, by } => self.on_data_lost(loss, &by),
             LinkEvent::Refused { by } => self.on_refused(&by),
-            LinkEvent::Responses {
-                peer,
-                epoch,
-                messages,
-            } => {
-                messages
-                    .into_iter()
-                    .for_each(|message| self.replica.receive_response(peer, epoch, message));
+            LinkEvent::Responses { peer, epoch, messages } => {
+                messages.into_iter().for_each(|message| self.replica.receive_response(peer, epoch, message));
             }
-            LinkEvent::Accepted {
-                peer,
-                append,
-                answers,
-            } => {
+            LinkEvent::Accepted { peer, append, answers } => {
                 self.answers.insert((peer, append), answers);
             }
-            LinkEvent::Requests {
-                peer,
-                messages,
-                stream,
-            } => self.on_requests(peer, messages, &stream),
-            LinkEvent::SnapshotOffered {
-                peer,
-                term,
-                last,
-                wanted,
-            } => drop(wanted.send(self.wants_snapshot(peer, term, last))),
-            LinkEvent::SnapshotLoaded {
-                peer,
-                last,
-                store,
-                admitted,
-            } => {
+            LinkEvent::Requests { peer, messages, stream } => self.on_requests(peer, messages, &stream),
+            LinkEvent::SnapshotOffered { peer, term, last, wanted } => {
+                drop(wanted.send(self.wants_snapshot(peer, term, last)))
+            }
+            LinkEvent::SnapshotLoaded { peer, last, store, admitted } => {
                 let _ = admitted.send(self.admit_state(peer, last, &store).map(|()| store));
             }
             // If the sender of the snapshot is gone, the replica installs it anyway.
-            LinkEvent::SnapshotReceived {
-                peer,
-                term,
-                stored,
-                store,
-                taken,
-            } => drop(taken.send(self.snapshot_arrived(peer, term, *stored, *store))),
+            LinkEvent::SnapshotReceived { peer, term, stored, store, taken } => {
+                drop(taken.send(self.snapshot_arrived(peer, term, *stored, *store)))
+            }
             LinkEvent::SnapshotSent { peer, term, last } => self.snapshot_sent(peer, term, last),
         }
     }
@@ -116,10 +81,7 @@ impl Driver {
             let name = self.parts.members.name_and_address(peer).0;
             let problem =
                 Severity::Contradiction.problem(format!("has seen {name} violate the protocol: {violation}"));
-            self.parts
-                .members
-                .problems
-                .set(Subject::Violation(peer), Some(problem));
+            self.parts.members.problems.set(Subject::Violation(peer), Some(problem));
             tracing::error!(
                 peer = name,
                 number = %peer,

@@ -68,12 +68,7 @@ impl Handle {
         applied: watch::Receiver<Index>,
         roles: RolesReader,
     ) -> Handle {
-        Handle {
-            requests,
-            control,
-            applied,
-            roles,
-        }
+        Handle { requests, control, applied, roles }
     }
 
     /// Submits a request and waits for its result.
@@ -85,13 +80,7 @@ impl Handle {
         let (reply, answer) = Responder::one();
         let is_write = request.is_write();
         self.submit(ClientRequest::new(request, deadline, reply))?;
-        await_reply(
-            answer,
-            deadline,
-            Failure::late(is_write),
-            Failure::dropped(is_write),
-        )
-        .await?
+        await_reply(answer, deadline, Failure::late(is_write), Failure::dropped(is_write)).await?
     }
 
     /// Reads with the given consistency.
@@ -101,9 +90,7 @@ impl Handle {
         consistency: Consistency,
         deadline: Option<Instant>,
     ) -> Result<Answer<Found>, Failure> {
-        let answer = self
-            .request(NodeRequest::Read(query, consistency), deadline)
-            .await?;
+        let answer = self.request(NodeRequest::Read(query, consistency), deadline).await?;
         Ok(answer.map(ResultValue::into_found))
     }
 
@@ -120,12 +107,7 @@ impl Handle {
         bytes_max: usize,
     ) -> Result<(Term, Result<Events, TooOld>), Failure> {
         let (reply, answer) = oneshot::channel();
-        self.submit(ClientRequest::Events(EventsRequest {
-            prefix,
-            from,
-            bytes_max,
-            reply,
-        }))?;
+        self.submit(ClientRequest::Events(EventsRequest { prefix, from, bytes_max, reply }))?;
         answer.await.map_err(|_| Failure::Stopping)
     }
 
@@ -163,8 +145,7 @@ impl Handle {
         digest_index: Index,
         deadline: Option<Instant>,
     ) -> Result<DumpStateResponse, Failure> {
-        self.query(|reply| Control::Dump(digest_index, reply), deadline)
-            .await
+        self.query(|reply| Control::Dump(digest_index, reply), deadline).await
     }
 
     /// The members of the cluster.
@@ -286,10 +267,7 @@ mod tests {
     async fn a_lost_reply_leaves_only_a_change_in_doubt() {
         let (node, mut control) = handle(4);
         let dropping = tokio::spawn(async move { while control.recv().await.is_some() {} });
-        assert_eq!(
-            node.admin(snapshot(), None).await.unwrap_err(),
-            Failure::Interrupted
-        );
+        assert_eq!(node.admin(snapshot(), None).await.unwrap_err(), Failure::Interrupted);
         assert_eq!(node.status(None).await.unwrap_err(), Failure::Stopping);
         dropping.abort();
         let _ = dropping.await;
@@ -304,11 +282,7 @@ mod tests {
         let late = |begun| Failure::DeadlineExceeded { begun };
         assert_eq!(node.status(soon).await.unwrap_err(), late(false));
         assert_eq!(node.dump(0, soon).await.unwrap_err(), late(false));
-        assert!(
-            node.membership(soon)
-                .await
-                .is_err_and(|failure| failure == late(false))
-        );
+        assert!(node.membership(soon).await.is_err_and(|failure| failure == late(false)));
         assert_eq!(node.admin(snapshot(), soon).await.unwrap_err(), late(true));
     }
 
@@ -317,15 +291,9 @@ mod tests {
         let (node, _control) = handle(2);
         let soon = || Some(Instant::now());
         for _ in 0..2 {
-            assert!(matches!(
-                node.status(soon()).await,
-                Err(Failure::DeadlineExceeded { .. })
-            ));
+            assert!(matches!(node.status(soon()).await, Err(Failure::DeadlineExceeded { .. })));
         }
         assert_eq!(node.status(soon()).await.unwrap_err(), Failure::Overloaded);
-        assert_eq!(
-            node.admin(snapshot(), soon()).await.unwrap_err(),
-            Failure::Overloaded
-        );
+        assert_eq!(node.admin(snapshot(), soon()).await.unwrap_err(), Failure::Overloaded);
     }
 }

@@ -74,21 +74,14 @@ impl Driver {
             self.record_quarantine(why.clone());
             self.quarantine(&why);
         }
-        if self.replica.core().is_quarantined() {
-            quarantine_refusal(&self.parts.members)
-        } else {
-            Ok(())
-        }
+        if self.replica.core().is_quarantined() { quarantine_refusal(&self.parts.members) } else { Ok(()) }
     }
 
     /// Begins a quarantine, or continues the one from before a restart.
     pub(crate) fn quarantine(&mut self, why: &str) {
         self.replica.quarantine();
         let problem = Severity::Contradiction.problem(format!("is quarantined: {why}"));
-        self.parts
-            .members
-            .problems
-            .set(Subject::Quarantine, Some(problem));
+        self.parts.members.problems.set(Subject::Quarantine, Some(problem));
         let dir = self.parts.evidence.data_dir.display();
         tracing::error!(
             "this node is quarantined: {why}. It may have the only copy or record of acknowledged writes, so it keeps its data, and neither \

@@ -13,10 +13,7 @@ use crate::raft::{Index, NodeId, Term};
 use crate::replica::{PendingRequest, Refusal, RequestIds};
 
 /// A request of a client.
-#[expect(
-    missing_docs,
-    reason = "the parts of a `NodeRequest` and of `ClientRequest::new`"
-)]
+#[expect(missing_docs, reason = "the parts of a `NodeRequest` and of `ClientRequest::new`")]
 pub enum ClientRequest {
     Write {
         command: Command,
@@ -45,17 +42,10 @@ impl ClientRequest {
     /// A request on which the node gives up at the `deadline`.
     pub fn new(request: NodeRequest, deadline: Option<Instant>, reply: Responder) -> ClientRequest {
         match request {
-            NodeRequest::Write(command) => ClientRequest::Write {
-                command,
-                deadline,
-                reply,
-            },
-            NodeRequest::Read(query, consistency) => ClientRequest::Read(ReadRequest {
-                query,
-                consistency,
-                deadline,
-                reply,
-            }),
+            NodeRequest::Write(command) => ClientRequest::Write { command, deadline, reply },
+            NodeRequest::Read(query, consistency) => {
+                ClientRequest::Read(ReadRequest { query, consistency, deadline, reply })
+            }
         }
     }
 }
@@ -120,12 +110,9 @@ impl Query {
     pub fn run(&self, store: &Store) -> Read {
         match self {
             Query::Key(key) => Read::Key(store.get(key)),
-            Query::Range {
-                start,
-                end,
-                keys_max,
-                bytes_max,
-            } => Read::Range(store.scan(start, end.as_deref(), *keys_max, *bytes_max)),
+            Query::Range { start, end, keys_max, bytes_max } => {
+                Read::Range(store.scan(start, end.as_deref(), *keys_max, *bytes_max))
+            }
         }
     }
 
@@ -168,9 +155,9 @@ impl Responder {
     fn is_closed(&self) -> bool {
         match self {
             Responder::One(reply) => reply.is_closed(),
-            Responder::Batch {
-                results, interest, ..
-            } => results.is_closed() || interest.as_ref().is_some_and(|caller| caller.strong_count() == 0),
+            Responder::Batch { results, interest, .. } => {
+                results.is_closed() || interest.as_ref().is_some_and(|caller| caller.strong_count() == 0)
+            }
         }
     }
 }
@@ -195,10 +182,7 @@ pub enum ResultValue {
 
 impl<T> Answer<T> {
     pub(super) fn map<U>(self, change: impl FnOnce(T) -> U) -> Answer<U> {
-        Answer {
-            term: self.term,
-            value: change(self.value),
-        }
+        Answer { term: self.term, value: change(self.value) }
     }
 }
 
@@ -289,20 +273,13 @@ impl Failure {
 
     /// The failure of a submitted request if the node stops without a result.
     pub(crate) fn dropped(is_write: bool) -> Failure {
-        if is_write {
-            Failure::Interrupted
-        } else {
-            Failure::Stopping
-        }
+        if is_write { Failure::Interrupted } else { Failure::Stopping }
     }
 
     /// The failure of a request that a node has refused in `term`. `locate` gives the name and the address of the leader.
     pub fn refused(refusal: Refusal, term: Term, locate: impl FnOnce(NodeId) -> (String, String)) -> Failure {
         match refusal {
-            Refusal::NotLeader(leader) => Failure::NotLeader {
-                term,
-                leader: leader.map(locate),
-            },
+            Refusal::NotLeader(leader) => Failure::NotLeader { term, leader: leader.map(locate) },
             Refusal::Overloaded => Failure::Overloaded,
             Refusal::Transferring => Failure::Transferring,
             Refusal::DiskFull => Failure::DiskFull,

@@ -40,25 +40,16 @@ pub(crate) struct RolesReader {
 
 impl Roles {
     pub(crate) fn new() -> Roles {
-        Roles {
-            changes: Arc::default(),
-            latest: watch::Sender::new(0),
-        }
+        Roles { changes: Arc::default(), latest: watch::Sender::new(0) }
     }
 
     pub(crate) fn reader(&self) -> RolesReader {
-        RolesReader {
-            changes: self.changes.clone(),
-            latest: self.latest.subscribe(),
-        }
+        RolesReader { changes: self.changes.clone(), latest: self.latest.subscribe() }
     }
 
     /// Appends the current state if it differs from the last one.
     pub(super) fn record(&self, term: Term, role: RoleKind, vote: Option<NodeId>, leader: Option<NodeId>) {
-        let mut changes = self
-            .changes
-            .lock()
-            .expect("no code panics while holding the lock");
+        let mut changes = self.changes.lock().expect("no code panics while holding the lock");
         let last = changes.back();
         if last
             .is_some_and(|last| (last.term, last.role, last.vote, last.leader) == (term, role, vote, leader))
@@ -90,21 +81,13 @@ impl RolesReader {
 
     /// The changes after `sequence`; `None` if some of them have been dropped. For 0, only the current state.
     pub(crate) fn after(&self, sequence: u64) -> Option<Vec<RoleChange>> {
-        let changes = self
-            .changes
-            .lock()
-            .expect("no code panics while holding the lock");
+        let changes = self.changes.lock().expect("no code panics while holding the lock");
         if sequence == 0 {
             return Some(changes.back().cloned().into_iter().collect());
         }
         let first = changes.front().map_or(1, |first| first.sequence);
-        (first <= sequence + 1).then(|| {
-            changes
-                .iter()
-                .filter(|change| change.sequence > sequence)
-                .cloned()
-                .collect()
-        })
+        (first <= sequence + 1)
+            .then(|| changes.iter().filter(|change| change.sequence > sequence).cloned().collect())
     }
 }
 

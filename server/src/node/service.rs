@@ -41,21 +41,13 @@ impl Service<'_> {
                     self.on_request(request, started_at, clock_ms);
                 }
             }
-            ClientRequest::Write {
-                command,
-                deadline,
-                reply,
-            } => self
-                .replica
-                .write(|| command.encode_to_vec().into(), since_start(deadline), reply),
+            ClientRequest::Write { command, deadline, reply } => {
+                self.replica.write(|| command.encode_to_vec().into(), since_start(deadline), reply)
+            }
             ClientRequest::Read(read) => {
                 let terms = (read.consistency, since_start(read.deadline));
-                let found = self.replica.read(
-                    read,
-                    terms,
-                    |read, store| read.query.run_unless_scan(store),
-                    clock_ms,
-                );
+                let found =
+                    self.replica.read(read, terms, |read, store| read.query.run_unless_scan(store), clock_ms);
                 if let Some((read, found, consistency)) = found {
                     self.answer_or_queue(read, found, consistency);
                 }
@@ -69,10 +61,7 @@ impl Service<'_> {
         let term = self.replica.core().term();
         for (reply, outcome) in effects.completed_writes.drain(..) {
             reply.send(match outcome {
-                Ok(Fate::Applied(applied)) => Ok(Answer {
-                    term,
-                    value: ResultValue::Applied(applied),
-                }),
+                Ok(Fate::Applied(applied)) => Ok(Answer { term, value: ResultValue::Applied(applied) }),
                 Ok(Fate::Replaced) => Err(Failure::Replaced { term }),
                 Ok(Fate::Unknown) => Err(Failure::LeadershipLost { term }),
                 Err(refusal) => Err(self.failure(refusal)),
@@ -113,8 +102,7 @@ impl Service<'_> {
     }
 
     fn queue(&mut self, read: SlowRead) {
-        self.slow_reads
-            .push(read, self.replica.store().limits.waiting_requests);
+        self.slow_reads.push(read, self.replica.store().limits.waiting_requests);
     }
 
     fn answer_or_queue(&mut self, read: ReadRequest, found: Option<Read>, consistency: Consistency) {
@@ -125,11 +113,8 @@ impl Service<'_> {
     }
 
     fn answer_read(&self, read: ReadRequest, found: Read, consistency: Consistency) {
-        let value = ResultValue::Found(Found {
-            read: found,
-            consistency,
-            applied: self.replica.store().applied(),
-        });
+        let value =
+            ResultValue::Found(Found { read: found, consistency, applied: self.replica.store().applied() });
         let term = self.replica.core().term();
         read.reply.send(Ok(Answer { term, value }));
     }

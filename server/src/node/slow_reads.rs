@@ -60,11 +60,7 @@ impl SlowReads {
 
     fn pop(&mut self) -> Option<SlowRead> {
         self.was_scan_last = self.events.is_empty() || !self.was_scan_last && !self.scans.is_empty();
-        if self.was_scan_last {
-            self.scans.pop_front()
-        } else {
-            self.events.pop_front()
-        }
+        if self.was_scan_last { self.scans.pop_front() } else { self.events.pop_front() }
     }
 
     /// Serves reads until the time `is_over`, but at least one. Drops those whose clients have given up.
@@ -91,18 +87,8 @@ mod tests {
     const WAITING_MAX: usize = 8;
 
     fn scan(keys_max: usize, reply: Responder) -> SlowRead {
-        let query = Query::Range {
-            start: String::new(),
-            end: None,
-            keys_max,
-            bytes_max: 0,
-        };
-        let scan = ReadRequest {
-            query,
-            consistency: Consistency::Stale,
-            deadline: None,
-            reply,
-        };
+        let query = Query::Range { start: String::new(), end: None, keys_max, bytes_max: 0 };
+        let scan = ReadRequest { query, consistency: Consistency::Stale, deadline: None, reply };
         SlowRead::Scan(scan, Consistency::Stale)
     }
 
@@ -117,12 +103,7 @@ mod tests {
         drop(clients.remove(1));
         let (reply, _watch) = oneshot::channel();
         reads.push(
-            SlowRead::Events(EventsRequest {
-                prefix: String::new(),
-                from: 1,
-                bytes_max: 4,
-                reply,
-            }),
+            SlowRead::Events(EventsRequest { prefix: String::new(), from: 1, bytes_max: 4, reply }),
             WAITING_MAX,
         );
         let turns = [true, true, false].map(|is_over| {

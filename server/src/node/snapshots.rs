@@ -40,14 +40,7 @@ impl SnapshotManager {
         rate: u64,
         events: mpsc::Sender<LinkEvent>,
     ) -> SnapshotManager {
-        SnapshotManager {
-            dir,
-            newest,
-            rate,
-            events,
-            taking: None,
-            sending: BTreeMap::new(),
-        }
+        SnapshotManager { dir, newest, rate, events, taking: None, sending: BTreeMap::new() }
     }
 
     /// Writes a snapshot on a detached thread: it may take long, and must not delay the exit of the process.
@@ -60,9 +53,7 @@ impl SnapshotManager {
             // The receiver is gone once the node has stopped.
             let _ = done.send(outcome);
         };
-        let spawned = std::thread::Builder::new()
-            .name("snapshot".to_owned())
-            .spawn(write);
+        let spawned = std::thread::Builder::new().name("snapshot".to_owned()).spawn(write);
         spawned.map_err(|source| SnapshotError::Thread { source })?;
         self.taking = Some(taking);
         Ok(())
@@ -117,10 +108,7 @@ impl Driver {
             }
             Ok(None) => {
                 let newest = self.snapshots.newest.clone();
-                (
-                    SnapshotResult::UpToDate,
-                    newest.expect("the newest snapshot was just checked"),
-                )
+                (SnapshotResult::UpToDate, newest.expect("the newest snapshot was just checked"))
             }
             Err(error) => {
                 let why = format!("{error}{}", causes(&error));
@@ -188,9 +176,7 @@ impl Driver {
         store: Store,
     ) -> Result<(), Status> {
         let last = stored.meta.last;
-        let arrived = self
-            .replica
-            .install_snapshot(peer, term, stored.meta.clone(), store);
+        let arrived = self.replica.install_snapshot(peer, term, stored.meta.clone(), store);
         let replaced = arrived.map_err(|violation| self.report(peer, violation))?;
         if self.replica.newest_snapshot() == last {
             self.snapshots.newest = Some(stored);
@@ -200,9 +186,7 @@ impl Driver {
             tracing::info!(index = last.index, "snapshot installed");
             // Dropping millions of keys takes long, so a separate thread does it. If that cannot be spawned, they are
             // dropped here.
-            let _ = std::thread::Builder::new()
-                .name("drop-state".to_owned())
-                .spawn(move || drop(replaced));
+            let _ = std::thread::Builder::new().name("drop-state".to_owned()).spawn(move || drop(replaced));
         }
         Ok(())
     }

@@ -14,10 +14,7 @@ use crate::raft::{Configuration, Index, NodeId, RoleKind, Term};
 
 /// The header of a response of the node with this name.
 pub fn header(node_id: &str, term: Term) -> Option<ResponseHeader> {
-    Some(ResponseHeader {
-        node_id: node_id.to_owned(),
-        term,
-    })
+    Some(ResponseHeader { node_id: node_id.to_owned(), term })
 }
 
 pub(crate) fn role(role: RoleKind) -> Role {
@@ -104,10 +101,7 @@ impl Driver {
             voter: member.voter,
             outgoing_voter: member.outgoing_voter,
         });
-        let log = core.term_runs().into_iter().map(|run| TermRun {
-            first_index: run.index,
-            term: run.term,
-        });
+        let log = core.term_runs().into_iter().map(|run| TermRun { first_index: run.index, term: run.term });
         let (digest_index, digest) = match digest_index {
             0 => (store.applied(), store.digest()),
             index => store.digest_at(index).map_or((0, 0), |digest| (index, digest)),
@@ -141,10 +135,7 @@ impl Driver {
     }
 
     fn unfit(&self) -> &'static str {
-        match (
-            self.replica.is_out_of_space(),
-            self.replica.core().disk_is_stalled(),
-        ) {
+        match (self.replica.is_out_of_space(), self.replica.core().disk_is_stalled()) {
             _ if self.replica.core().is_quarantined() => "it is quarantined",
             (true, _) => "the disk is full",
             (_, true) => "the disk does not respond",
@@ -168,11 +159,7 @@ impl Service<'_> {
             node_id: member.name.to_string(),
             address: member.address.to_string(),
             role: member_role(Some(configuration), *id).into(),
-            match_index: if *id == own {
-                core.durable_index()
-            } else {
-                core.matched(*id)
-            },
+            match_index: if *id == own { core.durable_index() } else { core.matched(*id) },
             connected: *id == own || self.replica.is_connected(*id),
         });
         Ok(GetMembershipResponse {
@@ -181,11 +168,7 @@ impl Service<'_> {
             committed: index <= core.commit(),
             joint: configuration.joint,
             members: members.collect(),
-            removed: configuration
-                .removed
-                .iter()
-                .map(|name| name.to_string())
-                .collect(),
+            removed: configuration.removed.iter().map(|name| name.to_string()).collect(),
         })
     }
 }

@@ -18,11 +18,7 @@ pub(super) struct Ticks {
 
 impl Ticks {
     pub(super) fn new(clock: Arc<dyn Clock>) -> Ticks {
-        Ticks {
-            due: clock.now(),
-            clock,
-            sleep: Box::pin(sleep(Duration::ZERO)),
-        }
+        Ticks { due: clock.now(), clock, sleep: Box::pin(sleep(Duration::ZERO)) }
     }
 
     /// Waits for the next tick. Cancel-safe: no tick is lost if this future is dropped.

@@ -125,11 +125,7 @@ impl Core {
                     }
                     None => {}
                 }
-                let learner = Member {
-                    name,
-                    address,
-                    ..Member::default()
-                };
+                let learner = Member { name, address, ..Member::default() };
                 next.members.insert(id, learner);
             }
             Change::Promote(id) => {
@@ -229,19 +225,14 @@ impl Core {
             let members = &configuration.members;
             leadership.progress.retain(|peer, _| members.contains_key(peer));
             for peer in members.keys().filter(|peer| **peer != own) {
-                leadership
-                    .progress
-                    .entry(*peer)
-                    .or_insert_with(|| Progress::new(last));
+                leadership.progress.entry(*peer).or_insert_with(|| Progress::new(last));
             }
         }
     }
 
     /// Whether a leader replicates to this peer.
     pub(super) fn replicates_to(&self, peer: NodeId) -> bool {
-        self.log
-            .configuration()
-            .is_none_or(|(_, configuration)| configuration.members.contains_key(&peer))
+        self.log.configuration().is_none_or(|(_, configuration)| configuration.members.contains_key(&peer))
     }
 
     /// The configuration as of `index`, for a snapshot that ends there.
@@ -278,14 +269,9 @@ impl Configuration {
     fn after_joint(&self) -> Configuration {
         let mut next = self.clone();
         next.joint = false;
-        let gone = self
-            .members
-            .iter()
-            .filter(|(_, member)| member.outgoing_voter && !member.voter);
+        let gone = self.members.iter().filter(|(_, member)| member.outgoing_voter && !member.voter);
         gone.for_each(|(id, _)| next.remove(*id));
-        next.members
-            .values_mut()
-            .for_each(|member| member.outgoing_voter = false);
+        next.members.values_mut().for_each(|member| member.outgoing_voter = false);
         next
     }
 

@@ -70,10 +70,7 @@ impl Core {
             Ordering::Equal => found.term == committed.term,
             Ordering::Greater => found.term >= committed.term,
         };
-        let committed = held
-            .into_iter()
-            .chain(self.lost_commit)
-            .find(|committed| !fits(committed))?;
+        let committed = held.into_iter().chain(self.lost_commit).find(|committed| !fits(committed))?;
         (term >= self.term()).then_some(Contradiction::Terms { found, committed })
     }
 
@@ -104,10 +101,8 @@ impl Core {
     pub(crate) fn committed(&self) -> Option<Committed> {
         let index = self.log.commit().min(self.log.written());
         let term = self.log.term_at(index)?;
-        (index > 0 && self.hard_state_is_durable() && self.recovering_until.is_none()).then_some(Committed {
-            last: Position { term, index },
-            known_in: self.term(),
-        })
+        (index > 0 && self.hard_state_is_durable() && self.recovering_until.is_none())
+            .then_some(Committed { last: Position { term, index }, known_in: self.term() })
     }
 
     /// Continues with the commit index from before a restart. If the log lacks that entry, `lost_commit` keeps it: every later leader must

@@ -213,11 +213,8 @@ impl Core {
         self.uptime_ticks = self.uptime_ticks.saturating_add(1);
         self.sticky_ticks_left = self.sticky_ticks_left.saturating_sub(1);
         self.recovery_delay_ticks = self.recovery_delay_ticks.saturating_sub(1);
-        self.disk_stalled_ticks = if self.io_durable < self.io_issued {
-            self.disk_stalled_ticks + 1
-        } else {
-            0
-        };
+        self.disk_stalled_ticks =
+            if self.io_durable < self.io_issued { self.disk_stalled_ticks + 1 } else { 0 };
         self.log.free_compacted();
         self.tick_forwarded_reads();
         match self.role {
@@ -332,12 +329,7 @@ impl Core {
         let Role::Leader(leadership) = &mut self.role else {
             return Err(Refused::NotLeader(self.leader));
         };
-        let entry = Entry {
-            term: self.hard_state.term,
-            index: self.log.last().index + 1,
-            kind,
-            payload,
-        };
+        let entry = Entry { term: self.hard_state.term, index: self.log.last().index + 1, kind, payload };
         let bytes = leadership.pending_bytes + entry_bytes(&entry);
         // As in etcd, an entry of any size fits while nothing is pending. One above the limit would otherwise be refused forever.
         let is_over_limit = leadership.pending_bytes > 0 && bytes > self.config.pending_bytes_max;
@@ -384,10 +376,7 @@ impl Core {
         self.release_messages(&mut output.send);
         output.apply.extend_from_slice(self.log.take_committed());
         if mutant!(M14) && !matches!(self.role, Role::Leader(_)) {
-            output
-                .apply
-                .iter_mut()
-                .for_each(|entry| entry.payload = Bytes::new());
+            output.apply.iter_mut().for_each(|entry| entry.payload = Bytes::new());
         }
         self.finish_reads();
         output.reads.append(&mut self.reads_done);
@@ -472,13 +461,8 @@ impl Core {
         if self.config.voters == 0 {
             return 0;
         }
-        let mut values: Vec<u64> = self
-            .peers_seen
-            .iter()
-            .copied()
-            .chain([self.config.id])
-            .map(reached)
-            .collect();
+        let mut values: Vec<u64> =
+            self.peers_seen.iter().copied().chain([self.config.id]).map(reached).collect();
         reached_by_majority(&mut values, self.config.voters)
     }
 
@@ -489,10 +473,7 @@ impl Core {
         {
             let mut values: Vec<u64> = configuration.members.keys().map(|id| reached(*id)).collect();
             values.sort_unstable_by(|a, b| b.cmp(a));
-            return values
-                .get(configuration.voters().count() / 2)
-                .copied()
-                .unwrap_or(0);
+            return values.get(configuration.voters().count() / 2).copied().unwrap_or(0);
         }
         self.quorum_reached(reached)
     }
@@ -559,21 +540,13 @@ impl Core {
 
     fn draw_election_timeout(&mut self) {
         let Range { start, end } = self.config.election_ticks;
-        let span = if mutant!(P4) {
-            1
-        } else {
-            u64::from(end.saturating_sub(start).max(1))
-        };
+        let span = if mutant!(P4) { 1 } else { u64::from(end.saturating_sub(start).max(1)) };
         self.election_timeout_ticks = start + (self.random.next() % span) as u32;
     }
 
     /// Tells a follower that this node cannot confirm its read.
     pub(super) fn refuse_read(&mut self, peer: NodeId, id: u64) {
-        let response = ReadIndexResponse {
-            term: self.hard_state.term,
-            id,
-            index: None,
-        };
+        let response = ReadIndexResponse { term: self.hard_state.term, id, index: None };
         self.send(SendWhen::Now, peer, Message::ReadIndexResponse(response));
     }
 

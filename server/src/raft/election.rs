@@ -14,20 +14,14 @@ impl Core {
     pub(super) fn tick_election(&mut self) {
         self.election_elapsed_ticks = self.election_elapsed_ticks.saturating_add(1);
         if mutant!(M27) && self.uptime_ticks == 1 && self.hard_state.vote == Some(self.config.id) {
-            self.role = Role::Candidate {
-                granted: BTreeSet::new(),
-            };
+            self.role = Role::Candidate { granted: BTreeSet::new() };
             return self.become_leader();
         }
         if held_out!(H42) && matches!(self.role, Role::Candidate { .. }) {
             return;
         }
         // A node that should not lead waits twice as long, so that others are elected first.
-        let timeouts = if self.is_voter() {
-            1 + u32::from(self.unfit)
-        } else {
-            TIMEOUTS_OF_NON_VOTER
-        };
+        let timeouts = if self.is_voter() { 1 + u32::from(self.unfit) } else { TIMEOUTS_OF_NON_VOTER };
         if self.election_elapsed_ticks >= timeouts * self.election_timeout_ticks && self.may_campaign() {
             self.start_pre_vote();
         }
@@ -57,9 +51,7 @@ impl Core {
     fn start_pre_vote(&mut self) {
         self.leader = None;
         self.restart_election_timer();
-        self.role = Role::PreCandidate {
-            granted: BTreeSet::new(),
-        };
+        self.role = Role::PreCandidate { granted: BTreeSet::new() };
         self.fail_pending_reads(None);
         self.request_votes(self.hard_state.term + 1, true, false);
         self.count_vote(self.config.id);
@@ -72,9 +64,7 @@ impl Core {
         self.restart_election_timer();
         let vote = (!mutant!(M05)).then_some(self.config.id);
         self.set_hard_state(self.hard_state.term + 1, vote);
-        self.role = Role::Candidate {
-            granted: BTreeSet::new(),
-        };
+        self.role = Role::Candidate { granted: BTreeSet::new() };
         self.request_votes(self.hard_state.term, false, transfer);
         // The candidate's own vote counts once it is on disk: see `count_own_vote`.
         if mutant!(M47) {
@@ -83,12 +73,7 @@ impl Core {
     }
 
     fn request_votes(&mut self, term: Term, pre_vote: bool, transfer: bool) {
-        let request = VoteRequest {
-            term,
-            last: self.log.last(),
-            pre_vote,
-            transfer,
-        };
+        let request = VoteRequest { term, last: self.log.last(), pre_vote, transfer };
         let peers: Vec<NodeId> = self.connected.keys().copied().collect();
         for peer in peers {
             self.send(SendWhen::Now, peer, Message::VoteRequest(request));
@@ -146,21 +131,9 @@ impl Core {
     }
 
     fn respond_to_vote(&mut self, to: NodeId, request: VoteRequest, granted: bool) {
-        let term = if granted {
-            request.term
-        } else {
-            self.hard_state.term
-        };
-        let response = VoteResponse {
-            term,
-            granted,
-            pre_vote: request.pre_vote,
-        };
-        let when = if mutant!(M03) {
-            SendWhen::Now
-        } else {
-            SendWhen::HardStateDurable
-        };
+        let term = if granted { request.term } else { self.hard_state.term };
+        let response = VoteResponse { term, granted, pre_vote: request.pre_vote };
+        let when = if mutant!(M03) { SendWhen::Now } else { SendWhen::HardStateDurable };
         self.send(when, to, Message::VoteResponse(response));
     }
 
@@ -265,11 +238,7 @@ impl Core {
             shared_stall_ticks_left: 0,
             transfer: None,
         });
-        self.log.push(Entry {
-            term,
-            index: last + 1,
-            ..Entry::default()
-        });
+        self.log.push(Entry { term, index: last + 1, ..Entry::default() });
         self.sync_progress_with_members();
     }
 }

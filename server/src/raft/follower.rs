@@ -14,10 +14,7 @@ impl Core {
         let read_seq = request.read_seq;
         if !self.follow(from, request.term)? {
             // Respond anyway: this tells an outdated leader the current term.
-            let result = AppendResult::Rejected {
-                rejected: request.prev.index,
-                hint: self.log.last(),
-            };
+            let result = AppendResult::Rejected { rejected: request.prev.index, hint: self.log.last() };
             // Round 0, because a round number from an earlier term must not confirm reads when the same node leads again.
             self.respond_to_append(from, SendWhen::HardStateDurable, result, 0);
             return Ok(());
@@ -27,27 +24,18 @@ impl Core {
         let compacted = prev.index < self.log.base().index;
         if !compacted && self.log.term_at(prev.index) != Some(prev.term) {
             let hint = self.log.find_conflict_by_term(prev.term, prev.index);
-            let result = AppendResult::Rejected {
-                rejected: prev.index,
-                hint,
-            };
+            let result = AppendResult::Rejected { rejected: prev.index, hint };
             self.respond_to_append(from, SendWhen::HardStateDurable, result, read_seq);
             return Ok(());
         }
         if let Some((index, known, found)) = self.log.committed_conflict(&request.entries) {
-            return Err(Violation::CommittedEntry {
-                from,
-                index,
-                known,
-                found,
-            });
+            return Err(Violation::CommittedEntry { from, index, known, found });
         }
         let durable_before = self.log.durable();
         self.log.merge(&request.entries);
         // Only entries that this message proves to match. Later ones in this log may come from another leader.
         let verified = prev.index + request.entries.len() as u64;
-        self.log
-            .commit_to(request.commit.min(verified).max(self.log.commit()));
+        self.log.commit_to(request.commit.min(verified).max(self.log.commit()));
         self.finish_recovery(verified, request.commit);
         let when = if mutant!(M32) {
             SendWhen::Now
@@ -79,11 +67,7 @@ impl Core {
             read_seq: if followed { request.read_seq } else { 0 },
             unfit: self.is_unfit(),
         };
-        self.send(
-            SendWhen::HardStateDurable,
-            from,
-            Message::HeartbeatResponse(response),
-        );
+        self.send(SendWhen::HardStateDurable, from, Message::HeartbeatResponse(response));
         Ok(())
     }
 
@@ -106,19 +90,11 @@ impl Core {
 
     /// The lowest term in which a leader is accepted.
     fn min_leader_term(&self) -> Term {
-        if mutant!(M06) {
-            self.log.last().term
-        } else {
-            self.hard_state.term
-        }
+        if mutant!(M06) { self.log.last().term } else { self.hard_state.term }
     }
 
     fn respond_to_append(&mut self, to: NodeId, when: SendWhen, result: AppendResult, read_seq: u64) {
-        let response = AppendResponse {
-            term: self.min_leader_term(),
-            result,
-            read_seq,
-        };
+        let response = AppendResponse { term: self.min_leader_term(), result, read_seq };
         self.send(when, to, Message::AppendResponse(response));
     }
 }

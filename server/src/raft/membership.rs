@@ -96,24 +96,16 @@ impl Configuration {
 
     /// The incoming voters or, if the configuration is not joint, all voters.
     pub fn voters(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.members
-            .iter()
-            .filter(|(_, member)| member.voter)
-            .map(|(id, _)| *id)
+        self.members.iter().filter(|(_, member)| member.voter).map(|(id, _)| *id)
     }
 
     /// The outgoing voters; none unless the configuration is joint.
     pub fn outgoing_voters(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.members
-            .iter()
-            .filter(|(_, member)| member.outgoing_voter)
-            .map(|(id, _)| *id)
+        self.members.iter().filter(|(_, member)| member.outgoing_voter).map(|(id, _)| *id)
     }
 
     /// Whether a node votes, in either set.
     pub fn is_voter(&self, id: NodeId) -> bool {
-        self.members
-            .get(&id)
-            .is_some_and(|member| member.voter || member.outgoing_voter)
+        self.members.get(&id).is_some_and(|member| member.voter || member.outgoing_voter)
     }
 }

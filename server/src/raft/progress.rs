@@ -49,10 +49,7 @@ enum Mode {
     /// retry is due.
     Snapshot { retry_after_ticks: Option<u32> },
     /// The matching index is known: appends are pipelined. Keeps the last index and the size of each append in flight.
-    Replicate {
-        in_flight: VecDeque<(Index, usize)>,
-        bytes: usize,
-    },
+    Replicate { in_flight: VecDeque<(Index, usize)>, bytes: usize },
 }
 
 /// First and largest number of answered heartbeats before appends count as lost: about 1 s and 30 s with a heartbeat every 30 ms.
@@ -133,9 +130,7 @@ impl Progress {
 
     /// A snapshot for this follower has been requested.
     pub(super) fn wait_for_snapshot(&mut self) {
-        self.mode = Mode::Snapshot {
-            retry_after_ticks: None,
-        };
+        self.mode = Mode::Snapshot { retry_after_ticks: None };
     }
 
     /// Whether the follower needs a snapshot.
@@ -164,10 +159,7 @@ impl Progress {
     /// Advances the clock by one tick.
     pub(super) fn tick(&mut self) {
         self.ticks_since_response += 1;
-        if let Mode::Snapshot {
-            retry_after_ticks: Some(ticks),
-        } = &mut self.mode
-        {
+        if let Mode::Snapshot { retry_after_ticks: Some(ticks) } = &mut self.mode {
             *ticks = ticks.saturating_sub(1);
             if *ticks == 0 {
                 self.become_probe();
@@ -200,10 +192,7 @@ impl Progress {
             Mode::Snapshot { .. } if !is_new => {}
             Mode::Probe { .. } | Mode::Snapshot { .. } => {
                 self.next = self.matched + 1;
-                self.mode = Mode::Replicate {
-                    in_flight: VecDeque::new(),
-                    bytes: 0,
-                };
+                self.mode = Mode::Replicate { in_flight: VecDeque::new(), bytes: 0 };
             }
             Mode::Replicate { in_flight, bytes } => {
                 if is_new {
@@ -373,10 +362,7 @@ mod tests {
         }
         let mut progress = progress.reconnected(3);
         progress.sent(3, 1);
-        assert_eq!(
-            heartbeats_until_retransmit(&mut progress),
-            RETRANSMIT_HEARTBEATS.0
-        );
+        assert_eq!(heartbeats_until_retransmit(&mut progress), RETRANSMIT_HEARTBEATS.0);
     }
 
     /// Fails a snapshot. Returns after how many ticks the follower is probed again.
@@ -419,17 +405,11 @@ mod tests {
         for (index, times) in (2..).zip([1, 2, 4, 8]) {
             assert_eq!(progress.append_bytes_max(usize::MAX), times * WINDOW_BYTES_START);
             progress.sent(index, times * WINDOW_BYTES_START);
-            assert!(
-                !progress.may_send(9, usize::MAX),
-                "{times} times the initial window is in flight"
-            );
+            assert!(!progress.may_send(9, usize::MAX), "{times} times the initial window is in flight");
             progress.matched(index);
             progress.matched(index);
         }
-        assert!(
-            progress.append_bytes_max(1000) == 1000,
-            "the configured limit applies"
-        );
+        assert!(progress.append_bytes_max(1000) == 1000, "the configured limit applies");
         progress.sent(9, 1);
         heartbeats_until_retransmit(&mut progress);
         progress.matched(5);

@@ -40,12 +40,7 @@ pub(crate) fn majority(voters: usize) -> usize {
 /// Sorting each time costs a few nanoseconds for a handful of voters. Faster incremental schemes have led other implementations
 /// to commit without a quorum.
 pub(crate) fn reached_by_majority(reached: &mut [u64], voters: usize) -> u64 {
-    assert!(
-        reached.len() <= voters,
-        "{} voters cannot report {} values",
-        voters,
-        reached.len()
-    );
+    assert!(reached.len() <= voters, "{} voters cannot report {} values", voters, reached.len());
     reached.sort_unstable_by(|a, b| b.cmp(a));
     reached.get(majority(voters) - 1).copied().unwrap_or(0)
 }

@@ -67,11 +67,7 @@ impl Core {
             ticks_left: self.config.election_ticks.end,
         });
         let term = self.hard_state.term;
-        self.send(
-            SendWhen::Now,
-            leader,
-            Message::ReadIndexRequest(ReadIndexRequest { term, id }),
-        );
+        self.send(SendWhen::Now, leader, Message::ReadIndexRequest(ReadIndexRequest { term, id }));
         Ok(())
     }
 
@@ -185,11 +181,7 @@ impl Core {
         // Entries of earlier terms may be committed without this leader knowing. Reads must therefore wait for the first entry of
         // its own term.
         let committed = self.log.commit();
-        let term_start_index = if mutant!(P7) {
-            self.log.last().index
-        } else {
-            leadership.term_start_index
-        };
+        let term_start_index = if mutant!(P7) { self.log.last().index } else { leadership.term_start_index };
         let seq = leadership.read_seq + u64::from(!mutant!(M40));
         let joined = leadership.reads.back().filter(|_| held_out!(H09));
         let joined = joined.map(|earlier| (earlier.seq, earlier.index));
@@ -214,10 +206,7 @@ impl Core {
             leadership.read_seq += 1;
             if lease_ms > 0 {
                 leadership.lease_rounds.truncate(LEASE_ROUNDS_MAX);
-                leadership.lease_rounds.push_back(LeaseRound {
-                    seq: leadership.read_seq,
-                    sent_ms: now_ms,
-                });
+                leadership.lease_rounds.push_back(LeaseRound { seq: leadership.read_seq, sent_ms: now_ms });
             }
         }
         self.broadcast_heartbeats();
@@ -230,20 +219,12 @@ impl Core {
                 if !leadership.reads.is_empty() || !leadership.lease_rounds.is_empty() => {}
             _ => return,
         }
-        let confirmed = if mutant!(M37) {
-            u64::MAX
-        } else {
-            self.confirmed_read_seq()
-        };
+        let confirmed = if mutant!(M37) { u64::MAX } else { self.confirmed_read_seq() };
         let term = self.hard_state.term;
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        while leadership
-            .lease_rounds
-            .front()
-            .is_some_and(|round| round.seq <= confirmed)
-        {
+        while leadership.lease_rounds.front().is_some_and(|round| round.seq <= confirmed) {
             let round = leadership.lease_rounds.pop_front();
             leadership.lease_start_ms = round.map(|round| round.sent_ms).max(leadership.lease_start_ms);
             if held_out!(H39) {

@@ -72,10 +72,7 @@ impl Core {
             }
             _ => {
                 let term = self.log.term_at(verified).unwrap_or_default();
-                Position {
-                    term,
-                    index: verified,
-                } >= until
+                Position { term, index: verified } >= until
             }
         };
         if recovered && until == Position::UNKNOWN_LOSS && self.hard_state.vote.is_none() {

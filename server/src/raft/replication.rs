@@ -67,26 +67,10 @@ impl Core {
             .filter(|(peer, _)| self.connected.contains_key(peer))
             .map(|(peer, progress)| {
                 // Capped at the follower's matching index: a heartbeat does not prove that the logs match beyond it.
-                let commit = if held_out!(H01) {
-                    leader_commit
-                } else {
-                    leader_commit.min(progress.matched)
-                };
+                let commit = if held_out!(H01) { leader_commit } else { leader_commit.min(progress.matched) };
                 let index = progress.confirmed;
-                let confirmed = Position {
-                    term: self.log.term_at(index).unwrap_or_default(),
-                    index,
-                };
-                (
-                    *peer,
-                    Message::Heartbeat(Heartbeat {
-                        term,
-                        commit,
-                        read_seq,
-                        leader_commit,
-                        confirmed,
-                    }),
-                )
+                let confirmed = Position { term: self.log.term_at(index).unwrap_or_default(), index };
+                (*peer, Message::Heartbeat(Heartbeat { term, commit, read_seq, leader_commit, confirmed }))
             })
             .collect();
         for (peer, heartbeat) in heartbeats {
@@ -99,12 +83,7 @@ impl Core {
         let Role::Leader(leadership) = &self.role else {
             return;
         };
-        if mutant!(M25)
-            && leadership
-                .progress
-                .values()
-                .any(|progress| progress.ticks_since_response > 5)
-        {
+        if mutant!(M25) && leadership.progress.values().any(|progress| progress.ticks_since_response > 5) {
             return;
         }
         let last = self.log.last().index;
@@ -148,10 +127,7 @@ impl Core {
                 return;
             }
             let index = progress.next - 1;
-            let term = self
-                .log
-                .term_at(index)
-                .expect("the leader has every entry it sent");
+            let term = self.log.term_at(index).expect("the leader has every entry it sent");
             let request = AppendRequest {
                 term: self.hard_state.term,
                 prev: Position { term, index },
@@ -159,10 +135,7 @@ impl Core {
                 commit: self.log.commit(),
                 read_seq: leadership.read_seq,
             };
-            progress.sent(
-                index + entries.len() as u64,
-                entries.iter().map(entry_bytes).sum(),
-            );
+            progress.sent(index + entries.len() as u64, entries.iter().map(entry_bytes).sum());
             self.send(SendWhen::Now, peer, Message::AppendRequest(request));
         }
     }
@@ -254,11 +227,7 @@ impl Core {
             None if id == self.config.id => self.log.durable(),
             None => 0,
         });
-        let index = if held_out!(H32) {
-            index.max(self.matched_with_learners())
-        } else {
-            index
-        };
+        let index = if held_out!(H32) { index.max(self.matched_with_learners()) } else { index };
         let index = if mutant!(M45) { self.log.durable() } else { index };
         if mutant!(P3) {
             let (first, last) = (self.log.base().index + 1, self.log.last().index);
@@ -279,18 +248,11 @@ impl Core {
             return 0;
         };
         let on_disk = |id: &NodeId| {
-            if *id == self.config.id {
-                self.log.durable()
-            } else {
-                self.matched(*id)
-            }
+            if *id == self.config.id { self.log.durable() } else { self.matched(*id) }
         };
         let mut values: Vec<u64> = configuration.members.keys().map(on_disk).collect();
         values.sort_unstable_by(|a, b| b.cmp(a));
-        values
-            .get(configuration.voters().count() / 2)
-            .copied()
-            .unwrap_or(0)
+        values.get(configuration.voters().count() / 2).copied().unwrap_or(0)
     }
 
     /// Subtracts the entries that are now both committed and on this node's own disk. Other disks may be faster.

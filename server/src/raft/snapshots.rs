@@ -51,12 +51,9 @@ impl Core {
         }
         let committed = last.index <= self.log.commit();
         match self.log.term_at(last.index) {
-            Some(known) if committed && known != last.term => Err(Violation::Snapshot {
-                from,
-                index: last.index,
-                known,
-                found: last.term,
-            }),
+            Some(known) if committed && known != last.term => {
+                Err(Violation::Snapshot { from, index: last.index, known, found: last.term })
+            }
             _ => Ok(true),
         }
     }
@@ -76,11 +73,8 @@ impl Core {
     }
 
     fn acknowledge(&mut self, to: NodeId, index: Index) {
-        let response = AppendResponse {
-            term: self.hard_state.term,
-            result: AppendResult::Matched(index),
-            read_seq: 0,
-        };
+        let response =
+            AppendResponse { term: self.hard_state.term, result: AppendResult::Matched(index), read_seq: 0 };
         self.send(SendWhen::LogDurable, to, Message::AppendResponse(response));
     }
 }

@@ -25,11 +25,8 @@ impl Core {
         };
         let ticks_left = &mut leadership.shared_stall_ticks_left;
         // When a shared stall ends, the disks do not all complete in the same tick.
-        *ticks_left = if has_no_successor {
-            self.config.election_ticks.start
-        } else {
-            ticks_left.saturating_sub(1)
-        };
+        *ticks_left =
+            if has_no_successor { self.config.election_ticks.start } else { ticks_left.saturating_sub(1) };
         is_stalled && *ticks_left == 0
     }
 

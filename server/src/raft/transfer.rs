@@ -49,11 +49,8 @@ impl Core {
             None => self.best_successor().ok_or(TransferRefused::Nobody)?,
         };
         if let Role::Leader(leadership) = &mut self.role {
-            leadership.transfer = Some(Transfer {
-                to,
-                ticks_left: self.config.election_ticks.end,
-                timeout_now_sent: false,
-            });
+            leadership.transfer =
+                Some(Transfer { to, ticks_left: self.config.election_ticks.end, timeout_now_sent: false });
         }
         Ok(to)
     }
@@ -78,10 +75,7 @@ impl Core {
         let Role::Leader(leadership) = &self.role else {
             return false;
         };
-        leadership
-            .transfer
-            .as_ref()
-            .is_some_and(|transfer| !transfer.timeout_now_sent)
+        leadership.transfer.as_ref().is_some_and(|transfer| !transfer.timeout_now_sent)
     }
 
     /// Sends `TimeoutNow` once the target has the whole log on its disk.
@@ -90,19 +84,12 @@ impl Core {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        let Some(transfer) = leadership
-            .transfer
-            .as_mut()
-            .filter(|transfer| !transfer.timeout_now_sent)
+        let Some(transfer) = leadership.transfer.as_mut().filter(|transfer| !transfer.timeout_now_sent)
         else {
             return;
         };
         let to = transfer.to;
-        if leadership
-            .progress
-            .get(&to)
-            .is_some_and(|progress| progress.matched == last)
-        {
+        if leadership.progress.get(&to).is_some_and(|progress| progress.matched == last) {
             transfer.timeout_now_sent = true;
             leadership.lease_disabled = true;
             self.send(SendWhen::Now, to, Message::TimeoutNow { term });
@@ -113,9 +100,8 @@ impl Core {
     /// is asked to start an election at once.
     pub(super) fn step_down(&mut self) {
         let (term, last) = (self.hard_state.term, self.log.last().index);
-        let successor = self
-            .best_successor()
-            .filter(|peer| self.matched(*peer) >= last.min(self.log.commit()));
+        let successor =
+            self.best_successor().filter(|peer| self.matched(*peer) >= last.min(self.log.commit()));
         if let Some(successor) = successor {
             self.send(SendWhen::Now, successor, Message::TimeoutNow { term });
         }
@@ -138,16 +124,12 @@ impl Core {
         let fit = leadership.progress.iter().filter(|(peer, progress)| {
             progress.fit != Some(false) && self.responds(**peer) && self.may_lead(**peer)
         });
-        fit.max_by_key(|(_, progress)| progress.matched)
-            .map(|(peer, _)| *peer)
+        fit.max_by_key(|(_, progress)| progress.matched).map(|(peer, _)| *peer)
     }
 
     fn may_lead(&self, peer: NodeId) -> bool {
         match self.log.configuration() {
-            Some((_, configuration)) => configuration
-                .members
-                .get(&peer)
-                .is_some_and(|member| member.voter),
+            Some((_, configuration)) => configuration.members.get(&peer).is_some_and(|member| member.voter),
             None => self.met().contains(&peer),
         }
     }

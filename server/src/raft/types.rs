@@ -42,10 +42,7 @@ pub struct Position {
 
 impl Position {
     /// Greater than the position of any entry: an unknown part of the log may be missing.
-    pub const UNKNOWN_LOSS: Position = Position {
-        term: Term::MAX,
-        index: (1 << 62) - 1,
-    };
+    pub const UNKNOWN_LOSS: Position = Position { term: Term::MAX, index: (1 << 62) - 1 };
 }
 
 /// What an entry contains.
@@ -76,10 +73,7 @@ pub struct Entry {
 impl Entry {
     /// Term and index.
     pub fn position(&self) -> Position {
-        Position {
-            term: self.term,
-            index: self.index,
-        }
+        Position { term: self.term, index: self.index }
     }
 }
 

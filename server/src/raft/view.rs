@@ -48,8 +48,7 @@ impl Core {
     /// The bytes that the log entries after `index` take in memory. The time grows with their number.
     pub(crate) fn bytes_after(&self, index: Index) -> u64 {
         let last = self.log.last().index;
-        self.log
-            .range_bytes(index.clamp(self.log.base().index, last) + 1, last) as u64
+        self.log.range_bytes(index.clamp(self.log.base().index, last) + 1, last) as u64
     }
 
     /// The first entry of each term in the log.
@@ -74,8 +73,7 @@ impl Core {
 
     /// Whether a follower needs a snapshot; false if this node is not the leader.
     pub fn receives_snapshot(&self, peer: NodeId) -> bool {
-        self.progress_of(peer)
-            .is_some_and(|progress| progress.receives_snapshot())
+        self.progress_of(peer).is_some_and(|progress| progress.receives_snapshot())
     }
 
     /// How many nodes vote until the log has a configuration: [`Config::voters`](super::Config::voters).

@@ -68,10 +68,7 @@ struct PendingTransfer<A> {
 
 impl<A> Default for PendingAdmin<A> {
     fn default() -> PendingAdmin<A> {
-        PendingAdmin {
-            change: None,
-            transfer: None,
-        }
+        PendingAdmin { change: None, transfer: None }
     }
 }
 
@@ -156,9 +153,7 @@ impl<W: RequestIds> Replica<W> {
         let transfer = self.admin.transfer.take().map(|transfer| transfer.who);
         let wanted = self.snapshots.take_requests();
         let waiting = change.into_iter().chain(transfer).chain(wanted);
-        self.effects
-            .admin
-            .extend(waiting.map(|who| (who, AdminOutcome::Stopped)));
+        self.effects.admin.extend(waiting.map(|who| (who, AdminOutcome::Stopped)));
     }
 }
 
@@ -238,21 +233,13 @@ mod tests {
     fn a_change_succeeds_only_if_its_own_entry_is_committed() {
         let changed = Some(AdminOutcome::Changed(9));
         assert_eq!(VIEW.change_outcome(at(4, 9), Some(4)), changed);
-        assert_eq!(
-            VIEW.change_outcome(at(4, 8), Some(4)),
-            changed,
-            "the second entry of a joint change"
-        );
+        assert_eq!(VIEW.change_outcome(at(4, 8), Some(4)), changed, "the second entry of a joint change");
         let unknown = Some(AdminOutcome::Unknown);
         let replaced = VIEW.change_outcome(at(3, 9), Some(4));
         assert_eq!(replaced, unknown, "another leader replaced the configuration");
         let cut = VIEW.change_outcome(at(4, 10), None);
         assert_eq!(cut, unknown, "truncated, or not committed yet");
-        let leading = View {
-            leads: true,
-            leader: Some(NodeId(1)),
-            ..VIEW
-        };
+        let leading = View { leads: true, leader: Some(NodeId(1)), ..VIEW };
         assert_eq!(leading.change_outcome(at(5, 10), Some(5)), None, "still pending");
         let compacted = leading.change_outcome(at(5, 9), None);
         assert_eq!(compacted, changed, "the entry may have been compacted");
@@ -265,29 +252,14 @@ mod tests {
         assert_eq!(VIEW.transfer_outcome(None, 4), transferred);
         let elsewhere = Some(AdminOutcome::OtherLeader(NodeId(2)));
         assert_eq!(VIEW.transfer_outcome(Some(NodeId(3)), 4), elsewhere);
-        let again = View {
-            leads: true,
-            leader: Some(NodeId(1)),
-            ..VIEW
-        };
+        let again = View { leads: true, leader: Some(NodeId(1)), ..VIEW };
         let itself = Some(AdminOutcome::OtherLeader(NodeId(1)));
-        assert_eq!(
-            again.transfer_outcome(None, 4),
-            itself,
-            "this node was elected again"
-        );
+        assert_eq!(again.transfer_outcome(None, 4), itself, "this node was elected again");
         let still = Some(AdminOutcome::StillLeads);
-        assert_eq!(
-            again.transfer_outcome(None, 5),
-            still,
-            "the leader did not change"
-        );
+        assert_eq!(again.transfer_outcome(None, 5), still, "the leader did not change");
         let unknown = View { leader: None, ..VIEW };
         assert_eq!(unknown.transfer_outcome(None, 4), None);
-        let open = View {
-            transferring: true,
-            ..again
-        };
+        let open = View { transferring: true, ..again };
         assert_eq!(open.transfer_outcome(None, 5), None);
     }
 }

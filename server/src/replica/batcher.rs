@@ -29,13 +29,7 @@ pub(super) struct ProposalBatcher<T> {
 
 impl<T> Default for ProposalBatcher<T> {
     fn default() -> ProposalBatcher<T> {
-        ProposalBatcher {
-            waiting: Vec::new(),
-            bytes: 0,
-            propose_by: None,
-            submitted: 0,
-            durable: 0,
-        }
+        ProposalBatcher { waiting: Vec::new(), bytes: 0, propose_by: None, submitted: 0, durable: 0 }
     }
 }
 
@@ -109,10 +103,7 @@ mod tests {
         assert!(!batcher.is_full(&Limits::USUAL));
         push(&mut batcher, 1);
         assert!(batcher.is_full(&Limits::USUAL));
-        assert_eq!(
-            (due(&mut batcher, true, NOW), batcher.is_full(&Limits::USUAL)),
-            (64, false)
-        );
+        assert_eq!((due(&mut batcher, true, NOW), batcher.is_full(&Limits::USUAL)), (64, false));
     }
 
     #[test]

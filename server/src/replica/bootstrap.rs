@@ -36,10 +36,7 @@ impl<W: RequestIds> Replica<W> {
             };
             (NodeId::of(&name), member)
         });
-        let first = Configuration {
-            members: members.collect(),
-            ..Configuration::default()
-        };
+        let first = Configuration { members: members.collect(), ..Configuration::default() };
         // Refused until the leader has committed an entry of its term; the next turn tries again.
         let _ = self.core.change(Change::Begin(first));
     }
@@ -61,10 +58,7 @@ impl<W: RequestIds> Replica<W> {
             !address.is_empty() && member.is_some_and(|member| *member.address != **address)
         };
         if let Some((node, address)) = known_addresses(configuration).into_iter().find(has_moved) {
-            let _ = self.core.change(Change::Move {
-                node,
-                address: address.into(),
-            });
+            let _ = self.core.change(Change::Move { node, address: address.into() });
         }
     }
 

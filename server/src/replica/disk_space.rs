@@ -67,9 +67,7 @@ impl DiskSpace {
     /// The segments of the log, with the one in preparation.
     fn segments(&self) -> u64 {
         let held = self.log.removable_at.len() as u64 + 1;
-        self.log
-            .measured
-            .map_or(held, |measured| measured.segments.clamp(held, held + 1))
+        self.log.measured.map_or(held, |measured| measured.segments.clamp(held, held + 1))
     }
 
     /// The space that is left for the next snapshot.
@@ -83,9 +81,7 @@ impl DiskSpace {
         let segment_bytes = self.log.segment_bytes.max(1);
         // A snapshot need not release a segment, and the one after it must fit too.
         let needed = self.snapshot_bytes.max(state_bytes) + state_bytes;
-        let left = self
-            .capacity_bytes
-            .map_or(u64::MAX, |capacity| capacity.saturating_sub(needed));
+        let left = self.capacity_bytes.map_or(u64::MAX, |capacity| capacity.saturating_sub(needed));
         // On a follower, the entries that will fill the last two segments may add to the state.
         let fitting = (left / segment_bytes).saturating_sub(SEGMENTS_MIN);
         fitting.min(limit / segment_bytes).max(SEGMENTS_MIN)
@@ -93,10 +89,7 @@ impl DiskSpace {
 
     /// By how much a state of `state_bytes` may grow, so that its snapshot fits now, and later beside another one of its size.
     pub(super) fn growth_max(&self, state_bytes: u64) -> Option<u64> {
-        let log_bytes = self
-            .segments()
-            .max(self.segments_allowed)
-            .saturating_mul(self.log.segment_bytes);
+        let log_bytes = self.segments().max(self.segments_allowed).saturating_mul(self.log.segment_bytes);
         let for_two = self.capacity_bytes?.saturating_sub(log_bytes);
         // The margin is for the small files of a node, and for the headers in a snapshot.
         let margin = self.log.segment_bytes / 32;
@@ -106,8 +99,7 @@ impl DiskSpace {
 
     /// Whether a state of `state_bytes` may not grow by a large write: an eighth of a segment, or 2 MiB.
     pub(super) fn is_at_data_limit(&self, state_bytes: u64) -> bool {
-        self.growth_max(state_bytes)
-            .is_some_and(|growth| growth < self.log.segment_bytes / 8)
+        self.growth_max(state_bytes).is_some_and(|growth| growth < self.log.segment_bytes / 8)
     }
 
     /// Whether to take a snapshot of `state_bytes`, given the last indexes of the newest snapshot and of the new one. `limit` is that of
@@ -129,11 +121,7 @@ impl DiskSpace {
     /// The index up to which the log must be released, given a snapshot up to `last`. The segments before that may take `budget` bytes,
     /// unless the disk needs their space.
     pub(super) fn release_point(&self, last: Index, state_bytes: u64, budget: u64) -> Index {
-        let budget = if self.is_almost_full(state_bytes) {
-            0
-        } else {
-            budget
-        };
+        let budget = if self.is_almost_full(state_bytes) { 0 } else { budget };
         self.log.release_to_keep(budget, last)
     }
 
@@ -161,16 +149,9 @@ mod tests {
         let log = LogSpace {
             segment_bytes: 16,
             removable_at: (1..=10).map(|segment| segment * 100).collect(),
-            measured: free_bytes.map(|free_bytes| Measured {
-                free_bytes,
-                segments: 12,
-                spares: 0,
-            }),
+            measured: free_bytes.map(|free_bytes| Measured { free_bytes, segments: 12, spares: 0 }),
         };
-        let mut disk = DiskSpace {
-            is_full,
-            ..DiskSpace::default()
-        };
+        let mut disk = DiskSpace { is_full, ..DiskSpace::default() };
         disk.update(log, None);
         disk
     }
@@ -205,14 +186,7 @@ mod tests {
         for (free, is_full, between, state_bytes, is_due, why) in [
             (None, false, 0..=799, 1, false, "seven segments"),
             (None, false, 0..=800, 1, true, "the limit"),
-            (
-                None,
-                false,
-                300..=1050,
-                1,
-                false,
-                "the newest snapshot covers three",
-            ),
+            (None, false, 300..=1050, 1, false, "the newest snapshot covers three"),
             (Some(248), false, 0..=200, 100, false, "enough space"),
             (Some(247), false, 0..=200, 100, true, "low on space"),
             (Some(247), false, 0..=100, 100, false, "it would free too little"),

@@ -30,14 +30,7 @@ impl<W: RequestIds> Replica<W> {
             None => {
                 let payload = payload();
                 let bytes = payload.len();
-                self.batcher.push(
-                    Proposal {
-                        payload,
-                        deadline,
-                        who,
-                    },
-                    bytes,
-                );
+                self.batcher.push(Proposal { payload, deadline, who }, bytes);
             }
         }
     }
@@ -91,8 +84,7 @@ impl<W: RequestIds> Replica<W> {
     pub fn may_stop(&self) -> bool {
         let is_busy = !self.writes.is_empty() || self.admin.is_changing();
         let is_idle = !is_busy && !self.core.is_transferring();
-        self.stop_deadline
-            .is_some_and(|by| is_idle || self.now.monotonic >= by)
+        self.stop_deadline.is_some_and(|by| is_idle || self.now.monotonic >= by)
     }
 
     /// Ends this node. All pending requests are answered with what is known about them.
@@ -108,9 +100,7 @@ impl<W: RequestIds> Replica<W> {
             .completed_writes
             .extend(unproposed.map(|proposal| (proposal.who, Err(Refusal::Stopping))));
         let reads = self.reads_new.drain(..).chain(self.reads.take_all());
-        self.effects
-            .failed_reads
-            .extend(reads.map(|read| (read, Refusal::Stopping)));
+        self.effects.failed_reads.extend(reads.map(|read| (read, Refusal::Stopping)));
         std::mem::swap(&mut self.effects, effects);
     }
 
@@ -124,12 +114,7 @@ impl<W: RequestIds> Replica<W> {
         let mut due = std::mem::take(&mut self.due);
         self.batcher.take_due(leads, self.now.monotonic, &mut due);
         let mut room = due.first().and_then(|_| self.room_for_proposals());
-        for Proposal {
-            payload,
-            deadline,
-            who,
-        } in due.drain(..)
-        {
+        for Proposal { payload, deadline, who } in due.drain(..) {
             if mutant!(M55) && was_delayed {
                 let _ = self.core.propose(payload.clone());
             }

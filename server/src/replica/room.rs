@@ -23,10 +23,7 @@ impl<W: RequestIds> Replica<W> {
         let (snapshots, state_bytes) = (&mut self.snapshots, self.store.snapshot_bytes());
         snapshots.disk.update(space, snapshots.taking);
         snapshots.disk.incoming_lacks_room = incoming_lacks_room;
-        let (disk, limit) = (
-            &self.snapshots.disk,
-            self.snapshots.limits.disk_bytes_for(state_bytes),
-        );
+        let (disk, limit) = (&self.snapshots.disk, self.snapshots.limits.disk_bytes_for(state_bytes));
         let unapplied = self.growth_if_tight().map_or(0, |_| self.unapplied_bytes());
         let segments_max = disk.segments_max(state_bytes + unapplied, limit.saturating_mul(LOG_LIMIT_FACTOR));
         // No snapshot frees uncommitted entries, and committing them may take an election, for which the log must be written.
@@ -37,11 +34,7 @@ impl<W: RequestIds> Replica<W> {
         let waits_in_vain = self.core.disk_is_stalled() && (frees_nothing || does_not_fit);
         let awaits_deletes = does_not_fit && self.core.role() == RoleKind::Leader && unapplied == 0;
         let is_exempt = disk.is_full && (waits_in_vain || awaits_deletes);
-        let needed = if is_exempt {
-            disk.log.removable_at.len() as u64 + 2
-        } else {
-            0
-        };
+        let needed = if is_exempt { disk.log.removable_at.len() as u64 + 2 } else { 0 };
         self.snapshots.disk.segments_allowed = segments_max.max(needed);
         self.snapshots.disk.segments_allowed
     }
@@ -94,20 +87,16 @@ impl<W: RequestIds> Replica<W> {
                 return self.core.propose_unless(self.snapshots.disk.is_full, payload);
             }
             // A session keeps the value that has prevented a swap.
-            Some(Kind::CompareAndSwap(swap)) if command.stamp.is_some() => self
-                .store
-                .get(&swap.key)
-                .value
-                .map_or(0, |value| value.len() as u64),
+            Some(Kind::CompareAndSwap(swap)) if command.stamp.is_some() => {
+                self.store.get(&swap.key).value.map_or(0, |value| value.len() as u64)
+            }
             _ => 0,
         };
         if self.is_out_of_space() {
             return Err(Refused::Unfit);
         }
         // The writes in flight may turn out to replace values, and then there is room again.
-        let left = room
-            .checked_sub(payload.len() as u64 + reply_bytes)
-            .ok_or(Refused::Overloaded)?;
+        let left = room.checked_sub(payload.len() as u64 + reply_bytes).ok_or(Refused::Overloaded)?;
         let position = self.core.propose(payload)?;
         *room = left;
         if reply_bytes > 0 {

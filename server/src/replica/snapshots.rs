@@ -170,9 +170,7 @@ impl<A> SnapshotPolicy<A> {
         let bytes = self.applied_bytes - self.bytes_at_newest;
         let disk_limit = self.limits.disk_bytes_for(state_bytes);
         let is_over_limit = self.limits.are_exceeded(new_entries, bytes, state_bytes)
-            || self
-                .disk
-                .calls_for_snapshot(self.newest.index..=applied, state_bytes, disk_limit);
+            || self.disk.calls_for_snapshot(self.newest.index..=applied, state_bytes, disk_limit);
         let has_to_wait = self.retry_at.is_some_and(|when| now < when);
         let is_needed = self.is_damaged || new_entries > 0 && is_over_limit;
         !self.requests.is_empty() || is_needed && !has_to_wait
@@ -215,9 +213,7 @@ impl<W: RequestIds> Replica<W> {
     pub fn snapshot_taken(&mut self, taken: SnapshotResult) -> Vec<W::Admin> {
         self.store.thaw();
         let snapshots = &mut self.snapshots;
-        let bytes = snapshots
-            .taking
-            .take_if(|_| !held_out!(H26) || taken != SnapshotResult::Failed);
+        let bytes = snapshots.taking.take_if(|_| !held_out!(H26) || taken != SnapshotResult::Failed);
         match taken {
             SnapshotResult::Written(last) => {
                 snapshots.retry_at = None;
@@ -248,9 +244,7 @@ impl<W: RequestIds> Replica<W> {
             return;
         }
         let last = snapshots.newest.index.min(self.store.applied());
-        let needed = snapshots
-            .disk
-            .release_point(last, self.store.snapshot_bytes(), u64::MAX);
+        let needed = snapshots.disk.release_point(last, self.store.snapshot_bytes(), u64::MAX);
         // Also if these entries were released before: their segment may have been the current one then.
         if needed > 0 {
             self.core.compact(snapshots.newest, needed);
@@ -343,10 +337,7 @@ impl<W: RequestIds> Replica<W> {
     pub(super) fn take_snapshot_if_due(&mut self) {
         self.store.settle();
         let applied = self.store.applied();
-        if !self
-            .snapshots
-            .is_due(applied, self.store.snapshot_bytes(), self.now.monotonic)
-        {
+        if !self.snapshots.is_due(applied, self.store.snapshot_bytes(), self.now.monotonic) {
             return;
         }
         let Some((frozen, meta)) = self.freeze_state() else {
@@ -364,9 +355,7 @@ impl<W: RequestIds> Replica<W> {
     pub(crate) fn freeze_state(&mut self) -> Option<(Frozen, SnapshotMeta)> {
         let index = self.store.applied();
         let newest = self.core.last();
-        let term = self
-            .core
-            .term_at(if held_out!(H22) { newest.index } else { index })?;
+        let term = self.core.term_at(if held_out!(H22) { newest.index } else { index })?;
         let members_at = if held_out!(H20) { newest.index } else { index };
         let meta = SnapshotMeta {
             last: Position { term, index },
@@ -386,9 +375,7 @@ impl<W: RequestIds> Replica<W> {
         let core = &self.core;
         let limits = self.snapshots.limits;
         let (bytes, trailing) = (limits.bytes_for(self.store.snapshot_bytes()), limits.trailing);
-        let trailing_from = last
-            .saturating_sub(trailing)
-            .max(core.index_before_bytes(last, bytes / 4));
+        let trailing_from = last.saturating_sub(trailing).max(core.index_before_bytes(last, bytes / 4));
         if mutant!(M58) {
             return trailing_from;
         }
@@ -411,9 +398,7 @@ impl<W: RequestIds> Replica<W> {
 
 /// Lowers `trailing_from` to the lowest `wanted` index, but not below `floor`.
 fn retain_from(trailing_from: Index, wanted: impl Iterator<Item = Index>, floor: Index) -> Index {
-    wanted
-        .min()
-        .map_or(trailing_from, |wanted| wanted.max(floor).min(trailing_from))
+    wanted.min().map_or(trailing_from, |wanted| wanted.max(floor).min(trailing_from))
 }
 
 #[cfg(test)]
@@ -431,37 +416,22 @@ mod tests {
         assert_eq!(kept(&[950, 990]), 900, "the trailing entries are enough");
         assert_eq!(kept(&[950, 500]), 500);
         assert_eq!(kept(&[10]), 300, "not more than the budget");
-        assert_eq!(
-            retain_from(900, [10].into_iter(), 950),
-            900,
-            "never less than the trailing entries"
-        );
+        assert_eq!(retain_from(900, [10].into_iter(), 950), 900, "never less than the trailing entries");
     }
 
     #[test]
     fn the_log_on_disk_has_a_limit_whatever_that_of_its_entries_is() {
-        for (bytes, state_bytes, limit) in [
-            (0, 1, AUTOMATIC_BYTES),
-            (1000, 1, AUTOMATIC_BYTES),
-            (1000, LARGE, LARGE),
-            (LARGE, 1, LARGE),
-        ] {
-            let limits = SnapshotLimits {
-                entries: 0,
-                bytes,
-                trailing: 0,
-            };
+        for (bytes, state_bytes, limit) in
+            [(0, 1, AUTOMATIC_BYTES), (1000, 1, AUTOMATIC_BYTES), (1000, LARGE, LARGE), (LARGE, 1, LARGE)]
+        {
+            let limits = SnapshotLimits { entries: 0, bytes, trailing: 0 };
             assert_eq!(limits.disk_bytes_for(state_bytes), limit);
         }
     }
 
     #[test]
     fn a_snapshot_is_due_after_enough_entries_or_bytes() {
-        let limits = SnapshotLimits {
-            entries: 10,
-            bytes: 1000,
-            trailing: 1,
-        };
+        let limits = SnapshotLimits { entries: 10, bytes: 1000, trailing: 1 };
         let mut policy: SnapshotPolicy<()> = SnapshotPolicy::new(Position { term: 1, index: 5 }, limits);
         assert!(!policy.is_due(14, LARGE, NOW));
         assert!(policy.is_due(15, LARGE, NOW));
@@ -476,20 +446,13 @@ mod tests {
         policy.requests.push(());
         assert!(policy.is_due(5, LARGE, NOW), "a request is pending");
         policy.taking = Some(LARGE);
-        assert!(
-            !policy.is_due(15, LARGE, NOW + RETRY_DELAY),
-            "a snapshot is in progress"
-        );
+        assert!(!policy.is_due(15, LARGE, NOW + RETRY_DELAY), "a snapshot is in progress");
     }
 
     /// Applies puts of `value_bytes` under automatic limits, with `data(puts)` bytes of data. Returns the bytes of all snapshots,
     /// and the most entries between two.
     fn automatic(puts: u64, value_bytes: u64, data: impl Fn(u64) -> u64) -> (u64, u64) {
-        let limits = SnapshotLimits {
-            entries: 0,
-            bytes: 0,
-            trailing: 0,
-        };
+        let limits = SnapshotLimits { entries: 0, bytes: 0, trailing: 0 };
         let mut policy: SnapshotPolicy<()> = SnapshotPolicy::new(Position::default(), limits);
         let (mut written, mut longest) = (0, 0);
         for index in (100..=puts).step_by(100) {
@@ -510,10 +473,7 @@ mod tests {
             // A key takes a little more space in a snapshot than its put in the log.
             let data = |keys: u64| keys * (value_bytes + 10);
             let (written, _) = automatic(keys, value_bytes, data);
-            assert!(
-                (data(keys) / 5..5 * data(keys)).contains(&written),
-                "{keys} new keys: {written}"
-            );
+            assert!((data(keys) / 5..5 * data(keys)).contains(&written), "{keys} new keys: {written}");
         }
     }
 
@@ -521,10 +481,7 @@ mod tests {
     fn the_automatic_log_takes_no_more_memory_than_the_data() {
         const DATA: u64 = 1 << 30;
         let (_, longest) = automatic(50_000_000, 20, |_| DATA);
-        assert_eq!(
-            longest,
-            (DATA / (20 + ENTRY_OVERHEAD_BYTES)).next_multiple_of(100)
-        );
+        assert_eq!(longest, (DATA / (20 + ENTRY_OVERHEAD_BYTES)).next_multiple_of(100));
         let (_, longest) = automatic(1_000_000, 20, |_| 1000);
         assert_eq!(longest, AUTOMATIC_ENTRIES, "little data");
     }

@@ -45,11 +45,7 @@ fn name(node: usize) -> String {
     format!("n{node}")
 }
 
-const LIMITS: SnapshotLimits = SnapshotLimits {
-    entries: 10,
-    bytes: 1 << 20,
-    trailing: 2,
-};
+const LIMITS: SnapshotLimits = SnapshotLimits { entries: 10, bytes: 1 << 20, trailing: 2 };
 
 struct Node {
     replica: Replica<TestRequestIds>,
@@ -90,10 +86,7 @@ impl Cluster {
                 answers: Vec::new(),
             }
         };
-        let mut cluster = Cluster {
-            nodes: (0..size).map(node).collect(),
-            now: Clocks::default(),
-        };
+        let mut cluster = Cluster { nodes: (0..size).map(node).collect(), now: Clocks::default() };
         for (one, other) in (0..size).flat_map(|one| (0..size).map(move |other| (one, other))) {
             if one != other {
                 cluster.connect(one, other);
@@ -107,15 +100,9 @@ impl Cluster {
     }
 
     fn connect(&mut self, one: usize, other: usize) {
-        let greeting = PeerInfo {
-            store_id: 1,
-            min_election_timeout_ms: 1000,
-            stores_cluster_id: true,
-        };
+        let greeting = PeerInfo { store_id: 1, min_election_timeout_ms: 1000, stores_cluster_id: true };
         let peer = NodeId::of(&name(other));
-        self.nodes[one]
-            .replica
-            .peer_up(peer, self.now.clock_ms + 1, greeting);
+        self.nodes[one].replica.peer_up(peer, self.now.clock_ms + 1, greeting);
     }
 
     /// Advances the clock and processes what follows.
@@ -136,14 +123,7 @@ impl Cluster {
     /// Runs one turn of a node and delivers its messages. Returns false if nothing progressed.
     fn turn(&mut self, number: usize) -> bool {
         let bootstrap = TestBootstrap(self.nodes.len());
-        let Node {
-            replica,
-            effects,
-            disk,
-            records,
-            answers,
-            ..
-        } = &mut self.nodes[number];
+        let Node { replica, effects, disk, records, answers, .. } = &mut self.nodes[number];
         replica.poll(effects, &bootstrap);
         let sent = std::mem::take(&mut effects.send);
         let mut progressed = !sent.is_empty();
@@ -186,21 +166,14 @@ impl Cluster {
         let Some((frozen, meta)) = node.effects.take_snapshot.take() else {
             return false;
         };
-        let keys = frozen
-            .keys
-            .iter()
-            .map(|(key, value)| (key.clone(), value.clone()));
+        let keys = frozen.keys.iter().map(|(key, value)| (key.clone(), value.clone()));
         let sessions = frozen.sessions.iter().cloned();
         let store = Store::restore(frozen.applied, keys, sessions).with_cluster_id(frozen.cluster_id);
         drop(frozen);
         let last = meta.last;
         node.snapshot = Some((meta, store));
         let answers = node.replica.snapshot_taken(SnapshotResult::Written(last));
-        node.answers.extend(
-            answers
-                .into_iter()
-                .map(|who| (who, format!("snapshot {}", last.index))),
-        );
+        node.answers.extend(answers.into_iter().map(|who| (who, format!("snapshot {}", last.index))));
         true
     }
 
@@ -219,17 +192,9 @@ impl Cluster {
     }
 
     fn write(&mut self, who: &'static str) {
-        let put = Put {
-            key: who.to_owned(),
-            value: "value".into(),
-        };
-        let command = Command {
-            kind: Some(Kind::Put(put)),
-            ..Command::default()
-        };
-        self.nodes[0]
-            .replica
-            .write(|| command.encode_to_vec().into(), None, who);
+        let put = Put { key: who.to_owned(), value: "value".into() };
+        let command = Command { kind: Some(Kind::Put(put)), ..Command::default() };
+        self.nodes[0].replica.write(|| command.encode_to_vec().into(), None, who);
     }
 
     fn answer(&mut self, who: &str) -> Option<String> {
@@ -252,11 +217,7 @@ fn writes_share_a_disk_request_while_the_disk_is_busy() {
         cluster.write(who);
         cluster.settle();
     }
-    assert_eq!(
-        cluster.nodes[0].records,
-        [1, 1],
-        "one request is being written, one is queued"
-    );
+    assert_eq!(cluster.nodes[0].records, [1, 1], "one request is being written, one is queued");
     let now = cluster.now.monotonic;
     let by = cluster.nodes[0].replica.next_turn_at();
     assert_eq!(by, Some(now + batcher::PROPOSAL_DELAY_MAX));
@@ -269,14 +230,8 @@ fn writes_share_a_disk_request_while_the_disk_is_busy() {
 fn a_write_is_refused_after_its_deadline_and_on_a_follower() {
     let mut cluster = Cluster::new(3);
     cluster.write("asked");
-    cluster.nodes[0].replica.write(
-        || unreachable!("the deadline has passed"),
-        Some(Duration::ZERO),
-        "late",
-    );
-    cluster.nodes[1]
-        .replica
-        .write(Default::default, None, "elsewhere");
+    cluster.nodes[0].replica.write(|| unreachable!("the deadline has passed"), Some(Duration::ZERO), "late");
+    cluster.nodes[1].replica.write(Default::default, None, "elsewhere");
     cluster.settle();
     assert_eq!(cluster.answer("asked").unwrap(), "done");
     assert_eq!(cluster.answer("late").unwrap(), "DeadlineExceeded");
@@ -292,12 +247,7 @@ fn a_lease_that_ended_during_the_turn_answers_no_read() {
     let now = cluster.now.clock_ms;
     let mut read = |who, clock_ms| {
         let replica = &mut cluster.nodes[0].replica;
-        let found = replica.read(
-            who,
-            (Consistency::Lease, None),
-            |_, store| store.applied(),
-            || clock_ms,
-        );
+        let found = replica.read(who, (Consistency::Lease, None), |_, store| store.applied(), || clock_ms);
         found.map(|(who, _, how)| (who, how))
     };
     assert_eq!(read("at once", now), Some(("at once", Consistency::Lease)));
@@ -333,10 +283,7 @@ fn a_stopping_node_reports_unknown_outcomes_after_a_timeout() {
     let replica = &mut cluster.nodes[0].replica;
     assert!(replica.request_snapshot("snapshot").is_ok());
     replica.stop();
-    replica.set_time(Clocks {
-        monotonic: cluster.now.monotonic + Duration::from_secs(1),
-        ..cluster.now
-    });
+    replica.set_time(Clocks { monotonic: cluster.now.monotonic + Duration::from_secs(1), ..cluster.now });
     assert!(replica.may_stop());
     let mut effects = Effects::default();
     replica.fail_pending(&mut effects);
@@ -382,10 +329,7 @@ fn the_log_after_a_snapshot_is_kept_for_its_receiver() {
     cluster.now.clock_ms += 1;
     cluster.connect(0, 2);
     cluster.settle();
-    assert_eq!(
-        cluster.nodes[0].snapshots_requested, 1,
-        "the log starts too late for the follower"
-    );
+    assert_eq!(cluster.nodes[0].snapshots_requested, 1, "the log starts too late for the follower");
     let (meta, keys) = cluster.nodes[0].snapshot.take().unwrap();
     // Meanwhile the leader takes newer snapshots.
     write(&mut cluster);
@@ -394,9 +338,7 @@ fn the_log_after_a_snapshot_is_kept_for_its_receiver() {
     assert_eq!(leader.core().base().index, meta.last.index);
     let (term, last) = (leader.core().term(), meta.last.index);
     let follower = &mut cluster.nodes[2];
-    let arrived = follower
-        .replica
-        .install_snapshot(NodeId::of("n0"), term, meta, keys);
+    let arrived = follower.replica.install_snapshot(NodeId::of("n0"), term, meta, keys);
     assert!(arrived.unwrap().is_some());
     follower.disk_hangs = true;
     let leader = &mut cluster.nodes[0].replica;
@@ -422,11 +364,7 @@ fn a_full_disk_takes_a_snapshot_and_the_entries_that_were_kept_for_followers() {
         LogSpace {
             segment_bytes: 1000,
             removable_at: vec![applied],
-            measured: Some(Measured {
-                free_bytes: 999,
-                segments: 2,
-                spares: 0,
-            }),
+            measured: Some(Measured { free_bytes: 999, segments: 2, spares: 0 }),
         },
         false,
     );
@@ -440,36 +378,15 @@ fn a_full_disk_takes_a_snapshot_and_the_entries_that_were_kept_for_followers() {
 #[test]
 fn swaps_in_sessions_need_room_for_the_values_that_they_may_return() {
     let mut cluster = Cluster::new(1);
-    let encoded = |kind, stamp| {
-        Command {
-            kind: Some(kind),
-            stamp,
-            ..Command::default()
-        }
-        .encode_to_vec()
-        .into()
-    };
-    let put = Kind::Put(Put {
-        key: String::new(),
-        value: vec![1; 10_000].into(),
-    });
+    let encoded =
+        |kind, stamp| Command { kind: Some(kind), stamp, ..Command::default() }.encode_to_vec().into();
+    let put = Kind::Put(Put { key: String::new(), value: vec![1; 10_000].into() });
     cluster.nodes[0].replica.write(|| encoded(put, None), None, "put");
     cluster.settle();
     let replica = &mut cluster.nodes[0].replica;
     // Half of the free space holds the value, and two copies of it.
-    let measured = Some(Measured {
-        free_bytes: 70_000,
-        segments: 2,
-        spares: 0,
-    });
-    replica.set_log_space(
-        LogSpace {
-            segment_bytes: 20_000,
-            removable_at: Vec::new(),
-            measured,
-        },
-        false,
-    );
+    let measured = Some(Measured { free_bytes: 70_000, segments: 2, spares: 0 });
+    replica.set_log_space(LogSpace { segment_bytes: 20_000, removable_at: Vec::new(), measured }, false);
     cluster.nodes[0].disk_hangs = true;
     for who in ["first", "second", "third"] {
         let swap = || encoded(Kind::CompareAndSwap(Default::default()), Some(Default::default()));
@@ -477,10 +394,7 @@ fn swaps_in_sessions_need_room_for_the_values_that_they_may_return() {
         cluster.settle();
         cluster.advance(10);
     }
-    assert_eq!(
-        cluster.nodes[0].answers[1..],
-        [("third", "Overloaded".to_owned())]
-    );
+    assert_eq!(cluster.nodes[0].answers[1..], [("third", "Overloaded".to_owned())]);
 }
 
 #[test]
@@ -517,9 +431,5 @@ fn the_replica_has_no_forbidden_dependencies() {
             assert_eq!(found, None, "{}: {line}", path.display());
         }
     }
-    assert!(
-        files >= 8,
-        "found only {files} source files in {}",
-        folder.display()
-    );
+    assert!(files >= 8, "found only {files} source files in {}", folder.display());
 }

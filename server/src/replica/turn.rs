@@ -137,18 +137,8 @@ impl<W: RequestIds> Replica<W> {
 
     /// This node has connected to a peer.
     pub fn peer_up(&mut self, peer: NodeId, epoch: Epoch, greeting: PeerInfo) {
-        let PeerInfo {
-            store_id,
-            min_election_timeout_ms,
-            stores_cluster_id: keeps_identity,
-        } = greeting;
-        self.peers.insert(
-            peer,
-            Peer {
-                epoch,
-                keeps_identity,
-            },
-        );
+        let PeerInfo { store_id, min_election_timeout_ms, stores_cluster_id: keeps_identity } = greeting;
+        self.peers.insert(peer, Peer { epoch, keeps_identity });
         self.core.set_store(peer, store_id);
         self.core.peer_up(peer, epoch);
         self.core.set_min_election_timeout(peer, min_election_timeout_ms);
@@ -192,10 +182,7 @@ impl<W: RequestIds> Replica<W> {
 
     /// First half of a turn: messages to send and the disk request, since other nodes wait for them. `effects` must be empty.
     pub fn poll(&mut self, effects: &mut Effects<W>, bootstrap: &impl Bootstrap) {
-        assert!(
-            self.output.apply.is_empty(),
-            "`apply` must run between two calls of `poll`"
-        );
+        assert!(self.output.apply.is_empty(), "`apply` must run between two calls of `poll`");
         self.propose_due();
         self.propose_cluster_id(bootstrap);
         self.propose_first_configuration(bootstrap);
@@ -275,9 +262,7 @@ impl<W: RequestIds> Replica<W> {
         let refusal = Refusal::NotLeader(self.core.leader());
         for token in self.output.reads_failed.drain(..) {
             let failed = self.reads.take_asked(token).into_iter();
-            self.effects
-                .failed_reads
-                .extend(failed.map(|read| (read, refusal)));
+            self.effects.failed_reads.extend(failed.map(|read| (read, refusal)));
         }
     }
 
@@ -295,9 +280,7 @@ impl<W: RequestIds> Replica<W> {
         if self.leading_term.is_some() {
             let refusal = Refusal::NotLeader(self.core.leader());
             let confirmed = self.reads.take_confirmed().into_iter();
-            self.effects
-                .failed_reads
-                .extend(confirmed.map(|read| (read, refusal)));
+            self.effects.failed_reads.extend(confirmed.map(|read| (read, refusal)));
         }
         self.leading_term = leads;
         self.effects.leadership_changed = true;

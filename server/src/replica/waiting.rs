@@ -27,9 +27,7 @@ pub struct Writes<W> {
 
 impl<W> Default for Writes<W> {
     fn default() -> Writes<W> {
-        Writes {
-            waiting: VecDeque::new(),
-        }
+        Writes { waiting: VecDeque::new() }
     }
 }
 
@@ -52,9 +50,7 @@ impl<W> Writes<W> {
     /// The write that waited for this entry, if any, with its outcome. If the entry has another term, the write was truncated
     /// from the log and had no effect.
     pub fn applied(&mut self, entry: &Entry, outcome: Option<Applied>) -> Option<(W, Fate)> {
-        self.waiting
-            .front()
-            .filter(|(position, _)| position.index <= entry.index)?;
+        self.waiting.front().filter(|(position, _)| position.index <= entry.index)?;
         let (position, who) = self.waiting.pop_front()?;
         assert_eq!(
             position.index, entry.index,
@@ -82,11 +78,7 @@ impl<W> Writes<W> {
     fn take_front_if(&mut self, is_lost: impl Fn(&Position) -> bool) -> Option<(W, Fate)> {
         self.waiting.front().filter(|(position, _)| is_lost(position))?;
         let (_, who) = self.waiting.pop_front()?;
-        let fate = if mutant!(M13) {
-            Fate::Replaced
-        } else {
-            Fate::Unknown
-        };
+        let fate = if mutant!(M13) { Fate::Replaced } else { Fate::Unknown };
         Some((who, fate))
     }
 }
@@ -103,12 +95,7 @@ pub struct Reads<R> {
 
 impl<R> Default for Reads<R> {
     fn default() -> Reads<R> {
-        Reads {
-            next_token: 0,
-            unconfirmed: BTreeMap::new(),
-            confirmed: VecDeque::new(),
-            count: 0,
-        }
+        Reads { next_token: 0, unconfirmed: BTreeMap::new(), confirmed: VecDeque::new(), count: 0 }
     }
 }
 
@@ -181,13 +168,9 @@ impl<R> Reads<R> {
         if self.count == 0 {
             return;
         }
-        self.unconfirmed
-            .values_mut()
-            .for_each(|reads| reads.retain(&waits));
+        self.unconfirmed.values_mut().for_each(|reads| reads.retain(&waits));
         self.unconfirmed.retain(|_, reads| !reads.is_empty());
-        self.confirmed
-            .iter_mut()
-            .for_each(|(_, reads)| reads.retain(&waits));
+        self.confirmed.iter_mut().for_each(|(_, reads)| reads.retain(&waits));
         self.confirmed.retain(|(_, reads)| !reads.is_empty());
         let asked: usize = self.unconfirmed.values().map(Vec::len).sum();
         self.count = asked + self.confirmed.iter().map(|(_, reads)| reads.len()).sum::<usize>();
@@ -204,18 +187,11 @@ mod tests {
     }
 
     fn entry(term: Term, index: Index) -> Entry {
-        Entry {
-            term,
-            index,
-            ..Entry::default()
-        }
+        Entry { term, index, ..Entry::default() }
     }
 
     fn put(index: Index) -> Applied {
-        Applied {
-            index,
-            reply: Reply::Put,
-        }
+        Applied { index, reply: Reply::Put }
     }
 
     #[test]

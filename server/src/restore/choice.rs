@@ -20,11 +20,7 @@ struct Candidate<'a> {
 impl Candidate<'_> {
     fn describe(&self) -> String {
         let (path, last) = (self.path.display(), self.history.last);
-        let loss = if self.history.has_unknown_loss {
-            ", and has lost acknowledged data"
-        } else {
-            ""
-        };
+        let loss = if self.history.has_unknown_loss { ", and has lost acknowledged data" } else { "" };
         format!("{path} ends at index {} of term {}{loss}", last.index, last.term)
     }
 }
@@ -76,9 +72,7 @@ pub(super) fn choose(
         } else {
             "; it has entries that the chosen source lacks"
         };
-        state
-            .warnings
-            .push(format!("not used: {}{more}", other.describe()));
+        state.warnings.push(format!("not used: {}{more}", other.describe()));
     }
     state.warnings.extend(unusable);
     Ok((chosen.path, state))
@@ -108,10 +102,9 @@ fn check_agreement(chosen: &Candidate<'_>, other: &Candidate<'_>) -> Result<(), 
     let why = match [other, chosen].into_iter().find(|one| one.history.is_quarantined) {
         Some(one) => format!("the node of {} is quarantined", one.path.display()),
         None if chosen.history.contains(committed) => return Ok(()),
-        None => format!(
-            "only the second has the committed entry {} of term {}",
-            committed.index, committed.term
-        ),
+        None => {
+            format!("only the second has the committed entry {} of term {}", committed.index, committed.term)
+        }
     };
     Err(RestoreError::Usage(format!(
         "the sources contradict each other, and each may have acknowledged writes that the other lacks: {}, {}, and {why}. \
@@ -133,13 +126,8 @@ mod tests {
     fn read(path: &Path) -> Result<RestoredState, RestoreError> {
         let name = path.to_str().unwrap();
         let log = name.split(' ').next().unwrap();
-        let (committed, rest) = log
-            .split_once('|')
-            .ok_or(RestoreError::Damaged("rotten".to_owned()))?;
-        let terms = committed
-            .bytes()
-            .chain(rest.bytes())
-            .map(|digit| u64::from(digit - b'0'));
+        let (committed, rest) = log.split_once('|').ok_or(RestoreError::Damaged("rotten".to_owned()))?;
+        let terms = committed.bytes().chain(rest.bytes()).map(|digit| u64::from(digit - b'0'));
         let entries = [0].into_iter().chain(terms).zip(0..);
         let entries: Vec<Position> = entries.map(|(term, index)| Position { term, index }).collect();
         let history = History {
@@ -174,28 +162,13 @@ mod tests {
     #[test]
     fn the_most_up_to_date_log_is_chosen_unless_it_knows_of_a_loss() {
         for (sources, expected, warning) in [
-            (
-                &["11|", "11|22", "1|1111"][..],
-                "11|22",
-                "not used: 11| ends at index 2",
-            ),
-            (
-                &["113| lost", "11222|"],
-                "11222|",
-                "has entries that the chosen source lacks",
-            ),
-            (
-                &["113| lost", "11222| quarantined"],
-                "11222| quarantined",
-                "has lost",
-            ),
+            (&["11|", "11|22", "1|1111"][..], "11|22", "not used: 11| ends at index 2"),
+            (&["113| lost", "11222|"], "11222|", "has entries that the chosen source lacks"),
+            (&["113| lost", "11222| quarantined"], "11222| quarantined", "has lost"),
             (&["rotten", "1|"], "1|", "rotten is unusable"),
         ] {
             let found = chosen(sources, false).unwrap();
-            assert!(
-                found.starts_with(&format!("{expected}\n")) && found.contains(warning),
-                "{found}"
-            );
+            assert!(found.starts_with(&format!("{expected}\n")) && found.contains(warning), "{found}");
         }
         let lost = chosen(&["11| lost", "113| lost"], true).unwrap();
         assert!(lost.starts_with("113| lost\n"), "{lost}");
@@ -206,14 +179,8 @@ mod tests {
         for (sources, why) in [
             (&["113| lost"][..], "--accept-data-loss"),
             (&["113| lost", "11| lost", "rotten"], "--accept-data-loss"),
-            (
-                &["113|", "11222|"],
-                "only the second has the committed entry 5 of term 2",
-            ),
-            (
-                &["1133333|", "11222|"],
-                "only the second has the committed entry 5",
-            ),
+            (&["113|", "11222|"], "only the second has the committed entry 5 of term 2"),
+            (&["1133333|", "11222|"], "only the second has the committed entry 5"),
             (&["11222|2", "11222| quarantined"], "is quarantined"),
             (&["11|", "111| foreign"], "only sources of one cluster"),
             (&["rotten", "rotten"], "unusable"),

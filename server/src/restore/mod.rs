@@ -100,24 +100,15 @@ fn restore(args: &RestoreArgs) -> Result<String, RestoreError> {
     let default = || PathBuf::from("data").join(name);
     let data_dir = args.data_dir.clone().unwrap_or_else(default);
     let target = Target::claim(&args.source, &data_dir)?;
-    let (
-        source,
-        RestoredState {
-            store,
-            history,
-            warnings,
-        },
-    ) = choice::choose(&args.source, args.accept_data_loss, source::read)?;
+    let (source, RestoredState { store, history, warnings }) =
+        choice::choose(&args.source, args.accept_data_loss, source::read)?;
     let last = history.last;
     // Zero: the new cluster gets its own ID.
     let mut store = store.with_cluster_id(0);
     for warning in warnings {
         edges::say!("warning: {warning}");
     }
-    let snapshot_position = Position {
-        index: last.index + args.bump_index,
-        ..last
-    };
+    let snapshot_position = Position { index: last.index + args.bump_index, ..last };
     target.finish(&mut store, snapshot_position)?;
     let chosen = match args.source.len() {
         1 => String::new(),

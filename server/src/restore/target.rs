@@ -36,11 +36,8 @@ impl<'a> Target<'a> {
         let is_empty = check_unused(dir)?;
         for source in sources {
             if source.is_dir() && is_inside(dir, source) || !is_empty && is_inside(source, dir) {
-                let (inner, outer) = if is_inside(dir, source) {
-                    (dir, source.as_path())
-                } else {
-                    (source.as_path(), dir)
-                };
+                let (inner, outer) =
+                    if is_inside(dir, source) { (dir, source.as_path()) } else { (source.as_path(), dir) };
                 return Err(RestoreError::Usage(format!(
                     "{} lies in {}, and a source must not be changed; choose another directory with --data-dir",
                     inner.display(),
@@ -49,15 +46,9 @@ impl<'a> Target<'a> {
             }
         }
         let missing = dir.ancestors().take_while(|above| !above.exists());
-        let mut target = Target {
-            dir,
-            created: missing.map(Path::to_owned).collect(),
-            owns_mark: false,
-            lock: None,
-        };
-        OsDisk
-            .create_dir_all(dir)
-            .map_err(|error| target.failed(&error))?;
+        let mut target =
+            Target { dir, created: missing.map(Path::to_owned).collect(), owns_mark: false, lock: None };
+        OsDisk.create_dir_all(dir).map_err(|error| target.failed(&error))?;
         let locked = OsDisk.lock(&dir.join(UNFINISHED_FILE));
         if let Err(LockError::Held { holder }) = &locked {
             return Err(RestoreError::Environment(format!(
@@ -87,17 +78,12 @@ impl<'a> Target<'a> {
         let opened = SnapshotDir::open(Arc::new(OsDisk), &self.dir.join("snapshots"));
         let written = opened.and_then(|(snapshots, _)| {
             let state = store.freeze().expect("the state has no other user");
-            let meta = SnapshotMeta {
-                last,
-                ..SnapshotMeta::default()
-            };
+            let meta = SnapshotMeta { last, ..SnapshotMeta::default() };
             snapshots.write(&state, meta)
         });
         written.map_err(|error| RestoreError::environment(&error))?;
         let renamed = OsDisk.rename(&self.dir.join(UNFINISHED_FILE), &self.dir.join(RESTORED_FILE));
-        renamed
-            .and_then(|()| OsDisk.sync_dir(self.dir))
-            .map_err(|error| self.failed(&error))
+        renamed.and_then(|()| OsDisk.sync_dir(self.dir)).map_err(|error| self.failed(&error))
     }
 
     /// Removes what an unfinished restore has written.
@@ -153,9 +139,7 @@ fn check_unused(dir: &Path) -> Result<bool, RestoreError> {
     if is_unfinished && top.iter().all(is_remnant) {
         Ok(false)
     } else {
-        Err(RestoreError::Usage(format!(
-            "{shown} is not empty; choose another directory with --data-dir"
-        )))
+        Err(RestoreError::Usage(format!("{shown} is not empty; choose another directory with --data-dir")))
     }
 }
 
@@ -163,9 +147,7 @@ fn check_unused(dir: &Path) -> Result<bool, RestoreError> {
 fn names(dir: &Path) -> io::Result<Vec<String>> {
     match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        items => items?
-            .map(|item| Ok(item?.file_name().to_string_lossy().into_owned()))
-            .collect(),
+        items => items?.map(|item| Ok(item?.file_name().to_string_lossy().into_owned())).collect(),
     }
 }
 
@@ -207,11 +189,7 @@ mod tests {
                 Target::claim(&[], dir.path()).and_then(|target| target.finish(&mut Store::default(), last));
             assert_eq!(restored.is_ok(), is_replaced, "{files:?}: {restored:?}");
             for file in files.iter().filter(|file| **file != "wal/lock") {
-                assert_eq!(
-                    dir.path().join(file).exists(),
-                    !is_replaced,
-                    "{file} of {files:?}"
-                );
+                assert_eq!(dir.path().join(file).exists(), !is_replaced, "{file} of {files:?}");
             }
         }
     }

@@ -103,21 +103,11 @@ mod tests {
     /// The fields and keys are full of what looks like a tag.
     fn message(key_sizes: &[usize]) -> Vec<u8> {
         let get = |&size: &usize| Operation {
-            kind: (size > 0).then(|| {
-                operation::Kind::Get(BatchGet {
-                    key: "\n".repeat(size),
-                    consistency: 0,
-                })
-            }),
+            kind: (size > 0)
+                .then(|| operation::Kind::Get(BatchGet { key: "\n".repeat(size), consistency: 0 })),
             ..Operation::default()
         };
-        let mut body = [
-            &[0x10, 0x8a, 10, 0x12, 2, 10, 10, 0x11][..],
-            &[10; 8],
-            &[0x15],
-            &[10; 4],
-        ]
-        .concat();
+        let mut body = [&[0x10, 0x8a, 10, 0x12, 2, 10, 10, 0x11][..], &[10; 8], &[0x15], &[10; 4]].concat();
         let operations = key_sizes.iter().map(get).collect();
         body.extend(BatchRequest { operations }.encode_to_vec());
         body.extend([10, 0].repeat(BATCH_OPERATIONS_MAX - 5));

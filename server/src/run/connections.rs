@@ -71,9 +71,7 @@ pub(super) fn incoming(
                 }
                 continue;
             };
-            let connection = stream
-                .set_nodelay(!mutant!(P6))
-                .map(|()| Connection::new(stream, permit));
+            let connection = stream.set_nodelay(!mutant!(P6)).map(|()| Connection::new(stream, permit));
             // The client has closed the connection already.
             let Ok(connection) = connection else { continue };
             return Some((Ok(connection), (listener, room, warned)));
@@ -97,10 +95,7 @@ pub(super) struct Connection {
 
 impl Connection {
     fn new(stream: TcpStream, permit: OwnedSemaphorePermit) -> Connection {
-        Connection {
-            stream: Corked::new(stream),
-            _permit: permit,
-        }
+        Connection { stream: Corked::new(stream), _permit: permit }
     }
 }
 

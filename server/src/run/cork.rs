@@ -34,12 +34,7 @@ pub(super) struct Corked<S> {
 
 impl<S> Corked<S> {
     pub(super) fn new(stream: S) -> Corked<S> {
-        Corked {
-            stream,
-            buffer: Vec::new(),
-            written: 0,
-            woken: false,
-        }
+        Corked { stream, buffer: Vec::new(), written: 0, woken: false }
     }
 
     pub(super) fn get_ref(&self) -> &S {
@@ -64,11 +59,7 @@ impl<S: AsyncWrite + Unpin> Corked<S> {
 
     /// Makes room for another write.
     fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.buffer.len() < BUFFER_BYTES_MAX {
-            Poll::Ready(Ok(()))
-        } else {
-            self.poll_drain(cx)
-        }
+        if self.buffer.len() < BUFFER_BYTES_MAX { Poll::Ready(Ok(())) } else { self.poll_drain(cx) }
     }
 }
 
@@ -278,10 +269,7 @@ mod tests {
         };
         assert!(blocked);
         let buffer = stream.buffer.len();
-        assert!(
-            (BUFFER_BYTES_MAX..BUFFER_BYTES_MAX + LARGE_BYTES).contains(&buffer),
-            "{buffer}"
-        );
+        assert!((BUFFER_BYTES_MAX..BUFFER_BYTES_MAX + LARGE_BYTES).contains(&buffer), "{buffer}");
         let mut received = vec![0; buffer];
         tokio::select! {
             biased;

@@ -52,26 +52,17 @@ impl Dispatch {
                 deadline: head.extensions.get().copied().map(Deadline::answer_by),
                 backlog,
             };
-            return self
-                .handler
-                .call(name, call)
-                .await
-                .map_or_else(Status::into_http, with_status);
+            return self.handler.call(name, call).await.map_or_else(Status::into_http, with_status);
         }
         let body = if method.service == Service::Peers {
             Body::new(DataFrames(body))
         } else {
-            Body::new(DataFrames(
-                body.messages(assembler).map_ok(|message| message.framed),
-            ))
+            Body::new(DataFrames(body.messages(assembler).map_ok(|message| message.framed)))
         };
         // The router is always ready.
         let Ok(response) = self.others.call(Request::from_parts(head, body)).await;
         match decoding_error(response.headers()).filter(|_| method.takes_one_message) {
-            Some(error) => self
-                .handler
-                .refuse_undecoded(None, error, method.request_bytes_max)
-                .into_http(),
+            Some(error) => self.handler.refuse_undecoded(None, error, method.request_bytes_max).into_http(),
             None => response.map(frames),
         }
     }
@@ -79,16 +70,11 @@ impl Dispatch {
 
 /// Refuses compression as gRPC demands: with the encodings that are supported.
 fn check_encoding(headers: &HeaderMap) -> Result<(), Status> {
-    if headers
-        .get("grpc-encoding")
-        .is_none_or(|encoding| encoding == "identity")
-    {
+    if headers.get("grpc-encoding").is_none_or(|encoding| encoding == "identity") {
         return Ok(());
     }
     let mut refusal = Status::unimplemented("the request is compressed; send it without compression");
-    refusal
-        .metadata_mut()
-        .insert("grpc-accept-encoding", MetadataValue::from_static("identity"));
+    refusal.metadata_mut().insert("grpc-accept-encoding", MetadataValue::from_static("identity"));
     Err(refusal)
 }
 
@@ -118,12 +104,7 @@ pub(super) fn trailers(status: &Status) -> Result<HeaderMap, Status> {
 
 /// The error of a request that tonic has not passed to a handler. A handler that may have changed something gives these codes an outcome.
 fn decoding_error(headers: &HeaderMap) -> Option<Status> {
-    let codes = [
-        Code::Internal,
-        Code::Unimplemented,
-        Code::OutOfRange,
-        Code::ResourceExhausted,
-    ];
+    let codes = [Code::Internal, Code::Unimplemented, Code::OutOfRange, Code::ResourceExhausted];
     Status::from_header_map(headers)
         .filter(|error| codes.contains(&error.code()) && !headers.contains_key(metadata::OUTCOME))
 }

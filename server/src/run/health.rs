@@ -20,10 +20,7 @@ const KEY_VALUES: &str = SERVICE_NAME;
 pub(super) fn service() -> (HealthPublisher, HealthServer<impl Health>) {
     let reporter = HealthReporter::new();
     let service = HealthService::from_health_reporter(reporter.clone());
-    (
-        HealthPublisher(reporter),
-        HealthServer::new(HealthEndpoint(service)),
-    )
+    (HealthPublisher(reporter), HealthServer::new(HealthEndpoint(service)))
 }
 
 /// Publishes the health of a node.
@@ -49,9 +46,7 @@ impl HealthPublisher {
     /// Reports all services as not serving, because the node is stopping.
     pub(super) async fn stop(&self) {
         for service in ["", KEY_VALUES] {
-            self.0
-                .set_service_status(service, ServingStatus::NotServing)
-                .await;
+            self.0.set_service_status(service, ServingStatus::NotServing).await;
         }
     }
 
@@ -85,13 +80,8 @@ impl Health for HealthEndpoint {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let watched = self.0.watch(request).await;
-        if watched
-            .as_ref()
-            .is_err_and(|error| error.code() == Code::NotFound)
-        {
-            let unknown = HealthCheckResponse {
-                status: ReportedStatus::ServiceUnknown.into(),
-            };
+        if watched.as_ref().is_err_and(|error| error.code() == Code::NotFound) {
+            let unknown = HealthCheckResponse { status: ReportedStatus::ServiceUnknown.into() };
             let node = self.0.watch(Request::new(HealthCheckRequest::default())).await?;
             let until_the_end = node.into_inner().filter(|_| false);
             let changes = tokio_stream::once(Ok(unknown)).chain(until_the_end);

@@ -86,10 +86,7 @@ where
     let mut http = http?;
     let pings = http.ping_pong().expect("they are taken only here");
     let mut gone = pin!(calls.activity.clone().peer_is_gone(pings));
-    let backlogs = [
-        Arc::clone(&calls.unary_backlog),
-        Arc::clone(&calls.stream_backlog),
-    ];
+    let backlogs = [Arc::clone(&calls.unary_backlog), Arc::clone(&calls.stream_backlog)];
     let mut stalled = pin!(Backlog::reader_has_stalled(&backlogs));
     let mut is_closing = false;
     loop {
@@ -170,19 +167,13 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
                 && rest.is_end_stream()
                 && let Some(message) = only_message(data)
             {
-                return self
-                    .unary
-                    .begin(call, deadline.map(Deadline::answer_by), message, reply);
+                return self.unary.begin(call, deadline.map(Deadline::answer_by), message, reply);
             }
         }
         head.extensions.insert(self.peer.clone());
         let method = Method::of(head.uri.path());
         let activity = self.activity.clone();
-        let body = RequestBody {
-            first,
-            rest,
-            activity,
-        };
+        let body = RequestBody { first, rest, activity };
         let share = match self.admit(method) {
             Ok(share) => share,
             Err(refusal) => {
@@ -190,11 +181,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
                 return drop(reply.send_response(refusal.into_http(), true));
             }
         };
-        let backlog = if method.streams_values {
-            &self.stream_backlog
-        } else {
-            &self.unary_backlog
-        };
+        let backlog = if method.streams_values { &self.stream_backlog } else { &self.unary_backlog };
         let call = RegularCall {
             service: self.service.clone(),
             method,
@@ -212,9 +199,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
         }
         let all_calls = &self.service.handler.memory.calls;
         let share = all_calls.try_take(1).or_else(|| self.own_calls.try_take(1));
-        share
-            .map(Some)
-            .ok_or_else(|| exhausted("the clients of this node have too many open calls"))
+        share.map(Some).ok_or_else(|| exhausted("the clients of this node have too many open calls"))
     }
 }
 
@@ -224,9 +209,7 @@ fn refusal_of_other_protocols(request: &Request<RecvStream>) -> Option<Response<
     let refusal = if !content_type.is_some_and(|text| text.as_bytes().starts_with(b"application/grpc")) {
         Response::builder().status(StatusCode::UNSUPPORTED_MEDIA_TYPE)
     } else if request.method() != http::Method::POST {
-        Response::builder()
-            .status(StatusCode::METHOD_NOT_ALLOWED)
-            .header(header::ALLOW, "POST")
+        Response::builder().status(StatusCode::METHOD_NOT_ALLOWED).header(header::ALLOW, "POST")
     } else {
         return None;
     };

@@ -34,10 +34,7 @@ impl Activity {
     pub(super) async fn peer_is_gone(self, mut pings: h2::PingPong) {
         loop {
             self.until_idle().await;
-            if !matches!(
-                timeout(PING_TIMEOUT, pings.ping(h2::Ping::opaque())).await,
-                Ok(Ok(_))
-            ) {
+            if !matches!(timeout(PING_TIMEOUT, pings.ping(h2::Ping::opaque())).await, Ok(Ok(_))) {
                 return;
             }
         }

@@ -80,11 +80,7 @@ pub(super) fn report_dropped_writes(
         )
     };
     let place = incomplete.map_or_else(String::new, |cut| {
-        format!(
-            ", before an incomplete frame at byte {} of {}",
-            cut.offset_bytes,
-            cut.path.display()
-        )
+        format!(", before an incomplete frame at byte {} of {}", cut.offset_bytes, cut.path.display())
     });
     let loss = format!(
         "{missing}{place}. The disk has dropped synced writes, or files were restored from an older copy"
@@ -95,10 +91,7 @@ pub(super) fn report_dropped_writes(
         } else {
             "What to do: run `server restore` with a backup or, to accept the loss, with this directory"
         };
-        return Err(refusal(
-            dir,
-            format!("{loss}. The log and the snapshots are unchanged. {remedy}"),
-        ));
+        return Err(refusal(dir, format!("{loss}. The log and the snapshots are unchanged. {remedy}")));
     }
     tracing::error!(
         dir = %dir.display(),
@@ -117,20 +110,10 @@ fn refusal(dir: &Path, what: String) -> NodeError {
 /// The names in a directory; none if there is no such directory.
 fn names(home: &DataDir, dir: &Path) -> Result<Vec<String>, NodeError> {
     match home.disk.list(dir) {
-        Err(error)
-            if matches!(
-                error.kind(),
-                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
-            ) =>
-        {
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
             Ok(Vec::new())
         }
-        listed => listed.map_err(|source| {
-            NodeError::Log(WalError::Io {
-                action: "list",
-                path: dir.to_owned(),
-                source,
-            })
-        }),
+        listed => listed
+            .map_err(|source| NodeError::Log(WalError::Io { action: "list", path: dir.to_owned(), source })),
     }
 }

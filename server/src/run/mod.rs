@@ -131,10 +131,7 @@ pub struct Machine {
 
 impl Default for Machine {
     fn default() -> Machine {
-        Machine {
-            disk: Arc::new(OsDisk),
-            clock: Arc::new(OsClock),
-        }
+        Machine { disk: Arc::new(OsDisk), clock: Arc::new(OsClock) }
     }
 }
 
@@ -159,14 +156,9 @@ pub async fn run(
     let connections_max = connections::connections_max(args.max_connections);
     // Bind first, so that a busy port leaves no files behind.
     let ports = Ports::bind(&args).await?;
-    let own_address = args
-        .advertise
-        .as_ref()
-        .map_or_else(|| own_address(ports.address), |own| own.address.clone());
-    let home = DataDir {
-        disk: machine.disk,
-        dir: args.data_dir(),
-    };
+    let own_address =
+        args.advertise.as_ref().map_or_else(|| own_address(ports.address), |own| own.address.clone());
+    let home = DataDir { disk: machine.disk, dir: args.data_dir() };
     let mut opened = open_state(&args, &home, &own_address)?;
     let (snapshots, wal_stats) = (opened.storage.snapshots.clone(), opened.storage.wal.stats());
     let evidence = Evidence {
@@ -176,13 +168,8 @@ pub async fn run(
             .map_err(|error| NodeError::Members(format!("cannot start a thread: {error}")))?,
     };
     let members = open_members(&args, &mut opened, home, client_tls, token.clone())?;
-    let Assembled {
-        driver,
-        node,
-        link_events,
-        leader_known,
-        counters,
-    } = assemble(&args, opened, machine.clock, &members, &own_address, evidence);
+    let Assembled { driver, node, link_events, leader_known, counters } =
+        assemble(&args, opened, machine.clock, &members, &own_address, evidence);
 
     let problems = Arc::clone(&members.problems);
     let reporter = CertificateReporter::new(problems.clone(), counters.clone());
@@ -223,10 +210,7 @@ pub async fn run(
     };
     let served = serving.until(stop).await;
     dialling.abort();
-    let others = [
-        renewing.map(|task| task.abort_handle()),
-        metrics.map(|task| task.abort_handle()),
-    ];
+    let others = [renewing.map(|task| task.abort_handle()), metrics.map(|task| task.abort_handle())];
     others.iter().flatten().for_each(tokio::task::AbortHandle::abort);
     served
 }
@@ -274,13 +258,8 @@ fn assemble(
     let node = Handle::new(requests_in, control_in, applied_known, roles.reader());
     let limits = snapshot_limits(args);
     let newest = opened.storage.newest.as_ref().map(|newest| newest.meta.last);
-    let mut replica = Replica::new(
-        members.own_id,
-        opened.core,
-        opened.storage.store,
-        newest.unwrap_or_default(),
-        limits,
-    );
+    let mut replica =
+        Replica::new(members.own_id, opened.core, opened.storage.store, newest.unwrap_or_default(), limits);
     // The thread of the log prepares a segment at once.
     let wal_stats = opened.storage.wal.stats();
     wal_stats.limit_segments(replica.set_log_space(wal_stats.space(), false));
@@ -310,13 +289,7 @@ fn assemble(
     if let Some(why) = &opened.quarantine {
         driver.quarantine(why);
     }
-    Assembled {
-        driver,
-        node,
-        link_events,
-        leader_known,
-        counters,
-    }
+    Assembled { driver, node, link_events, leader_known, counters }
 }
 
 /// The ports a node listens on.
@@ -333,11 +306,7 @@ impl Ports {
             Some(port) => Some(listen(SocketAddr::new(args.listen, port), "--metrics-port").await?),
             None => None,
         };
-        Ok(Ports {
-            listener,
-            address,
-            metrics,
-        })
+        Ok(Ports { listener, address, metrics })
     }
 }
 
@@ -402,10 +371,7 @@ mod tests {
                 path: PathBuf::from("/d/wal/1"),
                 source: denied(),
             }),
-            NodeError::Listen {
-                address: SocketAddr::from(([127, 0, 0, 1], 1)),
-                source: denied(),
-            },
+            NodeError::Listen { address: SocketAddr::from(([127, 0, 0, 1], 1)), source: denied() },
             identity_unknown(IdentityError::Disk {
                 action: "write",
                 path: PathBuf::from("/d/identity"),

@@ -25,10 +25,7 @@ impl ReadQuota {
     }
 
     pub(super) fn limit<S>(&self, stream: S) -> Limited<S> {
-        Limited {
-            stream,
-            read: self.clone(),
-        }
+        Limited { stream, read: self.clone() }
     }
 }
 

@@ -32,11 +32,7 @@ pub(super) struct RequestBody {
 impl RequestBody {
     /// The messages of the request. An error ends them, and frees an unfinished message.
     pub(super) fn messages(self, assembler: Assembler) -> BoxStream<Incoming> {
-        let reader = Reader {
-            body: self,
-            assembler,
-            data: Bytes::new(),
-        };
+        let reader = Reader { body: self, assembler, data: Bytes::new() };
         Box::pin(try_unfold(reader, |mut reader| async move {
             match reader.next_message().await {
                 Ok(message) => Ok(message.map(|message| (message, reader))),

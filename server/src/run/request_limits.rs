@@ -42,9 +42,7 @@ impl Assembler {
     pub(super) fn take(&mut self, data: &mut Bytes) -> Result<Option<Incoming>, Status> {
         while !data.is_empty() {
             if self.is_complete() {
-                return Err(Status::unimplemented(
-                    "this method takes one message, and the request has more",
-                ));
+                return Err(Status::unimplemented("this method takes one message, and the request has more"));
             }
             let missing = self.length.unwrap_or(PREFIX_BYTES) - self.buffer.len();
             let part = &data[..missing.min(data.len())];
@@ -111,10 +109,7 @@ impl Assembler {
 
     fn message(&mut self) -> Incoming {
         (self.length, self.operations) = (None, OperationCount::default());
-        Incoming {
-            framed: std::mem::take(&mut self.buffer).into(),
-            share: self.share.take(),
-        }
+        Incoming { framed: std::mem::take(&mut self.buffer).into(), share: self.share.take() }
     }
 }
 
@@ -140,10 +135,7 @@ mod tests {
         assert!(stream.take(&mut data.split_to(PREFIX_BYTES)).unwrap().is_none());
         assert_eq!(memory.requests.used(), 20_000);
         let whole = stream.take(&mut data).unwrap().unwrap();
-        assert_eq!(
-            (&whole.framed, memory.requests.used()),
-            (&message(20_000), 20_000)
-        );
+        assert_eq!((&whole.framed, memory.requests.used()), (&message(20_000), 20_000));
         drop(whole);
         assert_eq!((memory.requests.used(), stream.buffer.capacity()), (0, 0));
     }

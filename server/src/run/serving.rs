@@ -126,15 +126,11 @@ fn reflection() -> tonic_reflection::server::Builder<'static> {
 
 fn reflection_v1()
 -> tonic_reflection::server::v1::ServerReflectionServer<impl tonic_reflection::server::v1::ServerReflection> {
-    reflection()
-        .build_v1()
-        .expect("the descriptors were made by this build")
+    reflection().build_v1().expect("the descriptors were made by this build")
 }
 
 fn reflection_v1alpha() -> tonic_reflection::server::v1alpha::ServerReflectionServer<
     impl tonic_reflection::server::v1alpha::ServerReflection,
 > {
-    reflection()
-        .build_v1alpha()
-        .expect("the descriptors were made by this build")
+    reflection().build_v1alpha().expect("the descriptors were made by this build")
 }

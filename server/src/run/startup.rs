@@ -62,15 +62,7 @@ impl Startup<'_> {
             tracing::error!("a snapshot is damaged: {error}{}", causes(error));
         }
         let (newest, store) = newest.unzip();
-        Ok(Startup {
-            disk,
-            dir,
-            lock,
-            snapshots,
-            newest,
-            store: store.unwrap_or_default(),
-            damaged,
-        })
+        Ok(Startup { disk, dir, lock, snapshots, newest, store: store.unwrap_or_default(), damaged })
     }
 
     /// Reads the log, and refuses that of another version.
@@ -92,11 +84,7 @@ impl Startup<'_> {
     ) -> Result<(Core, Storage), NodeError> {
         // A planted bug is to show its effect to clients, so the node does not protect itself against one.
         let committed = committed.filter(|_| !is_any_planted());
-        let snapshot = self
-            .newest
-            .as_ref()
-            .map(|stored| stored.meta.clone())
-            .unwrap_or_default();
+        let snapshot = self.newest.as_ref().map(|stored| stored.meta.clone()).unwrap_or_default();
         let dropped = committed.filter(|committed| !log.accounts_for(*committed));
         if let Some(committed) = dropped {
             let incomplete = log.note_dropped_writes();

@@ -141,10 +141,7 @@ impl UnaryCalls {
         deadline: Option<Instant>,
         reply: SendResponse<Outgoing>,
     ) {
-        let refuse = |error| {
-            self.service
-                .refuse_undecoded(Some(C::OPERATION), error, REQUEST_BYTES_MAX)
-        };
+        let refuse = |error| self.service.refuse_undecoded(Some(C::OPERATION), error, REQUEST_BYTES_MAX);
         let share = match self.service.memory.admit_request(message.len()) {
             Ok(share) => share,
             Err(error) => return send(reply, Err(refuse(error))),
@@ -165,14 +162,7 @@ impl UnaryCalls {
         if let Some(deadline) = deadline.filter(|deadline| *deadline < self.timer.deadline()) {
             self.timer.as_mut().reset(deadline);
         }
-        let waiting = Waiting {
-            call,
-            respond: respond::<C>,
-            reply,
-            deadline,
-            _interest: interest,
-            share,
-        };
+        let waiting = Waiting { call, respond: respond::<C>, reply, deadline, _interest: interest, share };
         self.waiting.insert(id, waiting);
     }
 
@@ -202,8 +192,7 @@ impl UnaryCalls {
     /// Drops cancelled calls, and ends those whose deadline has passed or whose node has stopped without a result.
     pub(super) fn expire(&mut self, cx: &mut Context<'_>) {
         while !self.waiting.is_empty() && self.timer.as_mut().poll(cx).is_ready() {
-            self.waiting
-                .retain(|_, waiting| waiting.reply.poll_reset(cx).is_pending());
+            self.waiting.retain(|_, waiting| waiting.reply.poll_reset(cx).is_pending());
             let has_stopped = self.service.node.has_stopped();
             // A result that has arrived is worth more than an error.
             while let Ok((id, result)) = self.results.try_recv() {
@@ -220,11 +209,7 @@ impl UnaryCalls {
                     deadline => next = deadline.map_or(next, |deadline| deadline.min(next)),
                 }
             }
-            let failure = if has_stopped {
-                Failure::dropped
-            } else {
-                Failure::late
-            };
+            let failure = if has_stopped { Failure::dropped } else { Failure::late };
             for id in ended {
                 self.finish(id, |call| Err(failure(call.is_write())));
             }

@@ -44,12 +44,7 @@ impl SnapshotDir {
                 opened => opened.map_err(&failed)?,
             };
             let bytes = file.len_bytes().map_err(&failed)?;
-            return Ok(Some(SnapshotFile {
-                file,
-                last,
-                bytes,
-                _counted,
-            }));
+            return Ok(Some(SnapshotFile { file, last, bytes, _counted }));
         }
     }
 }
@@ -57,13 +52,7 @@ impl SnapshotDir {
 /// Reads and fully verifies a snapshot file.
 pub(crate) fn read(disk: Arc<dyn Disk>, path: &Path) -> Result<Loaded, SnapshotError> {
     let dir = PathBuf::new();
-    SnapshotDir {
-        disk: os_volume(disk),
-        dir,
-        readers: Arc::default(),
-        lacks_room: Arc::default(),
-    }
-    .load(path)
+    SnapshotDir { disk: os_volume(disk), dir, readers: Arc::default(), lacks_room: Arc::default() }.load(path)
 }
 
 /// Reads the newest intact snapshot of a node. Also returns the errors of newer, damaged ones.
@@ -73,13 +62,9 @@ pub(crate) fn read_newest(
 ) -> Result<(Option<Loaded>, Vec<SnapshotError>), SnapshotError> {
     let dir = dir.to_owned();
     let mut damaged = Vec::new();
-    let newest = SnapshotDir {
-        disk: os_volume(disk),
-        dir,
-        readers: Arc::default(),
-        lacks_room: Arc::default(),
-    }
-    .load_newest(&mut damaged)?;
+    let newest =
+        SnapshotDir { disk: os_volume(disk), dir, readers: Arc::default(), lacks_room: Arc::default() }
+            .load_newest(&mut damaged)?;
     Ok((newest.map(|(_, loaded)| loaded), damaged))
 }
 
@@ -99,22 +84,10 @@ mod tests {
         let (snapshots, _) = SnapshotDir::open(Arc::new(OsDisk), &home.path().join("snapshots")).unwrap();
         let write = |index| {
             let value = Some(Bytes::from(vec![7; 1 << 20]));
-            let keys = (0..2 * (STEP_BYTES >> 20)).map(|key| {
-                (
-                    key.to_string(),
-                    Versioned {
-                        value: value.clone(),
-                        index,
-                    },
-                )
-            });
-            let meta = SnapshotMeta {
-                last: Position { term: 1, index },
-                configuration: None,
-            };
-            snapshots
-                .write(&Store::restore(index, keys, []).freeze().unwrap(), meta)
-                .unwrap();
+            let keys = (0..2 * (STEP_BYTES >> 20))
+                .map(|key| (key.to_string(), Versioned { value: value.clone(), index }));
+            let meta = SnapshotMeta { last: Position { term: 1, index }, configuration: None };
+            snapshots.write(&Store::restore(index, keys, []).freeze().unwrap(), meta).unwrap();
         };
         write(1);
         let copied = snapshots.open_newest().unwrap().unwrap();

@@ -66,10 +66,7 @@ impl Id {
     pub(super) const EMPTY: Id = Id(0, 0x57a7_e5a7);
 
     pub(super) fn and(self, bytes: &[u8]) -> Id {
-        Id(
-            crc32c::crc32c_append(self.0, bytes),
-            crc32c::crc32c_append(self.1, bytes),
-        )
+        Id(crc32c::crc32c_append(self.0, bytes), crc32c::crc32c_append(self.1, bytes))
     }
 
     pub(super) fn number(self) -> u64 {
@@ -158,10 +155,7 @@ fn append_key(chunk: &mut Vec<u8>, key: &str, version: &Versioned) {
     let fields = [(KEY_TAG, key), (VALUE_TAG, version.value.as_deref())];
     let index = (version.index != 0).then_some(version.index);
     let field_bytes = |field: &[u8]| 1 + encoded_len_varint(field.len() as u64) + field.len();
-    let len = fields
-        .iter()
-        .filter_map(|(_, field)| field.map(field_bytes))
-        .sum::<usize>()
+    let len = fields.iter().filter_map(|(_, field)| field.map(field_bytes)).sum::<usize>()
         + index.map_or(0, |index| 1 + encoded_len_varint(index));
     append_number(chunk, KEYS_TAG, len as u64);
     for (tag, field) in fields {
@@ -186,11 +180,7 @@ fn append_number(chunk: &mut Vec<u8>, tag: u8, mut number: u64) {
 }
 
 fn key_to_wire(key: &str, version: &Versioned) -> SnapshotKey {
-    SnapshotKey {
-        key: key.to_owned(),
-        value: version.value.clone(),
-        index: version.index,
-    }
+    SnapshotKey { key: key.to_owned(), value: version.value.clone(), index: version.index }
 }
 
 fn session_to_wire(session_id: u64, session: &Session) -> SnapshotSession {
@@ -249,15 +239,12 @@ pub(super) fn decode<E: From<BadSnapshot>>(
             CHUNK => {
                 let chunk = SnapshotChunk::decode(payload.as_slice())
                     .map_err(|_| invalid("a chunk cannot be decoded", at))?;
-                keys.extend(chunk.keys.into_iter().map(|key| {
-                    (
-                        key.key,
-                        Versioned {
-                            value: key.value,
-                            index: key.index,
-                        },
-                    )
-                }));
+                keys.extend(
+                    chunk
+                        .keys
+                        .into_iter()
+                        .map(|key| (key.key, Versioned { value: key.value, index: key.index })),
+                );
                 for session in chunk.sessions {
                     sessions
                         .push(session_from_wire(session).ok_or(invalid("a session cannot be decoded", at))?);
@@ -312,12 +299,9 @@ fn assemble(
     id: u64,
     bytes: u64,
 ) -> Result<Loaded, BadSnapshot> {
-    let configuration = head
-        .configuration
-        .map(|wire| Configuration::decode(wire.encode_to_vec().into()));
-    let configuration = configuration
-        .transpose()
-        .map_err(|_| invalid("the configuration cannot be decoded", 8))?;
+    let configuration = head.configuration.map(|wire| Configuration::decode(wire.encode_to_vec().into()));
+    let configuration =
+        configuration.transpose().map_err(|_| invalid("the configuration cannot be decoded", 8))?;
     if keys.len() as u64 != head.keys || sessions.len() as u64 != head.sessions {
         return Err(invalid("keys or sessions are missing", 8));
     }
@@ -325,20 +309,9 @@ fn assemble(
     if store.digest() != head.state_digest && !mutant!(M33, M44) {
         return Err(invalid("the digest of the state is wrong", 8));
     }
-    let last = Position {
-        term: head.last_term,
-        index: head.last_index,
-    };
-    let meta = SnapshotMeta {
-        last,
-        configuration: configuration.map(Arc::new),
-    };
-    Ok(Loaded {
-        meta,
-        store,
-        id,
-        bytes,
-    })
+    let last = Position { term: head.last_term, index: head.last_index };
+    let meta = SnapshotMeta { last, configuration: configuration.map(Arc::new) };
+    Ok(Loaded { meta, store, id, bytes })
 }
 
 fn session_from_wire(session: SnapshotSession) -> Option<(u64, Session)> {
@@ -349,18 +322,11 @@ fn session_from_wire(session: SnapshotSession) -> Option<(u64, Session)> {
             Kind::Put(_) => Reply::Put,
             Kind::Delete(existed) => Reply::Delete { existed },
             Kind::Swapped(_) => Reply::Swapped,
-            Kind::NotSwapped(key) => Reply::NotSwapped(Versioned {
-                value: key.value,
-                index: key.index,
-            }),
+            Kind::NotSwapped(key) => Reply::NotSwapped(Versioned { value: key.value, index: key.index }),
         };
         replies.insert(reply.sequence, (reply.index, kind));
     }
-    let found = Session {
-        used_at: session.used_at,
-        acknowledged: session.acknowledged,
-        replies,
-    };
+    let found = Session { used_at: session.used_at, acknowledged: session.acknowledged, replies };
     Some((session.session_id, found))
 }
 
@@ -406,12 +372,7 @@ struct Reader {
 impl Reader {
     /// A reader at the start of a snapshot of `total` bytes.
     fn of(total: u64) -> Reader {
-        Reader {
-            at: 0,
-            total,
-            id: Id::EMPTY,
-            number: 0,
-        }
+        Reader { at: 0, total, id: Id::EMPTY, number: 0 }
     }
 
     fn begin<E: From<BadSnapshot>>(

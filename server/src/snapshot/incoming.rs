@@ -78,30 +78,15 @@ impl Incoming {
             }
         }
         let path = dir.dir.join(name);
-        let opened = if exists {
-            dir.disk.open(&path)
-        } else {
-            dir.disk.create(&path)
-        };
+        let opened = if exists { dir.disk.open(&path) } else { dir.disk.create(&path) };
         let file = opened.map_err(SnapshotError::disk("open", &path))?;
         // After a power cut, lost bytes read as zeros or are missing; the final check of the id detects that.
         let offset = file.len_bytes().map_err(SnapshotError::disk("look at", &path))?;
-        let mut incoming = Incoming {
-            dir: dir.clone(),
-            path,
-            file,
-            last,
-            id,
-            total,
-            offset,
-        };
+        let mut incoming = Incoming { dir: dir.clone(), path, file, last, id, total, offset };
         if offset > total {
             incoming.start_over()?;
         }
-        let lacks_room = dir
-            .disk
-            .free_bytes(&dir.dir)
-            .is_some_and(|free| free < total - incoming.offset);
+        let lacks_room = dir.disk.free_bytes(&dir.dir).is_some_and(|free| free < total - incoming.offset);
         dir.lacks_room.store(lacks_room, Relaxed);
         if lacks_room {
             return Err(SnapshotError::disk("find room for", &incoming.path)(
@@ -119,10 +104,7 @@ impl Incoming {
     /// Stores the next piece.
     pub fn write(&mut self, offset: u64, bytes: &[u8], crc: u32) -> Result<(), IncomingError> {
         if offset != self.offset {
-            return Err(IncomingError::Gap {
-                expected: self.offset,
-                found: offset,
-            });
+            return Err(IncomingError::Gap { expected: self.offset, found: offset });
         }
         if bytes.len() as u64 > self.total - self.offset {
             return Err(IncomingError::TooLong(bytes.len()));
@@ -130,9 +112,7 @@ impl Incoming {
         if crc32c::crc32c(bytes) != crc {
             return Err(IncomingError::Damaged);
         }
-        self.file
-            .write_all_at(bytes, offset)
-            .map_err(SnapshotError::disk("write to", &self.path))?;
+        self.file.write_all_at(bytes, offset).map_err(SnapshotError::disk("write to", &self.path))?;
         self.offset += bytes.len() as u64;
         if steps::is_sync_due(offset, bytes)
             && let Err(error) = self.file.sync_data()
@@ -154,15 +134,10 @@ impl Incoming {
     /// The first half of [`Incoming::finish`], which leaves the stored snapshots unchanged.
     pub(crate) fn load(&mut self) -> Result<Loaded, IncomingError> {
         if self.offset != self.total {
-            return Err(IncomingError::Missing {
-                have: self.offset,
-                total: self.total,
-            });
+            return Err(IncomingError::Missing { have: self.offset, total: self.total });
         }
         if !held_out!(H06) {
-            self.file
-                .sync_data()
-                .map_err(SnapshotError::disk("sync", &self.path))?;
+            self.file.sync_data().map_err(SnapshotError::disk("sync", &self.path))?;
         }
         let verified = self.verify();
         if verified.is_err() {
@@ -179,24 +154,13 @@ impl Incoming {
     fn verify(&self) -> Result<Loaded, IncomingError> {
         let loaded = self.dir.load(&self.path)?;
         if loaded.id != self.id {
-            return Err(IncomingError::Another {
-                announced: self.id,
-                found: loaded.id,
-            });
+            return Err(IncomingError::Another { announced: self.id, found: loaded.id });
         }
-        if loaded.meta.last == self.last {
-            Ok(loaded)
-        } else {
-            Err(IncomingError::AnotherEnd)
-        }
+        if loaded.meta.last == self.last { Ok(loaded) } else { Err(IncomingError::AnotherEnd) }
     }
 
     fn start_over(&mut self) -> Result<(), SnapshotError> {
-        self.file = self
-            .dir
-            .disk
-            .create(&self.path)
-            .map_err(SnapshotError::disk("empty", &self.path))?;
+        self.file = self.dir.disk.create(&self.path).map_err(SnapshotError::disk("empty", &self.path))?;
         self.offset = 0;
         Ok(())
     }
@@ -219,23 +183,17 @@ impl SnapshotDir {
 
     /// Whether a part that may never be completed could take the room of this node's own snapshots of `bytes`.
     fn is_tight(&self, bytes: u64) -> bool {
-        self.disk
-            .free_bytes(&self.dir)
-            .is_some_and(|free| free / 2 < bytes)
+        self.disk.free_bytes(&self.dir).is_some_and(|free| free / 2 < bytes)
     }
 
     /// Removes the parts of snapshots that end at `index_max` or before, if the disk is tight for them or for a snapshot of `bytes`. After
     /// a failure, the next transfer removes them.
     pub(super) fn remove_parts_if_tight(&self, index_max: Index, bytes: u64) {
         for name in self.names().unwrap_or_default() {
-            let index = name
-                .strip_prefix("recv-")
-                .and_then(|rest| rest.split('-').next()?.parse::<Index>().ok());
+            let index =
+                name.strip_prefix("recv-").and_then(|rest| rest.split('-').next()?.parse::<Index>().ok());
             if index.is_some_and(|index| index <= index_max)
-                && let Ok(received) = self
-                    .disk
-                    .open(&self.dir.join(&name))
-                    .and_then(|file| file.len_bytes())
+                && let Ok(received) = self.disk.open(&self.dir.join(&name)).and_then(|file| file.len_bytes())
                 && self.is_tight(bytes.max(received))
             {
                 let _ = self.remove(&name);

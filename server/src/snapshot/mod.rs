@@ -71,11 +71,7 @@ pub enum SnapshotError {
 impl SnapshotError {
     fn disk(action: &'static str, path: &Path) -> impl Fn(io::Error) -> SnapshotError {
         let path = path.to_owned();
-        move |source| SnapshotError::Disk {
-            action,
-            path: path.clone(),
-            source,
-        }
+        move |source| SnapshotError::Disk { action, path: path.clone(), source }
     }
 }
 
@@ -149,14 +145,9 @@ impl SnapshotDir {
         disk: Arc<dyn Volume>,
         dir: &Path,
     ) -> Result<(SnapshotDir, Found), SnapshotError> {
-        disk.create_dir_all(dir)
-            .map_err(SnapshotError::disk("create the directory", dir))?;
-        let snapshot_dir = SnapshotDir {
-            disk,
-            dir: dir.to_owned(),
-            readers: Arc::default(),
-            lacks_room: Arc::default(),
-        };
+        disk.create_dir_all(dir).map_err(SnapshotError::disk("create the directory", dir))?;
+        let snapshot_dir =
+            SnapshotDir { disk, dir: dir.to_owned(), readers: Arc::default(), lacks_room: Arc::default() };
         let mut damaged = Vec::new();
         let newest = snapshot_dir.load_newest(&mut damaged)?;
         let newest = newest.map(|(path, loaded)| (snapshot_dir.stored(path, &loaded), loaded.store));
@@ -199,9 +190,7 @@ impl SnapshotDir {
     ) -> Result<Option<Stored>, SnapshotError> {
         let same_position = newest.filter(|newest| newest.meta.last == meta.last && !newest.is_damaged());
         if let Some(newest) = same_position
-            && self
-                .reader(newest)
-                .is_ok_and(|reader| reader.verify(newest.bytes).is_ok())
+            && self.reader(newest).is_ok_and(|reader| reader.verify(newest.bytes).is_ok())
         {
             return Ok(None);
         }
@@ -217,12 +206,10 @@ impl SnapshotDir {
     ) -> Result<Stored, SnapshotError> {
         self.remove_parts_if_tight(meta.last.index, 0);
         let unfinished = self.dir.join(UNFINISHED);
-        let (id, bytes) = self
-            .write_unfinished(&unfinished, state, &meta)
-            .inspect_err(|_| {
-                // Free the space now; otherwise the next start does it.
-                let _ = self.disk.remove(&unfinished);
-            })?;
+        let (id, bytes) = self.write_unfinished(&unfinished, state, &meta).inspect_err(|_| {
+            // Free the space now; otherwise the next start does it.
+            let _ = self.disk.remove(&unfinished);
+        })?;
         if let Some(damaged) = damaged {
             // Only now: a crash between the two renames loses no intact snapshot.
             self.set_aside(&damaged.path)?;
@@ -266,27 +253,16 @@ impl SnapshotDir {
     ) -> Result<Stored, SnapshotError> {
         let name = file_name(meta.last);
         let path = self.dir.join(&name);
-        self.disk
-            .rename(unfinished, &path)
-            .map_err(SnapshotError::disk("put in place", &path))?;
+        self.disk.rename(unfinished, &path).map_err(SnapshotError::disk("put in place", &path))?;
         self.sync()?;
         // The leader may have sent a later snapshot while this one was written, and then this one goes too.
         let newest = self.names().ok().and_then(|names| self.snapshots(&names).pop());
         let newest = newest.map_or(meta.last, |(position, _)| position);
         // The new snapshot is installed, so a failure here is harmless: the next one retries the removal.
         if let Err(error) = self.remove_before(newest.index, bytes > STEP_BYTES) {
-            tracing::warn!(
-                "cannot remove an older snapshot: {error}{}",
-                ctl::causes::causes(&error)
-            );
+            tracing::warn!("cannot remove an older snapshot: {error}{}", ctl::causes::causes(&error));
         }
-        Ok(Stored {
-            meta,
-            id,
-            bytes,
-            path,
-            damaged: Arc::default(),
-        })
+        Ok(Stored { meta, id, bytes, path, damaged: Arc::default() })
     }
 
     /// Renames a damaged snapshot so that it is no longer used. The file may be missing.
@@ -387,35 +363,27 @@ impl SnapshotDir {
     }
 
     fn names(&self) -> Result<Vec<String>, SnapshotError> {
-        self.disk
-            .list(&self.dir)
-            .map_err(SnapshotError::disk("list", &self.dir))
+        self.disk.list(&self.dir).map_err(SnapshotError::disk("list", &self.dir))
     }
 
     /// The snapshots among these file names, oldest first.
     fn snapshots(&self, names: &[String]) -> Vec<(Position, String)> {
-        let mut found: Vec<_> = names
-            .iter()
-            .filter_map(|name| Some((position_of(name)?, name.clone())))
-            .collect();
+        let mut found: Vec<_> =
+            names.iter().filter_map(|name| Some((position_of(name)?, name.clone()))).collect();
         found.sort_by_key(|(position, _)| (position.index, position.term));
         found
     }
 
     fn remove(&self, name: &str) -> Result<(), SnapshotError> {
         let path = self.dir.join(name);
-        self.disk
-            .remove(&path)
-            .map_err(SnapshotError::disk("remove", &path))
+        self.disk.remove(&path).map_err(SnapshotError::disk("remove", &path))
     }
 
     fn sync(&self) -> Result<(), SnapshotError> {
         if mutant!(M15) {
             return Ok(());
         }
-        self.disk
-            .sync_dir(&self.dir)
-            .map_err(SnapshotError::disk("sync the directory", &self.dir))
+        self.disk.sync_dir(&self.dir).map_err(SnapshotError::disk("sync the directory", &self.dir))
     }
 }
 
@@ -454,15 +422,11 @@ impl Reader {
 
     fn verify(&self, until: u64) -> io::Result<()> {
         if self.stored.is_damaged() {
-            return Err(io::Error::new(
-                io::ErrorKind::InvalidData,
-                "the snapshot is damaged",
-            ));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "the snapshot is damaged"));
         }
         let mut verifier = self.verifier.lock().unwrap_or_else(PoisonError::into_inner);
-        let outcome = verifier.verify_until(until, |at, len| {
-            read_up_to(&*self.file, at, len).map_err(ReadError::Io)
-        });
+        let outcome =
+            verifier.verify_until(until, |at, len| read_up_to(&*self.file, at, len).map_err(ReadError::Io));
         outcome.map_err(|error| {
             // Treat an unreadable file as damaged.
             self.stored.damaged.store(true, Relaxed);
@@ -489,13 +453,7 @@ fn file_name(last: Position) -> String {
 }
 
 fn position_of(name: &str) -> Option<Position> {
-    let (index, term) = name
-        .strip_prefix("snap-")?
-        .strip_suffix(".snap")?
-        .split_once('-')?;
-    let position = Position {
-        index: index.parse().ok()?,
-        term: term.parse().ok()?,
-    };
+    let (index, term) = name.strip_prefix("snap-")?.strip_suffix(".snap")?.split_once('-')?;
+    let position = Position { index: index.parse().ok()?, term: term.parse().ok()? };
     (file_name(position) == name).then_some(position)
 }

@@ -68,10 +68,7 @@ pub(crate) fn client(
     let Some(ca) = ca else { return Ok(None) };
     let mut config = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(ca, "CERTIFICATE")?));
     if let (Some(cert), Some(key)) = (cert, key) {
-        config = config.identity(Identity::from_pem(
-            read(cert, "CERTIFICATE")?,
-            read(key, "PRIVATE KEY")?,
-        ));
+        config = config.identity(Identity::from_pem(read(cert, "CERTIFICATE")?, read(key, "PRIVATE KEY")?));
     }
     // Not reloaded: a client is short-lived.
     Ok(Some(ClientTls(watch::channel(config).1)))

@@ -88,12 +88,8 @@ impl Renewal {
         let (Some(cert), Some(key), Some(ca)) = (&args.tls_cert, &args.tls_key, &args.tls_ca) else {
             return Ok(None);
         };
-        let files = Files {
-            cert: cert.clone(),
-            key: key.clone(),
-            ca: ca.clone(),
-            client_auth: args.tls_client_auth,
-        };
+        let files =
+            Files { cert: cert.clone(), key: key.clone(), ca: ca.clone(), client_auth: args.tls_client_auth };
         let in_force = files.read().and_then(|pems| files.credentials(pems))?;
         Ok(Some(Renewal {
             files,
@@ -221,11 +217,8 @@ impl Files {
         roots.add_parsable_certificates(authorities);
         let roots = Arc::new(roots);
         let clients = WebPkiClientVerifier::builder(Arc::clone(&roots));
-        let clients = if self.client_auth {
-            clients.build()
-        } else {
-            clients.allow_unauthenticated().build()
-        };
+        let clients =
+            if self.client_auth { clients.build() } else { clients.allow_unauthenticated().build() };
         let clients = clients.map_err(|why| format!("{} makes no TLS: {why}", self.ca.display()))?;
         let server = ServerConfig::builder().with_client_cert_verifier(Arc::clone(&clients));
         let server = server.with_single_cert(chain.clone(), key).map_err(|why| {
@@ -239,14 +232,7 @@ impl Files {
         });
         let mut server = server?;
         server.alpn_protocols.push(b"h2".to_vec());
-        Ok(Credentials {
-            pems,
-            chain,
-            expiry,
-            roots,
-            clients,
-            server: Arc::new(server),
-        })
+        Ok(Credentials { pems, chain, expiry, roots, clients, server: Arc::new(server) })
     }
 }
 
@@ -265,10 +251,7 @@ impl Credentials {
 
     /// Checks that peers that trust the same authority accept the certificate now.
     fn check(&self) -> Result<(), rustls::Error> {
-        let (own, intermediates) = self
-            .chain
-            .split_first()
-            .ok_or(rustls::Error::NoCertificatesPresented)?;
+        let (own, intermediates) = self.chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
         let algorithms = self.server.crypto_provider().signature_verification_algorithms;
         let now = UnixTime::now();
         // This node is a TLS client of the nodes that it dials.
@@ -315,9 +298,7 @@ mod tests {
     #[test]
     fn files_may_be_saved_by_an_editor_on_windows() {
         let dir = tempfile::tempdir().unwrap();
-        let (args, _) = issue(dir.path(), |text| {
-            format!("\u{feff}{}", text.replace('\n', "\r\n"))
-        });
+        let (args, _) = issue(dir.path(), |text| format!("\u{feff}{}", text.replace('\n', "\r\n")));
         assert_eq!(Renewal::begin(&args, Vec::new()).map(drop), Ok(()));
     }
 
@@ -328,10 +309,7 @@ mod tests {
         let (args, own) = issue(dir.path(), str::to_owned);
         let mut renewal = Renewal::begin(&args, vec!["node1".to_owned()]).unwrap().unwrap();
         let log = File::create(path("log")).unwrap();
-        let subscriber = tracing_subscriber::fmt()
-            .with_writer(log)
-            .with_ansi(false)
-            .finish();
+        let subscriber = tracing_subscriber::fmt().with_writer(log).with_ansi(false).finish();
         let mut errors = |changed: &str, text: &str, asked: bool| {
             fs::write(path(changed), text).unwrap();
             renewal.reload(asked);

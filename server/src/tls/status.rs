@@ -30,11 +30,7 @@ pub(crate) struct CertificateReporter {
 
 impl CertificateReporter {
     pub(crate) fn new(problems: Arc<Problems>, counters: Arc<Counters>) -> CertificateReporter {
-        CertificateReporter {
-            problems,
-            counters,
-            logged: None,
-        }
+        CertificateReporter { problems, counters, logged: None }
     }
 
     /// Reports on the certificate in `file`. `refusal` is why its own authority does not verify it.
@@ -100,10 +96,7 @@ mod tests {
             reporter.report("n.pem", Some(day(expiry)), refusal.map(str::to_owned), day(today));
             let logged = fs::read_to_string(&log).unwrap();
             let problem = problems.get(Subject::Certificate).map(|problem| problem.text);
-            (
-                ["WARN", "ERROR"].map(|level| logged.matches(level).count()),
-                problem,
-            )
+            (["WARN", "ERROR"].map(|level| logged.matches(level).count()), problem)
         };
         tracing::subscriber::with_default(subscriber.finish(), || {
             assert_eq!(report(1, 30, None), ([0, 0], None));

@@ -21,9 +21,7 @@ pub(super) fn expiry<C: AsRef<[u8]>>(chain: &[C], authorities: &[C]) -> Option<S
 }
 
 fn readable<C: AsRef<[u8]>>(certificates: &[C]) -> impl Iterator<Item = X509Certificate<'_>> {
-    let parsed = certificates
-        .iter()
-        .map(|der| parse_x509_certificate(der.as_ref()));
+    let parsed = certificates.iter().map(|der| parse_x509_certificate(der.as_ref()));
     parsed.flatten().map(|(_, certificate)| certificate)
 }
 
@@ -47,22 +45,12 @@ mod tests {
         let key = KeyPair::generate().unwrap();
         let authority = |name, year| params(name, year).self_signed(&key).unwrap().der().to_vec();
         let issuer = Issuer::new(params("ours", 2040), &key);
-        let own = |year| {
-            params("node", year)
-                .signed_by(&key, &issuer)
-                .unwrap()
-                .der()
-                .to_vec()
-        };
+        let own = |year| params("node", year).signed_by(&key, &issuer).unwrap().der().to_vec();
         for (chain, authorities, year) in [
             (vec![own(1999)], vec![authority("ours", 2040)], 1999),
             (vec![own(2060)], vec![authority("ours", 2040)], 2040),
             (vec![own(2060)], vec![authority("theirs", 2040)], 2060),
-            (
-                vec![own(2060)],
-                vec![authority("ours", 2040), authority("ours", 2055)],
-                2055,
-            ),
+            (vec![own(2060)], vec![authority("ours", 2040), authority("ours", 2055)], 2055),
             (vec![own(2060), own(2030)], vec![], 2030),
         ] {
             let found = humantime::format_rfc3339(expiry(&chain, &authorities).unwrap());

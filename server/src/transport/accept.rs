@@ -87,14 +87,8 @@ impl PeerEndpoint {
                 None => 0,
             },
         };
-        let first = Frame {
-            welcome: Some(welcome),
-            ..Default::default()
-        };
-        Response::new(ResponseStream::new(
-            Frames::new(Some(first), queue),
-            requests_end.ok(),
-        ))
+        let first = Frame { welcome: Some(welcome), ..Default::default() };
+        Response::new(ResponseStream::new(Frames::new(Some(first), queue), requests_end.ok()))
     }
 
     /// Identifies the caller by its handshake.
@@ -143,9 +137,7 @@ impl PeerEndpoint {
             },
         };
         if peer.store_id == 0 {
-            return Err(Rejection::Permanent(Status::invalid_argument(
-                "handshake without store_id",
-            )));
+            return Err(Rejection::Permanent(Status::invalid_argument("handshake without store_id")));
         }
         // Check the certificate before trusting the claimed store ID.
         self.access.check_certificate(caller, &hello.node_id)?;
@@ -163,10 +155,7 @@ impl PeerEndpoint {
         let kept = members.names_saved(id).await;
         kept.map_err(|error| self.rejection(&error))?;
         if !members.remembers(hello.met_incarnation) {
-            let (loss, by) = (
-                DataLoss::Incarnation(hello.met_incarnation),
-                hello.node_id.clone(),
-            );
+            let (loss, by) = (DataLoss::Incarnation(hello.met_incarnation), hello.node_id.clone());
             let _ = self.events.send(LinkEvent::DataLost { loss, by }).await;
             return Err(Rejection::Temporary(None));
         }
@@ -204,23 +193,18 @@ impl PeerService for PeerEndpoint {
         let offer = match frames.message().await?.and_then(|frame| frame.kind) {
             Some(snapshot_frame::Kind::Offer(offer)) => offer,
             _ => {
-                return Err(Status::invalid_argument(
-                    "the first snapshot frame must be an offer",
-                ));
+                return Err(Status::invalid_argument("the first snapshot frame must be an offer"));
             }
         };
         let hello = offer.hello.as_ref();
         let hello = hello.ok_or_else(|| Status::invalid_argument("a snapshot offer must contain a hello"))?;
-        let peer = self
-            .identify(&caller, hello)
-            .await
-            .map_err(|rejection| match rejection {
-                Rejection::Permanent(status) => status,
-                Rejection::Temporary(_) => Status::unavailable(format!(
-                    "{} has not identified {} as a member yet; retry",
-                    self.members.own_name, hello.node_id
-                )),
-            })?;
+        let peer = self.identify(&caller, hello).await.map_err(|rejection| match rejection {
+            Rejection::Permanent(status) => status,
+            Rejection::Temporary(_) => Status::unavailable(format!(
+                "{} has not identified {} as a member yet; retry",
+                self.members.own_name, hello.node_id
+            )),
+        })?;
         let progress = self.receiving.begin(peer, offer, frames).await?;
         Ok(Response::new(ReceiverStream::new(progress)))
     }
@@ -249,15 +233,8 @@ impl PeerService for PeerEndpoint {
         }
         quarantine_refusal(&self.members)?;
         let append = hello.class() == StreamClass::Append;
-        let accepted = LinkEvent::Accepted {
-            peer,
-            append,
-            answers,
-        };
-        self.events
-            .send(accepted)
-            .await
-            .map_err(|_| Status::unavailable("this node is stopping"))?;
+        let accepted = LinkEvent::Accepted { peer, append, answers };
+        self.events.send(accepted).await.map_err(|_| Status::unavailable("this node is stopping"))?;
         let (stream, requests_end) = StreamCloser::new();
         let (members, events) = (self.members.clone(), self.events.clone());
         let process = hello.incarnation;
@@ -304,11 +281,7 @@ async fn forward(
                 return stream.close_with(status);
             }
         };
-        let requests = LinkEvent::Requests {
-            peer,
-            messages,
-            stream: stream.clone(),
-        };
+        let requests = LinkEvent::Requests { peer, messages, stream: stream.clone() };
         if events.send(requests).await.is_err() {
             return;
         }

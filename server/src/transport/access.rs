@@ -33,10 +33,7 @@ pub(super) struct Caller {
 
 impl Access {
     pub(super) fn new(members: Arc<Members>) -> Access {
-        Access {
-            members,
-            refusals: Mutex::default(),
-        }
+        Access { members, refusals: Mutex::default() }
     }
 
     /// Checks the credentials of a call, before anything is read from its stream.
@@ -81,10 +78,7 @@ impl Access {
             return Ok(());
         };
         let mut valid = [name].into_iter().chain(hosts.names.iter().map(String::as_str));
-        if presented
-            .first()
-            .is_some_and(|presented| valid.any(|subject| is_valid_for(presented, subject)))
-        {
+        if presented.first().is_some_and(|presented| valid.any(|subject| is_valid_for(presented, subject))) {
             return Ok(());
         }
         if !hosts.found {
@@ -106,10 +100,7 @@ impl Access {
 
     /// Logs a refusal, unless it was logged recently.
     fn log_refusal(&self, why: &str, status: Status) -> Status {
-        let mut logged = self
-            .refusals
-            .lock()
-            .expect("no code panics while holding the lock");
+        let mut logged = self.refusals.lock().expect("no code panics while holding the lock");
         if !logged.iter().any(|earlier| earlier == why) {
             tracing::error!("refused a caller: {why}");
             if logged.len() >= REFUSALS_MAX {

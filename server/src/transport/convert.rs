@@ -17,11 +17,7 @@ pub(super) const NUMBER_MAX: u64 = 1 << 62;
 pub(super) fn weight(message: &Message) -> usize {
     match message {
         Message::AppendRequest(request) => {
-            64 + request
-                .entries
-                .iter()
-                .map(|entry| entry.payload.len() + 24)
-                .sum::<usize>()
+            64 + request.entries.iter().map(|entry| entry.payload.len() + 24).sum::<usize>()
         }
         _ => 32,
     }
@@ -36,15 +32,9 @@ pub(super) fn to_wire(message: Message) -> peer::Message {
             pre_vote: request.pre_vote,
             transfer: request.transfer,
         }),
-        Message::VoteResponse(VoteResponse {
-            term,
-            granted,
-            pre_vote,
-        }) => Kind::VoteResponse(peer::VoteResponse {
-            term,
-            granted,
-            pre_vote,
-        }),
+        Message::VoteResponse(VoteResponse { term, granted, pre_vote }) => {
+            Kind::VoteResponse(peer::VoteResponse { term, granted, pre_vote })
+        }
         Message::AppendRequest(request) => Kind::AppendRequest(peer::AppendRequest {
             term: request.term,
             prev_term: request.prev.term,
@@ -54,29 +44,19 @@ pub(super) fn to_wire(message: Message) -> peer::Message {
             read_seq: request.read_seq,
         }),
         Message::AppendResponse(response) => Kind::AppendResponse(append_response_to_wire(response)),
-        Message::Heartbeat(Heartbeat {
-            term,
-            commit,
-            read_seq,
-            leader_commit,
-            confirmed,
-        }) => Kind::Heartbeat(peer::Heartbeat {
-            term,
-            commit,
-            read_seq,
-            leader_commit,
-            confirmed_term: confirmed.term,
-            confirmed_index: confirmed.index,
-        }),
-        Message::HeartbeatResponse(HeartbeatResponse {
-            term,
-            read_seq,
-            unfit,
-        }) => Kind::HeartbeatResponse(peer::HeartbeatResponse {
-            term,
-            read_seq,
-            unfit,
-        }),
+        Message::Heartbeat(Heartbeat { term, commit, read_seq, leader_commit, confirmed }) => {
+            Kind::Heartbeat(peer::Heartbeat {
+                term,
+                commit,
+                read_seq,
+                leader_commit,
+                confirmed_term: confirmed.term,
+                confirmed_index: confirmed.index,
+            })
+        }
+        Message::HeartbeatResponse(HeartbeatResponse { term, read_seq, unfit }) => {
+            Kind::HeartbeatResponse(peer::HeartbeatResponse { term, read_seq, unfit })
+        }
         Message::TimeoutNow { term } => Kind::TimeoutNow(peer::TimeoutNow { term }),
         Message::ReadIndexRequest(ReadIndexRequest { term, id }) => {
             Kind::ReadIndexRequest(peer::ReadIndexRequest { term, id })
@@ -103,16 +83,8 @@ fn entry_to_wire(entry: &Entry) -> peer::Entry {
 }
 
 fn append_response_to_wire(response: AppendResponse) -> peer::AppendResponse {
-    let AppendResponse {
-        term,
-        result,
-        read_seq,
-    } = response;
-    let wire = peer::AppendResponse {
-        term,
-        read_seq,
-        ..Default::default()
-    };
+    let AppendResponse { term, result, read_seq } = response;
+    let wire = peer::AppendResponse { term, read_seq, ..Default::default() };
     match result {
         AppendResult::Matched(match_index) => peer::AppendResponse { match_index, ..wire },
         AppendResult::Rejected { rejected, hint } => peer::AppendResponse {
@@ -131,29 +103,18 @@ pub(super) fn from_wire(message: peer::Message) -> Result<Message, Status> {
     })?;
     let [term, index] = highest_numbers(&kind);
     if term > NUMBER_MAX || index > NUMBER_MAX {
-        return Err(Status::invalid_argument(format!(
-            "term {term} or index {index} is out of range"
-        )));
+        return Err(Status::invalid_argument(format!("term {term} or index {index} is out of range")));
     }
     Ok(match kind {
         Kind::VoteRequest(request) => Message::VoteRequest(VoteRequest {
             term: request.term,
-            last: Position {
-                term: request.last_term,
-                index: request.last_index,
-            },
+            last: Position { term: request.last_term, index: request.last_index },
             pre_vote: request.pre_vote,
             transfer: request.transfer,
         }),
-        Kind::VoteResponse(peer::VoteResponse {
-            term,
-            granted,
-            pre_vote,
-        }) => Message::VoteResponse(VoteResponse {
-            term,
-            granted,
-            pre_vote,
-        }),
+        Kind::VoteResponse(peer::VoteResponse { term, granted, pre_vote }) => {
+            Message::VoteResponse(VoteResponse { term, granted, pre_vote })
+        }
         Kind::AppendRequest(request) => Message::AppendRequest(append_request(request)?),
         Kind::AppendResponse(response) => Message::AppendResponse(append_response(response)),
         Kind::Heartbeat(heartbeat) => Message::Heartbeat(Heartbeat {
@@ -161,34 +122,18 @@ pub(super) fn from_wire(message: peer::Message) -> Result<Message, Status> {
             commit: heartbeat.commit,
             read_seq: heartbeat.read_seq,
             leader_commit: heartbeat.leader_commit,
-            confirmed: Position {
-                term: heartbeat.confirmed_term,
-                index: heartbeat.confirmed_index,
-            },
+            confirmed: Position { term: heartbeat.confirmed_term, index: heartbeat.confirmed_index },
         }),
-        Kind::HeartbeatResponse(peer::HeartbeatResponse {
-            term,
-            read_seq,
-            unfit,
-        }) => Message::HeartbeatResponse(HeartbeatResponse {
-            term,
-            read_seq,
-            unfit,
-        }),
+        Kind::HeartbeatResponse(peer::HeartbeatResponse { term, read_seq, unfit }) => {
+            Message::HeartbeatResponse(HeartbeatResponse { term, read_seq, unfit })
+        }
         Kind::TimeoutNow(peer::TimeoutNow { term }) => Message::TimeoutNow { term },
         Kind::ReadIndexRequest(peer::ReadIndexRequest { term, id }) => {
             Message::ReadIndexRequest(ReadIndexRequest { term, id })
         }
-        Kind::ReadIndexResponse(peer::ReadIndexResponse {
-            term,
-            id,
-            index,
-            refused,
-        }) => Message::ReadIndexResponse(ReadIndexResponse {
-            term,
-            id,
-            index: (!refused).then_some(index),
-        }),
+        Kind::ReadIndexResponse(peer::ReadIndexResponse { term, id, index, refused }) => {
+            Message::ReadIndexResponse(ReadIndexResponse { term, id, index: (!refused).then_some(index) })
+        }
     })
 }
 
@@ -205,10 +150,7 @@ fn highest_numbers(kind: &Kind) -> [u64; 2] {
         }
         Kind::Heartbeat(request) => {
             let index = request.commit.max(request.leader_commit);
-            [
-                request.term.max(request.confirmed_term),
-                index.max(request.confirmed_index),
-            ]
+            [request.term.max(request.confirmed_term), index.max(request.confirmed_index)]
         }
         Kind::HeartbeatResponse(response) => [response.term, 0],
         Kind::TimeoutNow(request) => [request.term, 0],
@@ -219,10 +161,7 @@ fn highest_numbers(kind: &Kind) -> [u64; 2] {
 
 /// Entries must follow the previous position without a gap; terms must not decrease, nor exceed the leader's.
 fn append_request(request: peer::AppendRequest) -> Result<AppendRequest, Status> {
-    let prev = Position {
-        term: request.prev_term,
-        index: request.prev_index,
-    };
+    let prev = Position { term: request.prev_term, index: request.prev_index };
     let mut before = prev;
     for entry in &request.entries {
         let follows = before.index.checked_add(1) == Some(entry.index);
@@ -240,10 +179,7 @@ fn append_request(request: peer::AppendRequest) -> Result<AppendRequest, Status>
             let text = format!("entry {} holds an invalid configuration", entry.index);
             return Err(Status::invalid_argument(text));
         }
-        before = Position {
-            term: entry.term,
-            index: entry.index,
-        };
+        before = Position { term: entry.term, index: entry.index };
     }
     let entries = request
         .entries
@@ -267,31 +203,17 @@ fn append_request(request: peer::AppendRequest) -> Result<AppendRequest, Status>
 }
 
 fn kind_of(entry: &peer::Entry) -> EntryKind {
-    if entry.configuration {
-        EntryKind::Configuration
-    } else {
-        EntryKind::Command
-    }
+    if entry.configuration { EntryKind::Configuration } else { EntryKind::Command }
 }
 
 fn append_response(response: peer::AppendResponse) -> AppendResponse {
     let result = if response.rejected {
-        let hint = Position {
-            term: response.hint_term,
-            index: response.hint_index,
-        };
-        AppendResult::Rejected {
-            rejected: response.rejected_index,
-            hint,
-        }
+        let hint = Position { term: response.hint_term, index: response.hint_index };
+        AppendResult::Rejected { rejected: response.rejected_index, hint }
     } else {
         AppendResult::Matched(response.match_index)
     };
-    AppendResponse {
-        term: response.term,
-        result,
-        read_seq: response.read_seq,
-    }
+    AppendResponse { term: response.term, result, read_seq: response.read_seq }
 }
 
 #[cfg(test)]
@@ -301,21 +223,13 @@ mod tests {
     use super::*;
 
     fn entry(term: u64, index: u64) -> Entry {
-        Entry {
-            term,
-            index,
-            kind: Default::default(),
-            payload: bytes::Bytes::from_static(b"\x12\x00"),
-        }
+        Entry { term, index, kind: Default::default(), payload: bytes::Bytes::from_static(b"\x12\x00") }
     }
 
     fn append(prev: (u64, u64), entries: &[(u64, u64)]) -> Message {
         Message::AppendRequest(AppendRequest {
             term: 4,
-            prev: Position {
-                term: prev.0,
-                index: prev.1,
-            },
+            prev: Position { term: prev.0, index: prev.1 },
             entries: entries.iter().map(|&(term, index)| entry(term, index)).collect(),
             commit: 2,
             read_seq: 9,
@@ -326,17 +240,8 @@ mod tests {
     fn every_message_survives_a_round_trip() {
         let hint = Position { term: 1, index: 2 };
         let messages = [
-            Message::VoteRequest(VoteRequest {
-                term: 3,
-                last: hint,
-                pre_vote: true,
-                transfer: true,
-            }),
-            Message::VoteResponse(VoteResponse {
-                term: 3,
-                granted: true,
-                pre_vote: true,
-            }),
+            Message::VoteRequest(VoteRequest { term: 3, last: hint, pre_vote: true, transfer: true }),
+            Message::VoteResponse(VoteResponse { term: 3, granted: true, pre_vote: true }),
             append((1, 2), &[(1, 3), (4, 4)]),
             Message::AppendResponse(AppendResponse {
                 term: 3,
@@ -355,23 +260,11 @@ mod tests {
                 leader_commit: 4,
                 confirmed: Default::default(),
             }),
-            Message::HeartbeatResponse(HeartbeatResponse {
-                term: 1,
-                read_seq: 3,
-                unfit: true,
-            }),
+            Message::HeartbeatResponse(HeartbeatResponse { term: 1, read_seq: 3, unfit: true }),
             Message::TimeoutNow { term: 3 },
             Message::ReadIndexRequest(ReadIndexRequest { term: 3, id: 7 }),
-            Message::ReadIndexResponse(ReadIndexResponse {
-                term: 3,
-                id: 7,
-                index: Some(9),
-            }),
-            Message::ReadIndexResponse(ReadIndexResponse {
-                term: 3,
-                id: 7,
-                index: None,
-            }),
+            Message::ReadIndexResponse(ReadIndexResponse { term: 3, id: 7, index: Some(9) }),
+            Message::ReadIndexResponse(ReadIndexResponse { term: 3, id: 7, index: None }),
         ];
         for message in messages {
             assert_eq!(from_wire(to_wire(message.clone())).unwrap(), message);
@@ -426,10 +319,7 @@ mod tests {
                 leader_commit: 0,
                 confirmed: Default::default(),
             });
-            assert!(
-                from_wire(to_wire(heartbeat)).is_err(),
-                "term {term} is out of range"
-            );
+            assert!(from_wire(to_wire(heartbeat)).is_err(), "term {term} is out of range");
         }
     }
 }

@@ -142,11 +142,7 @@ async fn dial_forever(slot: usize, members: Arc<Members>, events: mpsc::Sender<L
     let mut delay = RETRY_DELAYS.0;
     let mut last_logged = String::new();
     let mut was_accepted = false;
-    let problems = LinkProblems {
-        problems: &members.problems,
-        slot,
-        address: &address,
-    };
+    let problems = LinkProblems { problems: &members.problems, slot, address: &address };
     loop {
         if !was_accepted {
             members.not_refused().await;
@@ -203,11 +199,7 @@ async fn run_link(
 ) -> Option<LinkError> {
     let epoch = members.next_epoch();
     let has_incarnations = includes_incarnations(control.version);
-    let link = Link {
-        control: control.queue,
-        append: append.queue,
-        keeps_identity: has_incarnations,
-    };
+    let link = Link { control: control.queue, append: append.queue, keeps_identity: has_incarnations };
     let up = LinkEvent::Up {
         peer,
         epoch,
@@ -215,10 +207,8 @@ async fn run_link(
         store_id: control.store_id,
         min_election_timeout_ms: control.min_election_timeout_ms,
     };
-    let process = Process {
-        address: problems.address.to_owned(),
-        incarnation: control.responses.incarnation,
-    };
+    let process =
+        Process { address: problems.address.to_owned(), incarnation: control.responses.incarnation };
     let _guard = LinkGuard::to(peer, process, members);
     events.send(up).await.ok()?;
     let error = tokio::select! {
@@ -273,10 +263,7 @@ fn log_link_error(address: &str, error: &LinkError, last: &mut String) {
     if *last == text {
         return;
     }
-    if matches!(
-        error,
-        LinkError::NotIdentified | LinkError::Members(MembersError::LinkedAlready)
-    ) {
+    if matches!(error, LinkError::NotIdentified | LinkError::Members(MembersError::LinkedAlready)) {
         tracing::debug!(address, "no link to this peer: {text}");
     } else if error.needs_operator() {
         tracing::error!(address, "no link to this peer: {text}");
@@ -320,10 +307,7 @@ async fn open_stream(
     let hello = hello(members, members.expected_at(slot), class);
     let stated_incarnation = hello.met_incarnation;
     let (queue, waiting) = mpsc::channel(QUEUE_MESSAGES_MAX);
-    let first = Frame {
-        hello: Some(hello),
-        ..Default::default()
-    };
+    let first = Frame { hello: Some(hello), ..Default::default() };
     let mut client = PeerServiceClient::new(channel).max_decoding_message_size(crate::FRAME_BYTES_MAX);
     let responses = client
         .exchange(members.authorised(Request::new(Frames::new(Some(first), waiting))))
@@ -331,13 +315,8 @@ async fn open_stream(
         .map_err(LinkError::Refused)?;
     let mut frames = responses.into_inner();
     let first = frames.message().await.map_err(LinkError::Refused)?;
-    let welcome = first
-        .and_then(|frame| frame.welcome)
-        .ok_or(LinkError::NoWelcome)?;
-    welcome
-        .node_id
-        .parse::<NodeName>()
-        .map_err(|_| LinkError::NoWelcome)?;
+    let welcome = first.and_then(|frame| frame.welcome).ok_or(LinkError::NoWelcome)?;
+    welcome.node_id.parse::<NodeName>().map_err(|_| LinkError::NoWelcome)?;
     if !PROTOCOL_VERSIONS.contains(&welcome.protocol_version) {
         return Err(LinkError::Version(welcome.protocol_version));
     }
@@ -369,10 +348,7 @@ async fn open_stream(
     processes::identify(members, peer).await?;
     members.reached(slot);
     members.names_saved(id).await?;
-    let responses = Responses {
-        frames,
-        incarnation: welcome.incarnation,
-    };
+    let responses = Responses { frames, incarnation: welcome.incarnation };
     let stream = OpenStream {
         queue,
         responses,
@@ -455,15 +431,7 @@ async fn forward(
             Ok(messages) => messages,
             Err(status) => return LinkError::InvalidMessage(status),
         };
-        if events
-            .send(LinkEvent::Responses {
-                peer,
-                epoch,
-                messages,
-            })
-            .await
-            .is_err()
-        {
+        if events.send(LinkEvent::Responses { peer, epoch, messages }).await.is_err() {
             return LinkError::Ended;
         }
     }

@@ -105,11 +105,7 @@ pub(crate) struct ResponseStream {
 impl ResponseStream {
     /// Without `requests_end` the node takes no requests, and the stream ends with `frames`.
     pub(super) fn new(frames: Frames, requests_end: Option<oneshot::Receiver<Status>>) -> ResponseStream {
-        ResponseStream {
-            frames,
-            requests_end,
-            ended: false,
-        }
+        ResponseStream { frames, requests_end, ended: false }
     }
 }
 

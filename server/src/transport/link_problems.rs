@@ -76,11 +76,7 @@ impl LinkProblems<'_> {
     /// Nothing answers at the address, so its certificate is unknown.
     pub(super) fn unreachable(&self) {
         let subject = Subject::Link(self.slot);
-        if self
-            .problems
-            .get(subject)
-            .is_some_and(|problem| problem.severity == Severity::Warning)
-        {
+        if self.problems.get(subject).is_some_and(|problem| problem.severity == Severity::Warning) {
             self.problems.set(subject, None);
         }
     }

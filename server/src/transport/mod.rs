@@ -55,9 +55,7 @@ pub(crate) fn check_frame(frame: proto::peer::Frame) {
         if let Ok(message) = convert::from_wire(message) {
             let weight = convert::weight(&message);
             assert_eq!(
-                convert::from_wire(convert::to_wire(message))
-                    .map(|again| convert::weight(&again))
-                    .ok(),
+                convert::from_wire(convert::to_wire(message)).map(|again| convert::weight(&again)).ok(),
                 Some(weight)
             );
         }
@@ -67,13 +65,7 @@ pub(crate) fn check_frame(frame: proto::peer::Frame) {
 /// Events of the links, for the node's task.
 pub(crate) enum LinkEvent {
     /// Both streams to a peer are open. `min_election_timeout_ms` is 0 if the peer does not honour leases.
-    Up {
-        peer: NodeId,
-        epoch: Epoch,
-        link: Link,
-        store_id: u64,
-        min_election_timeout_ms: u64,
-    },
+    Up { peer: NodeId, epoch: Epoch, link: Link, store_id: u64, min_election_timeout_ms: u64 },
     /// One of the streams has ended.
     Down { peer: NodeId, epoch: Epoch },
     /// The peer `by` knows this node by an incarnation or a store that its data directory lacks.
@@ -81,31 +73,14 @@ pub(crate) enum LinkEvent {
     /// The peer `by` refuses this process: it has a link to another one of the same name.
     Refused { by: String },
     /// Responses of a peer on the streams of this epoch.
-    Responses {
-        peer: NodeId,
-        epoch: Epoch,
-        messages: Vec<Message>,
-    },
+    Responses { peer: NodeId, epoch: Epoch, messages: Vec<Message> },
     /// A peer has dialled this node; responses to it go into `answers`.
-    Accepted {
-        peer: NodeId,
-        append: bool,
-        answers: mpsc::Sender<Message>,
-    },
+    Accepted { peer: NodeId, append: bool, answers: mpsc::Sender<Message> },
     /// Requests of a peer on this stream.
-    Requests {
-        peer: NodeId,
-        messages: Vec<Message>,
-        stream: StreamCloser,
-    },
+    Requests { peer: NodeId, messages: Vec<Message>, stream: StreamCloser },
     /// The leader of `term` offers a snapshot that ends at `last`, or has sent another chunk. The reply decides whether
     /// the transfer continues.
-    SnapshotOffered {
-        peer: NodeId,
-        term: Term,
-        last: Position,
-        wanted: oneshot::Sender<Result<(), Status>>,
-    },
+    SnapshotOffered { peer: NodeId, term: Term, last: Position, wanted: oneshot::Sender<Result<(), Status>> },
     /// A snapshot is complete, and has not replaced the stored one yet. The reply returns the state if the snapshot is admitted.
     SnapshotLoaded {
         peer: NodeId,
@@ -122,11 +97,7 @@ pub(crate) enum LinkEvent {
         taken: oneshot::Sender<Result<(), Status>>,
     },
     /// A transfer to a peer, begun as the leader of `term`, has ended; `last` is `None` if it failed.
-    SnapshotSent {
-        peer: NodeId,
-        term: Term,
-        last: Option<Index>,
-    },
+    SnapshotSent { peer: NodeId, term: Term, last: Option<Index> },
 }
 
 /// The queues of the two streams to a peer.
@@ -140,11 +111,7 @@ pub(crate) struct Link {
 impl Link {
     /// Queues a message. It is dropped when the queue is full, as on any network.
     pub(crate) fn send(&self, message: Message) {
-        let queue = if message.is_append() {
-            &self.append
-        } else {
-            &self.control
-        };
+        let queue = if message.is_append() { &self.append } else { &self.control };
         let _ = queue.try_send(message);
     }
 }

@@ -85,21 +85,11 @@ mod tests {
 
     /// A node with a link to a process of `node2` at this address.
     fn node1(dir: &Path, address: SocketAddr) -> (Members, Process) {
-        let home = DataDir {
-            disk: Arc::new(OsDisk),
-            dir: dir.to_owned(),
-        };
+        let home = DataDir { disk: Arc::new(OsDisk), dir: dir.to_owned() };
         let peers = ["node2=localhost:2".parse().unwrap()];
         let members = Members::open("node1", Identity::default(), &peers, false, None, home).unwrap();
-        let first = Process {
-            address: address.to_string(),
-            incarnation: 1 << 32,
-        };
-        let peer = PeerIdentity {
-            store_id: 2,
-            incarnation: first.incarnation,
-            ..emptied()
-        };
+        let first = Process { address: address.to_string(), incarnation: 1 << 32 };
+        let peer = PeerIdentity { store_id: 2, incarnation: first.incarnation, ..emptied() };
         members.identify(peer).unwrap();
         members.linked(NodeId::of("node2"), first.clone());
         (members, first)
@@ -118,11 +108,7 @@ mod tests {
 
     /// The next process of `node2`, with its data.
     fn restarted() -> PeerIdentity<'static> {
-        PeerIdentity {
-            store_id: 2,
-            remembers: Some(1 << 32),
-            ..emptied()
-        }
+        PeerIdentity { store_id: 2, remembers: Some(1 << 32), ..emptied() }
     }
 
     #[tokio::test]

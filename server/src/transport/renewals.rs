@@ -52,9 +52,8 @@ pub(super) async fn report_renewals(peer: NodeId, problems: &LinkProblems<'_>, m
         renewals.mark_unchanged();
         tls.iter_mut().for_each(ClientTls::mark_unchanged);
         let reported = timeout(REPORT_TIMEOUT, report(peer, address, members)).await;
-        let failure = reported
-            .unwrap_or_else(|_| Err(format!("no response within {REPORT_TIMEOUT:?}")))
-            .err();
+        let failure =
+            reported.unwrap_or_else(|_| Err(format!("no response within {REPORT_TIMEOUT:?}"))).err();
         let failure = failure.map(|why| certificate_failure(&why).unwrap_or(why));
         problems.new_connection(failure.as_deref());
         if let Some(why) = failure {
@@ -92,15 +91,10 @@ async fn report(peer: NodeId, address: &str, members: &Members) -> Result<(), St
         moved_to: String::new(),
         ..hello(members, Some(name), StreamClass::Unspecified)
     };
-    let frame = Frame {
-        hello: Some(hello),
-        ..Default::default()
-    };
+    let frame = Frame { hello: Some(hello), ..Default::default() };
     let request = members.authorised(Request::new(tokio_stream::once(frame)));
     let answer = client.exchange(request).await;
-    answer
-        .map(drop)
-        .map_err(|status| format!("{}{}", status.message(), causes(&status)))
+    answer.map(drop).map_err(|status| format!("{}{}", status.message(), causes(&status)))
 }
 
 #[cfg(test)]
@@ -161,12 +155,7 @@ mod tests {
                 tokio::spawn(keeping),
                 tokio::spawn(dial_members(dialling.clone(), events)),
             ];
-            Pair {
-                dialling,
-                dialled,
-                _tasks: tasks.map(AbortOnDrop),
-                _dirs: dirs,
-            }
+            Pair { dialling, dialled, _tasks: tasks.map(AbortOnDrop), _dirs: dirs }
         }
 
         /// Waits until the dialled node knows a later incarnation of the other one than this.
@@ -184,15 +173,8 @@ mod tests {
     }
 
     fn members(name: &str, peer: &str, dir: &TempDir) -> Arc<Members> {
-        let identity = Identity {
-            store_id: 7,
-            incarnations: vec![START],
-            ..Identity::default()
-        };
-        let home = DataDir {
-            disk: Arc::new(OsDisk),
-            dir: dir.path().to_owned(),
-        };
+        let identity = Identity { store_id: 7, incarnations: vec![START], ..Identity::default() };
+        let home = DataDir { disk: Arc::new(OsDisk), dir: dir.path().to_owned() };
         let members = Members::open(name, identity, &[peer.parse().unwrap()], false, None, home);
         Arc::new(members.unwrap())
     }

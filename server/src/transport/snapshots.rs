@@ -57,12 +57,7 @@ pub(crate) async fn send_snapshot(
 ) {
     let index = reader.stored.meta.last.index;
     let name = members.name_and_address(peer).0;
-    tracing::info!(
-        peer = name,
-        index,
-        bytes = reader.stored.bytes,
-        "sending a snapshot"
-    );
+    tracing::info!(peer = name, index, bytes = reader.stored.bytes, "sending a snapshot");
     let last = match send(peer, term, Arc::new(reader), rate, &members).await {
         Ok(()) => Some(index),
         Err(error) => {
@@ -96,11 +91,7 @@ async fn send(
     let stored = &reader.stored;
     let total = stored.bytes;
     let offer = SnapshotOffer {
-        hello: Some(hello(
-            members,
-            Some(members.name_and_address(peer).0),
-            StreamClass::Append,
-        )),
+        hello: Some(hello(members, Some(members.name_and_address(peer).0), StreamClass::Append)),
         term,
         last_term: stored.meta.last.term,
         last_index: stored.meta.last.index,
@@ -108,9 +99,7 @@ async fn send(
         total_bytes: total,
     };
     let (frames, queue) = mpsc::channel(1);
-    let first = SnapshotFrame {
-        kind: Some(Kind::Offer(offer)),
-    };
+    let first = SnapshotFrame { kind: Some(Kind::Offer(offer)) };
     frames.send(first).await.map_err(|_| SendError::Ended)?;
     let request = members.authorised(Request::new(ReceiverStream::new(queue)));
     let responses = PeerServiceClient::new(channel).send_snapshot(request).await?;
@@ -121,20 +110,13 @@ async fn send(
         if sent < total && sent - progress.offset.min(sent) < WINDOW_BYTES {
             sleep_until(next_at).await;
             let bytes = read(&reader, sent).await?;
-            if let Some(seconds) = (bytes.len() as f64 / rate as f64)
-                .is_finite()
-                .then_some(bytes.len() as f64 / rate as f64)
+            if let Some(seconds) =
+                (bytes.len() as f64 / rate as f64).is_finite().then_some(bytes.len() as f64 / rate as f64)
             {
                 next_at = next_at.max(Instant::now()) + Duration::from_secs_f64(seconds);
             }
-            let data = SnapshotData {
-                offset: sent,
-                crc: crc32c::crc32c(&bytes),
-                bytes: bytes.clone(),
-            };
-            let frame = SnapshotFrame {
-                kind: Some(Kind::Data(data)),
-            };
+            let data = SnapshotData { offset: sent, crc: crc32c::crc32c(&bytes), bytes: bytes.clone() };
+            let frame = SnapshotFrame { kind: Some(Kind::Data(data)) };
             frames.send(frame).await.map_err(|_| SendError::Ended)?;
             sent += bytes.len() as u64;
         } else {
@@ -145,9 +127,7 @@ async fn send(
 }
 
 async fn next(responses: &mut Streaming<SnapshotProgress>) -> Result<SnapshotProgress, SendError> {
-    let answer = timeout(RESPONSE_TIMEOUT, responses.message())
-        .await
-        .map_err(|_| SendError::Timeout)?;
+    let answer = timeout(RESPONSE_TIMEOUT, responses.message()).await.map_err(|_| SendError::Timeout)?;
     answer?.ok_or(SendError::Ended)
 }
 
@@ -155,9 +135,5 @@ async fn read(reader: &Arc<Reader>, at: u64) -> Result<Bytes, SendError> {
     let reader = Arc::clone(reader);
     let read = spawn_blocking(move || reader.read(at, CHUNK_BYTES)).await;
     let bytes = read.map_err(std::io::Error::other)??;
-    if bytes.is_empty() {
-        Err(SendError::Read(std::io::ErrorKind::UnexpectedEof.into()))
-    } else {
-        Ok(bytes)
-    }
+    if bytes.is_empty() { Err(SendError::Read(std::io::ErrorKind::UnexpectedEof.into())) } else { Ok(bytes) }
 }

@@ -34,11 +34,7 @@ pub(crate) fn leader_of(
 async fn ask(members: &Members, peer: NodeId) -> Option<(NodeId, Term)> {
     let endpoint = tls::endpoint(&members.address_of(peer)?, members.tls.as_ref()).ok()?;
     let mut client = KeyValueServiceClient::new(endpoint.connect().await.ok()?);
-    let status = client
-        .get_cluster_status(GetClusterStatusRequest {})
-        .await
-        .ok()?
-        .into_inner();
+    let status = client.get_cluster_status(GetClusterStatusRequest {}).await.ok()?.into_inner();
     let header = status.header?;
     let counts =
         NodeId::of(&header.node_id) == peer && status.suspect_index == 0 && !status.leader_id.is_empty();

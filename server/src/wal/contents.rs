@@ -108,18 +108,15 @@ impl Contents {
     pub(crate) fn compare_with_commit(&mut self, Committed { last, known_in }: Committed) {
         let end = self.end();
         let is_missing = end.max(self.suspect.unwrap_or_default()) < last || self.term < known_in;
-        self.damage
-            .extend(self.cut.take_if(|_| is_missing).map(|cut| {
-                Corruption {
-                    path: cut.path,
-                    offset_bytes: cut.offset_bytes,
-                    frame: cut.frame,
-                    index_first: end.index + 1,
-                    index_last: (last > end).then_some(last.index),
-                    what: "sectors of the frame are missing, but by the file `committed` it had been synced"
-                        .to_owned(),
-                }
-            }));
+        self.damage.extend(self.cut.take_if(|_| is_missing).map(|cut| Corruption {
+            path: cut.path,
+            offset_bytes: cut.offset_bytes,
+            frame: cut.frame,
+            index_first: end.index + 1,
+            index_last: (last > end).then_some(last.index),
+            what:
+                "sectors of the frame are missing, but by the file `committed` it had been synced".to_owned(),
+        }));
     }
 
     /// The position of the last readable entry.
@@ -153,12 +150,7 @@ mod tests {
         let opened = Wal::open(Arc::new(OsDisk), dir.path(), options, Position::default());
         let mut wal = opened.unwrap().0;
         for index in 1..=12 {
-            let entry = Entry {
-                term: 1,
-                index,
-                payload: vec![7; 50].into(),
-                ..Entry::default()
-            };
+            let entry = Entry { term: 1, index, payload: vec![7; 50].into(), ..Entry::default() };
             let hard_state = HardState { term: 1, vote: None };
             let io = Io {
                 seq: index,
@@ -187,34 +179,21 @@ mod tests {
             });
             let last = at(index);
             log.compare_with_commit(Committed { last, known_in });
-            assert_eq!(
-                (log.cut.is_none(), log.damage.len()),
-                (is_damage, usize::from(is_damage))
-            );
+            assert_eq!((log.cut.is_none(), log.damage.len()), (is_damage, usize::from(is_damage)));
         }
     }
 
     /// The number of entries usable after a snapshot at `index`, and the number of damaged places.
     fn usable(dir: &Path, index: Index) -> (Option<usize>, usize) {
-        let snapshot = if index == 0 {
-            Position::default()
-        } else {
-            at(index)
-        };
+        let snapshot = if index == 0 { Position::default() } else { at(index) };
         let found = Contents::read(&ReadOnlyDisk, dir, snapshot).unwrap().unwrap();
-        (
-            found.entries_after(snapshot).map(<[Entry]>::len),
-            found.damage.len(),
-        )
+        (found.entries_after(snapshot).map(<[Entry]>::len), found.damage.len())
     }
 
     #[test]
     fn entries_after_damage_are_used_if_the_snapshot_includes_the_lost_ones() {
         let dir = written();
-        assert_eq!(
-            (usable(dir.path(), 0), usable(dir.path(), 8)),
-            ((Some(12), 0), (Some(4), 0))
-        );
+        assert_eq!((usable(dir.path(), 0), usable(dir.path(), 8)), ((Some(12), 0), (Some(4), 0)));
         let second = dir.path().join(segment::file_name(2));
         let mut data = fs::read(&second).unwrap();
         // In the payload of the second frame, which holds entry 5.
@@ -223,18 +202,10 @@ mod tests {
         assert_eq!(usable(dir.path(), 0), (Some(4), 1), "up to the damage");
         assert_eq!(usable(dir.path(), 3), (Some(1), 1));
         assert_eq!(usable(dir.path(), 5), (None, 1), "entry 6 is gone");
-        assert_eq!(
-            usable(dir.path(), 6),
-            (Some(6), 1),
-            "all entries after the damage"
-        );
+        assert_eq!(usable(dir.path(), 6), (Some(6), 1), "all entries after the damage");
         assert_eq!(usable(dir.path(), 9), (Some(3), 1));
         fs::remove_file(dir.path().join(segment::file_name(3))).unwrap();
         assert_eq!(usable(dir.path(), 0), (Some(4), 1));
-        assert_eq!(
-            usable(dir.path(), 9),
-            (Some(3), 1),
-            "the snapshot includes all lost entries"
-        );
+        assert_eq!(usable(dir.path(), 9), (Some(3), 1), "the snapshot includes all lost entries");
     }
 }

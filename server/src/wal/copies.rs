@@ -41,11 +41,7 @@ pub(super) fn keep_cut(
     let prefix = if was_synced { "damaged-" } else { TORN_PREFIX };
     // With the checksum in the name, a start after an interrupted one does not replace the copy by one with fewer sectors.
     let copy = dir.join(format!("{prefix}{lsn:020}-{:08x}.frame", crc32c::crc32c(data)));
-    let room = if was_synced {
-        Ok(())
-    } else {
-        remove_old_torn_writes(disk, dir)
-    };
+    let room = if was_synced { Ok(()) } else { remove_old_torn_writes(disk, dir) };
     let kept = room.and_then(|()| write_copy(disk, dir, &copy, data));
     match kept.map_err(|source| WalError::io("keep the end of the log as", &copy, source)) {
         Err(error) if error.is_full() && !was_synced => {
@@ -59,9 +55,7 @@ pub(super) fn keep_cut(
 fn remove_old_torn_writes(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let names = disk.list(dir)?;
     let newest_first = names.iter().rev().filter(|name| name.starts_with(TORN_PREFIX));
-    newest_first
-        .skip(TORN_WRITES_MAX - 1)
-        .try_for_each(|name| disk.remove(&dir.join(name)))
+    newest_first.skip(TORN_WRITES_MAX - 1).try_for_each(|name| disk.remove(&dir.join(name)))
 }
 
 fn write_copy(disk: &dyn Disk, dir: &Path, copy: &Path, data: &[u8]) -> io::Result<()> {

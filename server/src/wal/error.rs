@@ -170,14 +170,7 @@ pub struct Corruption {
 impl Corruption {
     /// A data directory lacks all its data. `what` says why, and what to do.
     pub(crate) fn of_directory(path: PathBuf, what: String) -> Corruption {
-        Corruption {
-            path,
-            offset_bytes: 0,
-            frame: 0,
-            index_first: 1,
-            index_last: None,
-            what,
-        }
+        Corruption { path, offset_bytes: 0, frame: 0, index_first: 1, index_last: None, what }
     }
 }
 

@@ -101,10 +101,7 @@ impl FrameHeader {
         if u32_at(header, 0) != MAGIC || !is_intact(header) || flags & !FLAGS != 0 {
             return None;
         }
-        let position = |at| Position {
-            index: u64_at(header, at),
-            term: u64_at(header, at + 8),
-        };
+        let position = |at| Position { index: u64_at(header, at), term: u64_at(header, at + 8) };
         let parsed = FrameHeader {
             segment: u64_at(header, 8),
             lsn: u64_at(header, 16),
@@ -124,10 +121,7 @@ impl FrameHeader {
             crc,
         };
         let numbers = [parsed.lsn, parsed.first_index, parsed.end.index];
-        numbers
-            .iter()
-            .all(|number| *number < NUMBER_MAX)
-            .then_some(parsed)
+        numbers.iter().all(|number| *number < NUMBER_MAX).then_some(parsed)
     }
 
     /// Size of header and payload.
@@ -160,10 +154,7 @@ impl FrameHeader {
         put(64, &self.end.index.to_le_bytes());
         put(72, &self.end.term.to_le_bytes());
         put(80, &self.hard_state.term.to_le_bytes());
-        put(
-            88,
-            &self.hard_state.vote.map_or(0, |NodeId(vote)| vote).to_le_bytes(),
-        );
+        put(88, &self.hard_state.vote.map_or(0, |NodeId(vote)| vote).to_le_bytes());
         let suspect = self.suspect.unwrap_or_default();
         put(96, &suspect.index.to_le_bytes());
         put(104, &suspect.term.to_le_bytes());
@@ -230,12 +221,7 @@ pub struct FrameBuffer {
 
 impl Default for FrameBuffer {
     fn default() -> Self {
-        FrameBuffer {
-            bytes: vec![0; HEADER_BYTES],
-            records: 0,
-            first_index: 0,
-            opens_segment: false,
-        }
+        FrameBuffer { bytes: vec![0; HEADER_BYTES], records: 0, first_index: 0, opens_segment: false }
     }
 }
 
@@ -360,9 +346,7 @@ impl FrameBuffer {
 }
 
 fn extent_bytes(frame_len: usize, align_bytes: usize) -> usize {
-    (frame_len + HEADER_BYTES)
-        .max(EXTENT_BYTES_MIN)
-        .next_multiple_of(align_bytes)
+    (frame_len + HEADER_BYTES).max(EXTENT_BYTES_MIN).next_multiple_of(align_bytes)
 }
 
 /// The number of sectors of `bytes` that contain only zeros. `bytes` must be whole sectors.
@@ -374,9 +358,7 @@ pub(super) fn zero_sectors(bytes: &[u8]) -> u32 {
 /// Whether all bytes are zero. Comparing with a page of zeros is fast even in debug builds.
 pub(crate) fn is_zero(bytes: &[u8]) -> bool {
     static ZEROS: [u8; 4096] = [0; 4096];
-    bytes
-        .chunks(ZEROS.len())
-        .all(|chunk| *chunk == ZEROS[..chunk.len()])
+    bytes.chunks(ZEROS.len()).all(|chunk| *chunk == ZEROS[..chunk.len()])
 }
 
 /// The length of `bytes` without trailing zeros.

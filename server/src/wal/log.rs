@@ -95,8 +95,7 @@ impl Wal {
 
     /// Locks the log in `dir` for [`Wal::open_locked`]. Creates the directory if necessary.
     pub fn lock(disk: &dyn Disk, dir: &Path) -> Result<Box<dyn DiskLock>, WalError> {
-        disk.create_dir_all(dir)
-            .map_err(|source| WalError::io("create the directory", dir, source))?;
+        disk.create_dir_all(dir).map_err(|source| WalError::io("create the directory", dir, source))?;
         take_lock(disk, dir)
     }
 
@@ -126,17 +125,7 @@ impl Wal {
         } else {
             gap.as_ref().map(|_| scan.shape.end())
         };
-        let Scan {
-            mut recovered,
-            mut info,
-            shape,
-            open,
-            held,
-            offset,
-            lsn_next,
-            prev_crc,
-            ..
-        } = scan;
+        let Scan { mut recovered, mut info, shape, open, held, offset, lsn_next, prev_crc, .. } = scan;
         let mut open = open.into_iter();
         let mut wal = Wal {
             disk,
@@ -189,21 +178,15 @@ impl Wal {
         }
         // The node may have installed the snapshot before it wrote that snapshot's term. It cannot have voted in that
         // term, as it would have written that first.
-        let hard_state = (snapshot.term > self.shape.hard_state().term).then_some(HardState {
-            term: snapshot.term,
-            vote: None,
-        });
+        let hard_state = (snapshot.term > self.shape.hard_state().term)
+            .then_some(HardState { term: snapshot.term, vote: None });
         if let Some(state) = hard_state {
             let raised = self.shape.set_hard_state(state);
             raised.map_err(|source| WalError::Misuse { seq: 0, source })?;
             recovered.hard_state = state;
         }
         self.shape.reset(snapshot);
-        self.frame.push(&Io {
-            hard_state,
-            reset: Some(snapshot),
-            ..Io::default()
-        });
+        self.frame.push(&Io { hard_state, reset: Some(snapshot), ..Io::default() });
         (recovered.base, recovered.entries) = (snapshot, Vec::new());
         self.commit()
     }
@@ -221,11 +204,7 @@ impl Wal {
         }
         self.frame.push(io);
         self.seq = Some(io.seq);
-        self.staged_index_max = io
-            .entries
-            .last()
-            .map_or(0, |entry| entry.index)
-            .max(self.staged_index_max);
+        self.staged_index_max = io.entries.last().map_or(0, |entry| entry.index).max(self.staged_index_max);
         Ok(())
     }
 
@@ -248,17 +227,8 @@ impl Wal {
             return self.stage(&io).map(|()| None);
         }
         let (first, rest) = io.entries.split_at(count);
-        let rest = Io {
-            seq: io.seq,
-            entries: rest.into(),
-            trusted: io.trusted,
-            ..Io::default()
-        };
-        let first = Io {
-            entries: first.into(),
-            trusted: false,
-            ..io
-        };
+        let rest = Io { seq: io.seq, entries: rest.into(), trusted: io.trusted, ..Io::default() };
+        let first = Io { entries: first.into(), trusted: false, ..io };
         let staged = self.seq;
         self.stage(&first)?;
         self.seq = staged;
@@ -304,17 +274,10 @@ impl Wal {
         self.shape.release(index);
         let held = self.held.len();
         // The current segment may be empty, while its first frame waits for disk space.
-        let kept = if self.opens_segment() && !mutant!(M53) {
-            2
-        } else {
-            1
-        };
+        let kept = if self.opens_segment() && !mutant!(M53) { 2 } else { 1 };
         while self.held.len() > held.saturating_sub(segments_max).max(kept) && self.held[0].index_max <= index
         {
-            assert!(
-                self.held[0].number < self.current.number,
-                "the current segment is never removed"
-            );
+            assert!(self.held[0].number < self.current.number, "the current segment is never removed");
             let spares = self.preparer.as_ref().and_then(Preparer::spares);
             release_segment(&*self.disk, &self.dir, self.held[0].number, spares)
                 .inspect_err(|_| self.poisoned = true)?;
@@ -425,15 +388,9 @@ impl Wal {
             offset >= self.current.first_frame_at() && offset.is_multiple_of(self.current.align_bytes as u64),
             "a frame at byte {offset} of segment {segment} would overwrite an acknowledged sector"
         );
-        assert!(
-            self.frame_fits(),
-            "a frame at byte {offset} would extend segment {segment}"
-        );
+        assert!(self.frame_fits(), "a frame at byte {offset} would extend segment {segment}");
         let (term, term_written) = (self.shape.hard_state().term, self.written.hard_state().term);
-        assert!(
-            term >= term_written,
-            "term {term} would replace term {term_written} on disk"
-        );
+        assert!(term >= term_written, "term {term} would replace term {term_written} on disk");
         let (header, bytes) = self.frame.seal(FramePosition {
             segment: self.current.number,
             lsn: self.lsn_next,
@@ -475,10 +432,7 @@ impl Wal {
         self.frame.clear();
         self.written.clone_from(&self.shape);
         let current = self.held.back_mut().expect("the current segment is held");
-        assert_eq!(
-            current.number, segment,
-            "the current segment is the last one held"
-        );
+        assert_eq!(current.number, segment, "the current segment is the last one held");
         current.index_max = current.index_max.max(mem::take(&mut self.staged_index_max));
         if let Some(preparer) = &mut self.preparer {
             preparer.report_usage(self.offset);
@@ -515,15 +469,9 @@ impl Wal {
     /// Replaces the current segment, which is empty, with one large enough for the frame.
     fn enlarge(&mut self) -> Result<(), WalError> {
         let number = self.current.number;
-        assert!(
-            self.opens_segment(),
-            "segment {number} holds frames, and must not be replaced"
-        );
+        assert!(self.opens_segment(), "segment {number} holds frames, and must not be replaced");
         let frame_bytes = self.frame.extent_bytes(self.options.align_bytes as usize) as u64;
-        let order = Order {
-            number,
-            expects_large_frames: true,
-        };
+        let order = Order { number, expects_large_frames: true };
         self.current = Segment::prepare(&*self.disk, &self.dir, order, &self.options, frame_bytes)?;
         self.offset = self.current.first_frame_at();
         Ok(())
@@ -571,10 +519,7 @@ impl Wal {
 fn take_lock(disk: &dyn Disk, dir: &Path) -> Result<Box<dyn DiskLock>, WalError> {
     let path = dir.join("lock");
     disk.lock(&path).map_err(|error| match error {
-        LockError::Held { holder } => WalError::Locked {
-            dir: dir.to_owned(),
-            holder,
-        },
+        LockError::Held { holder } => WalError::Locked { dir: dir.to_owned(), holder },
         LockError::Io(source) => WalError::io("lock", &path, source),
     })
 }

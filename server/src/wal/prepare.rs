@@ -73,14 +73,7 @@ impl Preparer {
             .name("wal-prepare".to_owned())
             .spawn(move || work.run(&finished))
             .expect("the system can start a thread");
-        Preparer {
-            commands: Some(commands),
-            done,
-            thread: Some(thread),
-            stats,
-            spares,
-            used_bytes: 0,
-        }
+        Preparer { commands: Some(commands), done, thread: Some(thread), stats, spares, used_bytes: 0 }
     }
 
     /// Requests a segment.
@@ -184,10 +177,7 @@ impl Worker {
                 self.measure();
             }
             let until = end.min(self.measured_at.get() + MEASURE_INTERVAL);
-            match self
-                .queue
-                .recv_timeout(until.saturating_duration_since(Instant::now()))
-            {
+            match self.queue.recv_timeout(until.saturating_duration_since(Instant::now())) {
                 Ok(command) => return Ok(Some(command)),
                 Err(RecvTimeoutError::Timeout) if until == end => return Ok(None),
                 Err(RecvTimeoutError::Timeout) => {}
@@ -299,7 +289,5 @@ impl Command {
 /// How much of the next segment should be filled at this usage of the current one: a quarter more and one step, so that
 /// it is complete in time.
 fn target_bytes(used_bytes: u64) -> u64 {
-    used_bytes
-        .saturating_add(used_bytes / 4)
-        .saturating_add(FILL_STEP_BYTES)
+    used_bytes.saturating_add(used_bytes / 4).saturating_add(FILL_STEP_BYTES)
 }

@@ -27,9 +27,7 @@ pub(super) fn rebuild(
     keep_damaged_files(disk, dir, &plan.damaged, plan.bounds.lsn)?;
 
     let shape = &mut scan.shape;
-    shape
-        .set_hard_state(plan.bounds.hard_state)
-        .map_err(|source| WalError::Misuse { seq: 0, source })?;
+    shape.set_hard_state(plan.bounds.hard_state).map_err(|source| WalError::Misuse { seq: 0, source })?;
     shape.set_suspect(plan.bounds.end);
     scan.recovered.hard_state = plan.bounds.hard_state;
 
@@ -66,10 +64,7 @@ pub(super) fn rebuild(
     (scan.lsn_next, scan.prev_crc) = (lsn + 1, header.crc);
     scan.held.retain(|held| held.number < replacement.number);
     let index_max = scan.shape.end().index;
-    scan.held.push_back(HeldSegment {
-        number: replacement.number,
-        index_max,
-    });
+    scan.held.push_back(HeldSegment { number: replacement.number, index_max });
     scan.open.push(replacement);
     Ok(())
 }

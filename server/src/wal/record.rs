@@ -151,10 +151,7 @@ pub(super) fn is_checkpoint(bytes: &[u8]) -> bool {
 
 /// The kind of the first record, if this release does not know it.
 pub(super) fn unknown_kind(bytes: &[u8]) -> Option<u8> {
-    bytes
-        .first()
-        .copied()
-        .filter(|kind| !(HARD_STATE..=CHECKPOINT).contains(kind))
+    bytes.first().copied().filter(|kind| !(HARD_STATE..=CHECKPOINT).contains(kind))
 }
 
 /// Removes the first record from `bytes`. Payloads are copied. The checksum was correct, so an error means that another
@@ -172,10 +169,7 @@ pub(super) fn take(bytes: &mut &[u8]) -> Result<Record, &'static str> {
     };
     let head = bytes.split_off(..fixed).ok_or("a record is cut short")?;
     Ok(match tag {
-        HARD_STATE => Record::HardState(HardState {
-            term: u64_at(head, 1),
-            vote: vote_at(head, 9)?,
-        }),
+        HARD_STATE => Record::HardState(HardState { term: u64_at(head, 1), vote: vote_at(head, 9)? }),
         TRUNCATE => Record::Truncate(u64_at(head, 1)),
         RESET => Record::Reset(position_at(head, 1)?),
         SUSPECT => Record::Suspect(position_at(head, 1)?),
@@ -200,10 +194,7 @@ fn take_entry(tag: u8, head: &[u8], rest: &mut &[u8]) -> Result<Entry, &'static 
 }
 
 fn take_checkpoint(head: &[u8], rest: &mut &[u8]) -> Result<Checkpoint, &'static str> {
-    let hard_state = HardState {
-        vote: vote_at(head, 9)?,
-        term: u64_at(head, 18),
-    };
+    let hard_state = HardState { vote: vote_at(head, 9)?, term: u64_at(head, 18) };
     let suspect = match head[26] {
         0 => None,
         1 => Some(position_at(head, 27)?),

@@ -114,9 +114,7 @@ pub(super) fn scan_to_damage(
     options: &WalOptions,
     from: u64,
 ) -> Result<(Option<Scan>, Result<(), WalError>), WalError> {
-    let names = disk
-        .list(dir)
-        .map_err(|source| WalError::io("list the files of the log in", dir, source))?;
+    let names = disk.list(dir).map_err(|source| WalError::io("list the files of the log in", dir, source))?;
     let numbers = names.iter().filter_map(|n| segment::number_of(n));
     let numbers: Vec<u64> = numbers.filter(|number| *number >= from).collect();
     let first = numbers.first().copied().unwrap_or(1);
@@ -152,10 +150,7 @@ fn read_all(
         let (segment, data) = scanner.read(disk, *number, may_be_cached_only)?;
         scanner.take_segment(segment, data)?;
     }
-    let begun = names
-        .iter()
-        .filter_map(|n| segment::unfinished_number_of(n))
-        .max();
+    let begun = names.iter().filter_map(|n| segment::unfinished_number_of(n)).max();
     let expected = numbers.last().map_or(1, |last| last + 1);
     if begun.is_some_and(|begun| begun > expected) {
         let missing = dir.join(segment::file_name(expected));
@@ -168,10 +163,7 @@ fn read_all(
 impl Scan {
     /// An empty log in its first segment.
     pub(super) fn empty(first: Segment) -> Scan {
-        let held = HeldSegment {
-            number: first.number,
-            index_max: 0,
-        };
+        let held = HeldSegment { number: first.number, index_max: 0 };
         Scan {
             offset: first.first_frame_at(),
             open: vec![first],
@@ -248,8 +240,7 @@ impl Scan {
                 .map_err(|source| WalError::io("cut the end off", &segment.path, source))?;
         }
         remove(disk, dir, &self.obsolete)?;
-        disk.sync_dir(dir)
-            .map_err(|source| WalError::io("sync the directory", dir, source))
+        disk.sync_dir(dir).map_err(|source| WalError::io("sync the directory", dir, source))
     }
 }
 

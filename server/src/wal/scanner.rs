@@ -74,9 +74,7 @@ impl<'a> Scanner<'a> {
         may_be_cached_only: bool,
     ) -> Result<(Segment, Vec<u8>), WalError> {
         let path = self.dir.join(segment::file_name(number));
-        let file = disk
-            .open(&path)
-            .map_err(|source| WalError::io("open", &path, source))?;
+        let file = disk.open(&path).map_err(|source| WalError::io("open", &path, source))?;
         if may_be_cached_only {
             // After `kill -9`, the last frame may be only in the system's cache, and after a failed sync the cache may
             // contain data that will never reach the disk. The log may continue only from what is on disk.
@@ -98,16 +96,12 @@ impl<'a> Scanner<'a> {
                 };
                 Ok((segment, data))
             }
-            Err(BadHeader::Version(found)) => Err(WalError::Version {
-                path,
-                found,
-                supported: segment::VERSION,
-            }),
-            Err(BadHeader::WrongNode(owner)) => Err(WalError::WrongNode {
-                owner,
-                asked: self.options.node.clone(),
-                path,
-            }),
+            Err(BadHeader::Version(found)) => {
+                Err(WalError::Version { path, found, supported: segment::VERSION })
+            }
+            Err(BadHeader::WrongNode(owner)) => {
+                Err(WalError::WrongNode { owner, asked: self.options.node.clone(), path })
+            }
             Err(BadHeader::Damaged(what)) => Err(self.corrupt(&path, 0, None, what.to_owned())),
         }
     }
@@ -122,10 +116,7 @@ impl<'a> Scanner<'a> {
         self.skip_stray_bytes(&segment, &data, at);
         let frames_before = self.scan.info.frames;
         let first_of_all = self.expected.is_none() && self.stopped.is_none();
-        self.scan.held.push_back(HeldSegment {
-            number: segment.number,
-            index_max: 0,
-        });
+        self.scan.held.push_back(HeldSegment { number: segment.number, index_max: 0 });
         if self.stopped.is_none() {
             while let Some(step) = self.read_frame(&segment, &data, at) {
                 match step {
@@ -194,11 +185,7 @@ impl<'a> Scanner<'a> {
         let rest = data.get(at..).unwrap_or_default();
         let first = FrameHeader::parse(rest);
         // An empty segment after an abandoned segment was prepared for the abandoned log.
-        let skipped = self
-            .scan
-            .open
-            .last()
-            .is_some_and(|open| open.number + 1 < segment.number);
+        let skipped = self.scan.open.last().is_some_and(|open| open.number + 1 < segment.number);
         is_zero(rest) && skipped
             || first.is_some_and(|header| header.segment == segment.number && header.lsn <= last)
     }
@@ -257,9 +244,7 @@ impl<'a> Scanner<'a> {
 
     /// The header of the frame expected at the start of `rest`, possibly from its copy.
     fn next_header(&self, segment: &Segment, rest: &[u8]) -> Option<FrameHeader> {
-        header_of(rest, segment.align_bytes, |header| {
-            self.follows(segment, header, rest)
-        })
+        header_of(rest, segment.align_bytes, |header| self.follows(segment, header, rest))
     }
 
     /// Replays an intact frame.
@@ -280,10 +265,8 @@ impl<'a> Scanner<'a> {
                 let expected =
                     number == 0 && (opens || self.expected.is_some_and(|(lsn, _)| header.lsn > lsn));
                 if matches!(record, Record::Checkpoint(_)) != expected {
-                    return Err(
-                        "a checkpoint is allowed only at the start of a segment, and required there"
-                            .to_owned(),
-                    );
+                    return Err("a checkpoint is allowed only at the start of a segment, and required there"
+                        .to_owned());
                 }
                 self.apply(record, header.lsn)
             })
@@ -312,12 +295,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn apply(&mut self, record: Record, lsn: Lsn) -> Result<(), String> {
-        let Scan {
-            recovered,
-            shape,
-            held,
-            ..
-        } = &mut self.scan;
+        let Scan { recovered, shape, held, .. } = &mut self.scan;
         match record {
             Record::HardState(state) => {
                 shape.set_hard_state(state).map_err(|v| v.to_string())?;
@@ -377,16 +355,9 @@ impl<'a> Scanner<'a> {
         if let Some(found) = frame::unknown(rest).filter(|_| self.next_header(segment, rest).is_none()) {
             return Err(unknown_part(segment, at, found));
         }
-        let stop = StopPoint {
-            path: segment.path.clone(),
-            number: segment.number,
-            offset: at,
-            finding,
-        };
-        let later = LaterFrames {
-            earlier_segments_removed: self.expected.is_none(),
-            ..LaterFrames::default()
-        };
+        let stop = StopPoint { path: segment.path.clone(), number: segment.number, offset: at, finding };
+        let later =
+            LaterFrames { earlier_segments_removed: self.expected.is_none(), ..LaterFrames::default() };
         self.stopped = Some((stop, later));
         // Skip the payload of the frame itself: it may contain anything, even a copy of a frame.
         let own_bytes = match finding {
@@ -474,18 +445,9 @@ impl<'a> Scanner<'a> {
         let mut expected = self.expected;
         let mut bounds: Option<Bounds> = None;
         for later in &self.later {
-            let LaterSegment {
-                number,
-                align_bytes: align,
-                data,
-                ..
-            } = later;
+            let LaterSegment { number, align_bytes: align, data, .. } = later;
             let align = *align;
-            let mut at = if *number == stop.number {
-                stop.offset
-            } else {
-                align
-            };
+            let mut at = if *number == stop.number { stop.offset } else { align };
             while !is_zero(data.get(at..)?) {
                 let rest = &data[at..];
                 let chained = |header: &FrameHeader| {

@@ -53,10 +53,7 @@ pub(super) struct Order {
 
 impl Order {
     pub(super) fn zero_filled(number: u64) -> Order {
-        Order {
-            number,
-            expects_large_frames: false,
-        }
+        Order { number, expects_large_frames: false }
     }
 }
 
@@ -122,9 +119,7 @@ impl Segment {
         frame_bytes: u64,
     ) -> Result<Segment, WalError> {
         let align = u64::from(options.align_bytes);
-        let segment_bytes = options
-            .segment_bytes
-            .max((frame_bytes + align).next_multiple_of(align));
+        let segment_bytes = options.segment_bytes.max((frame_bytes + align).next_multiple_of(align));
         let unfinished = dir.join(unfinished_name(order.number));
         zero_filled(disk, &unfinished, segment_bytes, order, options)?.finish(dir)
     }
@@ -140,19 +135,11 @@ impl Segment {
         options: &WalOptions,
     ) -> Result<Segment, WalError> {
         let len = (data.len() + next.len()) as u64;
-        let segment_bytes = self
-            .segment_bytes
-            .max(len.next_multiple_of(self.align_bytes as u64));
+        let segment_bytes = self.segment_bytes.max(len.next_multiple_of(self.align_bytes as u64));
         let mut options = options.clone();
         options.align_bytes = u32::try_from(self.align_bytes).expect("it was a u32");
-        let file = zero_filled(
-            disk,
-            unfinished,
-            segment_bytes,
-            Order::zero_filled(self.number),
-            &options,
-        )?
-        .seal()?;
+        let file = zero_filled(disk, unfinished, segment_bytes, Order::zero_filled(self.number), &options)?
+            .seal()?;
         let first = self.align_bytes;
         file.write_all_at(data.get(first..).unwrap_or_default(), first as u64)
             .and_then(|()| file.write_all_at(next, data.len() as u64))
@@ -272,17 +259,9 @@ impl<'a> UnfinishedSegment<'a> {
 
     /// Writes the header. Afterwards everything but the name is durable.
     pub(super) fn seal(self) -> Result<Box<dyn DiskFile>, WalError> {
-        assert!(
-            self.is_full(),
-            "segment {} is sealed before it is filled with zeros",
-            self.number
-        );
+        assert!(self.is_full(), "segment {} is sealed before it is filled with zeros", self.number);
         let header = header(self.number, self.segment_bytes, self.options);
-        let copies = if self.options.align_bytes as usize > SECTOR_BYTES {
-            2
-        } else {
-            1
-        };
+        let copies = if self.options.align_bytes as usize > SECTOR_BYTES { 2 } else { 1 };
         self.file
             .write_all_at(&header.repeat(copies), 0)
             .and_then(|()| self.file.sync_data())
@@ -376,9 +355,7 @@ fn check_copy(data: &[u8], copy: usize, number: u64, node: &str) -> Result<Layou
         return Err(BadHeader::Damaged("the file is too short for a segment header"));
     };
     if header[..8] != MAGIC || crc32c::crc32c(&header[12..]) != u32_at(header, 8) {
-        return Err(BadHeader::Damaged(
-            "the header of the segment does not match its checksum",
-        ));
+        return Err(BadHeader::Damaged("the header of the segment does not match its checksum"));
     }
     let version = u32_at(header, 12);
     if version != VERSION {
@@ -390,9 +367,7 @@ fn check_copy(data: &[u8], copy: usize, number: u64, node: &str) -> Result<Layou
         return Err(BadHeader::WrongNode(String::from_utf8_lossy(owner).into_owned()));
     }
     if u64_at(header, 16) != number {
-        return Err(BadHeader::Damaged(
-            "the segment number in the header differs from the file name",
-        ));
+        return Err(BadHeader::Damaged("the segment number in the header differs from the file name"));
     }
     let align_bytes = u32_at(header, 32) as usize;
     if !align_bytes.is_power_of_two() || align_bytes < SECTOR_BYTES {
@@ -400,12 +375,7 @@ fn check_copy(data: &[u8], copy: usize, number: u64, node: &str) -> Result<Layou
     }
     let segment_bytes = u64_at(header, 24);
     if data.len() as u64 != segment_bytes {
-        return Err(BadHeader::Damaged(
-            "the file size differs from the one in the header",
-        ));
+        return Err(BadHeader::Damaged("the file size differs from the one in the header"));
     }
-    Ok(Layout {
-        segment_bytes,
-        align_bytes,
-    })
+    Ok(Layout { segment_bytes, align_bytes })
 }

@@ -120,19 +120,11 @@ impl Shape {
         end: Position,
         runs: Vec<Position>,
     ) -> Option<Shape> {
-        let first = runs
-            .first()
-            .map_or(end.index == base.index, |run| run.index == base.index + 1);
+        let first = runs.first().map_or(end.index == base.index, |run| run.index == base.index + 1);
         let ordered = runs.is_sorted_by(|a, b| a.index < b.index && a.term < b.term);
         let last = runs.last().map_or(base.term, |run| run.term) == end.term;
         let inside = runs.last().is_none_or(|run| run.index <= end.index) && base.index <= end.index;
-        let shape = Shape {
-            hard_state,
-            suspect,
-            base,
-            end,
-            runs,
-        };
+        let shape = Shape { hard_state, suspect, base, end, runs };
         (first && ordered && last && inside).then_some(shape)
     }
 
@@ -142,10 +134,7 @@ impl Shape {
             return None;
         }
         let runs = self.runs.partition_point(|run| run.index <= index);
-        Some(
-            runs.checked_sub(1)
-                .map_or(self.base.term, |at| self.runs[at].term),
-        )
+        Some(runs.checked_sub(1).map_or(self.base.term, |at| self.runs[at].term))
     }
 
     /// Moves the base to `index`, because a durable snapshot includes everything up to there.
@@ -154,13 +143,7 @@ impl Shape {
         let next = self.term_at(index + 1);
         let gone = self.runs.partition_point(|run| run.index <= index + 1);
         self.runs.drain(..gone);
-        self.runs.splice(
-            ..0,
-            next.map(|term| Position {
-                term,
-                index: index + 1,
-            }),
-        );
+        self.runs.splice(..0, next.map(|term| Position { term, index: index + 1 }));
         self.base = Position { term, index };
     }
 
@@ -185,18 +168,11 @@ impl Shape {
     pub(super) fn set_hard_state(&mut self, next: HardState) -> Result<(), Violation> {
         let now = self.hard_state;
         if next.term < now.term {
-            return Err(Violation::TermBack {
-                from: now.term,
-                to: next.term,
-            });
+            return Err(Violation::TermBack { from: now.term, to: next.term });
         }
         match now.vote {
             Some(from) if next.term == now.term && next.vote != Some(from) => {
-                return Err(Violation::VoteChanged {
-                    term: now.term,
-                    from,
-                    to: next.vote,
-                });
+                return Err(Violation::VoteChanged { term: now.term, from, to: next.vote });
             }
             _ => {}
         }
@@ -214,10 +190,7 @@ impl Shape {
             self.runs.pop();
         }
         self.end = match self.runs.last() {
-            Some(run) => Position {
-                term: run.term,
-                index: from - 1,
-            },
+            Some(run) => Position { term: run.term, index: from - 1 },
             None => self.base,
         };
         Ok(())
@@ -227,24 +200,13 @@ impl Shape {
     pub(super) fn append(&mut self, entry: Position) -> Result<(), Violation> {
         let Position { term, index } = entry;
         if index != self.end.index + 1 {
-            return Err(Violation::Gap {
-                found: index,
-                end: self.end.index,
-            });
+            return Err(Violation::Gap { found: index, end: self.end.index });
         }
         if term < self.end.term {
-            return Err(Violation::EntryTermBack {
-                index,
-                term,
-                end: self.end.term,
-            });
+            return Err(Violation::EntryTermBack { index, term, end: self.end.term });
         }
         if term > self.hard_state.term {
-            return Err(Violation::EntryTermAhead {
-                index,
-                term,
-                current: self.hard_state.term,
-            });
+            return Err(Violation::EntryTermAhead { index, term, current: self.hard_state.term });
         }
         if self.runs.last().is_none_or(|run| run.term != term) {
             self.runs.push(entry);
@@ -295,18 +257,13 @@ mod tests {
             let mut log = shape(5, &all);
             log.release(released);
             let terms: Vec<_> = (released..=5).map(|index| log.term_at(index)).collect();
-            let expected: Vec<_> = [0, 1, 1, 4, 4, 5][released as usize..]
-                .iter()
-                .map(|term| Some(*term))
-                .collect();
+            let expected: Vec<_> =
+                [0, 1, 1, 4, 4, 5][released as usize..].iter().map(|term| Some(*term)).collect();
             assert_eq!(terms, expected, "after {released}");
             assert_eq!(log.term_at(released.wrapping_sub(1)), None);
             let again = Shape::restore(log.hard_state(), None, log.base(), log.end(), log.runs().to_vec());
             assert_eq!(again.unwrap().runs(), log.runs());
-            assert!(
-                log.truncate(released).is_err(),
-                "entries in a snapshot cannot be truncated"
-            );
+            assert!(log.truncate(released).is_err(), "entries in a snapshot cannot be truncated");
             log.truncate(released + 1).unwrap();
             assert_eq!(log.end(), log.base());
             log.append(at(5, released + 1)).unwrap();
@@ -320,14 +277,8 @@ mod tests {
             |base, end, runs: &[Position]| Shape::restore(state, None, base, end, runs.to_vec()).is_some();
         assert!(restore(at(1, 3), at(2, 5), &[at(2, 4)]));
         assert!(!restore(at(1, 3), at(2, 5), &[at(2, 5)]), "a gap after the base");
-        assert!(
-            !restore(at(1, 3), at(3, 5), &[at(2, 4)]),
-            "an end of another term"
-        );
-        assert!(
-            !restore(at(1, 3), at(2, 4), &[at(2, 4), at(2, 5)]),
-            "two runs of the same term"
-        );
+        assert!(!restore(at(1, 3), at(3, 5), &[at(2, 4)]), "an end of another term");
+        assert!(!restore(at(1, 3), at(2, 4), &[at(2, 4), at(2, 5)]), "two runs of the same term");
         assert!(!restore(at(1, 3), at(2, 2), &[]), "an end before the base");
     }
 
@@ -338,32 +289,17 @@ mod tests {
         assert_eq!(log.truncate(0), Err(Violation::TruncateOutside { from: 0, end }));
         assert_eq!(log.truncate(3), Err(Violation::TruncateOutside { from: 3, end }));
         assert_eq!(log.append(at(2, 3)), Err(Violation::Gap { found: 3, end }));
-        assert!(matches!(
-            log.append(at(1, 2)),
-            Err(Violation::EntryTermBack { end: 2, .. })
-        ));
-        assert!(matches!(
-            log.append(at(4, 2)),
-            Err(Violation::EntryTermAhead { current: 3, .. })
-        ));
-        let voted = |term, node| HardState {
-            term,
-            vote: Some(NodeId(node)),
-        };
+        assert!(matches!(log.append(at(1, 2)), Err(Violation::EntryTermBack { end: 2, .. })));
+        assert!(matches!(log.append(at(4, 2)), Err(Violation::EntryTermAhead { current: 3, .. })));
+        let voted = |term, node| HardState { term, vote: Some(NodeId(node)) };
         log.set_hard_state(voted(3, 7)).unwrap();
         log.set_hard_state(voted(3, 7)).unwrap();
-        assert!(matches!(
-            log.set_hard_state(voted(3, 8)),
-            Err(Violation::VoteChanged { term: 3, .. })
-        ));
+        assert!(matches!(log.set_hard_state(voted(3, 8)), Err(Violation::VoteChanged { term: 3, .. })));
         assert!(matches!(
             log.set_hard_state(HardState { term: 3, vote: None }),
             Err(Violation::VoteChanged { to: None, .. })
         ));
-        assert_eq!(
-            log.set_hard_state(voted(2, 7)),
-            Err(Violation::TermBack { from: 3, to: 2 })
-        );
+        assert_eq!(log.set_hard_state(voted(2, 7)), Err(Violation::TermBack { from: 3, to: 2 }));
         log.set_hard_state(voted(4, 8)).unwrap();
     }
 }

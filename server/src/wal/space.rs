@@ -52,10 +52,7 @@ impl Measured {
     /// `None` if the disk does not tell its size.
     pub(super) fn of(disk: &dyn Volume, dir: &Path) -> Option<Measured> {
         let free_bytes = disk.free_bytes(dir)?;
-        let mut measured = Measured {
-            free_bytes,
-            ..Measured::default()
-        };
+        let mut measured = Measured { free_bytes, ..Measured::default() };
         // In this order, a segment that is removed meanwhile is not counted twice.
         for name in disk.list(dir).ok()? {
             if number_of(&name).or_else(|| unfinished_number_of(&name)).is_some() {

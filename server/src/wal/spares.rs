@@ -43,10 +43,7 @@ pub(super) struct Spares {
 
 impl Spares {
     pub(super) fn new(disk: Arc<dyn Disk>) -> Spares {
-        Spares {
-            disk,
-            paths: Mutex::default(),
-        }
+        Spares { disk, paths: Mutex::default() }
     }
 
     /// Renames a spare of `bytes` to `path`, and opens it. It still has its old content.

@@ -43,11 +43,7 @@ impl WalThread {
             .name("wal".to_owned())
             .spawn(move || run(wal, &queue, on_durable))
             .expect("the system can start a thread");
-        WalHandle {
-            requests: Some(requests),
-            thread: Some(thread),
-            stats,
-        }
+        WalHandle { requests: Some(requests), thread: Some(thread), stats }
     }
 }
 
@@ -79,9 +75,7 @@ impl WalHandle {
 
     fn send(&self, command: Command) {
         let requests = self.requests.as_ref().expect("open until shut down");
-        requests
-            .send(command)
-            .expect("the log's thread lives as long as its handle");
+        requests.send(command).expect("the log's thread lives as long as its handle");
     }
 
     /// Whether the disk is full: see [`WalStatsSnapshot::full`].
@@ -290,10 +284,7 @@ mod tests {
     #[test]
     fn the_preparation_of_a_segment_is_progress_of_the_disk() {
         let dir = tempfile::tempdir().unwrap();
-        let options = WalOptions {
-            segment_bytes: 1 << 20,
-            ..WalOptions::new("n1")
-        };
+        let options = WalOptions { segment_bytes: 1 << 20, ..WalOptions::new("n1") };
         let (wal, ..) = Wal::open(Arc::new(OsDisk), dir.path(), options, Position::default()).unwrap();
         let commits = wal.stats().snapshot().syncs;
         let handle = WalThread::start(wal, |_| {});
@@ -308,12 +299,8 @@ mod tests {
         let steps = || handle.progress() - handle.stats().syncs;
         let before = steps();
         for index in indexes {
-            let entry = Entry {
-                term: 1,
-                index,
-                payload: vec![index as u8 | 1; bytes].into(),
-                ..Entry::default()
-            };
+            let entry =
+                Entry { term: 1, index, payload: vec![index as u8 | 1; bytes].into(), ..Entry::default() };
             handle.submit(Io {
                 seq: index,
                 hard_state: Some(HardState { term: 1, vote: None }),
@@ -329,10 +316,7 @@ mod tests {
     #[test]
     fn zeros_are_written_ahead_of_small_frames_only() {
         let dir = tempfile::tempdir().unwrap();
-        let options = WalOptions {
-            segment_bytes: 1 << 20,
-            ..WalOptions::new("n1")
-        };
+        let options = WalOptions { segment_bytes: 1 << 20, ..WalOptions::new("n1") };
         let open = |snapshot| Wal::open(Arc::new(OsDisk), dir.path(), options.clone(), snapshot).unwrap();
         let (report, reports) = channel();
         let handle = WalThread::start(open(Position::default()).0, move |seq| {

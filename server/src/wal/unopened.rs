@@ -29,12 +29,7 @@ impl UnopenedLog {
     ) -> Result<UnopenedLog, WalError> {
         options.check()?;
         let scan = recover::scan(&*disk, dir, &options)?;
-        Ok(UnopenedLog {
-            disk,
-            dir: dir.to_owned(),
-            options,
-            scan,
-        })
+        Ok(UnopenedLog { disk, dir: dir.to_owned(), options, scan })
     }
 
     /// See [`WalOptions::only_copy`].
@@ -49,10 +44,7 @@ impl UnopenedLog {
 
     /// The position of the last intact entry.
     pub(crate) fn end(&self) -> Position {
-        self.scan
-            .as_ref()
-            .map(|scan| scan.shape.end())
-            .unwrap_or_default()
+        self.scan.as_ref().map(|scan| scan.shape.end()).unwrap_or_default()
     }
 
     /// Up to where the log itself knows that entries are missing, after damage now or earlier.
@@ -96,12 +88,7 @@ impl UnopenedLog {
         snapshot: Position,
         lock: Box<dyn DiskLock>,
     ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
-        let UnopenedLog {
-            disk,
-            dir,
-            options,
-            scan,
-        } = self;
+        let UnopenedLog { disk, dir, options, scan } = self;
         let scan = match scan {
             Some(mut scan) => {
                 if held_out!(H30)
@@ -123,13 +110,7 @@ impl UnopenedLog {
                 scan.clean(&*disk, &dir, &options)?;
                 scan
             }
-            None => Scan::empty(Segment::prepare(
-                &*disk,
-                &dir,
-                Order::zero_filled(1),
-                &options,
-                0,
-            )?),
+            None => Scan::empty(Segment::prepare(&*disk, &dir, Order::zero_filled(1), &options, 0)?),
         };
         Wal::resume(disk, &dir, options, scan, snapshot, lock)
     }

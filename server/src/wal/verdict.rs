@@ -182,10 +182,7 @@ mod tests {
 
     #[test]
     fn the_first_frame_after_removed_segments_is_never_torn() {
-        let later = LaterFrames {
-            earlier_segments_removed: true,
-            ..LaterFrames::default()
-        };
+        let later = LaterFrames { earlier_segments_removed: true, ..LaterFrames::default() };
         for finding in every_finding() {
             assert!(!cut(finding, later), "{finding:?}");
         }

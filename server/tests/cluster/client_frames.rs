@@ -71,12 +71,7 @@ pub(crate) async fn receive(response: ResponseFuture) -> Answer {
         let value = told.get(name).map(|value| value.to_str().unwrap().to_owned());
         value.unwrap_or_default()
     };
-    Answer {
-        status: text("grpc-status"),
-        text: text("grpc-message"),
-        outcome: text(metadata::OUTCOME),
-        data,
-    }
+    Answer { status: text("grpc-status"), text: text("grpc-message"), outcome: text(metadata::OUTCOME), data }
 }
 
 pub(crate) fn framed(compressed: u8, length: usize, message: &[u8]) -> Vec<u8> {
@@ -94,11 +89,7 @@ async fn requests_in_pieces_and_whole_ones_are_answered_alike() {
 
     let put = put("k", "v").encode_to_vec();
     let whole = framed(0, put.len(), &put);
-    for pieces in [
-        vec![&whole[..]],
-        vec![&whole[..3], &whole[3..]],
-        vec![&whole[..], &[]],
-    ] {
+    for pieces in [vec![&whole[..]], vec![&whole[..3], &whole[3..]], vec![&whole[..], &[]]] {
         let answer = call(&mut http, "Put", &pieces).await;
         assert_eq!(answer.status, "0", "{answer:?}");
         assert!(PutResponse::decode(&answer.data[5..]).unwrap().index > 0);
@@ -151,9 +142,7 @@ async fn a_deadline_counts_from_the_headers() {
     let put = put("k", "v").encode_to_vec();
     let (response, mut sending) = http.send_request(head("Put", "1S"), false).unwrap();
     sleep(Duration::from_millis(100)).await;
-    sending
-        .send_data(framed(0, put.len(), &put).into(), true)
-        .unwrap();
+    sending.send_data(framed(0, put.len(), &put).into(), true).unwrap();
     let answer = receive(response).await;
     assert_ne!(answer.outcome, "", "{answer:?}");
 }
@@ -167,18 +156,10 @@ async fn a_batch_with_too_many_operations_is_refused_before_its_end_has_arrived(
     let most = framed(0, 2 * 1024, &operations(1024));
     let answer = call(&mut http, "Batch", &[&most, &most]).await;
     assert_eq!(answer.status, "0", "{answer:?}");
-    let both = [
-        framed(0, 2, &operations(1)),
-        framed(0, 4 << 20, &operations(1025)),
-    ]
-    .concat();
+    let both = [framed(0, 2, &operations(1)), framed(0, 4 << 20, &operations(1025))].concat();
     let refused = call(&mut http, "Batch", &[&both]).await;
     assert!(!refused.data.is_empty(), "the earlier batch has its result");
-    assert_eq!(
-        (&*refused.status, &*refused.outcome),
-        ("3", metadata::NOT_EXECUTED),
-        "{refused:?}"
-    );
+    assert_eq!((&*refused.status, &*refused.outcome), ("3", metadata::NOT_EXECUTED), "{refused:?}");
 }
 
 #[tokio::test]
@@ -198,9 +179,7 @@ async fn a_connection_that_stops_in_its_handshake_is_closed_and_an_older_one_is_
     let mut older = connect(("127.0.0.1", port)).await;
     let mut socket = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
     socket.write_all(b"PRI").await.unwrap();
-    let closed = timeout(2 * WAIT_LIMIT, socket.read_to_end(&mut Vec::new()))
-        .await
-        .is_ok();
+    let closed = timeout(2 * WAIT_LIMIT, socket.read_to_end(&mut Vec::new())).await.is_ok();
     assert!(closed);
     let put = put("k", "v").encode_to_vec();
     let answer = call(&mut older, "Put", &[&framed(0, put.len(), &put)]).await;
@@ -223,16 +202,9 @@ async fn responses_that_nobody_reads_are_not_encoded() {
     writer.put(timed(put("k", &"x".repeat(1 << 20)))).await.unwrap();
     let before = peak_memory(node.pid());
     let get = calls::get("k").encode_to_vec();
-    let from_the_start = WatchRequest {
-        start_index: 1,
-        ..WatchRequest::default()
-    };
+    let from_the_start = WatchRequest { start_index: 1, ..WatchRequest::default() };
     let mut unread = Vec::new();
-    for (name, message) in [
-        ("Get", get),
-        ("Scan", Vec::new()),
-        ("Watch", from_the_start.encode_to_vec()),
-    ] {
+    for (name, message) in [("Get", get), ("Scan", Vec::new()), ("Watch", from_the_start.encode_to_vec())] {
         let mut http = connect(("127.0.0.1", port)).await;
         let request = Bytes::from(framed(0, message.len(), &message));
         for _ in 0..CALLS {
@@ -244,24 +216,16 @@ async fn responses_that_nobody_reads_are_not_encoded() {
         // A small response does not wait for the large ones. The node has executed the earlier calls by then.
         let small = put("small", "v").encode_to_vec();
         let (response, mut sending) = http.send_request(head("Put", "1M"), false).unwrap();
-        sending
-            .send_data(framed(0, small.len(), &small).into(), true)
-            .unwrap();
+        sending.send_data(framed(0, small.len(), &small).into(), true).unwrap();
         unread.push(response);
-        timeout(WAIT_LIMIT, unread.last_mut().unwrap())
-            .await
-            .unwrap()
-            .unwrap();
+        timeout(WAIT_LIMIT, unread.last_mut().unwrap()).await.unwrap().unwrap();
     }
     writer.put(timed(put("small", "v"))).await.unwrap();
     let grown = peak_memory(node.pid()) - before;
     assert!(grown < CALLS as u64 * 2 / 3, "{grown} MiB");
 
     let read = join_all(unread.into_iter().take(CALLS).map(receive)).await;
-    assert!(
-        read.iter()
-            .all(|answer| answer.status == "0" && answer.data.len() > 1 << 20)
-    );
+    assert!(read.iter().all(|answer| answer.status == "0" && answer.data.len() > 1 << 20));
 }
 
 #[tokio::test]
@@ -270,16 +234,10 @@ async fn every_method_of_the_service_is_served_but_not_with_compression() {
     let (_node, port) = serving_node(&dir).await;
     let mut http = connect(("127.0.0.1", port)).await;
     let pool = prost_reflect::DescriptorPool::decode(proto::DESCRIPTORS).unwrap();
-    for method in pool
-        .get_service_by_name("raft.KeyValueService")
-        .unwrap()
-        .methods()
-    {
+    for method in pool.get_service_by_name("raft.KeyValueService").unwrap().methods() {
         for (encoding, status) in [("identity", "13"), ("gzip", "12")] {
             let mut request = head(method.name(), "1M");
-            request
-                .headers_mut()
-                .insert("grpc-encoding", encoding.parse().unwrap());
+            request.headers_mut().insert("grpc-encoding", encoding.parse().unwrap());
             let (response, mut sending) = http.send_request(request, false).unwrap();
             sending.send_data(framed(0, 1, &[0xff]).into(), true).unwrap();
             assert_eq!(receive(response).await.status, status, "{}", method.name());
@@ -295,35 +253,22 @@ async fn what_is_no_grpc_is_not_carried_out() {
     let mut http = connect(("127.0.0.1", port)).await;
     let put = put("k", "v").encode_to_vec();
     // The content types that any web page can make a browser send.
-    for content_type in [
-        Some("text/plain"),
-        Some("application/x-www-form-urlencoded"),
-        None,
-    ] {
+    for content_type in [Some("text/plain"), Some("application/x-www-form-urlencoded"), None] {
         let mut request = Request::post("http://localhost/raft.KeyValueService/Put");
         if let Some(content_type) = content_type {
             request = request.header("content-type", content_type);
         }
         let (response, mut sending) = http.send_request(request.body(()).unwrap(), false).unwrap();
-        sending
-            .send_data(framed(0, put.len(), &put).into(), true)
-            .unwrap();
+        sending.send_data(framed(0, put.len(), &put).into(), true).unwrap();
         assert_eq!(response.await.unwrap().status(), 415, "{content_type:?}");
     }
     let mut by_get = head("Put", "1M");
     *by_get.method_mut() = Method::GET;
     let (response, mut sending) = http.send_request(by_get, false).unwrap();
-    sending
-        .send_data(framed(0, put.len(), &put).into(), true)
-        .unwrap();
+    sending.send_data(framed(0, put.len(), &put).into(), true).unwrap();
     assert_eq!(response.await.unwrap().status(), 405);
     let get = calls::get("k");
-    let found = call(
-        &mut http,
-        "Get",
-        &[&framed(0, get.encoded_len(), &get.encode_to_vec())],
-    )
-    .await;
+    let found = call(&mut http, "Get", &[&framed(0, get.encoded_len(), &get.encode_to_vec())]).await;
     assert!(!GetResponse::decode(&found.data[5..]).unwrap().found);
 }
 
@@ -363,10 +308,7 @@ async fn calls_that_were_given_up_do_not_cost_the_others_their_connection() {
             bytes.extend(frame(RST_STREAM, 0, stream, &CANCEL));
         }
     }
-    let (mut socket, mut writer) = TcpStream::connect(("127.0.0.1", port))
-        .await
-        .unwrap()
-        .into_split();
+    let (mut socket, mut writer) = TcpStream::connect(("127.0.0.1", port)).await.unwrap().into_split();
     node.signal(Signal::SIGSTOP);
     let mut rest = &bytes[..];
     writer.writable().await.unwrap();

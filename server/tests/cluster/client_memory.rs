@@ -84,10 +84,7 @@ async fn first_error(calls: &mut FuturesUnordered<ResponseFuture>) -> Status {
 }
 
 fn from_the_start() -> WatchRequest {
-    WatchRequest {
-        start_index: 1,
-        ..WatchRequest::default()
-    }
+    WatchRequest { start_index: 1, ..WatchRequest::default() }
 }
 
 #[tokio::test]
@@ -102,27 +99,18 @@ async fn large_requests_of_all_connections_share_one_budget_that_stalled_ones_lo
         assert_exhausted(&first_error(&mut [call].into_iter().collect()).await);
     }
 
-    assert_eq!(
-        receive(send(&http, "Put", &put("k", "v")).await).await.status,
-        "0"
-    );
+    assert_eq!(receive(send(&http, "Put", &put("k", "v")).await).await.status, "0");
     let reset = rest.poll_reset(&mut Context::from_waker(Waker::noop()));
     assert!(reset.is_pending(), "many resets would cost the connection");
     client(port).scan(timed(ScanRequest::default())).await.unwrap();
-    let (mut admin, mut health) = (
-        AdminServiceClient::new(channel(port)),
-        HealthClient::new(channel(port)),
-    );
+    let (mut admin, mut health) = (AdminServiceClient::new(channel(port)), HealthClient::new(channel(port)));
     admin.take_snapshot(timed(TakeSnapshotRequest {})).await.unwrap();
     health.check(timed(HealthCheckRequest::default())).await.unwrap();
 
     drop(running);
     let _stalled = sending.await.unwrap();
     let mut writer = client(port);
-    eventually("room for a large put", async || {
-        writer.put(timed(put("k", &"x".repeat(5000)))).await
-    })
-    .await;
+    eventually("room for a large put", async || writer.put(timed(put("k", &"x".repeat(5000)))).await).await;
 }
 
 #[tokio::test]
@@ -131,18 +119,8 @@ async fn a_follower_without_room_for_clients_takes_large_entries() {
     let follower = 1 - cluster.leader().await;
     let _slow = slow_puts(cluster.ports[follower]).await;
     let large = "x".repeat(64 << 10);
-    cluster
-        .client(1 - follower)
-        .put(timed(put("k", &large)))
-        .await
-        .unwrap();
-    assert_exhausted(
-        &cluster
-            .client(follower)
-            .put(timed(put("k", &large)))
-            .await
-            .unwrap_err(),
-    );
+    cluster.client(1 - follower).put(timed(put("k", &large))).await.unwrap();
+    assert_exhausted(&cluster.client(follower).put(timed(put("k", &large))).await.unwrap_err());
 }
 
 #[tokio::test]
@@ -151,19 +129,11 @@ async fn a_batch_stream_with_more_than_the_budget_is_held_back() {
     let leader = cluster.leader().await;
     let mut batch = Batch::open(cluster.client(leader)).await;
     // A put without a key makes the message large, and does not reach the log.
-    let message = |id| {
-        vec![
-            batch_put(id, "k", b"v"),
-            batch_put(100 + id, "", &vec![0; 4 * MIB]),
-        ]
-    };
+    let message = |id| vec![batch_put(id, "k", b"v"), batch_put(100 + id, "", &vec![0; 4 * MIB])];
     let follower = cluster.nodes[1 - leader].as_ref().unwrap();
     follower.signal(Signal::SIGSTOP);
     for id in 0..24 {
-        if timeout(Duration::from_secs(1), batch.send(message(id)))
-            .await
-            .is_err()
-        {
+        if timeout(Duration::from_secs(1), batch.send(message(id))).await.is_err() {
             follower.signal(Signal::SIGCONT);
             batch.send(message(id)).await;
         }
@@ -186,9 +156,7 @@ async fn streams_keep_no_buffer_of_a_large_message() {
         assert_eq!(watch.message().await.unwrap().unwrap().events.len(), 1);
         let mut batch = Batch::open(client.clone()).await;
         // A put without a key does not reach the log.
-        batch
-            .send(vec![batch_get(0, "k"), batch_put(1, "", &vec![1; MIB])])
-            .await;
+        batch.send(vec![batch_get(0, "k"), batch_put(1, "", &vec![1; MIB])]).await;
         assert!(results(&mut batch.answers, 2).await[0].done);
         open.push((watch, batch));
     }
@@ -208,10 +176,7 @@ async fn unread_watches_of_all_connections_share_one_budget_that_stalled_ones_lo
             unread.push(send(&http, "Watch", &from_the_start()).await);
         }
     }
-    timeout(WAIT_LIMIT, client(port).get(get("absent")))
-        .await
-        .unwrap()
-        .unwrap();
+    timeout(WAIT_LIMIT, client(port).get(get("absent"))).await.unwrap().unwrap();
     let mut watch = client(port).watch(from_the_start()).await.unwrap().into_inner();
     let news = timeout(WAIT_LIMIT, watch.message()).await.unwrap();
     assert_eq!(news.unwrap().unwrap().events.len(), 1);
@@ -225,13 +190,7 @@ async fn reads_are_refused_while_too_many_results_wait() {
     let dir = tempdir().unwrap();
     let (_node, port) = serving_node(&dir).await;
     let mut batch = Batch::open(client(port)).await;
-    batch
-        .send(
-            (0..250)
-                .map(|id| batch_put(id, &format!("k{id}"), &[b'x'; 4000]))
-                .collect(),
-        )
-        .await;
+    batch.send((0..250).map(|id| batch_put(id, &format!("k{id}"), &[b'x'; 4000])).collect()).await;
     results(&mut batch.answers, 250).await;
     let (http, mut scans) = (connect(("127.0.0.1", port)).await, FuturesUnordered::new());
     for _ in 0..400 {
@@ -255,8 +214,5 @@ async fn open_calls_have_a_limit_that_leaves_each_connection_a_few() {
         }
     }
     assert_exhausted(&first_error(&mut calls).await);
-    client(port)
-        .get_cluster_status(GetClusterStatusRequest {})
-        .await
-        .unwrap();
+    client(port).get_cluster_status(GetClusterStatusRequest {}).await.unwrap();
 }

@@ -21,16 +21,7 @@ use tonic::{Response, Status};
 
 /// The process that the tests stop; its argument is the data directory. It takes commands for disk faults from standard input.
 fn node_on_a_faulty_disk(arguments: &[&str]) {
-    let flags = [
-        "server",
-        "--node-id",
-        "node1",
-        "--port",
-        "0",
-        "--single-node",
-        "--data-dir",
-        arguments[0],
-    ];
+    let flags = ["server", "--node-id", "node1", "--port", "0", "--single-node", "--data-dir", arguments[0]];
     let ended = faults::node(Args::parse_from(flags));
     let code = (0..=u8::MAX).find(|code| ExitCode::from(*code) == ended);
     std::process::exit(code.unwrap().into());
@@ -80,10 +71,7 @@ impl Node {
     }
 
     async fn exit(&mut self) -> ExitStatus {
-        eventually("the process to end", async || {
-            self.child.try_wait().unwrap().ok_or("it runs")
-        })
-        .await
+        eventually("the process to end", async || self.child.try_wait().unwrap().ok_or("it runs")).await
     }
 }
 
@@ -102,15 +90,9 @@ async fn hanging_node(
 ) -> (Node, JoinHandle<Result<Response<PutResponse>, Status>>) {
     let mut node = Node::start(program, dir);
     let mut writer = client(node.port().await);
-    eventually("a write", async || {
-        writer.put(timed(put("k", "acknowledged"))).await
-    })
-    .await;
+    eventually("a write", async || writer.put(timed(put("k", "acknowledged"))).await).await;
     let stall = true;
-    node.tell(faults::Command::Disk(DiskFaults {
-        stall,
-        ..DiskFaults::default()
-    }));
+    node.tell(faults::Command::Disk(DiskFaults { stall, ..DiskFaults::default() }));
     node.says("\"stall\":true").await;
     let writing = tokio::spawn(async move { writer.put(put("other", "v")).await });
     eventually("the write to reach the disk", async || {

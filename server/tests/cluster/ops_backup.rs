@@ -20,11 +20,7 @@ use tokio::process::Command;
 /// `server` with the words of a line. Paths in it are relative to `dir`.
 fn server(dir: &Path, line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_server"));
-    command
-        .current_dir(dir)
-        .args(line.split_whitespace())
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
+    command.current_dir(dir).args(line.split_whitespace()).stdin(Stdio::null()).kill_on_drop(true);
     command
 }
 
@@ -38,9 +34,7 @@ async fn ends_with(code: i32, dir: &Path, line: &str) -> String {
 /// The names in a directory.
 fn names(dir: &Path) -> Vec<String> {
     let items = fs::read_dir(dir).unwrap();
-    items
-        .map(|item| item.unwrap().file_name().into_string().unwrap())
-        .collect()
+    items.map(|item| item.unwrap().file_name().into_string().unwrap()).collect()
 }
 
 fn flip(file: &Path, at: usize) {
@@ -53,11 +47,7 @@ fn flip(file: &Path, at: usize) {
 async fn keys(client: &mut Client) -> BTreeMap<String, (String, u64)> {
     let (mut found, mut start) = (BTreeMap::new(), String::new());
     loop {
-        let request = ScanRequest {
-            start,
-            consistency: Consistency::Stale.into(),
-            ..Default::default()
-        };
+        let request = ScanRequest { start, consistency: Consistency::Stale.into(), ..Default::default() };
         let page = client.scan(timed(request)).await.unwrap().into_inner();
         let entries = page.entries.into_iter();
         found.extend(entries.map(|entry| (entry.key, (entry.value, entry.index))));
@@ -115,28 +105,19 @@ async fn a_backup_under_load_while_the_leader_dies_becomes_a_cluster_with_all_th
     let mut clients = cluster.client(leader);
     let session_id = open_session(&mut clients).await;
     let once = PutRequest {
-        session: Some(Stamp {
-            session_id,
-            sequence: 1,
-            acknowledged: 0,
-        }),
+        session: Some(Stamp { session_id, sequence: 1, acknowledged: 0 }),
         ..put("once", "first")
     };
     let carried_out = clients.put(timed(once.clone())).await.unwrap().into_inner().index;
     clients.put(timed(put("gone", "soon"))).await.unwrap();
-    let delete = DeleteRequest {
-        key: "gone".into(),
-        session: None,
-    };
+    let delete = DeleteRequest { key: "gone".into(), session: None };
     let deleted = clients.delete(timed(delete)).await.unwrap().into_inner().index;
 
     let acknowledged = Arc::new(AtomicU64::new(0));
     let (mut cluster_client, count) = (cluster.cluster_client(), Arc::clone(&acknowledged));
     let load = tokio::spawn(async move {
         for number in 0.. {
-            cluster_client
-                .put(&format!("load{number}"), &number.to_string())
-                .await;
+            cluster_client.put(&format!("load{number}"), &number.to_string()).await;
             count.store(number + 1, SeqCst);
         }
     });
@@ -156,52 +137,28 @@ async fn a_backup_under_load_while_the_leader_dies_becomes_a_cluster_with_all_th
     load.abort();
     cluster.kill_all();
 
-    ends_with(
-        0,
-        dir.path(),
-        "restore backup.snap --node-id node1 --data-dir node1",
-    )
-    .await;
+    ends_with(0, dir.path(), "restore backup.snap --node-id node1 --data-dir node1").await;
     let (_node, port) = serving_node(&dir).await;
     let mut restored = client(port);
     let found = keys(&mut restored).await;
     for number in 0..before {
-        let value = found
-            .get(&format!("load{number}"))
-            .map(|(value, _)| value.as_str());
-        assert_eq!(
-            value,
-            Some(number.to_string().as_str()),
-            "load{number} of {before}"
-        );
+        let value = found.get(&format!("load{number}")).map(|(value, _)| value.as_str());
+        assert_eq!(value, Some(number.to_string().as_str()), "load{number} of {before}");
     }
     let retried = restored.put(timed(once)).await.unwrap().into_inner().index;
-    assert_eq!(
-        retried, carried_out,
-        "a retry is told what happened in the old cluster"
-    );
+    assert_eq!(retried, carried_out, "a retry is told what happened in the old cluster");
     let gone = calls::get("gone");
     let gone = restored.get(timed(gone)).await.unwrap().into_inner();
     assert_eq!((gone.found, gone.index), (false, deleted));
 
     // A watch that starts right after the backup's last index misses no change.
     let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
-    let request = WatchRequest {
-        prefix: String::new(),
-        start_index: summary["last_index"].as_u64().unwrap() + 1,
-    };
+    let request =
+        WatchRequest { prefix: String::new(), start_index: summary["last_index"].as_u64().unwrap() + 1 };
     let mut events = restored.watch(request).await.unwrap().into_inner();
-    let next = restored
-        .put(timed(put("next", "1")))
-        .await
-        .unwrap()
-        .into_inner()
-        .index;
+    let next = restored.put(timed(put("next", "1"))).await.unwrap().into_inner().index;
     let news = events.message().await.unwrap().unwrap();
-    assert_eq!(
-        (news.events[0].key.as_str(), news.events[0].index),
-        ("next", next)
-    );
+    assert_eq!((news.events[0].key.as_str(), news.events[0].index), ("next", next));
 
     let (_second, second) = grow(&dir, port, "second").await;
     let (_third, third) = grow(&dir, port, "third").await;
@@ -215,9 +172,7 @@ async fn what_one_node_has_left_of_a_lost_majority_becomes_a_new_cluster() {
     let mut cluster_client = cluster.cluster_client();
     let mut last = 0;
     for number in 0..100 {
-        last = cluster_client
-            .put(&format!("k{number}"), &number.to_string())
-            .await;
+        last = cluster_client.put(&format!("k{number}"), &number.to_string()).await;
     }
     eventually("the survivor to have it all, and a snapshot", async || {
         let status = cluster.status(survivor).await.unwrap();
@@ -239,10 +194,7 @@ async fn what_one_node_has_left_of_a_lost_majority_becomes_a_new_cluster() {
     let (_, rest) = text.split_once("up to index ").unwrap();
     let reached: u64 = rest.split(' ').next().unwrap().parse().unwrap();
     assert!(reached >= last, "{text}");
-    assert!(
-        text.contains(&format!("may be missing: every write after index {reached}")),
-        "{text}"
-    );
+    assert!(text.contains(&format!("may be missing: every write after index {reached}")), "{text}");
     assert!(text.contains("may be uncommitted"), "{text}");
 
     let (_node, port) = serving_node(&dir).await;
@@ -258,10 +210,7 @@ async fn what_one_node_has_left_of_a_lost_majority_becomes_a_new_cluster() {
     })
     .await;
     let members = list["members"].as_array().unwrap();
-    assert_eq!(
-        (members.len(), members[0]["node_id"].as_str()),
-        (1, Some("node1"))
-    );
+    assert_eq!((members.len(), members[0]["node_id"].as_str()), (1, Some("node1")));
 }
 
 #[tokio::test]
@@ -281,12 +230,7 @@ async fn a_damaged_log_is_used_up_to_the_damage_and_the_loss_is_named() {
     let mut again = Node::start("node1", &dir.path().join("node1"), "--port 0 --single-node");
     again.refuses_with(6).await;
 
-    let text = ends_with(
-        0,
-        dir.path(),
-        "restore node1 --node-id other --data-dir new/node1",
-    )
-    .await;
+    let text = ends_with(0, dir.path(), "restore node1 --node-id other --data-dir new/node1").await;
     assert!(text.contains("the log is damaged"), "{text}");
     assert!(text.contains("missing: entries"), "{text}");
     let new = tempfile::tempdir().unwrap();
@@ -306,10 +250,7 @@ async fn slow_node(dir: &TempDir, values: usize, bytes: usize) -> (Node, u16) {
     let value = "v".repeat(bytes);
     for number in 0..values {
         let key = format!("k{number}");
-        eventually("a large value", async || {
-            client(port).put(timed(put(&key, &value))).await
-        })
-        .await;
+        eventually("a large value", async || client(port).put(timed(put(&key, &value))).await).await;
     }
     (node, port)
 }
@@ -333,11 +274,7 @@ async fn a_transfer_that_breaks_off_leaves_nothing_behind() {
     for node_ends in [false, true] {
         let line = format!("ctl --timeout 1s --endpoint localhost:{port} backup backup.snap");
         let mut command = server(&out, &line);
-        let backup = command
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let backup = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         eventually("a part of the backup", async || {
             let files = contents(&out);
             let begun = files.values().any(|data| !data.is_empty());
@@ -365,11 +302,7 @@ async fn damaged_bytes_become_neither_a_backup_nor_a_cluster() {
     let ctl = format!("ctl --timeout 1s --endpoint localhost:{port} backup");
     ends_with(0, dir.path(), &format!("{ctl} good.snap")).await;
     let good = fs::read(dir.path().join("good.snap")).unwrap();
-    for (at, len) in [
-        (good.len() / 2, good.len()),
-        (0, good.len() - 1),
-        (0, good.len() / 2),
-    ] {
+    for (at, len) in [(good.len() / 2, good.len()), (0, good.len() - 1), (0, good.len() / 2)] {
         let mut bad = good[..len].to_vec();
         bad[at] ^= u8::from(at > 0);
         fs::write(dir.path().join("bad.snap"), bad).unwrap();
@@ -404,12 +337,7 @@ async fn bad_input_is_refused_before_anything_starts() {
     assert_eq!(fs::read(dir.path().join("b.snap")).unwrap(), b);
     ends_with(0, dir.path(), &format!("{ctl} b.snap --overwrite")).await;
     assert_ne!(fs::read(dir.path().join("b.snap")).unwrap(), b);
-    ends_with(
-        5,
-        dir.path(),
-        "ctl --endpoint 127.0.0.1:1 --timeout 1s backup c.snap",
-    )
-    .await;
+    ends_with(5, dir.path(), "ctl --endpoint 127.0.0.1:1 --timeout 1s backup c.snap").await;
 
     let text = ends_with(5, dir.path(), "restore node1 --node-id new").await;
     assert!(text.contains("is running"), "{text}");
@@ -417,10 +345,7 @@ async fn bad_input_is_refused_before_anything_starts() {
     fs::create_dir(dir.path().join("empty")).unwrap();
     for (line, why) in [
         ("b.snap --node-id new --data-dir node1", "is not empty"),
-        (
-            "b.snap --node-id new --data-dir b.snap",
-            "cannot become a data directory",
-        ),
+        ("b.snap --node-id new --data-dir b.snap", "cannot become a data directory"),
         ("b.snap --node-id n/1", "letters, digits"),
         ("b.snap", "--node-id"),
         ("node1 --node-id new --data-dir node1/new/one", "lies in node1"),
@@ -431,12 +356,7 @@ async fn bad_input_is_refused_before_anything_starts() {
         assert!(text.contains(why), "{line}: {text}");
     }
     assert!(!dir.path().join("data").exists() && !dir.path().join("node1/new").exists());
-    ends_with(
-        0,
-        dir.path(),
-        "restore b.snap --node-id new --data-dir empty --bump-index 1000",
-    )
-    .await;
+    ends_with(0, dir.path(), "restore b.snap --node-id new --data-dir empty --bump-index 1000").await;
     let snapshot = names(&dir.path().join("empty/snapshots"));
     let index: u64 = snapshot[0].split('-').nth(1).unwrap().parse().unwrap();
     assert!((1000..1100).contains(&index), "{snapshot:?}");
@@ -456,9 +376,6 @@ async fn a_backup_needs_the_token_where_there_is_one() {
     let text = ends_with(1, dir.path(), &ctl).await;
     assert!(text.contains("authorization: Bearer"), "{text}");
     ends_with(0, dir.path(), &format!("{ctl} --token-file token")).await;
-    let mode = fs::metadata(dir.path().join("b.snap"))
-        .unwrap()
-        .permissions()
-        .mode();
+    let mode = fs::metadata(dir.path().join("b.snap")).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
 }

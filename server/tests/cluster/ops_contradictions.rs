@@ -15,14 +15,8 @@ const WRITES: usize = 12;
 
 /// Exit code and JSON of `server ctl status`.
 fn status(cluster: &Cluster, flags: &str) -> (Option<i32>, Value) {
-    let output = server(&format!(
-        "ctl --json --endpoint {} status {flags}",
-        cluster.address(0)
-    ));
-    (
-        output.status.code(),
-        serde_json::from_slice(&output.stdout).unwrap_or_default(),
-    )
+    let output = server(&format!("ctl --json --endpoint {} status {flags}", cluster.address(0)));
+    (output.status.code(), serde_json::from_slice(&output.stdout).unwrap_or_default())
 }
 
 /// Waits until `status` fails for a contradiction, and a node has a problem that contains this text.
@@ -30,13 +24,9 @@ async fn reports(cluster: &Cluster, name: &str, text: &str) {
     eventually(&format!("{name} to report {text:?}"), async || {
         let (code, found) = status(cluster, "--timeout 1s");
         let mut nodes = found["nodes"].as_array().into_iter().flatten();
-        let problem = nodes
-            .find(|node| node["node_id"] == name)
-            .and_then(|node| node["problem"].as_str());
+        let problem = nodes.find(|node| node["node_id"] == name).and_then(|node| node["problem"].as_str());
         let is_told = problem.is_some_and(|problem| problem.contains(text));
-        (is_told && code == Some(1) && found["contradiction"] == true)
-            .then_some(())
-            .ok_or(found.to_string())
+        (is_told && code == Some(1) && found["contradiction"] == true).then_some(()).ok_or(found.to_string())
     })
     .await;
 }
@@ -97,10 +87,8 @@ async fn with_older_copies(flags: &str, recognisable: bool) -> Cluster {
 fn restore(cluster: &Cluster, nodes: &[usize], dir: &Path, flags: &str) -> (Option<i32>, String) {
     let sources = nodes.iter().map(|at| cluster.data_dir(*at).display().to_string());
     let (sources, target) = (sources.collect::<Vec<_>>().join(" "), dir.join("node1"));
-    let output = server(&format!(
-        "restore {sources} --node-id node1 --data-dir {} {flags}",
-        target.display()
-    ));
+    let output =
+        server(&format!("restore {sources} --node-id node1 --data-dir {} {flags}", target.display()));
     (output.status.code(), said(&output))
 }
 
@@ -125,10 +113,7 @@ async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_ope
     // In the term of the lost writes, the third node would only notice at the next entry that it is sent.
     eventually("a leader in a later term", async || {
         let leader = cluster.leader().await;
-        let status = cluster
-            .status(leader)
-            .await
-            .map_err(|status| status.to_string())?;
+        let status = cluster.status(leader).await.map_err(|status| status.to_string())?;
         if term(status) > term(witness.clone()) {
             return Ok(());
         }
@@ -139,10 +124,8 @@ async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_ope
     fill(&cluster, "new", 1).await;
     cluster.launch(2);
     reports(&cluster, "node3", "is quarantined: the leader").await;
-    eventually("the quarantine to be on disk", async || {
-        fs::metadata(cluster.data_dir(2).join("quarantine"))
-    })
-    .await;
+    eventually("the quarantine to be on disk", async || fs::metadata(cluster.data_dir(2).join("quarantine")))
+        .await;
     let (code, found) = status(&cluster, "--wait --timeout 1s");
     assert_ne!(code, Some(0), "{found}");
 
@@ -153,9 +136,7 @@ async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_ope
     assert!(log.matches("ERROR").count() < 5, "{log}");
     eventually("a node that was refused to say so", async || {
         let (code, found) = status(&cluster, "--timeout 1s");
-        (code == Some(1) && found["contradiction"] == true)
-            .then_some(())
-            .ok_or(found)
+        (code == Some(1) && found["contradiction"] == true).then_some(()).ok_or(found)
     })
     .await;
     // The quarantine does not depend on the saved commit index, which a power failure may lose.
@@ -167,10 +148,7 @@ async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_ope
     // One remedy: keep the data of the third node.
     let dir = tempfile::tempdir().unwrap();
     let (code, text) = restore(&cluster, &[0, 1, 2], dir.path(), "");
-    assert!(
-        code == Some(2) && text.contains("contradict each other"),
-        "{text}"
-    );
+    assert!(code == Some(2) && text.contains("contradict each other"), "{text}");
     let (code, text) = restore(&cluster, &[2], dir.path(), "");
     assert!(code == Some(0) && text.contains("quarantined"), "{text}");
     has_all_writes(&dir).await;
@@ -195,23 +173,20 @@ async fn the_snapshot_of_a_leader_that_lacks_acknowledged_writes_is_refused() {
     cluster.launch(0);
     cluster.launch(1);
     // Neither terms nor length distinguish the new log from a continuation of the third node's log.
-    eventually(
-        "logs that begin after the end of the third one, in a later term",
-        async || {
-            fill(&cluster, "new", 5).await;
-            for at in [0, 1] {
-                let status = cluster.status(at).await.map_err(|status| status.to_string())?;
-                if status.log_start_index <= witness.last_index + 5 {
-                    return Err(format!("{status:?}"));
-                }
-                if term(status) <= term(witness.clone()) {
-                    server(&format!("ctl --endpoint {} transfer", cluster.address(at)));
-                    return Err("an earlier term".to_owned());
-                }
+    eventually("logs that begin after the end of the third one, in a later term", async || {
+        fill(&cluster, "new", 5).await;
+        for at in [0, 1] {
+            let status = cluster.status(at).await.map_err(|status| status.to_string())?;
+            if status.log_start_index <= witness.last_index + 5 {
+                return Err(format!("{status:?}"));
             }
-            Ok(())
-        },
-    )
+            if term(status) <= term(witness.clone()) {
+                server(&format!("ctl --endpoint {} transfer", cluster.address(at)));
+                return Err("an earlier term".to_owned());
+            }
+        }
+        Ok(())
+    })
     .await;
     cluster.launch(2);
     reports(&cluster, "node3", "is quarantined: the leader").await;
@@ -249,10 +224,7 @@ async fn a_restore_prefers_an_intact_directory_to_older_copies_of_a_later_term()
     let (code, text) = restore(&cluster, &[0], dir.path(), "");
     assert!(code == Some(2) && text.contains("--accept-data-loss"), "{text}");
     let (code, text) = restore(&cluster, &[0], &dir.path().join("copy"), "--accept-data-loss");
-    assert!(
-        code == Some(0) && text.contains("an unknown number of entries"),
-        "{text}"
-    );
+    assert!(code == Some(0) && text.contains("an unknown number of entries"), "{text}");
     let (code, text) = restore(&cluster, &[0, 2, 1], dir.path(), "");
     let used = format!("used {}", cluster.data_dir(2).display());
     assert!(code == Some(0) && text.contains(&used), "{text}");
@@ -287,10 +259,7 @@ async fn a_majority_whose_logs_end_before_their_commit_index_says_so_and_has_to_
 
     for at in [0, 1] {
         cluster.launch(at);
-        cluster
-            .node(at)
-            .log_contains("acknowledged entries are lost")
-            .await;
+        cluster.node(at).log_contains("acknowledged entries are lost").await;
     }
     // Nothing shows that the third node has all that the two have lost.
     cluster.launch(2);
@@ -308,33 +277,20 @@ async fn a_lost_sector_in_the_last_committed_frame_is_reported_as_damage_and_lef
     let dir = tempfile::tempdir().unwrap();
     let (mut node, port) = serving_node(&dir).await;
     let data_dir = dir.path().join("node1");
-    let put = client(port)
-        .put(timed(calls::put("key", &"x".repeat(9000))))
-        .await;
+    let put = client(port).put(timed(calls::put("key", &"x".repeat(9000)))).await;
     until_commit_is_recorded(&data_dir, put.unwrap().into_inner().index).await;
     node.kill();
     let segment = data_dir.join("wal/wal-000000000001.seg");
     let mut data = fs::read(&segment).unwrap();
-    data.chunks_mut(512)
-        .find(|sector| **sector == [b'x'; 512])
-        .unwrap()
-        .fill(0);
+    data.chunks_mut(512).find(|sector| **sector == [b'x'; 512]).unwrap().fill(0);
     fs::write(&segment, &data).unwrap();
 
-    let refusal = Node::start("node1", &data_dir, "--port 0 --single-node")
-        .refuses_with(6)
-        .await;
+    let refusal = Node::start("node1", &data_dir, "--port 0 --single-node").refuses_with(6).await;
     assert!(refusal.contains("an incomplete frame at byte"), "{refusal}");
     assert!(fs::read(&segment).unwrap() == data);
     let (source, target) = (data_dir.display(), dir.path().join("new"));
-    let text = said(&server(&format!(
-        "restore {source} --node-id new --data-dir {}",
-        target.display()
-    )));
-    assert!(
-        text.contains("it had been synced") && !text.contains("never synced"),
-        "{text}"
-    );
+    let text = said(&server(&format!("restore {source} --node-id new --data-dir {}", target.display())));
+    assert!(text.contains("it had been synced") && !text.contains("never synced"), "{text}");
 }
 
 #[tokio::test]

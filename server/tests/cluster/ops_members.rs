@@ -14,10 +14,7 @@ use tonic::Code;
 /// Runs `server ctl` against all nodes.
 fn ctl(cluster: &Cluster, line: &str) -> Output {
     let nodes: Vec<String> = (0..cluster.ports.len()).map(|at| cluster.address(at)).collect();
-    server(&format!(
-        "ctl --timeout 30s --endpoint {} {line}",
-        nodes.join(",")
-    ))
+    server(&format!("ctl --timeout 30s --endpoint {} {line}", nodes.join(",")))
 }
 
 /// Runs a `ctl` command until it has taken effect. On a busy machine the leader may be deposed midway, so that the outcome is unknown.
@@ -77,17 +74,12 @@ async fn joining(cluster: &Cluster, name: &str, dir: &Path) -> (Node, u16) {
 
 async fn fill(cluster_client: &mut ClusterClient, keys: u64) {
     for number in 0..keys {
-        cluster_client
-            .put(&format!("k{number}"), &number.to_string())
-            .await;
+        cluster_client.put(&format!("k{number}"), &number.to_string()).await;
     }
 }
 
 fn member<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
-    list["members"]
-        .as_array()?
-        .iter()
-        .find(|member| member["node_id"] == name)
+    list["members"].as_array()?.iter().find(|member| member["node_id"] == name)
 }
 
 #[tokio::test]
@@ -110,15 +102,9 @@ async fn a_node_joins_by_snapshot_learns_votes_leads_and_is_removed_for_good() {
         output.status.success().then_some(()).ok_or(said(&output))
     })
     .await;
-    assert_eq!(
-        member(&done(&cluster, "member list"), "node4").unwrap()["member_role"],
-        "voter"
-    );
+    assert_eq!(member(&done(&cluster, "member list"), "node4").unwrap()["member_role"], "voter");
     let log = fourth.log();
-    assert!(
-        log.contains("snapshot installed"),
-        "300 entries are not in anybody's log any more: {log}"
-    );
+    assert!(log.contains("snapshot installed"), "300 entries are not in anybody's log any more: {log}");
 
     assert_eq!(done(&cluster, "transfer node4")["leader_id"], "node4");
     let status = done(&cluster, "status");
@@ -127,11 +113,7 @@ async fn a_node_joins_by_snapshot_learns_votes_leads_and_is_removed_for_good() {
     eventually("everybody to have heard", async || {
         let status = done(&cluster, "status");
         let nodes = status["nodes"].as_array().unwrap().clone();
-        nodes
-            .iter()
-            .all(|node| node["leader_id"] == "node4")
-            .then_some(())
-            .ok_or(status)
+        nodes.iter().all(|node| node["leader_id"] == "node4").then_some(()).ok_or(status)
     })
     .await;
 
@@ -142,13 +124,7 @@ async fn a_node_joins_by_snapshot_learns_votes_leads_and_is_removed_for_good() {
     assert!(refused(&cluster, &format!("member add node4 localhost:{port}")).contains("choose another name"));
     fourth.log_contains("was removed from this cluster").await;
     let list = done(&cluster, "member list");
-    assert_eq!(
-        (
-            list["removed"][0].as_str(),
-            list["members"].as_array().unwrap().len()
-        ),
-        (Some("node4"), 3)
-    );
+    assert_eq!((list["removed"][0].as_str(), list["members"].as_array().unwrap().len()), (Some("node4"), 3));
     // The membership survives a restart of all nodes.
     cluster.kill_all();
     (0..3).for_each(|at| cluster.launch(at));
@@ -218,10 +194,7 @@ async fn of_two_changes_that_were_decided_by_the_same_configuration_one_is_refus
         index.ok_or(list)
     })
     .await;
-    let added = done(
-        &cluster,
-        &format!("member add node4 localhost:1 --if-index {index}"),
-    );
+    let added = done(&cluster, &format!("member add node4 localhost:1 --if-index {index}"));
     let added = added["index"].as_u64().unwrap();
     assert!(added > index);
     for line in ["add node5 localhost:2", "promote node4", "remove node4"] {
@@ -243,15 +216,9 @@ async fn a_node_gets_a_new_address_only_if_it_responds_there_unless_told_otherwi
     let (name, nobody) = (cluster.name(moves), format!("localhost:{}", ports::take(1)[0]));
     let update = |address: &str| format!("member update {name} {address}");
     let wrong = refused(&cluster, &update(&nobody));
-    assert!(
-        wrong.contains("does not respond") && wrong.contains("--no-check"),
-        "{wrong}"
-    );
+    assert!(wrong.contains("does not respond") && wrong.contains("--no-check"), "{wrong}");
     let wrong = refused(&cluster, &update(&cluster.address(other)));
-    assert!(
-        wrong.contains(&format!("is {}, not {name}", cluster.name(other))),
-        "{wrong}"
-    );
+    assert!(wrong.contains(&format!("is {}, not {name}", cluster.name(other))), "{wrong}");
     let unchecked = format!("{nobody} --no-check");
     for address in [&format!("127.0.0.1:{}", cluster.ports[moves]), &unchecked] {
         done(&cluster, &update(address));
@@ -277,13 +244,8 @@ async fn changes_need_the_token_where_there_is_one() {
     done(&cluster, "status");
     let mut admin = AdminServiceClient::new(common::channel(cluster.ports[0]));
     let mut request = timed(GetMembershipRequest {});
-    request
-        .metadata_mut()
-        .insert("authorization", "Bearer wrong".parse().unwrap());
-    assert_eq!(
-        admin.get_membership(request).await.unwrap_err().code(),
-        Code::PermissionDenied
-    );
+    request.metadata_mut().insert("authorization", "Bearer wrong".parse().unwrap());
+    assert_eq!(admin.get_membership(request).await.unwrap_err().code(), Code::PermissionDenied);
 }
 
 #[tokio::test]
@@ -303,20 +265,14 @@ async fn the_state_dump_tells_what_a_checker_needs() {
             states.dump_state(request).await.unwrap().into_inner()
         };
         let found = dump(index).await;
-        assert_eq!(
-            (found.digest_index, found.node_id.as_str()),
-            (index, cluster.name(at).as_str())
-        );
+        assert_eq!((found.digest_index, found.node_id.as_str()), (index, cluster.name(at).as_str()));
         assert_eq!(found.leader_id, cluster.name(leader));
         if at == leader {
             assert_eq!(found.voted_for, cluster.name(leader), "it had its own vote");
         }
         assert!(found.applied_index <= found.commit_index && found.commit_index <= found.last_index);
         assert_eq!(found.members.iter().filter(|member| member.voter).count(), 3);
-        assert_eq!(
-            found.log.first().map(|run| run.first_index),
-            Some(found.log_start_index + 1)
-        );
+        assert_eq!(found.log.first().map(|run| run.first_index), Some(found.log_start_index + 1));
         digests.push(found.digest);
         assert_eq!(dump(1 << 40).await.digest_index, 0, "the future has no digest");
     }
@@ -352,10 +308,7 @@ async fn whoever_loses_the_office_or_its_receiver_stops_sending_its_snapshot() {
 async fn status_says_who_does_not_answer_and_fails_without_a_leader() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    assert_eq!(
-        done(&cluster, "status")["leader_id"],
-        cluster.name(leader).as_str()
-    );
+    assert_eq!(done(&cluster, "status")["leader_id"], cluster.name(leader).as_str());
     let output = ctl(&cluster, "--json member promote nobody");
     assert_eq!(output.status.code(), Some(1), "{}", said(&output));
     let error: Value = serde_json::from_slice(&output.stderr).unwrap();
@@ -366,9 +319,7 @@ async fn status_says_who_does_not_answer_and_fails_without_a_leader() {
     }
     let text = eventually("the leader to notice that it is alone", async || {
         let output = ctl(&cluster, "status");
-        (output.status.code() == Some(1))
-            .then(|| said(&output))
-            .ok_or(said(&output))
+        (output.status.code() == Some(1)).then(|| said(&output)).ok_or(said(&output))
     })
     .await;
     assert!(text.contains("there is no leader"), "{text}");
@@ -395,10 +346,7 @@ async fn status_does_not_take_the_leader_of_another_cluster_for_that_of_the_node
     };
     for (endpoints, told) in [
         (lost.clone(), "there is no leader"),
-        (
-            format!("{},{lost}", cluster.address(0)),
-            "ask each cluster by itself",
-        ),
+        (format!("{},{lost}", cluster.address(0)), "ask each cluster by itself"),
     ] {
         let (code, found) = status(&endpoints);
         assert_eq!((code, &found["leader_id"]), (Some(1), &Value::Null), "{found}");
@@ -410,11 +358,7 @@ async fn status_does_not_take_the_leader_of_another_cluster_for_that_of_the_node
     // A member that is down remains one, whatever its address is called.
     let down = (cluster.leader().await + 1) % 3;
     cluster.kill(down);
-    let endpoints = format!(
-        "{},127.0.0.1:{}",
-        cluster.address((down + 1) % 3),
-        cluster.ports[down]
-    );
+    let endpoints = format!("{},127.0.0.1:{}", cluster.address((down + 1) % 3), cluster.ports[down]);
     let (code, found) = status(&endpoints);
     assert_eq!((code, &found["problem"]), (Some(0), &Value::Null), "{found}");
 }
@@ -429,9 +373,7 @@ async fn status_can_wait_until_every_member_is_up_and_has_all_data() {
     let endpoints: Vec<String> = (0..3).map(|at| cluster.address(at)).collect();
     let endpoints = endpoints.join(",");
     let wait = |timeout: &str| {
-        let output = server(&format!(
-            "ctl --json --endpoint {endpoints} status --wait --timeout {timeout}"
-        ));
+        let output = server(&format!("ctl --json --endpoint {endpoints} status --wait --timeout {timeout}"));
         let found: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         (output.status.code(), found)
     };
@@ -506,9 +448,7 @@ async fn an_emptied_node_is_refilled_by_a_leader_that_its_flags_do_not_name() {
             return Err("no answer".to_owned());
         };
         let same = own.applied_index >= 20 && own.state_digest == other.state_digest;
-        (same && own.suspect_index == 0)
-            .then_some(())
-            .ok_or_else(|| format!("{own:?}"))
+        (same && own.suspect_index == 0).then_some(()).ok_or_else(|| format!("{own:?}"))
     })
     .await;
 }
@@ -545,9 +485,7 @@ async fn the_last_member_of_a_cluster_does_not_start_with_nodes_that_never_belon
     let port = own.rsplit(':').next().unwrap();
     let flags = |peers: &str| format!("--port {port} --peers {peers}");
     let dir = cluster.data_dir(leader);
-    let said = Node::start(&cluster.name(leader), &dir, &flags("new=localhost:1"))
-        .refuses_with(2)
-        .await;
+    let said = Node::start(&cluster.name(leader), &dir, &flags("new=localhost:1")).refuses_with(2).await;
     assert!(said.contains("belongs to a cluster of one"), "{said}");
     // The node still starts with its original flags.
     for peers in [other.clone(), format!("{name}={other}")] {

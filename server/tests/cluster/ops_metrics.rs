@@ -14,10 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 pub(crate) async fn scrape(port: u16) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
-    stream
-        .write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
-        .await
-        .unwrap();
+    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").await.unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
@@ -27,10 +24,7 @@ pub(crate) async fn scrape(port: u16) -> String {
 }
 
 fn is_name(text: &str) -> bool {
-    !text.is_empty()
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 /// Reads a page strictly: every sample belongs to the family announced right before it, none comes twice.
@@ -59,17 +53,11 @@ fn parse(page: &str) -> BTreeMap<String, f64> {
             let labels = labels.strip_suffix('}').unwrap();
             for label in labels.split(',').filter(|label| !label.is_empty()) {
                 let (label, value) = label.split_once('=').unwrap();
-                assert!(
-                    is_name(label) && value.starts_with('"') && value.ends_with('"'),
-                    "{line}"
-                );
+                assert!(is_name(label) && value.starts_with('"') && value.ends_with('"'), "{line}");
             }
             let value: f64 = value.parse().unwrap();
             assert!(kind != "counter" || value >= 0.0, "{line}");
-            assert!(
-                samples.insert(series.to_owned(), value).is_none(),
-                "twice: {line}"
-            );
+            assert!(samples.insert(series.to_owned(), value).is_none(), "twice: {line}");
         }
     }
     samples
@@ -90,12 +78,8 @@ pub(crate) async fn ports(node: &Node) -> (u16, u16) {
     eventually("both ports", async || {
         let output = node.output();
         let mut lines = output.lines();
-        let port = lines
-            .next()
-            .and_then(|line| line.strip_prefix("listening on 127.0.0.1:"));
-        let metrics = lines
-            .next()
-            .and_then(|line| line.strip_prefix("metrics on http://127.0.0.1:"));
+        let port = lines.next().and_then(|line| line.strip_prefix("listening on 127.0.0.1:"));
+        let metrics = lines.next().and_then(|line| line.strip_prefix("metrics on http://127.0.0.1:"));
         let metrics = metrics.and_then(|line| line.strip_suffix("/metrics"));
         let number = |text: Option<&str>| text.and_then(|text| text.parse::<u16>().ok());
         number(port).zip(number(metrics)).ok_or(output.clone())
@@ -116,14 +100,10 @@ async fn until_idle(port: u16) {
     let mut admin = AdminServiceClient::new(common::channel(port));
     eventually("the first configuration to be applied", async || {
         let members = admin.get_membership(timed(GetMembershipRequest {})).await?;
-        let status = client
-            .get_cluster_status(timed(GetClusterStatusRequest {}))
-            .await?;
+        let status = client.get_cluster_status(timed(GetClusterStatusRequest {})).await?;
         let (index, status) = (members.into_inner().index, status.into_inner());
         let quiet = status.applied_index >= index && status.applied_index == status.last_index;
-        quiet
-            .then_some(())
-            .ok_or(tonic::Status::unavailable(format!("{status:?}")))
+        quiet.then_some(()).ok_or(tonic::Status::unavailable(format!("{status:?}")))
     })
     .await;
 }
@@ -149,10 +129,7 @@ async fn metrics_can_be_scraped_and_grow_with_what_happens() {
     let page = scrape(metrics).await;
     let after = parse(&page);
     let grown = |name: &str| after[name] - before[name];
-    assert_eq!(
-        grown("kv_requests_total{operation=\"write\",outcome=\"ok\"}"),
-        10.0
-    );
+    assert_eq!(grown("kv_requests_total{operation=\"write\",outcome=\"ok\"}"), 10.0);
     assert_eq!(grown("kv_requests_total{operation=\"read\",outcome=\"ok\"}"), 1.0);
     assert_eq!(grown("raft_applied_index"), 10.0);
     // The writes were sequential, so each had to be durable before the next.
@@ -160,13 +137,8 @@ async fn metrics_can_be_scraped_and_grow_with_what_happens() {
         grown("wal_fsync_duration_seconds_count") >= 10.0 && grown("wal_fsync_duration_seconds_sum") > 0.0
     );
     let buckets = buckets(&page, "wal_fsync_duration_seconds");
-    assert!(
-        buckets.is_sorted_by(|a, b| a.0 < b.0 && a.1 <= b.1),
-        "{buckets:?}"
-    );
-    let [(first, _), .., (last, _), (endless, all)] = buckets[..] else {
-        panic!("{buckets:?}")
-    };
+    assert!(buckets.is_sorted_by(|a, b| a.0 < b.0 && a.1 <= b.1), "{buckets:?}");
+    let [(first, _), .., (last, _), (endless, all)] = buckets[..] else { panic!("{buckets:?}") };
     assert_eq!((first, last, endless), (0.00005, 6.5536, f64::INFINITY));
     assert_eq!(all, after["wal_fsync_duration_seconds_count"]);
     assert!(after["wal_fsync_seconds_max"] > 0.0);
@@ -196,26 +168,15 @@ async fn what_was_refused_is_counted_as_refused_wherever_it_came_from() {
     let node = Node::start("node1", &dir.path().join("node1"), flags);
     let (port, metrics) = ports(&node).await;
     let mut client = client(port);
-    eventually("a write to succeed", async || {
-        client.put(timed(put("k", "v"))).await
-    })
-    .await;
+    eventually("a write to succeed", async || client.put(timed(put("k", "v"))).await).await;
     let [reads, writes] = [requests(metrics, "read").await, requests(metrics, "write").await];
 
     let mut unknown_session = put("k", "v");
-    unknown_session.session = Some(Stamp {
-        session_id: 1 << 40,
-        sequence: 1,
-        acknowledged: 0,
-    });
+    unknown_session.session = Some(Stamp { session_id: 1 << 40, sequence: 1, acknowledged: 0 });
     client.put(timed(unknown_session)).await.unwrap_err();
     client.put(timed(put("", "v"))).await.unwrap_err();
     let (asking, queue) = mpsc::channel(1);
-    let mut answers = client
-        .batch(ReceiverStream::new(queue))
-        .await
-        .unwrap()
-        .into_inner();
+    let mut answers = client.batch(ReceiverStream::new(queue)).await.unwrap().into_inner();
     let operations = vec![
         batch_put(1, "", b"no key"),
         batch_get(2, ""),
@@ -248,30 +209,19 @@ async fn what_a_client_did_not_wait_for_is_counted_as_unknown() {
     let mut writer = cluster.client(leader);
     let single = tokio::spawn(async move { writer.put(tonic::Request::new(put("k", "v"))).await });
     let (asking, queue) = mpsc::channel(1);
-    let answers = cluster
-        .client(leader)
-        .batch(ReceiverStream::new(queue))
-        .await
-        .unwrap();
+    let answers = cluster.client(leader).batch(ReceiverStream::new(queue)).await.unwrap();
     let operations = vec![batch_put(1, "k", b"1"), batch_put(2, "k", b"2")];
     asking.send(BatchRequest { operations }).await.unwrap();
     eventually("the writes to reach the log", async || {
-        let now = cluster
-            .status(leader)
-            .await
-            .map_err(|status| status.to_string())?;
-        (now.last_index >= last + 3)
-            .then_some(())
-            .ok_or(now.last_index.to_string())
+        let now = cluster.status(leader).await.map_err(|status| status.to_string())?;
+        (now.last_index >= last + 3).then_some(()).ok_or(now.last_index.to_string())
     })
     .await;
     single.abort();
     drop((asking, answers));
     eventually("the three to be counted", async || {
         let now = requests(metrics, "write").await;
-        (now == [before[0], before[1], before[2] + 3.0])
-            .then_some(())
-            .ok_or(now)
+        (now == [before[0], before[1], before[2] + 3.0]).then_some(()).ok_or(now)
     })
     .await;
 }

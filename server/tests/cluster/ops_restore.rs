@@ -13,10 +13,7 @@ use crate::common::{Node, client, contents, eventually, said, server, timed};
 /// Writes `backup.snap` in `dir`.
 fn back_up(port: u16, dir: &TempDir) {
     let file = dir.path().join("backup.snap");
-    let output = server(&format!(
-        "ctl --endpoint localhost:{port} backup {} --overwrite",
-        file.display()
-    ));
+    let output = server(&format!("ctl --endpoint localhost:{port} backup {} --overwrite", file.display()));
     assert!(output.status.success(), "{}", said(&output));
 }
 
@@ -24,10 +21,7 @@ fn back_up(port: u16, dir: &TempDir) {
 async fn with_backup() -> TempDir {
     let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (_node, port) = serving_node(&old).await;
-    client(port)
-        .put(timed(put("k", &"v".repeat(10_000))))
-        .await
-        .unwrap();
+    client(port).put(timed(put("k", &"v".repeat(10_000)))).await.unwrap();
     back_up(port, &new);
     new
 }
@@ -47,9 +41,7 @@ fn restore(dir: &TempDir, flags: &str) {
 async fn refused(dir: &TempDir) -> String {
     let data_dir = dir.path().join("node1");
     let before = contents(&data_dir);
-    let said = Node::start("node1", &data_dir, "--port 0 --single-node")
-        .refuses_with(6)
-        .await;
+    let said = Node::start("node1", &data_dir, "--port 0 --single-node").refuses_with(6).await;
     assert_eq!(contents(&data_dir), before);
     said
 }
@@ -67,12 +59,7 @@ async fn an_interrupted_restore_starts_no_node_and_can_be_repeated() {
     // The limit on the size of files kills the process: at its first byte, and in the middle of the snapshot.
     for blocks in ["0", "4"] {
         let output = Command::new("sh")
-            .args([
-                "-c",
-                "ulimit -c 0; ulimit -f $0; exec \"$@\"",
-                blocks,
-                crate::server_program(),
-            ])
+            .args(["-c", "ulimit -c 0; ulimit -f $0; exec \"$@\"", blocks, crate::server_program()])
             .args(restore_line(&dir).split_whitespace())
             .output()
             .unwrap();
@@ -107,21 +94,11 @@ async fn a_client_that_has_written_much_since_the_backup_is_told_that_its_sessio
     back_up(port, &new);
     restore(&new, "--bump-index 1000000");
     let (_new, port) = serving_node(&new).await;
-    let session = Some(Stamp {
-        session_id,
-        sequence: 301,
-        acknowledged: 300,
-    });
-    let request = PutRequest {
-        session,
-        ..put("k", "v")
-    };
+    let session = Some(Stamp { session_id, sequence: 301, acknowledged: 300 });
+    let request = PutRequest { session, ..put("k", "v") };
     let refusal = client(port).put(timed(request)).await.unwrap_err();
     let reason = refusal.metadata().get(metadata::REASON);
-    assert!(
-        reason.is_some_and(|reason| reason == metadata::SESSION_EXPIRED),
-        "{refusal}"
-    );
+    assert!(reason.is_some_and(|reason| reason == metadata::SESSION_EXPIRED), "{refusal}");
 }
 
 #[tokio::test]
@@ -131,10 +108,7 @@ async fn a_node_that_cannot_write_a_snapshot_sends_a_backup_from_memory() {
     let snapshots = old.path().join("node1/snapshots");
     // The second backup must not get the copy of the first. It has several chunks.
     for bytes in [1, 600_000] {
-        client(port)
-            .put(timed(put("k", &"v".repeat(bytes))))
-            .await
-            .unwrap();
+        client(port).put(timed(put("k", &"v".repeat(bytes)))).await.unwrap();
         std::os::unix::fs::symlink("/dev/full", snapshots.join("unfinished.tmp")).unwrap();
         back_up(port, &new);
         assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 0);

@@ -20,10 +20,7 @@ fn token_file(dir: &Path, name: &str, text: &str, mode: u32) -> String {
 
 #[track_caller]
 fn assert_has_no_token(text: &str, expected: &str) {
-    assert!(
-        text.contains(expected) && !text.contains(TOKEN),
-        "{expected}: {text}"
-    );
+    assert!(text.contains(expected) && !text.contains(TOKEN), "{expected}: {text}");
 }
 
 /// Runs `server`, and asserts its exit code, and that it says what is expected but not the token.
@@ -64,17 +61,9 @@ async fn a_node_and_ctl_show_neither_the_right_token_nor_a_wrong_one() {
     node.kill();
     assert_has_no_token(&node.log(), "TRACE");
     let files = contents(dir.path());
-    assert!(
-        files.contains_key(&backup) && files.len() > 4,
-        "{:?}",
-        files.keys()
-    );
+    assert!(files.contains_key(&backup) && files.len() > 4, "{:?}", files.keys());
     for (path, bytes) in files {
-        assert!(
-            !String::from_utf8_lossy(&bytes).contains(TOKEN),
-            "{}",
-            path.display()
-        );
+        assert!(!String::from_utf8_lossy(&bytes).contains(TOKEN), "{}", path.display());
     }
 }
 
@@ -85,30 +74,18 @@ async fn no_error_repeats_a_token() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let two_lines = format!("{TOKEN}\n{TOKEN}\n");
-    for (text, mode, expected) in [
-        (TOKEN, 0o644, "chmod 600"),
-        (two_lines.as_str(), 0o600, "holds no token"),
-    ] {
+    for (text, mode, expected) in [(TOKEN, 0o644, "chmod 600"), (two_lines.as_str(), 0o600, "holds no token")]
+    {
         let file = token_file(dir.path(), "token", text, mode);
-        assert_says(
-            &format!("ctl --endpoint {address} --token-file {file} status"),
-            2,
-            expected,
-        );
+        assert_says(&format!("ctl --endpoint {address} --token-file {file} status"), 2, expected);
         let flags = format!("--port 0 --single-node --admin-token-file {file}");
         let mut node = Node::start("node1", &dir.path().join("node1"), &flags);
         assert_has_no_token(&(node.refuses_with(2).await + &node.output()), expected);
     }
     let url = format!("raft://{TOKEN}@{address}");
     for (line, expected) in [
-        (
-            format!("ctl --endpoint {address} --token {TOKEN} status"),
-            "'--token'",
-        ),
-        (
-            format!("ctl --endpoint {address} --token={TOKEN} status"),
-            "'--token'",
-        ),
+        (format!("ctl --endpoint {address} --token {TOKEN} status"), "'--token'"),
+        (format!("ctl --endpoint {address} --token={TOKEN} status"), "'--token'"),
         (format!("ctl --endpoint {url} status"), "***@"),
         (format!("ctl --endpoint {url},{url} status"), "***@"),
         (format!("--admin-token={TOKEN}"), "'--admin-token'"),

@@ -57,13 +57,8 @@ async fn a_change_that_a_stopping_leader_leaves_in_its_log_may_have_happened() {
     let last = cluster.status(leader).await.unwrap().last_index;
     let adding = ctl(&cluster, leader, "member add node4 localhost:1");
     eventually("the change to reach the log", async || {
-        let now = cluster
-            .status(leader)
-            .await
-            .map_err(|status| status.to_string())?;
-        (now.last_index > last)
-            .then_some(())
-            .ok_or(now.last_index.to_string())
+        let now = cluster.status(leader).await.map_err(|status| status.to_string())?;
+        (now.last_index > last).then_some(()).ok_or(now.last_index.to_string())
     })
     .await;
     cluster.node(leader).signal(Signal::SIGTERM);
@@ -129,16 +124,11 @@ async fn only_so_many_follow_the_roles_of_a_node() {
             Err(status) => break status,
         }
     };
-    assert_eq!(
-        (refused.code(), outcome(&refused)),
-        (Code::ResourceExhausted, Some(metadata::NOT_EXECUTED))
-    );
+    assert_eq!((refused.code(), outcome(&refused)), (Code::ResourceExhausted, Some(metadata::NOT_EXECUTED)));
     assert!(streams.len() > 100, "{}", streams.len());
     streams.pop();
-    eventually("a place to be free again", async || {
-        states.watch_role(WatchRoleRequest {}).await.map(drop)
-    })
-    .await;
+    eventually("a place to be free again", async || states.watch_role(WatchRoleRequest {}).await.map(drop))
+        .await;
 }
 
 #[tokio::test]

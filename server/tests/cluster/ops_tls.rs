@@ -25,17 +25,12 @@ impl Authority {
     fn new(dir: &Path) -> Authority {
         fs::create_dir_all(dir).unwrap();
         let mut params = CertificateParams::new(Vec::new()).unwrap();
-        params
-            .distinguished_name
-            .push(DnType::CommonName, dir.display().to_string());
+        params.distinguished_name.push(DnType::CommonName, dir.display().to_string());
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate().unwrap();
         let own = params.self_signed(&key).unwrap();
         fs::write(dir.join("ca.pem"), own.pem()).unwrap();
-        Authority {
-            issuer: Issuer::new(params, key),
-            dir: dir.to_owned(),
-        }
+        Authority { issuer: Issuer::new(params, key), dir: dir.to_owned() }
     }
 
     fn sign(&self, name: &str) -> String {
@@ -73,10 +68,8 @@ impl Authority {
         let config = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read("ca.pem")));
         match identity {
             None => config,
-            Some(name) => config.identity(Identity::from_pem(
-                read(&format!("{name}.pem")),
-                read(&format!("{name}.key")),
-            )),
+            Some(name) => config
+                .identity(Identity::from_pem(read(&format!("{name}.pem")), read(&format!("{name}.key")))),
         }
     }
 }
@@ -84,10 +77,9 @@ impl Authority {
 fn channel(port: u16, tls: Option<ClientTlsConfig>) -> Channel {
     let endpoint = match tls {
         None => Endpoint::from_shared(format!("http://localhost:{port}")).unwrap(),
-        Some(tls) => Endpoint::from_shared(format!("https://localhost:{port}"))
-            .unwrap()
-            .tls_config(tls)
-            .unwrap(),
+        Some(tls) => {
+            Endpoint::from_shared(format!("https://localhost:{port}")).unwrap().tls_config(tls).unwrap()
+        }
     };
     endpoint.connect_timeout(Duration::from_secs(5)).connect_lazy()
 }
@@ -95,10 +87,7 @@ fn channel(port: u16, tls: Option<ClientTlsConfig>) -> Channel {
 async fn put(port: u16, tls: Option<ClientTlsConfig>) -> Result<(), Status> {
     let channel = channel(port, tls);
     let request = calls::put("k", "v");
-    KeyValueServiceClient::new(channel)
-        .put(timed(request))
-        .await
-        .map(drop)
+    KeyValueServiceClient::new(channel).put(timed(request)).await.map(drop)
 }
 
 async fn put_somewhere(cluster: &Cluster, tls: &ClientTlsConfig) {
@@ -155,9 +144,7 @@ async fn with_client_auth_a_client_shows_a_certificate_of_the_authority() {
     put_somewhere(&cluster, &ours.client(Some("client"))).await;
     assert!(put(cluster.ports[0], Some(ours.client(None))).await.is_err());
     let read = |name: &str| fs::read(theirs.file(name)).unwrap();
-    let stranger = ours
-        .client(None)
-        .identity(Identity::from_pem(read("client.pem"), read("client.key")));
+    let stranger = ours.client(None).identity(Identity::from_pem(read("client.pem"), read("client.key")));
     assert!(put(cluster.ports[0], Some(stranger)).await.is_err());
 }
 
@@ -220,10 +207,7 @@ async fn files_that_make_no_tls_are_refused_before_anything_is_touched() {
 async fn claims(port: u16, tls: ClientTlsConfig, name: &str, store_id: u64) -> [Result<(), Status>; 2] {
     let hello = hello(name, store_id);
     let mut client = PeerServiceClient::new(channel(port, Some(tls)));
-    let frame = Frame {
-        hello: Some(hello.clone()),
-        ..Default::default()
-    };
+    let frame = Frame { hello: Some(hello.clone()), ..Default::default() };
     let exchanged = client.exchange(timed(tokio_stream::iter([frame]))).await;
     let offer = SnapshotOffer {
         hello: Some(hello),
@@ -234,9 +218,7 @@ async fn claims(port: u16, tls: ClientTlsConfig, name: &str, store_id: u64) -> [
         snapshot_id: 1,
         total_bytes: 1,
     };
-    let frame = SnapshotFrame {
-        kind: Some(snapshot_frame::Kind::Offer(offer)),
-    };
+    let frame = SnapshotFrame { kind: Some(snapshot_frame::Kind::Offer(offer)) };
     let offered = client.send_snapshot(timed(tokio_stream::iter([frame]))).await;
     [exchanged.map(drop), offered.map(drop)]
 }
@@ -279,18 +261,10 @@ async fn a_peer_shows_a_certificate_for_the_node_that_it_claims_to_be() {
         })
         .await;
         for status in refused.map(Result::unwrap_err) {
-            assert!(
-                status
-                    .message()
-                    .contains("valid neither for node2 nor for localhost"),
-                "{status}"
-            );
+            assert!(status.message().contains("valid neither for node2 nor for localhost"), "{status}");
         }
     }
-    cluster
-        .node(0)
-        .log_contains("says it is node2, but its certificate")
-        .await;
+    cluster.node(0).log_contains("says it is node2, but its certificate").await;
     for own in ["node2", "node"] {
         assert_eq!(codes(claim(Some(own)).await), [Code::Ok, Code::Aborted], "{own}");
     }
@@ -303,10 +277,7 @@ async fn new_connections_in_all_directions_use_renewed_certificates() {
     let next = Authority::new(&dir.path().join("next"));
     next.sign("node");
     let former = ours.client(None);
-    let flags = format!(
-        "{} --snapshot-entries 20 --snapshot-trailing 0",
-        ours.sign("node")
-    );
+    let flags = format!("{} --snapshot-entries 20 --snapshot-trailing 0", ours.sign("node"));
     let mut cluster = Cluster::start_with(3, &flags).await;
     put_somewhere(&cluster, &former).await;
     cluster.kill(2);
@@ -317,10 +288,7 @@ async fn new_connections_in_all_directions_use_renewed_certificates() {
     }
     let renewed = next.client(None);
     for at in 0..2 {
-        cluster
-            .node(at)
-            .log_contains("the certificates have changed")
-            .await;
+        cluster.node(at).log_contains("the certificates have changed").await;
         assert!(put(cluster.ports[at], Some(former.clone())).await.is_err());
     }
     for _ in 0..50 {
@@ -388,26 +356,17 @@ async fn changed_files_that_make_no_tls_leave_the_former_certificates_in_force()
 #[tokio::test]
 async fn status_does_not_call_a_cluster_ready_whose_voters_could_not_reach_each_other_again() {
     let dir = tempfile::tempdir().unwrap();
-    let (old, new) = (
-        Authority::new(&dir.path().join("old")),
-        Authority::new(&dir.path().join("new")),
-    );
+    let (old, new) = (Authority::new(&dir.path().join("old")), Authority::new(&dir.path().join("new")));
     let both = dir.path().join("both.pem");
     let authorities = [&old, &new].map(|authority| fs::read(authority.file("ca.pem")).unwrap());
     fs::write(&both, authorities.concat()).unwrap();
     // The third node does not learn of the new authority.
     let forgotten = old.sign("third");
-    let flags = old
-        .sign("node")
-        .replace(old.file("ca.pem").to_str().unwrap(), both.to_str().unwrap());
+    let flags = old.sign("node").replace(old.file("ca.pem").to_str().unwrap(), both.to_str().unwrap());
     let mut cluster = Cluster::start_with(3, &flags).await;
     cluster.kill(2);
     cluster.launch_with(2, &forgotten);
-    let line = format!(
-        "ctl --tls-ca {} --endpoint {} status --wait",
-        both.display(),
-        cluster.address(0)
-    );
+    let line = format!("ctl --tls-ca {} --endpoint {} status --wait", both.display(), cluster.address(0));
     let is_ready = || {
         let output = server(&format!("{line} --timeout {}s", WAIT_LIMIT.as_secs()));
         assert!(output.status.success(), "{}", said(&output));
@@ -430,10 +389,7 @@ async fn status_does_not_call_a_cluster_ready_whose_voters_could_not_reach_each_
     cluster.node(0).log_contains("new connections to it fail").await;
     cluster.kill(0);
     cluster.launch(0);
-    cluster
-        .node(2)
-        .log_contains("this node refuses its certificate")
-        .await;
+    cluster.node(2).log_contains("this node refuses its certificate").await;
     is_not_ready("node3 has no link to").await;
 
     fs::copy(&both, old.file("ca.pem")).unwrap();
@@ -446,24 +402,14 @@ async fn a_node_says_that_its_certificate_has_expired_and_takes_a_new_one() {
     let ours = Authority::new(&dir.path().join("ours"));
     let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
     params.not_after = date_time_ymd(2001, 1, 1);
-    let flags = format!(
-        "--port 0 --metrics-port 0 --single-node {}",
-        ours.issue("node", &params)
-    );
+    let flags = format!("--port 0 --metrics-port 0 --single-node {}", ours.issue("node", &params));
     let mut node = Node::start("node1", &dir.path().join("node1"), &flags);
     let (port, metrics) = ops_metrics::ports(&node).await;
     let told = "expired at 2001-01-01T00:00:00Z";
     node.log_contains(told).await;
-    assert!(
-        node.log()
-            .lines()
-            .any(|line| line.contains("ERROR") && line.contains(told))
-    );
+    assert!(node.log().lines().any(|line| line.contains("ERROR") && line.contains(told)));
     let page = ops_metrics::scrape(metrics).await;
-    assert!(
-        page.contains("tls_certificate_expiry_timestamp_seconds 978307200\n"),
-        "{page}"
-    );
+    assert!(page.contains("tls_certificate_expiry_timestamp_seconds 978307200\n"), "{page}");
 
     ours.sign("node");
     node.signal(Signal::SIGHUP);

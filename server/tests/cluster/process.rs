@@ -27,11 +27,7 @@ async fn addresses_are_enough_to_form_a_cluster_that_serves_all_calls() {
     let mut client = cluster.client(leader);
     let name = cluster.name(leader);
 
-    let put = client
-        .put(timed(calls::put("k", "1")))
-        .await
-        .unwrap()
-        .into_inner();
+    let put = client.put(timed(calls::put("k", "1"))).await.unwrap().into_inner();
     assert_eq!(put.header.as_ref().unwrap().node_id, name);
     let get = client.get(timed(calls::get("k"))).await.unwrap().into_inner();
     assert_eq!((get.found, get.value.as_str(), get.index), (true, "1", put.index));
@@ -44,65 +40,30 @@ async fn addresses_are_enough_to_form_a_cluster_that_serves_all_calls() {
             ..Default::default()
         };
         let mut client = cluster.client(leader);
-        async move {
-            client
-                .compare_and_swap(timed(request))
-                .await
-                .unwrap()
-                .into_inner()
-        }
+        async move { client.compare_and_swap(timed(request)).await.unwrap().into_inner() }
     };
-    let CompareAndSwapResponse {
-        swapped,
-        index,
-        current,
-        ..
-    } = swap(Some("other"), "2").await;
-    assert_eq!(
-        (swapped, index, current.as_deref()),
-        (false, put.index, Some("1"))
-    );
+    let CompareAndSwapResponse { swapped, index, current, .. } = swap(Some("other"), "2").await;
+    assert_eq!((swapped, index, current.as_deref()), (false, put.index, Some("1")));
     let done = swap(Some("1"), "2").await;
     assert!(done.swapped && done.index > put.index);
 
     let delete = client
-        .delete(timed(DeleteRequest {
-            key: "k".into(),
-            ..Default::default()
-        }))
+        .delete(timed(DeleteRequest { key: "k".into(), ..Default::default() }))
         .await
         .unwrap()
         .into_inner();
     assert!(delete.existed && delete.index > done.index);
     let get = client.get(timed(calls::get("k"))).await.unwrap().into_inner();
-    assert_eq!(
-        (get.found, get.index),
-        (false, delete.index),
-        "the deletion is named"
-    );
+    assert_eq!((get.found, get.index), (false, delete.index), "the deletion is named");
     assert!(swap(None, "3").await.swapped, "absent is what was expected");
 
     let status = cluster.status(leader).await.unwrap();
-    assert_eq!(
-        (status.voters, status.leader_id, status.leader_address),
-        (3, name, cluster.address(leader))
-    );
-    assert!(
-        status
-            .peers
-            .iter()
-            .all(|peer| peer.connected && !peer.node_id.is_empty()),
-        "{:?}",
-        status.peers
-    );
+    assert_eq!((status.voters, status.leader_id, status.leader_address), (3, name, cluster.address(leader)));
+    assert!(status.peers.iter().all(|peer| peer.connected && !peer.node_id.is_empty()), "{:?}", status.peers);
     cluster.converge().await;
     for at in 0..3 {
         let log = cluster.node(at).log();
-        assert_eq!(
-            log.matches("link up").count(),
-            2,
-            "each link comes up once, and for good: {log}"
-        );
+        assert_eq!(log.matches("link up").count(), 2, "each link comes up once, and for good: {log}");
     }
 }
 
@@ -115,10 +76,7 @@ async fn a_follower_refuses_writes_and_names_the_leader() {
         let status = put.unwrap_err();
         assert_eq!(status.code(), Code::FailedPrecondition, "{status}");
         assert_eq!(outcome(&status), Some(metadata::NOT_EXECUTED));
-        assert_eq!(
-            status.metadata().get(metadata::LEADER_ID).unwrap(),
-            cluster.name(leader).as_str()
-        );
+        assert_eq!(status.metadata().get(metadata::LEADER_ID).unwrap(), cluster.name(leader).as_str());
         assert_eq!(
             status.metadata().get(metadata::LEADER_ADDRESS).unwrap(),
             cluster.address(leader).as_str()
@@ -146,10 +104,7 @@ impl Load {
                     if stop.load(Ordering::Relaxed) {
                         break;
                     }
-                    let (key, value) = (
-                        format!("{writer}/{number}"),
-                        format!("value {number} of {writer}"),
-                    );
+                    let (key, value) = (format!("{writer}/{number}"), format!("value {number} of {writer}"));
                     if cluster_client.put_once(&key, &value).await.is_some() {
                         kept.push((key, value));
                         acknowledged.fetch_add(1, Ordering::Relaxed);
@@ -159,11 +114,7 @@ impl Load {
             })
         };
         let tasks = (0..writers).map(write).collect();
-        Load {
-            stop,
-            acknowledged,
-            tasks,
-        }
+        Load { stop, acknowledged, tasks }
     }
 
     /// Waits for this many more acknowledged writes.
@@ -200,9 +151,8 @@ fn observe(cluster: &Cluster, stop: Arc<AtomicBool>) -> tokio::task::JoinHandle<
                 if leads(&status) {
                     let header = status.header.unwrap();
                     let mut leaders = leaders.lock().unwrap();
-                    let first: &mut String = leaders
-                        .entry(header.term)
-                        .or_insert_with(|| header.node_id.clone());
+                    let first: &mut String =
+                        leaders.entry(header.term).or_insert_with(|| header.node_id.clone());
                     assert_eq!(*first, header.node_id, "two leaders in term {}", header.term);
                 }
             }
@@ -215,11 +165,7 @@ fn observe(cluster: &Cluster, stop: Arc<AtomicBool>) -> tokio::task::JoinHandle<
 
 async fn read_back(cluster_client: &mut ClusterClient, kept: &[(String, String)]) {
     for (key, value) in kept {
-        assert_eq!(
-            cluster_client.get(key).await.as_ref(),
-            Some(value),
-            "{key} was acknowledged"
-        );
+        assert_eq!(cluster_client.get(key).await.as_ref(), Some(value), "{key} was acknowledged");
     }
 }
 
@@ -255,10 +201,7 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
     let kept = load.finish().await;
     stop.store(true, Ordering::Relaxed);
     let leaders = observer.await.unwrap();
-    assert!(
-        leaders.len() > 1,
-        "the kills must have deposed a leader: {leaders:?}"
-    );
+    assert!(leaders.len() > 1, "the kills must have deposed a leader: {leaders:?}");
     assert!(kept.len() >= 230, "{} writes", kept.len());
     read_back(&mut cluster.cluster_client(), &kept).await;
     cluster.converge().await;
@@ -276,17 +219,10 @@ async fn nothing_is_acknowledged_that_only_the_leader_has() {
     }
     let request = timed(calls::put("alone", "2"));
     let status = cluster.client(leader).put(request).await.unwrap_err();
-    assert_ne!(
-        outcome(&status),
-        Some(metadata::NOT_EXECUTED),
-        "it is in the log: {status:?}"
-    );
+    assert_ne!(outcome(&status), Some(metadata::NOT_EXECUTED), "it is in the log: {status:?}");
     let request = timed(calls::get("before"));
     let read = cluster.client(leader).get(request).await;
-    assert!(
-        read.is_err(),
-        "whoever hears nobody does not know whether it still leads: {read:?}"
-    );
+    assert!(read.is_err(), "whoever hears nobody does not know whether it still leads: {read:?}");
 
     cluster.kill(leader);
     for follower in followers {
@@ -365,21 +301,13 @@ async fn an_orderly_stop_says_what_it_cannot_know() {
     last_index_passes(&cluster, leader, last).await;
     cluster.node(leader).signal(Signal::SIGTERM);
     let status = under_way.await.unwrap().unwrap_err();
-    assert_eq!(
-        (status.code(), outcome(&status)),
-        (Code::Unavailable, Some(metadata::UNKNOWN)),
-        "{status:?}"
-    );
+    assert_eq!((status.code(), outcome(&status)), (Code::Unavailable, Some(metadata::UNKNOWN)), "{status:?}");
     assert_eq!(cluster.node(leader).exit().await.code(), Some(0));
 }
 
 async fn last_index_passes(cluster: &Cluster, at: usize, last: u64) {
     eventually("a write to reach the log", async || {
-        let now = cluster
-            .status(at)
-            .await
-            .map_err(|status| status.to_string())?
-            .last_index;
+        let now = cluster.status(at).await.map_err(|status| status.to_string())?.last_index;
         if now > last { Ok(()) } else { Err(now.to_string()) }
     })
     .await;
@@ -393,9 +321,7 @@ async fn a_deadline_ends_the_wait_for_a_write_that_cannot_be_committed() {
         request.set_timeout(Duration::from_millis(200));
         let status = cluster.client(leader).put(request).await.unwrap_err();
         // On a busy machine the client's own timeout may fire first.
-        (status.code() != Code::Cancelled)
-            .then_some(status)
-            .ok_or("it gave up")
+        (status.code() != Code::Cancelled).then_some(status).ok_or("it gave up")
     })
     .await;
     assert_eq!(

@@ -30,10 +30,7 @@ async fn wrong_flags_end_with_code_2_and_name_the_flag() {
         ("--port 70000 --single-node", "--port"),
         ("--port 1 --peers localhost", "--peers"),
         ("--port 21000 --peers localhost:21000", "--peers"),
-        (
-            "--port 0 --single-node --election-timeout 1ms",
-            "--election-timeout",
-        ),
+        ("--port 0 --single-node --election-timeout 1ms", "--election-timeout"),
         ("--port 0 --single-node --no-such-flag", "--no-such-flag"),
     ]
     .into_iter()
@@ -42,10 +39,7 @@ async fn wrong_flags_end_with_code_2_and_name_the_flag() {
         let data_dir = dir.path().join(number.to_string());
         let said = Node::start("node1", &data_dir, line).refuses_with(2).await;
         assert!(said.contains(named), "{line}: {said}");
-        assert!(
-            !data_dir.exists(),
-            "{line}: nothing is created for a node that cannot be"
-        );
+        assert!(!data_dir.exists(), "{line}: nothing is created for a node that cannot be");
     }
 }
 
@@ -55,13 +49,8 @@ async fn a_busy_port_is_named_with_what_to_do() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
     let line = format!("--port {port} --single-node");
-    let said = Node::start("node1", &dir.path().join("data"), &line)
-        .refuses_with(5)
-        .await;
-    assert!(
-        said.contains(&port.to_string()) && said.contains("choose another --port"),
-        "{said}"
-    );
+    let said = Node::start("node1", &dir.path().join("data"), &line).refuses_with(5).await;
+    assert!(said.contains(&port.to_string()) && said.contains("choose another --port"), "{said}");
 }
 
 #[tokio::test]
@@ -72,13 +61,8 @@ async fn the_data_of_another_node_is_refused_and_kept() {
     node.kill();
     let data_dir = dir.path().join("node1");
     let before = contents(&data_dir);
-    let said = Node::start("node2", &data_dir, "--port 0 --single-node")
-        .refuses_with(2)
-        .await;
-    assert!(
-        said.contains("belongs to node1") && said.contains("--data-dir"),
-        "{said}"
-    );
+    let said = Node::start("node2", &data_dir, "--port 0 --single-node").refuses_with(2).await;
+    assert!(said.contains("belongs to node1") && said.contains("--data-dir"), "{said}");
     assert_eq!(contents(&data_dir), before);
 }
 
@@ -89,10 +73,7 @@ async fn two_processes_do_not_share_a_data_directory() {
     let second = Node::start("node1", &dir.path().join("node1"), "--port 0 --single-node");
     // Both processes write into the same log file; the second began where the first had stopped.
     let said = { second }.refuses_with(5).await;
-    assert!(
-        said.contains("is in use by process") && said.contains("--data-dir"),
-        "{said}"
-    );
+    assert!(said.contains("is in use by process") && said.contains("--data-dir"), "{said}");
     write(port, 0..1).await;
     drop(node);
 }
@@ -114,26 +95,14 @@ async fn a_damaged_log_is_reported_and_left_as_it_is() {
     fs::write(&segment, &bytes).unwrap();
     let before = contents(&data_dir);
 
-    let said = Node::start("node1", &data_dir, "--port 0 --single-node")
-        .refuses_with(6)
-        .await;
+    let said = Node::start("node1", &data_dir, "--port 0 --single-node").refuses_with(6).await;
     let place = format!("{} at byte ", segment.display());
-    let (_, rest) = said
-        .split_once(&place)
-        .unwrap_or_else(|| panic!("file and offset: {said}"));
-    let offset: usize = rest
-        .split(|c: char| !c.is_ascii_digit())
-        .next()
-        .unwrap()
-        .parse()
-        .unwrap();
+    let (_, rest) = said.split_once(&place).unwrap_or_else(|| panic!("file and offset: {said}"));
+    let offset: usize = rest.split(|c: char| !c.is_ascii_digit()).next().unwrap().parse().unwrap();
     // The frame that holds the damaged byte, or the byte itself.
     assert!(offset <= at && at - offset <= 4096, "{offset} for {at}: {said}");
     assert_eq!(said.matches("What to do:").count(), 1, "{said}");
-    assert!(
-        said.contains("empty its data directory") && said.contains("server restore"),
-        "{said}"
-    );
+    assert!(said.contains("empty its data directory") && said.contains("server restore"), "{said}");
     assert_eq!(contents(&data_dir), before, "nothing was changed");
 }
 
@@ -150,11 +119,7 @@ async fn writes_survive_kills_and_stops_of_a_lone_node() {
     assert_eq!(node.exit().await.code(), Some(0), "{}", node.log());
     let (node, port) = lone_node(&dir).await;
     read(port, 0..40).await;
-    assert!(
-        !node.log().contains("removed an unfinished write"),
-        "{}",
-        node.log()
-    );
+    assert!(!node.log().contains("removed an unfinished write"), "{}", node.log());
 }
 
 #[tokio::test]
@@ -189,46 +154,26 @@ async fn nodes_that_count_differently_refuse_each_other() {
     let port = one.port().await;
     let two = format!("--port 0 --peers localhost:{port}");
     let mut two = Node::start("node2", &dir.path().join("node2"), &two);
-    two.log_contains("node1 has a cluster of 3 nodes, node2 one of 2")
-        .await;
-    assert!(
-        two.log()
-            .contains("list all other nodes in --peers of every node"),
-        "{}",
-        two.log()
-    );
+    two.log_contains("node1 has a cluster of 3 nodes, node2 one of 2").await;
+    assert!(two.log().contains("list all other nodes in --peers of every node"), "{}", two.log());
     assert!(two.ended().is_none() && one.ended().is_none());
 }
 
 /// Sends a peer's handshake and then `message` to a node, and returns the final status of the stream.
 async fn greet(port: u16, hello: Option<Hello>, message: Option<Heartbeat>) -> Status {
-    let kind = message.map(|heartbeat| proto::peer::Message {
-        kind: Some(Kind::Heartbeat(heartbeat)),
-    });
+    let kind = message.map(|heartbeat| proto::peer::Message { kind: Some(Kind::Heartbeat(heartbeat)) });
     let frames = [
-        Frame {
-            hello,
-            ..Default::default()
-        },
-        Frame {
-            messages: kind.into_iter().collect(),
-            ..Default::default()
-        },
+        Frame { hello, ..Default::default() },
+        Frame { messages: kind.into_iter().collect(), ..Default::default() },
     ];
     // The stream stays open: it is the node that has to end it.
     let frames = tokio_stream::iter(frames).chain(tokio_stream::pending());
-    let mut answers = match PeerServiceClient::new(common::channel(port))
-        .exchange(frames)
-        .await
-    {
+    let mut answers = match PeerServiceClient::new(common::channel(port)).exchange(frames).await {
         Ok(answers) => answers.into_inner(),
         Err(status) => return status,
     };
     loop {
-        match tokio::time::timeout(common::WAIT_LIMIT, answers.message())
-            .await
-            .expect("an end")
-        {
+        match tokio::time::timeout(common::WAIT_LIMIT, answers.message()).await.expect("an end") {
             Ok(Some(_)) => {}
             Ok(None) => return Status::ok("the stream ended"),
             Err(status) => return status,
@@ -242,77 +187,34 @@ async fn a_node_survives_what_strangers_say_to_it() {
     let line = format!("--port 0 --peers node2=localhost:{}", ports::take(1)[0]);
     let mut node = Node::start("node1", &dir.path().join("node1"), &line);
     let port = node.port().await;
-    let hello = Hello {
-        expected_node_id: "node1".into(),
-        voters: 2,
-        ..hello("node2", 5)
-    };
+    let hello = Hello { expected_node_id: "node1".into(), voters: 2, ..hello("node2", 5) };
     assert_eq!(greet(port, None, None).await.code(), Code::InvalidArgument);
     for (wrong, told) in [
         (
-            Hello {
-                protocol_version: 1,
-                protocol_version_min: 1,
-                ..hello.clone()
-            },
+            Hello { protocol_version: 1, protocol_version_min: 1, ..hello.clone() },
             "node2 supports 1 to 1; upgrade one release at a time",
         ),
-        (
-            Hello {
-                expected_node_id: "node3".into(),
-                ..hello.clone()
-            },
-            "correct --peers",
-        ),
-        (
-            Hello {
-                voters: 5,
-                ..hello.clone()
-            },
-            "node1 has a cluster of 2 nodes",
-        ),
-        (
-            Hello {
-                node_id: "node9".into(),
-                ..hello.clone()
-            },
-            "not a known member of the cluster of node1",
-        ),
+        (Hello { expected_node_id: "node3".into(), ..hello.clone() }, "correct --peers"),
+        (Hello { voters: 5, ..hello.clone() }, "node1 has a cluster of 2 nodes"),
+        (Hello { node_id: "node9".into(), ..hello.clone() }, "not a known member of the cluster of node1"),
     ] {
         let status = greet(port, Some(wrong), None).await;
         assert_eq!(status.code(), Code::FailedPrecondition);
         assert!(status.message().contains(told), "{status}");
     }
-    let nobodys = Hello {
-        store_id: 0,
-        ..hello.clone()
-    };
-    assert_eq!(
-        greet(port, Some(nobodys), None).await.code(),
-        Code::InvalidArgument
-    );
+    let nobodys = Hello { store_id: 0, ..hello.clone() };
+    assert_eq!(greet(port, Some(nobodys), None).await.code(), Code::InvalidArgument);
     // The highest term there is would leave no term for the next election.
-    let last = Heartbeat {
-        term: u64::MAX,
-        commit: u64::MAX,
-        ..Heartbeat::default()
-    };
+    let last = Heartbeat { term: u64::MAX, commit: u64::MAX, ..Heartbeat::default() };
     let status = greet(port, Some(hello.clone()), Some(last)).await;
-    assert_eq!(
-        status.code(),
-        Code::InvalidArgument,
-        "it is told, and the stream ends: {status}"
-    );
+    assert_eq!(status.code(), Code::InvalidArgument, "it is told, and the stream ends: {status}");
     let emptied = Hello { store_id: 6, ..hello };
     let status = greet(port, Some(emptied), None).await;
     assert_eq!(status.code(), Code::FailedPrecondition);
     assert!(status.message().contains("another store"), "{status}");
     node.log_contains("an invalid message").await;
-    let status = client(port)
-        .get_cluster_status(timed(GetClusterStatusRequest {}))
-        .await
-        .unwrap()
-        .into_inner();
+    let status =
+        client(port).get_cluster_status(timed(GetClusterStatusRequest {})).await.unwrap().into_inner();
     assert!(status.header.unwrap().term < 1000 && node.ended().is_none());
 }
 
@@ -321,10 +223,7 @@ async fn a_node_that_is_its_own_peer_says_so() {
     let dir = tempdir().unwrap();
     // The node's own address, hidden from string comparison by a proxy.
     let forwarder = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let line = format!(
-        "--port 0 --peers localhost:{}",
-        forwarder.local_addr().unwrap().port()
-    );
+    let line = format!("--port 0 --peers localhost:{}", forwarder.local_addr().unwrap().port());
     let mut node = Node::start("node1", &dir.path().join("node1"), &line);
     let port = node.port().await;
     let forwarding = tokio::spawn(async move {
@@ -335,13 +234,9 @@ async fn a_node_that_is_its_own_peer_says_so() {
             });
         }
     });
-    node.log_contains("is this node itself; remove that address from --peers")
-        .await;
-    let status = client(port)
-        .get_cluster_status(timed(GetClusterStatusRequest {}))
-        .await
-        .unwrap()
-        .into_inner();
+    node.log_contains("is this node itself; remove that address from --peers").await;
+    let status =
+        client(port).get_cluster_status(timed(GetClusterStatusRequest {})).await.unwrap().into_inner();
     assert_eq!(status.leader_id, "", "its own answers are nobody's votes");
     forwarding.abort();
 }
@@ -366,16 +261,10 @@ async fn the_data_is_private_and_nothing_is_acknowledged_once_it_is_deleted() {
     let mut node = Node::start("node1", &data, "--port 0 --single-node");
     let port = node.port().await;
     write(port, 0..1).await;
-    let log = fs::read_dir(data.join("wal"))
-        .unwrap()
-        .map(|entry| entry.unwrap().path());
+    let log = fs::read_dir(data.join("wal")).unwrap().map(|entry| entry.unwrap().path());
     let segments = Vec::from_iter(log.filter(|path| path.extension().is_some_and(|end| end == "seg")));
     for path in [&data, &data.join("wal"), &segments[0]] {
-        assert_eq!(
-            fs::metadata(path).unwrap().permissions().mode() & 0o077,
-            0,
-            "{path:?}"
-        );
+        assert_eq!(fs::metadata(path).unwrap().permissions().mode() & 0o077, 0, "{path:?}");
     }
     // The node may be preparing its next segment.
     eventually("the removal", async || fs::remove_dir_all(&data)).await;
@@ -386,20 +275,14 @@ async fn the_data_is_private_and_nothing_is_acknowledged_once_it_is_deleted() {
 async fn write(port: u16, numbers: std::ops::Range<u32>) {
     for number in numbers {
         let (key, value) = (format!("key {number}"), format!("value {number} of many"));
-        eventually("the write", async || {
-            client(port).put(timed(calls::put(&key, &value))).await
-        })
-        .await;
+        eventually("the write", async || client(port).put(timed(calls::put(&key, &value))).await).await;
     }
 }
 
 async fn read(port: u16, numbers: std::ops::Range<u32>) {
     for number in numbers {
         let key = format!("key {number}");
-        let read = eventually("the read", async || {
-            client(port).get(timed(calls::get(&key))).await
-        })
-        .await;
+        let read = eventually("the read", async || client(port).get(timed(calls::get(&key))).await).await;
         assert_eq!(read.into_inner().value, format!("value {number} of many"));
     }
 }

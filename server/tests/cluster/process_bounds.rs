@@ -29,18 +29,13 @@ async fn a_crowd_of_idle_connections_does_not_take_the_files_that_the_log_needs(
     let (mut node, port) = node(&dir, "--max-connections 16").await;
     let mut client = client(port);
     eventually("the first write", async || put(&mut client, "k", 10).await).await;
-    let crowd: Vec<_> = (0..200)
-        .map(|_| TcpStream::connect(("127.0.0.1", port)).unwrap())
-        .collect();
+    let crowd: Vec<_> = (0..200).map(|_| TcpStream::connect(("127.0.0.1", port)).unwrap()).collect();
     node.log_contains("the limit (--max-connections)").await;
     for command in ["status", "member list"] {
         let said = crate::common::said(&crate::common::server(&format!(
             "ctl --endpoint 127.0.0.1:{port} {command}"
         )));
-        assert!(
-            said.contains("--max-connections") && !said.contains("--tls-ca"),
-            "{said}"
-        );
+        assert!(said.contains("--max-connections") && !said.contains("--tls-ca"), "{said}");
     }
     // More than a segment of the log holds, so new files are needed meanwhile.
     for number in 0..40 {

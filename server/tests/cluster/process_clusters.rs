@@ -13,9 +13,7 @@ fn start(name: &str, dir: &Path, line: &str) -> Node {
 /// One of three nodes with these ports.
 fn member(at: usize, ports: &[u16], dir: &Path, flags: &str) -> Node {
     let others = (0..3).filter(|other| *other != at);
-    let others: Vec<String> = others
-        .map(|other| format!("localhost:{}", ports[other]))
-        .collect();
+    let others: Vec<String> = others.map(|other| format!("localhost:{}", ports[other])).collect();
     let line = format!("--port {} --peers {} {flags}", ports[at], others.join(","));
     start(&format!("node{}", at + 1), dir, &line)
 }
@@ -46,13 +44,7 @@ async fn has(port: u16, key: &str) {
         let found = client(port).get(timed(request)).await;
         found.map_or_else(
             |status| Err(status.to_string()),
-            |found| {
-                found
-                    .into_inner()
-                    .found
-                    .then_some(())
-                    .ok_or("it is not there".to_owned())
-            },
+            |found| found.into_inner().found.then_some(()).ok_or("it is not there".to_owned()),
         )
     })
     .await;
@@ -67,20 +59,12 @@ async fn a_node_that_ran_alone_is_not_made_a_member_by_its_flags() {
         let mut alone = start(name, dir.path(), &format!("--port {port} --single-node {listen}"));
         put(port, "old").await;
         alone.kill();
-        let flags = format!(
-            "--port {port} --advertise localhost:{port} {listen} --peers localhost:{}",
-            free[1]
-        );
+        let flags =
+            format!("--port {port} --advertise localhost:{port} {listen} --peers localhost:{}", free[1]);
         let named = flags.replace("--peers ", "--peers other=");
-        for line in [&flags, &named]
-            .map(|flags| [flags.clone(), format!("{flags} --join")])
-            .concat()
-        {
+        for line in [&flags, &named].map(|flags| [flags.clone(), format!("{flags} --join")]).concat() {
             let said = start(name, dir.path(), &line).refuses_with(2).await;
-            assert!(
-                said.contains("belongs to a cluster of one") && said.contains("member add"),
-                "{said}"
-            );
+            assert!(said.contains("belongs to a cluster of one") && said.contains("member add"), "{said}");
         }
         let _alone = start(name, dir.path(), &format!("--port {port} --single-node {listen}"));
         has(port, "old").await;
@@ -142,10 +126,7 @@ async fn an_emptied_member_that_joins_gets_its_data_back_and_needs_the_flag_only
     cluster.kill(emptied);
     fs::remove_dir_all(cluster.data_dir(emptied)).unwrap();
     cluster.launch_with(emptied, "--join");
-    cluster
-        .node(emptied)
-        .log_contains("this node has all its data")
-        .await;
+    cluster.node(emptied).log_contains("this node has all its data").await;
     cluster.converge().await;
     cluster.kill(emptied);
     cluster.launch(emptied);

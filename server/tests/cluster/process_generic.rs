@@ -35,44 +35,27 @@ macro_rules! reflection {
             use pb::server_reflection_response::MessageResponse;
 
             async fn ask(channel: Channel, question: MessageRequest) -> MessageResponse {
-                let request = pb::ServerReflectionRequest {
-                    host: String::new(),
-                    message_request: Some(question),
-                };
+                let request =
+                    pb::ServerReflectionRequest { host: String::new(), message_request: Some(question) };
                 let stream = tokio_stream::once(request);
-                let answers = ServerReflectionClient::new(channel)
-                    .server_reflection_info(stream)
-                    .await;
-                let answer = answers
-                    .unwrap()
-                    .into_inner()
-                    .message()
-                    .await
-                    .unwrap()
-                    .unwrap();
+                let answers = ServerReflectionClient::new(channel).server_reflection_info(stream).await;
+                let answer = answers.unwrap().into_inner().message().await.unwrap().unwrap();
                 answer.message_response.unwrap()
             }
 
             /// Names of all services.
             pub(super) async fn services(channel: Channel) -> Vec<String> {
                 match ask(channel, MessageRequest::ListServices(String::new())).await {
-                    MessageResponse::ListServicesResponse(list) => list
-                        .service
-                        .into_iter()
-                        .map(|service| service.name)
-                        .collect(),
+                    MessageResponse::ListServicesResponse(list) => {
+                        list.service.into_iter().map(|service| service.name).collect()
+                    }
                     other => panic!("{other:?}"),
                 }
             }
 
             /// The encoded descriptors of the file that declares `symbol` and of what it imports.
             pub(super) async fn describe(channel: Channel, symbol: &str) -> Vec<Vec<u8>> {
-                match ask(
-                    channel,
-                    MessageRequest::FileContainingSymbol(symbol.to_owned()),
-                )
-                .await
-                {
+                match ask(channel, MessageRequest::FileContainingSymbol(symbol.to_owned())).await {
                     MessageResponse::FileDescriptorResponse(files) => files.file_descriptor_proto,
                     other => panic!("{other:?}"),
                 }
@@ -123,9 +106,7 @@ impl Decoder for DynamicDecoder {
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<DynamicMessage>, Status> {
         let bytes = buffer.copy_to_bytes(buffer.remaining());
         let message = DynamicMessage::decode(self.0.clone(), bytes);
-        message
-            .map(Some)
-            .map_err(|error| Status::internal(error.to_string()))
+        message.map(Some).map_err(|error| Status::internal(error.to_string()))
     }
 }
 
@@ -136,9 +117,7 @@ async fn call(channel: Channel, service: &ServiceDescriptor, method: &str, json:
     let path = PathAndQuery::try_from(format!("/{}/{}", service.full_name(), method.name())).unwrap();
     let mut grpc = tonic::client::Grpc::new(channel);
     grpc.ready().await.unwrap();
-    let answer = grpc
-        .unary(Request::new(message), path, Dynamic(method.output()))
-        .await;
+    let answer = grpc.unary(Request::new(message), path, Dynamic(method.output())).await;
     serde_json::to_value(answer.unwrap().into_inner()).unwrap()
 }
 
@@ -155,27 +134,15 @@ async fn a_client_that_knows_only_reflection_can_write_and_read() {
     let dir = tempdir().unwrap();
     let (_node, port) = lone_node(&dir).await;
     until_it_serves(port).await;
-    for services in [
-        v1::services(channel(port)).await,
-        v1alpha::services(channel(port)).await,
-    ] {
+    for services in [v1::services(channel(port)).await, v1alpha::services(channel(port)).await] {
         for expected in [SERVICE, "grpc.health.v1.Health", "raft.peer.PeerService"] {
-            assert!(
-                services.iter().any(|name| name == expected),
-                "{expected} in {services:?}"
-            );
+            assert!(services.iter().any(|name| name == expected), "{expected} in {services:?}");
         }
     }
     let old = described(v1alpha::describe(channel(port), SERVICE).await).await;
     let new = described(v1::describe(channel(port), SERVICE).await).await;
     for (service, value) in [(old, "bar"), (new, "snow ☃")] {
-        let put = call(
-            channel(port),
-            &service,
-            "Put",
-            json!({"key": "foo", "value": value}),
-        )
-        .await;
+        let put = call(channel(port), &service, "Put", json!({"key": "foo", "value": value})).await;
         assert_eq!(put["header"]["nodeId"], "node1", "{put}");
         let get = call(channel(port), &service, "Get", json!({"key": "foo"})).await;
         assert_eq!(
@@ -183,31 +150,16 @@ async fn a_client_that_knows_only_reflection_can_write_and_read() {
             (&json!(value), &json!(true), &put["index"])
         );
         let swap = json!({"key": "foo", "expected": value, "value": "new"});
-        assert_eq!(
-            call(channel(port), &service, "CompareAndSwap", swap).await["swapped"],
-            true
-        );
+        assert_eq!(call(channel(port), &service, "CompareAndSwap", swap).await["swapped"], true);
         let status = call(channel(port), &service, "GetClusterStatus", json!({})).await;
-        assert_eq!(
-            (&status["role"], &status["voters"]),
-            (&json!("LEADER"), &json!(1))
-        );
-        assert_eq!(
-            call(channel(port), &service, "Delete", json!({"key": "foo"})).await["existed"],
-            true
-        );
+        assert_eq!((&status["role"], &status["voters"]), (&json!("LEADER"), &json!(1)));
+        assert_eq!(call(channel(port), &service, "Delete", json!({"key": "foo"})).await["existed"], true);
     }
 }
 
 async fn health(port: u16, service: &str) -> Result<ServingStatus, Status> {
-    let request = timed(HealthCheckRequest {
-        service: service.to_owned(),
-    });
-    Ok(HealthClient::new(channel(port))
-        .check(request)
-        .await?
-        .into_inner()
-        .status())
+    let request = timed(HealthCheckRequest { service: service.to_owned() });
+    Ok(HealthClient::new(channel(port)).check(request).await?.into_inner().status())
 }
 
 #[tokio::test]
@@ -217,17 +169,12 @@ async fn every_node_is_healthy_once_a_leader_is_known() {
     for port in &cluster.ports {
         assert_eq!(health(*port, "").await.unwrap(), ServingStatus::Serving);
         // A separate task reports the health, right after the leader became known.
-        eventually("the service to be healthy", async || {
-            match health(*port, SERVICE).await {
-                Ok(ServingStatus::Serving) => Ok(()),
-                other => Err(other),
-            }
+        eventually("the service to be healthy", async || match health(*port, SERVICE).await {
+            Ok(ServingStatus::Serving) => Ok(()),
+            other => Err(other),
         })
         .await;
-        assert_eq!(
-            health(*port, "no.such.Service").await.unwrap_err().code(),
-            Code::NotFound
-        );
+        assert_eq!(health(*port, "no.such.Service").await.unwrap_err().code(), Code::NotFound);
     }
 }
 
@@ -276,12 +223,8 @@ async fn thousands_of_tiny_calls_on_one_connection_all_succeed() {
         })
         .collect();
     for (number, call) in calls.into_iter().enumerate() {
-        let answer = tokio::time::timeout(common::WAIT_LIMIT, call)
-            .await
-            .expect("an answer to each call");
-        answer
-            .unwrap()
-            .unwrap_or_else(|status| panic!("call {number}: {status:?}"));
+        let answer = tokio::time::timeout(common::WAIT_LIMIT, call).await.expect("an answer to each call");
+        answer.unwrap().unwrap_or_else(|status| panic!("call {number}: {status:?}"));
     }
 }
 
@@ -297,10 +240,7 @@ async fn limits_are_told_and_values_up_to_them_are_replicated() {
         ("larger than 5242880 bytes", put("k".into(), "v".repeat(6 << 20))),
     ] {
         let status = client.put(request).await.unwrap_err();
-        assert_eq!(
-            (status.code(), outcome(&status)),
-            (Code::InvalidArgument, Some(metadata::NOT_EXECUTED))
-        );
+        assert_eq!((status.code(), outcome(&status)), (Code::InvalidArgument, Some(metadata::NOT_EXECUTED)));
         assert!(status.message().contains(what), "{status}");
     }
     let key = "ключ".repeat(512);
@@ -314,8 +254,5 @@ async fn limits_are_told_and_values_up_to_them_are_replicated() {
 }
 
 async fn until_it_serves(port: u16) {
-    eventually("the node to lead", async || {
-        client(port).get(timed(calls::get("k"))).await
-    })
-    .await;
+    eventually("the node to lead", async || client(port).get(timed(calls::get("k"))).await).await;
 }

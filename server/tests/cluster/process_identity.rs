@@ -33,10 +33,7 @@ async fn with_data_loss_on_node2(forget: impl FnOnce(&mut Cluster)) -> Cluster {
     forget(&mut cluster);
     cluster.launch(1);
     cluster.launch(2);
-    cluster
-        .node(1)
-        .log_contains("this node does not vote until a leader has sent it everything")
-        .await;
+    cluster.node(1).log_contains("this node does not vote until a leader has sent it everything").await;
     cluster
 }
 
@@ -120,16 +117,9 @@ async fn a_second_process_with_a_name_that_is_taken_is_refused() {
     assert!(second.ended().is_none());
     cluster.cluster_client().put("k", "v").await;
     cluster.converge().await;
-    let status = client(port)
-        .get_cluster_status(timed(GetClusterStatusRequest {}))
-        .await
-        .unwrap()
-        .into_inner();
-    assert_eq!(
-        (status.leader_id.as_str(), status.last_index),
-        ("", 0),
-        "it got nothing"
-    );
+    let status =
+        client(port).get_cluster_status(timed(GetClusterStatusRequest {})).await.unwrap().into_inner();
+    assert_eq!((status.leader_id.as_str(), status.last_index), ("", 0), "it got nothing");
     for at in [0, 2] {
         let log = cluster.node(at).log();
         assert_eq!(log.matches(OTHER_STORE).count(), 1, "said once: {log}");
@@ -212,11 +202,7 @@ async fn a_node_whose_place_a_copy_has_taken_has_all_its_links_again_once_the_co
     let address = format!("localhost:{}", second.port().await);
     eventually("both others to be connected to the copy", async || {
         for at in [0, 2] {
-            let peers = cluster
-                .status(at)
-                .await
-                .map_err(|status| status.to_string())?
-                .peers;
+            let peers = cluster.status(at).await.map_err(|status| status.to_string())?.peers;
             if !peers.iter().any(|peer| peer.address == address && peer.connected) {
                 return Err(format!("{peers:?}"));
             }

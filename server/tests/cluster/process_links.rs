@@ -74,9 +74,7 @@ async fn two_nodes(proxy: SlowProxy, flags: &str) -> (TempDir, [Node; 2], [u16; 
         let name = format!("node{}", at + 1);
         nodes.push(Node::start(&name, &dir.path().join(&name), &line));
     }
-    let nodes = nodes
-        .try_into()
-        .unwrap_or_else(|_| unreachable!("two were started"));
+    let nodes = nodes.try_into().unwrap_or_else(|_| unreachable!("two were started"));
     (dir, nodes, ports, proxies)
 }
 
@@ -98,10 +96,7 @@ async fn leader(ports: [u16; 2]) -> usize {
 
 #[tokio::test]
 async fn a_follower_behind_a_narrow_link_is_fed_without_breaking_it() {
-    let proxy = SlowProxy {
-        bytes_per_second: 32_000,
-        delay: Duration::ZERO,
-    };
+    let proxy = SlowProxy { bytes_per_second: 32_000, delay: Duration::ZERO };
     let (_dir, nodes, ports, _proxies) = two_nodes(proxy, "").await;
     let leader = leader(ports).await;
     // Far more than the link carries in the three seconds after which a silent connection is given up.
@@ -126,10 +121,7 @@ async fn a_follower_behind_a_narrow_link_is_fed_without_breaking_it() {
 
 #[tokio::test]
 async fn nodes_with_a_round_trip_of_half_a_second_find_each_other() {
-    let proxy = SlowProxy {
-        bytes_per_second: 10_000_000,
-        delay: Duration::from_millis(250),
-    };
+    let proxy = SlowProxy { bytes_per_second: 10_000_000, delay: Duration::from_millis(250) };
     let (_dir, mut nodes, ports, _proxies) = two_nodes(proxy, "--election-timeout 3s").await;
     for node in &mut nodes {
         node.log_contains("link up").await;

@@ -31,15 +31,9 @@ async fn exchange(
     messages: Vec<Kind>,
     token: Option<&str>,
 ) -> Result<Streaming<Frame>, Status> {
-    let first = Frame {
-        hello: Some(hello),
-        ..Default::default()
-    };
+    let first = Frame { hello: Some(hello), ..Default::default() };
     let messages = messages.into_iter().map(|kind| Message { kind: Some(kind) });
-    let second = Frame {
-        messages: messages.collect(),
-        ..Default::default()
-    };
+    let second = Frame { messages: messages.collect(), ..Default::default() };
     let frames = tokio_stream::iter([first, second]).chain(tokio_stream::pending());
     let mut client = PeerServiceClient::new(common::channel(port));
     Ok(client.exchange(with_token(frames, token)).await?.into_inner())
@@ -55,13 +49,9 @@ async fn offer(port: u16, token: Option<&str>) -> Status {
         snapshot_id: 1,
         total_bytes: 1,
     };
-    let frame = SnapshotFrame {
-        kind: Some(snapshot_frame::Kind::Offer(offer)),
-    };
+    let frame = SnapshotFrame { kind: Some(snapshot_frame::Kind::Offer(offer)) };
     let mut client = PeerServiceClient::new(common::channel(port));
-    let offered = client
-        .send_snapshot(with_token(tokio_stream::iter([frame]), token))
-        .await;
+    let offered = client.send_snapshot(with_token(tokio_stream::iter([frame]), token)).await;
     offered.map_or_else(|status| status, |_| Status::ok("it was taken"))
 }
 
@@ -108,10 +98,7 @@ async fn a_stranger_learns_no_store_number() {
     let known = store_in(&cluster.data_dir(1));
     // Since version 4, the code tells the caller that another process has its name.
     for (protocol_version, code) in [(3, Code::FailedPrecondition), (4, Code::AlreadyExists)] {
-        let hello = Hello {
-            protocol_version,
-            ..hello("node2", known ^ 1)
-        };
+        let hello = Hello { protocol_version, ..hello("node2", known ^ 1) };
         // While node2 is too busy to answer for its name, the caller may retry.
         let status = common::eventually("a refusal", async || {
             let answers = exchange(cluster.ports[0], hello.clone(), Vec::new(), None).await;
@@ -134,11 +121,7 @@ async fn whoever_claims_the_leaders_term_is_shown_the_door_and_the_leader_stays(
     let leader = cluster.leader().await;
     let other = (leader + 1) % 3;
     let term = cluster.status(leader).await.unwrap().header.unwrap().term;
-    let forged = Kind::Heartbeat(Heartbeat {
-        term,
-        commit: 0,
-        ..Heartbeat::default()
-    });
+    let forged = Kind::Heartbeat(Heartbeat { term, commit: 0, ..Heartbeat::default() });
     // With everything that identifies a node where there is neither a token nor TLS.
     let hello = hello(&cluster.name(other), store_in(&cluster.data_dir(other)));
     let answers = exchange(cluster.ports[leader], hello, vec![forged], None).await;
@@ -151,10 +134,7 @@ async fn whoever_claims_the_leaders_term_is_shown_the_door_and_the_leader_stays(
     cluster.cluster_client().put("k", "w").await;
     let output = common::server(&format!("ctl --endpoint {} status", cluster.address(leader)));
     let said = common::said(&output);
-    assert!(
-        output.status.code() == Some(1) && said.contains("violate the protocol"),
-        "{said}"
-    );
+    assert!(output.status.code() == Some(1) && said.contains("violate the protocol"), "{said}");
 }
 
 #[tokio::test]
@@ -166,10 +146,7 @@ async fn nodes_with_a_token_replicate_and_take_nobody_for_a_node_who_does_not_br
     cluster.converge().await;
     cluster.all_have_met().await;
     let port = cluster.ports[0];
-    for (token, told) in [
-        (None, "without the token"),
-        (Some("theirs"), "with another token"),
-    ] {
+    for (token, told) in [(None, "without the token"), (Some("theirs"), "with another token")] {
         let exchanged = exchange(port, hello("node2", 5), Vec::new(), token).await;
         for status in [exchanged.unwrap_err(), offer(port, token).await] {
             assert_eq!(status.code(), Code::Unauthenticated, "{status}");
@@ -217,9 +194,8 @@ async fn a_node_without_the_token_of_its_cluster_is_told_what_it_lacks() {
 async fn a_node_that_listens_everywhere_without_an_address_of_its_own_does_not_start() {
     let dir = tempdir().unwrap();
     let data = dir.path().join("data");
-    let said = Node::start("node1", &data, "--port 0 --listen 0.0.0.0 --peers localhost:1")
-        .refuses_with(2)
-        .await;
+    let said =
+        Node::start("node1", &data, "--port 0 --listen 0.0.0.0 --peers localhost:1").refuses_with(2).await;
     assert!(said.contains("--advertise"), "{said}");
     assert!(!data.exists());
 }

@@ -18,9 +18,7 @@ async fn take_snapshot(cluster: &Cluster, at: usize) -> u64 {
 fn snapshots(data_dir: &Path, begin: &str) -> Vec<PathBuf> {
     let items = fs::read_dir(data_dir.join("snapshots")).unwrap();
     let paths = items.map(|item| item.unwrap().path());
-    paths
-        .filter(|path| path.file_name().unwrap().to_str().unwrap().starts_with(begin))
-        .collect()
+    paths.filter(|path| path.file_name().unwrap().to_str().unwrap().starts_with(begin)).collect()
 }
 
 /// Flips a bit in the middle of the only snapshot of a node; returns the file as it was.
@@ -85,9 +83,7 @@ async fn a_damaged_snapshot_that_nobody_checks_is_sent_again_and_again() {
         let others = [(away + 1) % 3, (away + 2) % 3];
         let logs = others.map(|at| cluster.nodes[at].as_ref().unwrap().log());
         let failed = logs.map(|log| log.matches("the snapshot was not sent").count());
-        (failed.iter().sum::<usize>() >= 3)
-            .then_some(())
-            .ok_or(format!("{failed:?}"))
+        (failed.iter().sum::<usize>() >= 3).then_some(()).ok_or(format!("{failed:?}"))
     })
     .await;
     for at in 0..3 {
@@ -102,21 +98,13 @@ async fn a_snapshot_that_is_asked_for_is_written_again_if_the_file_is_damaged() 
     let index = take_snapshot(&cluster, 0).await;
     let data_dir = cluster.data_dir(0);
     let (path, intact) = damage(&data_dir);
-    assert_eq!(
-        take_snapshot(&cluster, 0).await,
-        index,
-        "nothing was written since"
-    );
+    assert_eq!(take_snapshot(&cluster, 0).await, index, "nothing was written since");
     assert!(fs::read(&path).unwrap() == intact);
     assert_eq!(snapshots(&data_dir, "damaged-").len(), 1);
     assert_eq!(damage_reports(&mut cluster), [DamageReport::SnapshotSetAside]);
     let written = fs::metadata(&path).unwrap().modified().unwrap();
     assert_eq!(take_snapshot(&cluster, 0).await, index);
-    assert_eq!(
-        fs::metadata(&path).unwrap().modified().unwrap(),
-        written,
-        "an intact one stays"
-    );
+    assert_eq!(fs::metadata(&path).unwrap().modified().unwrap(), written, "an intact one stays");
     cluster.node(0).kill();
 }
 

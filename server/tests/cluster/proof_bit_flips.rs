@@ -43,10 +43,7 @@ fn files(dir: &Path) -> Vec<PathBuf> {
 
 /// Damaged files are kept for people; no node reads them again.
 fn is_set_aside(path: &Path) -> bool {
-    path.file_name()
-        .unwrap()
-        .to_string_lossy()
-        .starts_with("damaged-")
+    path.file_name().unwrap().to_string_lossy().starts_with("damaged-")
 }
 
 /// What a file is for: its name without numbers.
@@ -78,11 +75,7 @@ async fn outcome(cluster: &mut Cluster, at: usize) -> StartOutcome {
     eventually("the damaged node to make up its mind", async || {
         if let Some(status) = cluster.node(at).ended() {
             let code = status.code();
-            assert!(
-                matches!(code, Some(2 | 5 | 6)),
-                "ended with {status}: {}",
-                cluster.node(at).log()
-            );
+            assert!(matches!(code, Some(2 | 5 | 6)), "ended with {status}: {}", cluster.node(at).log());
             return Ok(StartOutcome::Refused);
         }
         match cluster.status(at).await {
@@ -147,15 +140,9 @@ async fn flip_and_check(
     copy_dir(&dir, copies.path());
     let files = files(&dir);
     // Choose the kind of file with the fewest flips so far: there are many segments, but only one identity.
-    let fewest = files
-        .iter()
-        .map(|path| kinds.get(&kind(path)).copied().unwrap_or(0))
-        .min()
-        .unwrap();
-    let rare: Vec<&PathBuf> = files
-        .iter()
-        .filter(|path| kinds.get(&kind(path)).copied().unwrap_or(0) == fewest)
-        .collect();
+    let fewest = files.iter().map(|path| kinds.get(&kind(path)).copied().unwrap_or(0)).min().unwrap();
+    let rare: Vec<&PathBuf> =
+        files.iter().filter(|path| kinds.get(&kind(path)).copied().unwrap_or(0) == fewest).collect();
     let path = *random.choose(&rare);
     *kinds.entry(kind(path)).or_default() += 1;
     let mut bytes = fs::read(path).unwrap();
@@ -169,10 +156,7 @@ async fn flip_and_check(
     let others: Vec<usize> = (0..3).filter(|at| *at != victim).collect();
     check(cluster, &others, expected).await;
     for number in 0..10 {
-        let (key, value) = (
-            format!("key {number}"),
-            format!("after {started:?} {at}/{number}"),
-        );
+        let (key, value) = (format!("key {number}"), format!("after {started:?} {at}/{number}"));
         cluster.cluster_client().put(&key, &value).await;
         expected.insert(key, value);
     }

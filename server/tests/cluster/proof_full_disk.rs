@@ -17,11 +17,7 @@ const VALUE_BYTES: usize = 512 << 10;
 
 /// The node's file system as seen from here.
 fn inside(node: &Node, dir: &TempDir) -> PathBuf {
-    PathBuf::from(format!(
-        "/proc/{}/root{}",
-        node.pid(),
-        dir.path().join("node1").display()
-    ))
+    PathBuf::from(format!("/proc/{}/root{}", node.pid(), dir.path().join("node1").display()))
 }
 
 /// Fills a file system, except for `leave_bytes`.
@@ -42,10 +38,7 @@ fn fill(disk: &std::path::Path, leave_bytes: u64) {
 }
 
 async fn put(client: &mut Client, number: u32) -> Result<(), Status> {
-    let request = calls::put(
-        &format!("k{}", number % 8),
-        &format!("{number}:{}", "x".repeat(VALUE_BYTES)),
-    );
+    let request = calls::put(&format!("k{}", number % 8), &format!("{number}:{}", "x".repeat(VALUE_BYTES)));
     client.put(timed(request)).await.map(drop)
 }
 
@@ -77,26 +70,20 @@ async fn a_node_on_a_full_disk_refuses_writes_serves_reads_and_goes_on_when_ther
     let disk = inside(&node, &dir);
     fill(&disk, 1 << 20);
     let mut acknowledged = 0;
-    let refusal = eventually("a write to be refused", async || {
-        match put(&mut client, acknowledged + 1).await {
+    let refusal =
+        eventually("a write to be refused", async || match put(&mut client, acknowledged + 1).await {
             Ok(()) => {
                 acknowledged += 1;
                 Err(acknowledged)
             }
             Err(refusal) => Ok(refusal),
-        }
-    });
+        });
     let refusal = refusal.await;
     assert_eq!(refusal.code(), Code::ResourceExhausted, "{refusal}");
     assert_eq!(outcome(&refusal), Some(metadata::NOT_EXECUTED), "{refusal}");
     assert!(refusal.message().contains("disk"), "{refusal}");
-    node.log_contains("the disk is full, so this node accepts no writes")
-        .await;
-    assert_eq!(
-        get(&mut client, acknowledged).await,
-        acknowledged.to_string(),
-        "reads go on"
-    );
+    node.log_contains("the disk is full, so this node accepts no writes").await;
+    assert_eq!(get(&mut client, acknowledged).await, acknowledged.to_string(), "reads go on");
     let (code, found) = status(port);
     assert_eq!(code, Some(1), "{found}");
     assert_eq!(found["leader_id"], "node1", "{found}");
@@ -104,10 +91,7 @@ async fn a_node_on_a_full_disk_refuses_writes_serves_reads_and_goes_on_when_ther
     assert!(problem.contains("refuses writes: the disk is full"), "{problem}");
 
     let backup = dir.path().join("backup.snap");
-    let output = server(&format!(
-        "ctl --endpoint 127.0.0.1:{port} backup {}",
-        backup.display()
-    ));
+    let output = server(&format!("ctl --endpoint 127.0.0.1:{port} backup {}", backup.display()));
     assert!(output.status.success(), "{output:?}");
 
     fs::remove_file(disk.join("filler")).unwrap();
@@ -155,10 +139,7 @@ async fn deletes_free_a_disk_that_the_data_has_filled() {
     }
     assert!(refused >= 32, "{refused}");
     for number in 0..120 {
-        let delete = proto::raft::DeleteRequest {
-            key: format!("fresh{number}"),
-            ..Default::default()
-        };
+        let delete = proto::raft::DeleteRequest { key: format!("fresh{number}"), ..Default::default() };
         eventually("a delete", async || client.delete(timed(delete.clone())).await).await;
     }
     for number in 0..240 {

@@ -71,8 +71,5 @@ fn the_check_of_a_read_sees_what_it_should() {
     assert!(known.allows(true, 5, "a"), "it may never have happened");
     assert!(known.allows(true, 7, "b"), "or it has");
     known.note("c", Some(9));
-    assert!(
-        !known.allows(true, 7, "b"),
-        "what was acknowledged later has replaced it"
-    );
+    assert!(!known.allows(true, 7, "b"), "what was acknowledged later has replaced it");
 }

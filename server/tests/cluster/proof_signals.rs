@@ -41,20 +41,13 @@ async fn a_leader_that_was_stopped_answers_nothing_stale_when_it_goes_on() {
 
     for answer in reads {
         if let Ok((found, at, value)) = answer.await.unwrap() {
-            assert_eq!(
-                (found, at, value.as_str()),
-                (true, index, "after"),
-                "a stale answer"
-            );
+            assert_eq!((found, at, value.as_str()), (true, index, "after"), "a stale answer");
         }
     }
     // The old leader becomes a follower, and all nodes agree on the current state.
     cluster.leader().await;
     let status = cluster.status(old).await.unwrap();
-    assert!(
-        status.header.unwrap().term > term,
-        "the leader was deposed in between"
-    );
+    assert!(status.header.unwrap().term > term, "the leader was deposed in between");
     cluster.cluster_client().put("k", "at last").await;
     cluster.converge().await;
 }
@@ -67,9 +60,7 @@ async fn a_follower_that_was_stopped_holds_nobody_up_and_catches_up() {
     cluster.node(follower).signal(Signal::SIGSTOP);
     let mut cluster_client = cluster.cluster_client();
     for number in 0..200 {
-        cluster_client
-            .put(&format!("key {number}"), "written meanwhile")
-            .await;
+        cluster_client.put(&format!("key {number}"), "written meanwhile").await;
     }
     cluster.node(follower).signal(Signal::SIGCONT);
     cluster.converge().await;

@@ -23,18 +23,11 @@ pub(crate) fn hello(name: &str, store_id: u64) -> Hello {
 }
 
 pub(crate) fn put(key: &str, value: &str) -> PutRequest {
-    PutRequest {
-        key: key.into(),
-        value: value.into(),
-        session: None,
-    }
+    PutRequest { key: key.into(), value: value.into(), session: None }
 }
 
 pub(crate) fn get(key: &str) -> GetRequest {
-    GetRequest {
-        key: key.into(),
-        ..Default::default()
-    }
+    GetRequest { key: key.into(), ..Default::default() }
 }
 
 /// A lone node that leads.
@@ -48,53 +41,28 @@ pub(crate) async fn until_it_leads(port: u16) {
     let mut client = client(port);
     eventually("the node to lead", async || {
         let status = client.get_cluster_status(timed(GetClusterStatusRequest {})).await;
-        status
-            .is_ok_and(|status| leads(status.get_ref()))
-            .then_some(())
-            .ok_or("it does not yet")
+        status.is_ok_and(|status| leads(status.get_ref())).then_some(()).ok_or("it does not yet")
     })
     .await;
 }
 
 pub(crate) fn operation(id: u64, kind: operation::Kind) -> Operation {
-    Operation {
-        id,
-        kind: Some(kind),
-        session: None,
-    }
+    Operation { id, kind: Some(kind), session: None }
 }
 
 pub(crate) fn batch_put(id: u64, key: &str, value: &[u8]) -> Operation {
-    operation(
-        id,
-        operation::Kind::Put(BatchPut {
-            key: key.into(),
-            value: value.to_vec().into(),
-        }),
-    )
+    operation(id, operation::Kind::Put(BatchPut { key: key.into(), value: value.to_vec().into() }))
 }
 
 pub(crate) fn batch_get(id: u64, key: &str) -> Operation {
-    operation(
-        id,
-        operation::Kind::Get(BatchGet {
-            key: key.into(),
-            consistency: 0,
-        }),
-    )
+    operation(id, operation::Kind::Get(BatchGet { key: key.into(), consistency: 0 }))
 }
 
 pub(crate) async fn results(answers: &mut Streaming<BatchResponse>, count: usize) -> Vec<OperationResult> {
     let mut found = Vec::new();
     while found.len() < count {
         let message = tokio::time::timeout(super::WAIT_LIMIT, answers.message()).await;
-        found.extend(
-            message
-                .expect("results in time")
-                .unwrap()
-                .expect("an open stream")
-                .results,
-        );
+        found.extend(message.expect("results in time").unwrap().expect("an open stream").results);
     }
     found.sort_by_key(|result| result.id);
     found

@@ -75,12 +75,7 @@ impl Node {
             .stderr(errors)
             .spawn()
             .unwrap();
-        Node {
-            child,
-            log,
-            log_from,
-            listening,
-        }
+        Node { child, log, log_from, listening }
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -100,10 +95,7 @@ impl Node {
 
     pub(crate) async fn log_contains(&mut self, text: &str) {
         let what = format!("the log to contain {text:?}");
-        eventually(&what, async || {
-            self.log().contains(text).then_some(()).ok_or(self.log())
-        })
-        .await;
+        eventually(&what, async || self.log().contains(text).then_some(()).ok_or(self.log())).await;
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
@@ -126,10 +118,7 @@ impl Node {
 
     /// Waits for the process to end by itself.
     pub(crate) async fn exit(&mut self) -> ExitStatus {
-        eventually("the process to end", async || {
-            self.child.try_wait().unwrap().ok_or("it runs")
-        })
-        .await
+        eventually("the process to end", async || self.child.try_wait().unwrap().ok_or("it runs")).await
     }
 
     /// Waits for the process to end with `code`, and returns its log.
@@ -143,11 +132,9 @@ impl Node {
     pub(crate) async fn port(&mut self) -> u16 {
         eventually("the line with the port", async || {
             let output = self.output();
-            let port = output
-                .strip_prefix("listening on 127.0.0.1:")
-                .and_then(|rest| rest.strip_suffix('\n'));
-            port.and_then(|port| port.parse().ok())
-                .ok_or_else(|| format!("{output:?}, {}", self.log()))
+            let port =
+                output.strip_prefix("listening on 127.0.0.1:").and_then(|rest| rest.strip_suffix('\n'));
+            port.and_then(|port| port.parse().ok()).ok_or_else(|| format!("{output:?}, {}", self.log()))
         })
         .await
     }
@@ -159,12 +146,7 @@ impl Drop for Node {
         let _ = self.child.kill();
         let _ = self.child.wait();
         if std::thread::panicking() {
-            let _ = writeln!(
-                std::io::stderr(),
-                "--- {} ---\n{}",
-                self.log.display(),
-                self.log()
-            );
+            let _ = writeln!(std::io::stderr(), "--- {} ---\n{}", self.log.display(), self.log());
         }
     }
 }
@@ -227,14 +209,13 @@ impl Cluster {
     /// Waits until every node listens; false if somebody else has one of the ports.
     async fn all_listen(&mut self) -> bool {
         for node in self.nodes.iter_mut().flatten() {
-            let listens = eventually("a node to listen or to end", async || {
-                match node.child.try_wait().unwrap() {
+            let listens =
+                eventually("a node to listen or to end", async || match node.child.try_wait().unwrap() {
                     Some(_) if node.log().contains("is in use") => Ok(false),
                     Some(status) => panic!("ended with {status}: {}", node.log()),
                     None if node.output().ends_with('\n') => Ok(true),
                     None => Err(()),
-                }
-            });
+                });
             if !listens.await {
                 return false;
             }
@@ -261,10 +242,7 @@ impl Cluster {
 
     /// Connections to all nodes, for tasks that outlive the borrow of the cluster.
     pub(crate) fn cluster_client(&self) -> ClusterClient {
-        ClusterClient {
-            clients: self.clients.clone(),
-            leader: 0,
-        }
+        ClusterClient { clients: self.clients.clone(), leader: 0 }
     }
 
     pub(crate) fn node(&mut self, at: usize) -> &mut Node {
@@ -331,10 +309,7 @@ impl Cluster {
                 return Err(format!("{views:?}"));
             }
             assert!(applied > 0, "nothing was applied");
-            assert!(
-                views.iter().all(|(_, other)| *other == digest),
-                "diverged: {views:x?}"
-            );
+            assert!(views.iter().all(|(_, other)| *other == digest), "diverged: {views:x?}");
             Ok(())
         })
         .await;

@@ -36,12 +36,7 @@ pub(crate) fn small(align_bytes: u32, segment_bytes: u64) -> WalOptions {
 pub(crate) type Opened = (Wal, Recovered, RecoveryInfo);
 
 pub(crate) fn open(disk: &MemDisk, options: &WalOptions) -> Result<Opened, WalError> {
-    Wal::open(
-        Arc::new(disk.clone()),
-        &dir(),
-        options.clone(),
-        Default::default(),
-    )
+    Wal::open(Arc::new(disk.clone()), &dir(), options.clone(), Default::default())
 }
 
 pub(crate) fn commit(wal: &mut Wal, io: &Io) -> Result<(), WalError> {
@@ -95,13 +90,7 @@ pub(crate) fn workload(rng: &mut Rng, count: u64, payload_max: u64) -> Vec<Io> {
                 payload: Bytes::from(vec![byte; len]),
             });
         }
-        ios.push(Io {
-            seq,
-            hard_state,
-            truncate_from,
-            entries: entries.into(),
-            ..Io::default()
-        });
+        ios.push(Io { seq, hard_state, truncate_from, entries: entries.into(), ..Io::default() });
     }
     ios
 }
@@ -146,11 +135,7 @@ pub(crate) fn damaged(state: DiskState, options: &WalOptions) -> Corruption {
             info.damage.expect("a suspicion has a reason")
         }
         Err(WalError::Corrupt(corruption)) => {
-            assert_eq!(
-                disk.state().contents(),
-                state.contents(),
-                "nothing may be changed"
-            );
+            assert_eq!(disk.state().contents(), state.contents(), "nothing may be changed");
             *corruption
         }
         Err(other) => panic!("expected damage, got {other}"),

@@ -109,11 +109,7 @@ impl DiskState {
                     write(&mut after, at, &sector);
                 }
             }
-            FileState {
-                live: after.clone(),
-                durable: after,
-                unsynced: Vec::new(),
-            }
+            FileState { live: after.clone(), durable: after, unsynced: Vec::new() }
         };
         let files = self.files.iter().map(survivor).collect();
         let mut names = self.durable_names.clone();
@@ -121,20 +117,12 @@ impl DiskState {
         for op in &self.unsynced_names[..kept] {
             apply(&mut names, op);
         }
-        DiskState {
-            files,
-            durable_names: names.clone(),
-            names,
-            unsynced_names: Vec::new(),
-        }
+        DiskState { files, durable_names: names.clone(), names, unsynced_names: Vec::new() }
     }
 
     /// Names and contents as programs see them, without the lock file.
     pub(crate) fn contents(&self) -> BTreeMap<PathBuf, Vec<u8>> {
-        self.names
-            .iter()
-            .map(|(path, file)| (path.clone(), self.files[*file].live.clone()))
-            .collect()
+        self.names.iter().map(|(path, file)| (path.clone(), self.files[*file].live.clone())).collect()
     }
 
     /// Changes the content of a file silently.
@@ -252,11 +240,7 @@ impl MemDisk {
     }
 
     fn file(&self, file: usize, path: &Path) -> Box<dyn DiskFile> {
-        Box::new(MemFile {
-            disk: self.clone(),
-            file,
-            path: path.to_owned(),
-        })
+        Box::new(MemFile { disk: self.clone(), file, path: path.to_owned() })
     }
 }
 
@@ -350,14 +334,9 @@ impl Disk for MemDisk {
     fn lock(&self, path: &Path) -> Result<Box<dyn DiskLock>, LockError> {
         let mut inner = self.lock_inner();
         if inner.locked.insert(path.to_owned(), ()).is_some() {
-            return Err(LockError::Held {
-                holder: "a test".to_owned(),
-            });
+            return Err(LockError::Held { holder: "a test".to_owned() });
         }
-        Ok(Box::new(MemLock {
-            disk: self.clone(),
-            path: path.to_owned(),
-        }))
+        Ok(Box::new(MemLock { disk: self.clone(), path: path.to_owned() }))
     }
 }
 
@@ -393,11 +372,7 @@ impl DiskFile for MemFile {
     fn write_all_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         let fault = due_with(&mut self.disk.lock_inner().faults.write_in);
         // A write that fails has written something.
-        let written = if fault.is_some() {
-            &buf[..buf.len() / 2]
-        } else {
-            buf
-        };
+        let written = if fault.is_some() { &buf[..buf.len() / 2] } else { buf };
         self.disk.change(|state| {
             let file = &mut state.files[self.file];
             write(&mut file.live, offset as usize, written);

@@ -68,10 +68,7 @@ impl Notation {
             (None, _) => {}
         }
         if event.kind == EventKind::Info {
-            out.write_all(
-                self.either(r#","error":"timeout""#, ", :error :timeout")
-                    .as_bytes(),
-            )?;
+            out.write_all(self.either(r#","error":"timeout""#, ", :error :timeout").as_bytes())?;
         }
         out.write_all(b"}\n")
     }

@@ -75,13 +75,8 @@ struct Simulation {
 }
 
 impl Workload {
-    pub(crate) const ALL: [Workload; 5] = [
-        Self::Run,
-        Self::Registers,
-        Self::Sets,
-        Self::Counters,
-        Self::Lists,
-    ];
+    pub(crate) const ALL: [Workload; 5] =
+        [Self::Run, Self::Registers, Self::Sets, Self::Counters, Self::Lists];
 
     pub(crate) fn name(self) -> String {
         format!("{self:?}").to_lowercase()
@@ -169,16 +164,7 @@ impl Simulation {
             (Workload::Lists, 0..50) => (Function::Append, Value::One(self.invoked)),
             _ => (Function::Read, Value::Nil),
         };
-        Event {
-            process,
-            kind: EventKind::Invoke,
-            f,
-            key,
-            value,
-            found: None,
-            time: self.time,
-            index: None,
-        }
+        Event { process, kind: EventKind::Invoke, f, key, value, found: None, time: self.time, index: None }
     }
 
     fn answer(&mut self, mut event: Event) -> Event {

@@ -30,11 +30,7 @@ struct Shape {
 }
 
 fn parameters(budget: usize) -> Parameters<'static> {
-    Parameters {
-        data_type: "register",
-        initial: None,
-        budget,
-    }
+    Parameters { data_type: "register", initial: None, budget }
 }
 
 fn is_linearizable(ops: &[Op]) -> bool {
@@ -59,11 +55,8 @@ fn random_history(rng: &mut ChaCha8Rng, shape: Shape) -> Vec<Event> {
         let start = time[client] + rng.random_range(0..=step);
         let end = start + rng.random_range(0..=2 * step);
         time[client] = end;
-        let fresh = if shape.repeated {
-            format!("v{}", rng.random_range(0..3))
-        } else {
-            format!("v{number}")
-        };
+        let fresh =
+            if shape.repeated { format!("v{}", rng.random_range(0..3)) } else { format!("v{number}") };
         let old = written[rng.random_range(0..written.len())].clone();
         let (f, asked) = match rng.random_range(0..10) {
             0..4 => (Function::Read, Value::Absent),
@@ -116,10 +109,7 @@ pub(crate) fn event(process: u64, f: Function, value: Value, time: u64) -> Event
 }
 
 fn json_lines(events: &[Event]) -> String {
-    events
-        .iter()
-        .map(|event| serde_json::to_string(event).unwrap() + "\n")
-        .collect()
+    events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n").collect()
 }
 
 /// Whether the operations of the witness prove the violation by themselves. All other reads are removed, and all other writes have
@@ -132,11 +122,7 @@ fn proves_by_itself(ops: &[Op], history: &History, witness: &Witness) -> bool {
     let hidden = |op: &Op| match op.action {
         Action::Read(_) if !named(op) => None,
         _ if named(op) => Some(*op),
-        _ => Some(Op {
-            end: NEVER,
-            index: None,
-            ..*op
-        }),
+        _ => Some(Op { end: NEVER, index: None, ..*op }),
     };
     !is_linearizable(&ops.iter().filter_map(hidden).collect::<Vec<_>>())
 }
@@ -153,10 +139,7 @@ pub(crate) fn events_of(operations: &[(Event, Option<Event>)]) -> Vec<Event> {
 
 /// The witness of a history of one key, if it is a violation.
 pub(crate) fn witness_of(events: &[Event], data_type: &str) -> Option<Witness> {
-    let parameters = Parameters {
-        data_type,
-        ..parameters(SEARCH_BUDGET)
-    };
+    let parameters = Parameters { data_type, ..parameters(SEARCH_BUDGET) };
     match check_keys(&History::new(events).unwrap(), parameters).pop()? {
         KeyResult::NotLinearizable(witness) => Some(*witness),
         KeyResult::Linearizable { .. } => None,
@@ -176,36 +159,18 @@ pub(crate) fn assert_accuses_the_first(witness: &Witness, all: &[Event], data_ty
     let time = accused.map(|end| end.time).min().unwrap();
     for mut events in [events_of(&witness.operations), all.to_vec()] {
         events.retain(|event| event.time < time);
-        assert_eq!(
-            witness_of(&events, data_type),
-            None,
-            "{}\n{}",
-            witness.sentence,
-            json_lines(all)
-        );
+        assert_eq!(witness_of(&events, data_type), None, "{}\n{}", witness.sentence, json_lines(all));
     }
 }
 
 /// Checks the operations of a witness alone. They must be a violation, and an unwritten value is the reason only if it was before.
 pub(crate) fn assert_holds_alone(witness: &Witness, all: &[Event], data_type: &str) {
     let events = events_of(&witness.operations);
-    let context = || {
-        format!(
-            "{}\n{}of\n{}",
-            witness.sentence,
-            json_lines(&events),
-            json_lines(all)
-        )
-    };
+    let context = || format!("{}\n{}of\n{}", witness.sentence, json_lines(&events), json_lines(all));
     let Some(again) = &witness_of(&events, data_type) else {
         panic!("no violation: {}", context());
     };
-    for reason in [
-        "never written",
-        "never added",
-        "never appended",
-        "a write that had failed",
-    ] {
+    for reason in ["never written", "never added", "never appended", "a write that had failed"] {
         let [before, now] = [witness, again].map(|witness| witness.sentence.contains(reason));
         assert!(before || !now, "{}, not {}", again.sentence, context());
     }
@@ -233,18 +198,10 @@ fn compare(shape: Shape) -> [usize; 2] {
         match &check_keys(&history, parameters(SEARCH_BUDGET))[0] {
             KeyResult::Linearizable { searched } => {
                 assert!(expected, "missed violation:\n{}", json_lines(&events));
-                assert!(
-                    shape.repeated || shape.deletes || !searched,
-                    "not decided exactly"
-                );
+                assert!(shape.repeated || shape.deletes || !searched, "not decided exactly");
             }
             KeyResult::NotLinearizable(witness) => {
-                assert!(
-                    !expected,
-                    "{} is a false alarm:\n{}",
-                    witness.sentence,
-                    json_lines(&events)
-                );
+                assert!(!expected, "{} is a false alarm:\n{}", witness.sentence, json_lines(&events));
                 assert_holds_alone(witness, &events, "register");
                 // A value that nobody wrote is reported even if something else went wrong before.
                 if !shape.ties && witness.sentence.contains("although") {
@@ -270,10 +227,7 @@ fn compare(shape: Shape) -> [usize; 2] {
 
 fn assert_both_kinds(counts: [usize; 2]) {
     let total = counts[0] + counts[1];
-    assert!(
-        counts.iter().all(|count| *count > total / 20),
-        "one-sided: {counts:?}"
-    );
+    assert!(counts.iter().all(|count| *count > total / 20), "one-sided: {counts:?}");
 }
 
 #[test]
@@ -283,41 +237,23 @@ fn unique_values_agree_with_brute_force() {
 
 #[test]
 fn unique_values_with_equal_times_agree_with_brute_force() {
-    assert_both_kinds(compare(Shape {
-        ties: true,
-        ..Shape::default()
-    }));
+    assert_both_kinds(compare(Shape { ties: true, ..Shape::default() }));
 }
 
 #[test]
 fn repeated_values_agree_with_brute_force() {
-    assert_both_kinds(compare(Shape {
-        repeated: true,
-        ..Shape::default()
-    }));
+    assert_both_kinds(compare(Shape { repeated: true, ..Shape::default() }));
 }
 
 #[test]
 fn deletes_agree_with_brute_force() {
-    assert_both_kinds(compare(Shape {
-        deletes: true,
-        ..Shape::default()
-    }));
+    assert_both_kinds(compare(Shape { deletes: true, ..Shape::default() }));
 }
 
 #[test]
 fn deletes_named_by_any_index_agree_with_brute_force() {
-    assert_both_kinds(compare(Shape {
-        deletes: true,
-        indexes: true,
-        ..Shape::default()
-    }));
-    assert_both_kinds(compare(Shape {
-        deletes: true,
-        indexes: true,
-        ties: true,
-        ..Shape::default()
-    }));
+    assert_both_kinds(compare(Shape { deletes: true, indexes: true, ..Shape::default() }));
+    assert_both_kinds(compare(Shape { deletes: true, indexes: true, ties: true, ..Shape::default() }));
 }
 
 /// A bug in a checker, simulated by changing the operations that the exact checker gets.
@@ -325,11 +261,8 @@ type Bug = fn(&[Op]) -> Vec<Op>;
 
 /// Drops writes of unknown outcome and the operations that observed them.
 fn ignores_unknown_writes(ops: &[Op]) -> Vec<Op> {
-    let unknown: Vec<u32> = ops
-        .iter()
-        .filter(|op| op.is_unknown())
-        .filter_map(|op| op.action.written())
-        .collect();
+    let unknown: Vec<u32> =
+        ops.iter().filter(|op| op.is_unknown()).filter_map(|op| op.action.written()).collect();
     let about_them = |op: &Op| {
         let values = [op.action.observed(), op.action.written()];
         values.into_iter().flatten().any(|value| unknown.contains(&value))
@@ -359,10 +292,7 @@ fn faulty_checkers_are_caught() {
         ("treats timeouts as failures", treats_timeouts_as_failures),
         ("orders ties", orders_ties),
     ];
-    let shape = Shape {
-        ties: true,
-        ..Shape::default()
-    };
+    let shape = Shape { ties: true, ..Shape::default() };
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let mut wrong = [0; 3];
     for _ in 0..5_000 {
@@ -389,12 +319,8 @@ fn an_initial_value_is_equivalent_to_a_first_write() {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let mut broken = 0;
     for round in 0..6000 {
-        let shape = Shape {
-            repeated: round % 2 == 0,
-            deletes: round % 3 == 0,
-            indexes: round % 4 < 2,
-            ties: false,
-        };
+        let shape =
+            Shape { repeated: round % 2 == 0, deletes: round % 3 == 0, indexes: round % 4 < 2, ties: false };
         let mut events = random_history(&mut rng, shape);
         for event in &mut events {
             event.time += 10;
@@ -407,10 +333,7 @@ fn an_initial_value_is_equivalent_to_a_first_write() {
             }
         }
         let history = History::new(&events).unwrap();
-        let initial = Parameters {
-            initial: Some("v0"),
-            ..parameters(SEARCH_BUDGET)
-        };
+        let initial = Parameters { initial: Some("v0"), ..parameters(SEARCH_BUDGET) };
         let found = matches!(check_keys(&history, initial)[0], KeyResult::Linearizable { .. });
 
         let mut first = [0, 1].map(|time| event(u64::MAX, Function::Write, Value::One("v0".into()), time));
@@ -423,10 +346,8 @@ fn an_initial_value_is_equivalent_to_a_first_write() {
             blind.for_each(|event| event.kind = EventKind::Fail);
         }
         let written = History::new(&[&first, &changed[..]].concat()).unwrap();
-        let expected = matches!(
-            check_keys(&written, parameters(SEARCH_BUDGET))[0],
-            KeyResult::Linearizable { .. }
-        );
+        let expected =
+            matches!(check_keys(&written, parameters(SEARCH_BUDGET))[0], KeyResult::Linearizable { .. });
         assert_eq!(found, expected, "{}", json_lines(&events));
         broken += usize::from(!expected);
     }
@@ -455,20 +376,14 @@ fn all_keys_together_have_a_budget() {
     }
     let history = History::new(&events).unwrap();
     let check = |budget| {
-        let parameters = Parameters {
-            data_type: "counter",
-            ..parameters(budget)
-        };
+        let parameters = Parameters { data_type: "counter", ..parameters(budget) };
         let letter = |result: &KeyResult| match result {
             KeyResult::Unknown(reason) if reason.contains("earlier keys") => 'n',
             KeyResult::Unknown(_) => 'u',
             KeyResult::Linearizable { .. } => 'h',
             KeyResult::NotLinearizable(_) => 'b',
         };
-        check_keys(&history, parameters)
-            .iter()
-            .map(letter)
-            .collect::<String>()
+        check_keys(&history, parameters).iter().map(letter).collect::<String>()
     };
     // Each key has 13 operations, so 1300 of its 2600 steps do not count, and 20 keys spend the shared budget of 10 keys.
     for _ in 0..20 {
@@ -481,26 +396,13 @@ fn all_keys_together_have_a_budget() {
 fn a_spent_budget_is_reported() {
     let mut events = Vec::new();
     for process in 0..30u64 {
-        events.push(event(
-            process,
-            Function::Write,
-            Value::One(format!("v{}", process % 3)),
-            process,
-        ));
+        events.push(event(process, Function::Write, Value::One(format!("v{}", process % 3)), process));
     }
     for process in 0..30u64 {
-        let mut end = event(
-            process,
-            Function::Write,
-            Value::One(format!("v{}", process % 3)),
-            100 + process,
-        );
+        let mut end = event(process, Function::Write, Value::One(format!("v{}", process % 3)), 100 + process);
         end.kind = EventKind::Ok;
         events.push(end);
     }
     let history = History::new(&events).unwrap();
-    assert!(matches!(
-        check_keys(&history, parameters(1))[0],
-        KeyResult::Unknown(_)
-    ));
+    assert!(matches!(check_keys(&history, parameters(1))[0], KeyResult::Unknown(_)));
 }

@@ -23,20 +23,14 @@ fn a_proof_ends_with_the_first_swap_of_a_chain_that_went_wrong() {
     let KeyResult::NotLinearizable(witness) = &check_keys(&history, parameters(SEARCH_BUDGET))[0] else {
         panic!("136 was lost");
     };
-    let shown = witness
-        .operations
-        .iter()
-        .map(|(invocation, _)| invocation.process);
+    let shown = witness.operations.iter().map(|(invocation, _)| invocation.process);
     assert_eq!(Vec::from_iter(shown), [0, 1, 2, 3], "{}", witness.sentence);
 }
 
 #[test]
 fn swaps_that_change_nothing_are_no_source_in_a_proof() {
     let swap = |from: Option<&str>| Value::Pair(from.map(Into::into), Some("a".into()));
-    let done = |event: Event| Event {
-        kind: EventKind::Ok,
-        ..event
-    };
+    let done = |event: Event| Event { kind: EventKind::Ok, ..event };
     let events = [
         event(0, Function::Read, Value::Absent, 1),
         done(event(0, Function::Read, Value::One("a".into()), 2)),
@@ -49,10 +43,7 @@ fn swaps_that_change_nothing_are_no_source_in_a_proof() {
     let KeyResult::NotLinearizable(witness) = &check_keys(&history, parameters(SEARCH_BUDGET))[0] else {
         panic!("a was read before it was written");
     };
-    let shown = witness
-        .operations
-        .iter()
-        .map(|(invocation, _)| invocation.process);
+    let shown = witness.operations.iter().map(|(invocation, _)| invocation.process);
     assert_eq!(Vec::from_iter(shown), [0, 2], "{}", witness.sentence);
 }
 
@@ -67,22 +58,14 @@ fn proofs_hold_alone_among_cycles_of_swaps() {
             let [old, new] = [(); 2].map(|()| format!("v{}", rng.random_range(0..3)));
             let swap = Value::Pair(Some(old.clone()), Some(new.clone()));
             let (f, asked, kind, answer) = match rng.random_range(0..10) {
-                0..2 => (
-                    Function::Read,
-                    Value::Absent,
-                    EventKind::Ok,
-                    Some(Value::One(old)),
-                ),
+                0..2 => (Function::Read, Value::Absent, EventKind::Ok, Some(Value::One(old))),
                 2..4 => (Function::Write, Value::One(new), EventKind::Ok, None),
                 4 => (Function::Cas, swap, EventKind::Ok, None),
                 _ => (Function::Cas, swap, EventKind::Info, None),
             };
             let end = 10 * process + rng.random_range(1..20);
             events.push(event(process, f, asked.clone(), 10 * process));
-            events.push(Event {
-                kind,
-                ..event(process, f, answer.unwrap_or(asked), end)
-            });
+            events.push(Event { kind, ..event(process, f, answer.unwrap_or(asked), end) });
         }
         let witness = witness_of(&events, "register");
         counts[usize::from(witness.is_some())] += 1;

@@ -39,11 +39,7 @@ struct Checkpoint<'a, M: Model, const W: usize> {
 
 impl<M: Model, const W: usize> Checkpoint<'_, M, W> {
     fn copy(&self) -> Self {
-        Self {
-            at: self.at,
-            sweep: self.sweep.copy(),
-            configurations: self.configurations.clone(),
-        }
+        Self { at: self.at, sweep: self.sweep.copy(), configurations: self.configurations.clone() }
     }
 }
 
@@ -54,17 +50,10 @@ pub(super) fn search<M: Model, const W: usize>(
     events: &[CallEvent],
     budget: &mut usize,
 ) -> Option<SearchResult> {
-    let limits = Limits {
-        budget: *budget,
-        width: INITIAL_WIDTH,
-    };
+    let limits = Limits { budget: *budget, width: INITIAL_WIDTH };
     let sweep = Sweep::<M, W>::new(model, calls, limits);
     let configurations = vec![Configuration::new(model.init())];
-    let start = Checkpoint {
-        at: 0,
-        sweep,
-        configurations,
-    };
+    let start = Checkpoint { at: 0, sweep, configurations };
     let mut checkpoints = VecDeque::new();
     let mut current = start.copy();
     // The width is reset only when the search gets further than before. Otherwise it could alternate between two checkpoints forever.
@@ -93,10 +82,7 @@ pub(super) fn search<M: Model, const W: usize>(
                 (furthest, failures) = (furthest.max(current.at), failures + 1);
                 checkpoints.truncate(checkpoints.len().saturating_sub(1 << failures.min(16)));
                 current = checkpoints.pop_back().unwrap_or_else(|| start.copy());
-                current.sweep.limits = Limits {
-                    budget: *budget,
-                    width,
-                };
+                current.sweep.limits = Limits { budget: *budget, width };
             }
         }
     }

@@ -24,9 +24,7 @@ pub(crate) fn is_linearizable<M: Model>(model: &M, calls: &[Call<M::Op>]) -> boo
         if !tried.insert((done, state.clone())) {
             return false;
         }
-        let mut next = (0..calls.len())
-            .filter(open)
-            .filter(|n| calls[*n].start <= earliest_end);
+        let mut next = (0..calls.len()).filter(open).filter(|n| calls[*n].start <= earliest_end);
         next.any(|n| {
             let state = model.step(&state, &calls[n].op);
             state.is_some_and(|state| go(model, calls, done | 1 << n, state, tried))
@@ -38,9 +36,7 @@ pub(crate) fn is_linearizable<M: Model>(model: &M, calls: &[Call<M::Op>]) -> boo
 /// The calls as known at `time`: the outcome of those that had not completed is unknown.
 pub(crate) fn known_at<O: Clone>(calls: &[Call<O>], time: i64) -> Vec<Call<O>> {
     let begun = calls.iter().filter(|call| call.start <= time);
-    let as_known = begun.map(|call| Call {
-        end: if call.end > time { NEVER } else { call.end },
-        ..call.clone()
-    });
+    let as_known =
+        begun.map(|call| Call { end: if call.end > time { NEVER } else { call.end }, ..call.clone() });
     as_known.collect()
 }

@@ -34,11 +34,7 @@ pub(super) struct Configuration<S, const W: usize> {
 impl<S, const W: usize> Configuration<S, W> {
     /// A configuration without open calls.
     pub(super) fn new(state: S) -> Self {
-        Self {
-            state,
-            spent: BitSet::EMPTY,
-            pending: BitSet::EMPTY,
-        }
+        Self { state, spent: BitSet::EMPTY, pending: BitSet::EMPTY }
     }
 
     fn dominates(&self, other: &Self) -> bool {
@@ -68,11 +64,7 @@ pub(super) fn prune<S: Clone + Eq + Hash, const W: usize>(
             continue;
         }
         let same = of_state.entry(one.state.clone()).or_default();
-        if same
-            .iter()
-            .take(COMPARED_MAX)
-            .any(|other| kept[*other].dominates(&one))
-        {
+        if same.iter().take(COMPARED_MAX).any(|other| kept[*other].dominates(&one)) {
             continue;
         }
         if same.len() == width || kept.len() >= width.saturating_mul(TOTAL_WIDTH_FACTOR) {

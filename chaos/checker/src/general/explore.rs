@@ -61,18 +61,9 @@ impl<M: Model, const W: usize> Sweep<'_, M, W> {
             after.push(hidden(slot));
             return;
         }
-        let free = self
-            .overwrites
-            .without(&configuration.spent)
-            .without(&configuration.pending);
-        let candidates = free
-            .iter()
-            .filter(|overwrite| self.observable_after[*overwrite].contains(slot));
-        after.extend(
-            candidates
-                .filter(|one| self.earlier_equals[*one].and(&free).is_empty())
-                .map(hidden),
-        );
+        let free = self.overwrites.without(&configuration.spent).without(&configuration.pending);
+        let candidates = free.iter().filter(|overwrite| self.observable_after[*overwrite].contains(slot));
+        after.extend(candidates.filter(|one| self.earlier_equals[*one].and(&free).is_empty()).map(hidden));
     }
 
     /// Applies open changes in every order until the call in `slot` has taken effect.
@@ -86,9 +77,7 @@ impl<M: Model, const W: usize> Sweep<'_, M, W> {
         let changes = self.open.without(&self.observations);
         let mut visited: HashSet<Step<M::State, W>, FixedState> = HashSet::default();
         // Short sequences of changes come first, so that the limit drops only long ones.
-        let mut rest = work
-            .len()
-            .saturating_add(self.limits.width.saturating_mul(STEPS_PER_WIDTH));
+        let mut rest = work.len().saturating_add(self.limits.width.saturating_mul(STEPS_PER_WIDTH));
         while let Some((from, is_idle)) = work.pop_front() {
             if rest == 0 {
                 self.is_incomplete = true;
@@ -193,10 +182,7 @@ impl<M: Model, const W: usize> Sweep<'_, M, W> {
                 next.pending.remove(observation);
             }
         }
-        let changes = next
-            .pending
-            .without(&self.observations)
-            .without(&self.conditionals);
+        let changes = next.pending.without(&self.observations).without(&self.conditionals);
         for change in changes.iter() {
             if self.model.step(&next.state, self.op(change)).as_ref() == Some(&next.state) {
                 next.pending.remove(change);

@@ -99,11 +99,7 @@ pub(crate) fn search<M: Model>(model: &M, calls: &[Call<M::Op>], budget: usize) 
         .or_else(|| beam::search::<M, 32>(model, calls, &events, &mut remaining))
         .unwrap_or(SearchResult::BudgetSpent);
     // A search that gave up counts as the whole budget.
-    let taken = if found == SearchResult::BudgetSpent {
-        budget
-    } else {
-        budget - remaining
-    };
+    let taken = if found == SearchResult::BudgetSpent { budget } else { budget - remaining };
     STEPS.set(STEPS.get().saturating_add(taken));
     found
 }

@@ -30,11 +30,7 @@ pub(super) fn events<M: Model>(model: &M, calls: &[Call<M::Op>]) -> Vec<CallEven
         if call.is_unknown() && model.kind(&call.op) == Kind::Observation {
             continue;
         }
-        let event = |time, is_end| CallEvent {
-            time,
-            is_end,
-            call: number,
-        };
+        let event = |time, is_end| CallEvent { time, is_end, call: number };
         events.push(event(call.start, false));
         events.extend((!call.is_unknown()).then(|| event(call.end, true)));
     }
@@ -256,12 +252,7 @@ impl<'a, M: Model, const W: usize> Sweep<'a, M, W> {
 
     /// Frees a slot, except in the configurations.
     pub(super) fn free(&mut self, slot: usize) {
-        for set in [
-            &mut self.open,
-            &mut self.observations,
-            &mut self.overwrites,
-            &mut self.conditionals,
-        ] {
+        for set in [&mut self.open, &mut self.observations, &mut self.overwrites, &mut self.conditionals] {
             set.remove(slot);
         }
         for other in self.open.iter() {

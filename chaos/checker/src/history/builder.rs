@@ -63,10 +63,7 @@ impl Builder {
         self.history.has_clock |= event.time.is_some();
         let time = event.time.unwrap_or(self.events as u64);
         if time > i64::MAX as Nanos {
-            return Err(HistoryError::TimeTooLarge {
-                event: self.events,
-                time,
-            });
+            return Err(HistoryError::TimeTooLarge { event: self.events, time });
         }
         check_shape(self.events, event)?;
         match event.kind {
@@ -135,34 +132,18 @@ impl Builder {
         let (number, process) = (self.events, event.process);
         let next =
             u32::try_from(self.history.operations.len()).expect("a history has fewer operations than 2³²");
-        let open = Process::Open {
-            operation: next,
-            event: number,
-        };
+        let open = Process::Open { operation: next, event: number };
         match self.processes.get(process).replace(open) {
             None => {}
             Some(Process::Idle { time: before }) if before <= time => {}
             Some(Process::Idle { time: before }) => {
-                return Err(HistoryError::TimeBackwards {
-                    event: number,
-                    process,
-                    before,
-                    after: time,
-                });
+                return Err(HistoryError::TimeBackwards { event: number, process, before, after: time });
             }
             Some(Process::Open { event: open, .. }) => {
-                return Err(HistoryError::TwoOpen {
-                    event: number,
-                    process,
-                    open,
-                });
+                return Err(HistoryError::TwoOpen { event: number, process, open });
             }
             Some(Process::Crashed { event: unknown }) => {
-                return Err(HistoryError::ReusedAfterInfo {
-                    event: number,
-                    process,
-                    unknown,
-                });
+                return Err(HistoryError::ReusedAfterInfo { event: number, process, unknown });
             }
         }
         self.has_event_numbers |= event.index.is_some();
@@ -197,17 +178,10 @@ impl Builder {
         let (open, began) = match state {
             Some(Process::Open { operation, event }) => (*operation as usize, *event),
             Some(Process::Crashed { event: unknown }) => {
-                return Err(HistoryError::ReusedAfterInfo {
-                    event: number,
-                    process,
-                    unknown: *unknown,
-                });
+                return Err(HistoryError::ReusedAfterInfo { event: number, process, unknown: *unknown });
             }
             Some(Process::Idle { .. }) | None => {
-                return Err(HistoryError::CompletionWithoutInvocation {
-                    event: number,
-                    process,
-                });
+                return Err(HistoryError::CompletionWithoutInvocation { event: number, process });
             }
         };
         *state = Some(match event.kind {
@@ -216,11 +190,7 @@ impl Builder {
         });
         let operation = self.history.operations[open];
         if !self.same_operation(&operation, event) {
-            return Err(HistoryError::Mismatch {
-                event: number,
-                process,
-                began,
-            });
+            return Err(HistoryError::Mismatch { event: number, process, began });
         }
         if time < operation.start {
             return Err(HistoryError::TimeBackwards {
@@ -239,10 +209,7 @@ impl Builder {
         self.history.operations[open] = Operation {
             end: time,
             index: event.index.unwrap_or(NONE),
-            term: event
-                .term
-                .and_then(|term| u32::try_from(term).ok())
-                .unwrap_or(NOT_REPORTED),
+            term: event.term.and_then(|term| u32::try_from(term).ok()).unwrap_or(NOT_REPORTED),
             node: node.unwrap_or(NOT_REPORTED),
             result,
             outcome: event.kind,
@@ -340,12 +307,7 @@ mod tests {
             take_writes(&mut builder, 60..100);
             let history = builder.finish();
             assert_eq!(history.operations().len(), 100);
-            assert!(
-                history
-                    .operations()
-                    .iter()
-                    .all(|operation| operation.outcome == EventKind::Ok)
-            );
+            assert!(history.operations().iter().all(|operation| operation.outcome == EventKind::Ok));
             assert_eq!(history.value(history.operations()[99].argument), Some("v99"));
         }
     }

@@ -24,11 +24,7 @@ pub fn export(history: &History, path: &Path) -> Result<(), WriteError> {
 }
 
 fn write<W: Write>(history: &History, out: W) -> Result<W, WriteError> {
-    let format = if needs_porcupine(history) {
-        Format::Porcupine
-    } else {
-        Format::Edn
-    };
+    let format = if needs_porcupine(history) { Format::Porcupine } else { Format::Edn };
     let keeps_types = match history.format {
         _ if format == Format::Porcupine => history.needs_types(),
         Some(read::Format::Jsonl) | None => history.has_literals(),

@@ -127,10 +127,7 @@ mod tests {
     #[test]
     fn distinct_strings_are_found_later() {
         let distinct = || Interner::of_distinct(["a", "", "bc"].into_iter());
-        assert_eq!(
-            ["bc", "", "b"].map(|text| distinct().find(text)),
-            [Some(2), Some(1), None]
-        );
+        assert_eq!(["bc", "", "b"].map(|text| distinct().find(text)), [Some(2), Some(1), None]);
         let mut texts = distinct();
         assert_eq!(["b", "a", "b"].map(|text| texts.number(text)), [3, 0, 3]);
     }

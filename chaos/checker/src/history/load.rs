@@ -98,13 +98,11 @@ fn operations(
         if let (ESTIMATE_AT_LINE, (now, Some(total))) = (line, read.get()) {
             builder.expect(now, total);
         }
-        builder
-            .take_marked(&event)
-            .map_err(|problem| LoadError::NoHistory {
-                file: path.to_owned(),
-                line,
-                problem,
-            })
+        builder.take_marked(&event).map_err(|problem| LoadError::NoHistory {
+            file: path.to_owned(),
+            line,
+            problem,
+        })
     })?;
     let mut history = builder.finish();
     history.set_times(&conventions.times);

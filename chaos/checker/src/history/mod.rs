@@ -171,9 +171,7 @@ impl History {
 
     /// Why an operation failed or is of unknown outcome.
     fn error(&self, number: u32) -> Option<&str> {
-        self.errors
-            .get(&number)
-            .map(|reason| self.error_texts.get(*reason))
+        self.errors.get(&number).map(|reason| self.error_texts.get(*reason))
     }
 
     /// Sets the format and conventions of the file, and determines whether all failures in it have errors.
@@ -242,14 +240,7 @@ impl History {
 
     /// An empty event for [`History::fill`].
     pub(crate) fn blank_event(&self) -> record::Event {
-        record::Event::bare(
-            0,
-            EventKind::Invoke,
-            Function::Read,
-            String::new(),
-            record::Value::Absent,
-            0,
-        )
+        record::Event::bare(0, EventKind::Invoke, Function::Read, String::new(), record::Value::Absent, 0)
     }
 
     /// Overwrites `event` with the invocation or completion of an operation, reusing its memory.
@@ -267,9 +258,7 @@ impl History {
         event.kind = end.map_or(EventKind::Invoke, |_| operation.outcome);
         event.time = end.unwrap_or(operation.start);
         event.index = end.and_then(|_| operation.index());
-        event.term = end
-            .and(Some(u64::from(operation.term)))
-            .filter(|_| operation.term != NOT_REPORTED);
+        event.term = end.and(Some(u64::from(operation.term))).filter(|_| operation.term != NOT_REPORTED);
         replace_text(&mut event.node, end.and_then(|_| self.node(operation)));
         replace_text(&mut event.error, end.and_then(|_| self.error(number)));
     }

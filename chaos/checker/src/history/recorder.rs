@@ -48,16 +48,9 @@ type Log = Arc<Mutex<Vec<Event>>>;
 
 impl Recorder {
     /// Starts the clock of a new history.
-    #[expect(
-        clippy::new_without_default,
-        reason = "it starts a clock, which a default should not do"
-    )]
+    #[expect(clippy::new_without_default, reason = "it starts a clock, which a default should not do")]
     pub fn new() -> Recorder {
-        Recorder {
-            started: Instant::now(),
-            logs: Mutex::default(),
-            next_process: Arc::default(),
-        }
+        Recorder { started: Instant::now(), logs: Mutex::default(), next_process: Arc::default() }
     }
 
     /// Adds a client, which has at most one open operation. Each thread or task needs its own client.
@@ -144,14 +137,7 @@ impl Client {
     }
 
     fn begin(&mut self, f: Function, key: impl ToString, value: Value) -> Pending<'_> {
-        let mut event = Event::bare(
-            self.process,
-            EventKind::Invoke,
-            f,
-            key.to_string(),
-            value,
-            self.now(),
-        );
+        let mut event = Event::bare(self.process, EventKind::Invoke, f, key.to_string(), value, self.now());
         // On a coarse clock, this time may equal the end of the last operation. Then the two would count as concurrent.
         while event.time == self.last_end {
             event.time = self.now();
@@ -180,8 +166,7 @@ impl PendingRead<'_> {
     /// The store returned all elements of a list or set.
     pub fn ok_elements(self, elements: impl IntoIterator<Item = impl ToString>) {
         let elements = elements.into_iter().map(|element| element.to_string());
-        self.0
-            .complete_with(EventKind::Ok, Value::List(elements.collect()));
+        self.0.complete_with(EventKind::Ok, Value::List(elements.collect()));
     }
 }
 

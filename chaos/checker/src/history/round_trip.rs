@@ -93,33 +93,21 @@ fn event() -> impl Strategy<Value = OwnedEvent> {
     };
     let subject =
         prop::sample::select(&Function::ALL[..]).prop_flat_map(move |f| (Just(f), text(), value(f)));
-    let answer = (
-        option::of(0..9u64),
-        option::of(any::<u64>()),
-        option::of(text()),
-        option::of(text()),
-    );
-    (
-        any::<u64>(),
-        prop::sample::select(&KINDS[..]),
-        subject,
-        0..1000u64,
-        answer,
+    let answer = (option::of(0..9u64), option::of(any::<u64>()), option::of(text()), option::of(text()));
+    (any::<u64>(), prop::sample::select(&KINDS[..]), subject, 0..1000u64, answer).prop_map(
+        |(process, kind, (f, key, value), time, (index, term, node, error))| OwnedEvent {
+            process,
+            kind,
+            f,
+            key,
+            value,
+            time: Some(time),
+            index,
+            term,
+            node,
+            error,
+        },
     )
-        .prop_map(
-            |(process, kind, (f, key, value), time, (index, term, node, error))| OwnedEvent {
-                process,
-                kind,
-                f,
-                key,
-                value,
-                time: Some(time),
-                index,
-                term,
-                node,
-                error,
-            },
-        )
 }
 
 /// Writes events to a file and reads them back.
@@ -135,10 +123,7 @@ fn write_and_read(events: &[OwnedEvent], format: Format) -> Vec<OwnedEvent> {
         back.push(OwnedEvent::from(event));
         Ok::<_, ReadError>(())
     };
-    read::open(file.path(), None)
-        .unwrap()
-        .for_each(|_, _| {}, take)
-        .unwrap();
+    read::open(file.path(), None).unwrap().for_each(|_, _| {}, take).unwrap();
     back
 }
 

@@ -47,11 +47,7 @@ impl<'a> Scalar<'a> {
 
 /// Marks a text.
 pub(super) fn text(text: Cow<'_, str>) -> Cow<'_, str> {
-    if text.starts_with(MARK) {
-        [ESCAPE, &text].concat().into()
-    } else {
-        text
-    }
+    if text.starts_with(MARK) { [ESCAPE, &text].concat().into() } else { text }
 }
 
 /// Marks a literal in its canonical spelling.
@@ -183,9 +179,7 @@ fn edn_number(spelling: &str) -> Option<String> {
     }
     if !spelling.contains(['.', 'e', 'E']) {
         let integer = spelling.strip_suffix('N').unwrap_or(spelling);
-        let Decimal {
-            is_negative, whole, ..
-        } = Decimal::parse(integer)?;
+        let Decimal { is_negative, whole, .. } = Decimal::parse(integer)?;
         let sign = if is_negative && whole != "0" { "-" } else { "" };
         return Some(format!("{sign}{whole}"));
     }

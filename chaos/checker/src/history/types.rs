@@ -30,11 +30,7 @@ impl Types {
         let marked = std::mem::take(strings);
         let all = || (0..marked.len() as u32).map(|number| Scalar::of(marked.get(number)));
         let has_literals = all().any(|one| matches!(one, Scalar::Literal(_)));
-        let mut types = Types {
-            marked,
-            has_literals,
-            has_quotes: false,
-        };
+        let mut types = Types { marked, has_literals, has_quotes: false };
         let mut has_quotes = false;
         *strings = Interner::of_distinct((0..types.marked.len() as u32).map(|number| {
             let one = Scalar::of(types.marked.get(number));
@@ -78,9 +74,7 @@ impl Types {
     pub(super) fn marked<'a>(&'a self, names: &Interner, name: Cow<'a, str>) -> Cow<'a, str> {
         match self.marked.len() {
             0 => name,
-            _ => names
-                .find(&name)
-                .map_or(name, |number| self.marked.get(number).into()),
+            _ => names.find(&name).map_or(name, |number| self.marked.get(number).into()),
         }
     }
 }
@@ -174,10 +168,7 @@ impl History {
         let events = witness.operations.iter();
         let events =
             events.flat_map(|(invocation, completion)| std::iter::once(invocation).chain(completion));
-        events
-            .flat_map(|event| names(&event.value))
-            .find_map(hint)
-            .unwrap_or_default()
+        events.flat_map(|event| names(&event.value)).find_map(hint).unwrap_or_default()
     }
 }
 

@@ -124,13 +124,7 @@ impl<W: Write> Writer<W> {
             Format::Edn => {
                 self.check(event)?;
                 let expected = self.expected_by(event);
-                edn(
-                    &mut self.line,
-                    self.notation,
-                    event,
-                    expected.as_ref(),
-                    self.events,
-                )?;
+                edn(&mut self.line, self.notation, event, expected.as_ref(), self.events)?;
             }
             Format::Porcupine => porcupine(&mut self.line, self.notation, event)?,
         }
@@ -142,9 +136,7 @@ impl<W: Write> Writer<W> {
 
     /// Flushes the buffer and returns the inner writer.
     pub fn finish(self) -> Result<W, WriteError> {
-        self.out
-            .into_inner()
-            .map_err(|error| WriteError::Io(error.into_error()))
+        self.out.into_inner().map_err(|error| WriteError::Io(error.into_error()))
     }
 
     /// The expected value of a failed compare-and-swap that found another one.
@@ -176,22 +168,14 @@ impl<W: Write> Writer<W> {
         if self.events == 0 {
             self.keyed = keyed;
         }
-        if keyed == self.keyed {
-            Ok(())
-        } else {
-            Err(WriteError::MixedKeys { number, keyed })
-        }
+        if keyed == self.keyed { Ok(()) } else { Err(WriteError::MixedKeys { number, keyed }) }
     }
 }
 
 /// Writes an event exactly as [`record::Event`] is serialised.
 fn json(line: &mut Vec<u8>, event: &Event<'_>, number: u64) -> io::Result<()> {
     let (kind, f) = (kind_name(event.kind), event.f.as_str());
-    write!(
-        line,
-        r#"{{"process":{},"type":"{kind}","f":"{f}","key":"#,
-        event.process
-    )?;
+    write!(line, r#"{{"process":{},"type":"{kind}","f":"{f}","key":"#, event.process)?;
     json_text(line, event.key)?;
     line.extend_from_slice(br#","value":"#);
     match &event.value {
@@ -246,11 +230,7 @@ fn edn(
     if let Some(time) = event.time {
         write!(line, ":time {time}, ")?;
     }
-    write!(
-        line,
-        ":type :{kind}, :process {}, :f :{f}, :value ",
-        event.process
-    )?;
+    write!(line, ":type :{kind}, :process {}, :f :{f}, :value ", event.process)?;
     if event.key.is_empty() {
         edn_value(line, notation, value);
     } else {
@@ -310,11 +290,7 @@ fn edn_value(line: &mut Vec<u8>, notation: Notation, value: &Value<'_>) {
         Value::Absent => line.extend_from_slice(b"nil"),
         Value::One(value) => edn_scalar(line, notation, value),
         Value::Pair(expected, new) => {
-            edn_vector(
-                line,
-                notation,
-                [expected, new].into_iter().map(|side| side.as_deref()),
-            );
+            edn_vector(line, notation, [expected, new].into_iter().map(|side| side.as_deref()));
         }
         Value::List(elements) => edn_vector(line, notation, elements.iter().map(|element| Some(&**element))),
     }

@@ -50,24 +50,11 @@ mod tests {
     #[test]
     fn different_strings_have_different_fingerprints() {
         let long = "x".repeat(15);
-        let texts = [
-            "",
-            "\0",
-            "\0\0",
-            "a",
-            "a\0",
-            "ab",
-            &long,
-            &(long.clone() + "x"),
-            &(long.clone() + "y"),
-        ];
+        let texts = ["", "\0", "\0\0", "a", "a\0", "ab", &long, &(long.clone() + "x"), &(long.clone() + "y")];
         let mut fingerprints: HashSet<Fingerprint> =
             texts.iter().map(|text| Fingerprint::of(Some(text))).collect();
         fingerprints.insert(Fingerprint::of(None));
         assert_eq!(fingerprints.len(), texts.len() + 1);
-        assert_eq!(
-            Fingerprint::of(Some(&long)),
-            Fingerprint::of(Some(&"x".repeat(15)))
-        );
+        assert_eq!(Fingerprint::of(Some(&long)), Fingerprint::of(Some(&"x".repeat(15))));
     }
 }

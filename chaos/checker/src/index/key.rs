@@ -89,11 +89,7 @@ impl Response<'_> {
         let (index, time) = (self.index, seconds(self.event.time));
         IndexFault {
             sentence: format!("{who} returned index {index} at {time}{what}"),
-            operations: other
-                .map(|version| version.handle)
-                .into_iter()
-                .chain([self.handle])
-                .collect(),
+            operations: other.map(|version| version.handle).into_iter().chain([self.handle]).collect(),
         }
     }
 }
@@ -119,10 +115,7 @@ impl Key {
                 written.pending += 1;
             }
         }
-        Invocation {
-            number: self.first_open + self.open.len() as u64 - 1,
-            floor,
-        }
+        Invocation { number: self.first_open + self.open.len() as u64 - 1, floor }
     }
 
     /// Removes an operation that has completed. Drops the versions that no later response may have.
@@ -136,11 +129,7 @@ impl Key {
             Some((floor, _)) => *floor,
             None => self.versions.back().map(|version| version.index),
         };
-        while let Some(version) = self
-            .versions
-            .front()
-            .filter(|version| Some(version.index) < lowest)
-        {
+        while let Some(version) = self.versions.front().filter(|version| Some(version.index) < lowest) {
             let value = version.value;
             self.versions.pop_front();
             if let Some(written) = self.values.get_mut(&value) {
@@ -195,10 +184,7 @@ impl Key {
             returned.index,
             seconds(returned.time)
         );
-        Err(IndexFault {
-            sentence,
-            operations: vec![returned.handle, handle],
-        })
+        Err(IndexFault { sentence, operations: vec![returned.handle, handle] })
     }
 
     /// Records an acknowledged write.
@@ -219,9 +205,7 @@ impl Key {
         let value = Fingerprint::of(text);
         if let Some(floor) = response.floor.filter(|floor| response.index < *floor) {
             // Deleting an absent key may not change its index, and a store without tombstones has no index for a deleted key.
-            let gone = self
-                .at(floor)
-                .is_some_and(|version| version.value == Fingerprint::ABSENT);
+            let gone = self.at(floor).is_some_and(|version| version.value == Fingerprint::ABSENT);
             if value == Fingerprint::ABSENT && (gone || (response.index == 0 && self.deletes)) {
                 return Ok(());
             }
@@ -238,9 +222,7 @@ impl Key {
     }
 
     fn at(&self, index: u64) -> Option<Version> {
-        let found = self
-            .versions
-            .binary_search_by_key(&index, |version| version.index);
+        let found = self.versions.binary_search_by_key(&index, |version| version.index);
         found.ok().map(|at| self.versions[at])
     }
 
@@ -268,11 +250,7 @@ impl Key {
             }
             _ => self.versions.len(),
         };
-        if let Some(version) = self
-            .versions
-            .get_mut(position)
-            .filter(|version| version.index == index)
-        {
+        if let Some(version) = self.versions.get_mut(position).filter(|version| version.index == index) {
             let what = match (version.value == value, version.written && written) {
                 (_, true) => ", which had been returned for another write",
                 (false, _) => ", which had been returned with another value",
@@ -287,13 +265,7 @@ impl Key {
         self.check_swaps(response, value, position)?;
         self.versions.insert(
             position,
-            Version {
-                index,
-                value,
-                written,
-                handle: response.handle,
-                time: response.event.time,
-            },
+            Version { index, value, written, handle: response.handle, time: response.event.time },
         );
         match expected {
             Some(expected) => self.record_swap(response, expected, position),
@@ -315,15 +287,8 @@ impl Key {
             if self.dropped_writes {
                 return Ok(None);
             }
-            let or = if self.dropped_versions {
-                ", or which had already been overwritten"
-            } else {
-                ""
-            };
-            let what = format!(
-                " and {}, which no client had tried to write{or}",
-                display_value(read)
-            );
+            let or = if self.dropped_versions { ", or which had already been overwritten" } else { "" };
+            let what = format!(" and {}, which no client had tried to write{or}", display_value(read));
             return Err(response.fault(&what, None));
         };
         if written.pending == 0 {
@@ -353,9 +318,8 @@ impl Key {
         value: Fingerprint,
         position: usize,
     ) -> Result<(), IndexFault> {
-        if let Some(created) = self
-            .created
-            .filter(|created| response.index < *created && value != Fingerprint::ABSENT)
+        if let Some(created) =
+            self.created.filter(|created| response.index < *created && value != Fingerprint::ABSENT)
         {
             let what = format!(", although a compare-and-swap created the key at index {created}");
             return Err(self.fault_at(response, what, created));
@@ -382,10 +346,7 @@ impl Key {
 
     /// The index of the compare-and-swap that replaced a value, if the value was written only once.
     fn replaced(&self, value: Fingerprint) -> Option<u64> {
-        self.values
-            .get(&value)
-            .filter(|written| !written.repeated)?
-            .replaced
+        self.values.get(&value).filter(|written| !written.repeated)?.replaced
     }
 
     /// Records that the version at `position` replaced `expected`, which must be the version right before it.
@@ -414,11 +375,7 @@ impl Key {
         }
         let Some(written) = self.values.get_mut(&expected) else {
             let what = " for a compare-and-swap of a value that had been overwritten or never written";
-            return if self.dropped_writes {
-                Ok(())
-            } else {
-                Err(response.fault(what, before))
-            };
+            return if self.dropped_writes { Ok(()) } else { Err(response.fault(what, before)) };
         };
         if written.repeated {
             return Ok(());
@@ -469,12 +426,7 @@ mod tests {
                 key.fail_write(value, &event, 0).expect("no answer has shown it");
             }
             let mut read = |index| {
-                let response = Response {
-                    event: &event,
-                    handle: 0,
-                    index,
-                    floor: None,
-                };
+                let response = Response { event: &event, handle: 0, index, floor: None };
                 key.read(&response, Some("a"))
             };
             assert_eq!(read(3), Ok(()));

@@ -152,14 +152,7 @@ impl IndexOrder {
         };
         let request = Request::of(event);
         let invocation = self.keys[key].begin(request);
-        let before = self.open.insert(
-            handle,
-            OpenOperation {
-                key,
-                request,
-                invocation,
-            },
-        );
+        let before = self.open.insert(handle, OpenOperation { key, request, invocation });
         // The earlier operation with this handle will never complete.
         if let Some(open) = before {
             self.keys[open.key].close(open.invocation);
@@ -211,12 +204,7 @@ fn check_response(
     handle: usize,
     event: &Event,
 ) -> Result<(), IndexFault> {
-    let response = event.index.map(|index| Response {
-        event,
-        handle,
-        index,
-        floor: open.invocation.floor,
-    });
+    let response = event.index.map(|index| Response { event, handle, index, floor: open.invocation.floor });
     if event.kind == EventKind::Fail {
         if let Some(value) = open.request.new_value() {
             key.fail_write(value, event, handle)?;
@@ -236,11 +224,7 @@ fn check_response(
 
 /// The check `index_order`; `None` if no response has an index.
 pub(super) fn check(history: &History, initial: Option<&str>) -> Option<Check> {
-    if history
-        .operations()
-        .iter()
-        .all(|operation| operation.index().is_none())
-    {
+    if history.operations().iter().all(|operation| operation.index().is_none()) {
         return None;
     }
     let mut order = IndexOrder {
@@ -274,18 +258,10 @@ pub(super) fn check(history: &History, initial: Option<&str>) -> Option<Check> {
                 sentence: first.sentence.clone(),
                 operations: operations.map(|handle| history.both_ends(*handle)).collect(),
             };
-            let detail = format!(
-                "{checked}, {} inconsistent; first on {key}: {}",
-                faults.len(),
-                first.sentence
-            );
+            let detail =
+                format!("{checked}, {} inconsistent; first on {key}: {}", faults.len(), first.sentence);
             (CheckStatus::Violation, detail, Some(witness))
         }
     };
-    Some(Check {
-        name: CheckName::IndexOrder.to_string(),
-        status,
-        detail,
-        witness,
-    })
+    Some(Check { name: CheckName::IndexOrder.to_string(), status, detail, witness })
 }

@@ -58,12 +58,7 @@ impl Invariant for Completeness {
         let index = sample.status.commit.min(sample.log.last);
         if let Some(term) = sample.log.term_at(index).filter(|_| index > 0) {
             self.note_committed(sample, index)?;
-            self.commit(Committed {
-                index,
-                term,
-                by: sample.status.term,
-                source: sample.source(),
-            })?;
+            self.commit(Committed { index, term, by: sample.status.term, source: sample.source() })?;
         }
         match sample.status.role {
             Role::Leader => self.check_leader(sample),
@@ -161,10 +156,9 @@ impl Completeness {
             has_committed(term, &sample.source(), sample.log, committed)?;
         }
         let compared = committed.map_or(0, |(_, committed)| committed.index);
-        self.leaders.entry(term).or_insert_with(|| Leader {
-            source: sample.source(),
-            log: tail(sample.log, compared),
-        });
+        self.leaders
+            .entry(term)
+            .or_insert_with(|| Leader { source: sample.source(), log: tail(sample.log, compared) });
         Ok(())
     }
 }
@@ -188,11 +182,7 @@ fn in_order(earlier: (&u64, &TermRange), later: (&u64, &TermRange)) -> Result<()
     }
     let common = first.from.0.max(second.from.0);
     let source = |range: &TermRange| {
-        if range.from.0 == common {
-            range.from.1.to_string()
-        } else {
-            range.to.1.to_string()
-        }
+        if range.from.0 == common { range.from.1.to_string() } else { range.to.1.to_string() }
     };
     if common <= first.to.0.min(second.to.0) {
         return Err(format!(

@@ -56,21 +56,15 @@ impl ExpandedSample<'_> {
     fn by(sample: &NodeSample) -> ExpandedSample<'_> {
         let log = sample.log.as_ref().unwrap();
         let seen = log.start.0.max(1)..=log.last;
-        let entries: BTreeMap<u64, u64> = seen
-            .filter_map(|index| Some((index, log.term_at(index)?)))
-            .collect();
+        let entries: BTreeMap<u64, u64> =
+            seen.filter_map(|index| Some((index, log.term_at(index)?))).collect();
         let first_of_all = (log.start.0 == 0).then_some(0);
         let begin = |(index, term): (&u64, &u64)| {
             let before = entries.get(&(index - 1)).copied().or(first_of_all)?;
             (before != *term).then_some((*term, (*index, before)))
         };
         let begins = entries.iter().filter_map(begin).collect();
-        ExpandedSample {
-            sample,
-            log,
-            entries,
-            begins,
-        }
+        ExpandedSample { sample, log, entries, begins }
     }
 
     /// Whether the log still has the last entry of an earlier sample, or has compacted it.
@@ -99,9 +93,7 @@ fn broken_by(
     next: bool,
 ) -> impl Iterator<Item = &'static str> {
     let (before, after) = (first.sample, second.sample);
-    let rivals = first
-        .leaders()
-        .any(|one| second.leaders().any(|other| one != other));
+    let rivals = first.leaders().any(|one| second.leaders().any(|other| one != other));
     let same_process = next && before.incarnation == after.incarnation;
     let broken = [
         ("one_leader_per_term", before.term == after.term && rivals),
@@ -120,15 +112,9 @@ fn broken_by(
                     || (same_process && decreased(first, second))),
         ),
         ("applied_within_commit", after.applied > after.commit),
-        (
-            "same_state",
-            before.applied == after.applied && before.digest != after.digest,
-        ),
+        ("same_state", before.applied == after.applied && before.digest != after.digest),
     ];
-    broken
-        .into_iter()
-        .filter(|(_, broken)| *broken)
-        .map(|(name, _)| name)
+    broken.into_iter().filter(|(_, broken)| *broken).map(|(name, _)| name)
 }
 
 /// Whether something decreased between two samples of a process.
@@ -182,9 +168,7 @@ fn by_definition(samples: &[NodeSample]) -> Vec<BTreeSet<&'static str>> {
     let mut broken = BTreeSet::new();
     let mut after = Vec::new();
     for (at, last) in expanded.iter().enumerate() {
-        let latest = samples[..at]
-            .iter()
-            .rposition(|before| before.node == last.sample.node);
+        let latest = samples[..at].iter().rposition(|before| before.node == last.sample.node);
         for (number, before) in expanded[..=at].iter().enumerate() {
             broken.extend(broken_by(before, last, latest == Some(number)));
         }
@@ -209,11 +193,7 @@ fn agrees_with_the_definitions(samples: &[NodeSample]) -> BTreeSet<&'static str>
         let now: Vec<(String, String)> = broken.map(|check| (check.name, check.detail)).collect();
         let names: BTreeSet<&str> = now.iter().map(|(name, _)| name.as_str()).collect();
         let context = || format!("{now:?}, expected {expected:?}:\n{}", json_lines(&samples[..=at]));
-        assert!(
-            names.iter().all(|name| expected.contains(name)),
-            "false alarm: {}",
-            context()
-        );
+        assert!(names.iter().all(|name| expected.contains(name)), "false alarm: {}", context());
         // The comparison of committed entries assumes that logs match and that each term has one leader, which only appends.
         let assumptions = ["log_matching", "one_leader_per_term", "monotonic"];
         let is_assumption_broken = assumptions.iter().any(|ground| names.contains(ground));
@@ -267,9 +247,6 @@ fn every_fault_is_caught_by_its_check() {
             }
         }
         println!("{fault:?}: {caught:?}");
-        assert!(
-            caught.contains_key(check),
-            "{fault:?} was never caught by {check}"
-        );
+        assert!(caught.contains_key(check), "{fault:?} was never caught by {check}");
     }
 }

@@ -66,11 +66,7 @@ impl Invariant for Leaders {
 
 /// A leader with its source, in a message.
 fn claim(leader: &str, source: &Source) -> String {
-    if *leader == *source.node {
-        source.to_string()
-    } else {
-        format!("{leader} (as reported by {source})")
-    }
+    if *leader == *source.node { source.to_string() } else { format!("{leader} (as reported by {source})") }
 }
 
 #[cfg(test)]
@@ -81,18 +77,11 @@ mod tests {
     #[test]
     fn an_old_leader_with_a_new_term_counts_from_its_second_sample() {
         for (next, is_violation) in [(Role::Follower, false), (Role::Leader, true)] {
-            let samples = [
-                ("n1", Role::Leader, 3),
-                ("n3", Role::Leader, 4),
-                ("n1", Role::Leader, 4),
-                ("n1", next, 4),
-            ];
+            let samples =
+                [("n1", Role::Leader, 3), ("n3", Role::Leader, 4), ("n1", Role::Leader, 4), ("n1", next, 4)];
             let mut invariants = Invariants::of_cluster(3, true);
             let result = (0..).zip(samples).try_for_each(|(time, (node, role, term))| {
-                invariants.follow(&NodeSample {
-                    term,
-                    ..NodeSample::bare(node, time, role)
-                })
+                invariants.follow(&NodeSample { term, ..NodeSample::bare(node, time, role) })
             });
             assert_eq!(result.is_err(), is_violation, "{result:?}");
         }

@@ -88,10 +88,7 @@ impl Invariant for Matching {
 impl Matching {
     /// The check for a cluster with this many nodes.
     pub(super) fn of_cluster(nodes: usize) -> Matching {
-        Matching {
-            is_single_node: nodes == 1,
-            ..Matching::default()
-        }
+        Matching { is_single_node: nodes == 1, ..Matching::default() }
     }
 
     /// Compares a run of entries of one term, which starts at `index` after an entry of `term_before`.
@@ -114,17 +111,9 @@ impl Matching {
         }
         let entries = self.terms.entry(term).or_default();
         let source = || sample.source();
-        let first = entries.first.get_or_insert_with(|| FirstEntry {
-            index,
-            term_before,
-            source: source(),
-        });
+        let first = entries.first.get_or_insert_with(|| FirstEntry { index, term_before, source: source() });
         if (first.index, first.term_before) != (index, term_before) {
-            let second = FirstEntry {
-                index,
-                term_before,
-                source: source(),
-            };
+            let second = FirstEntry { index, term_before, source: source() };
             return Err(format!("the entries of term {term} start {first}, but {second}"));
         }
         self.compared += u64::from(*first.source.node != *sample.status.node);
@@ -155,17 +144,10 @@ impl TermEntries {
 
 impl std::fmt::Display for FirstEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let FirstEntry {
-            index,
-            term_before,
-            source,
-        } = self;
+        let FirstEntry { index, term_before, source } = self;
         match term_before {
             0 => write!(f, "at index {index} at the start of the log of {source}"),
-            _ => write!(
-                f,
-                "at index {index} after term {term_before} in the log of {source}"
-            ),
+            _ => write!(f, "at index {index} after term {term_before} in the log of {source}"),
         }
     }
 }

@@ -67,10 +67,7 @@ impl Invariants {
         if one_leader_per_term {
             all.push(Box::<Monitored<Leaders>>::default());
         }
-        all.push(Box::new(Monitored {
-            invariant: Matching::of_cluster(nodes),
-            ..Monitored::default()
-        }));
+        all.push(Box::new(Monitored { invariant: Matching::of_cluster(nodes), ..Monitored::default() }));
         all.push(Box::<Monitored<Completeness>>::default());
         all.push(Box::<Monitored<Monotonic>>::default());
         all.push(Box::<Monitored<Applied>>::default());
@@ -229,22 +226,14 @@ struct Sample<'a> {
 
 impl<'a> Sample<'a> {
     fn of(status: &'a NodeSample) -> Sample<'a> {
-        static NONE: NodeLog = NodeLog {
-            voted_for: None,
-            start: (0, 0),
-            runs: Vec::new(),
-            last: 0,
-            durable: 0,
-        };
+        static NONE: NodeLog =
+            NodeLog { voted_for: None, start: (0, 0), runs: Vec::new(), last: 0, durable: 0 };
         let log = status.log.as_ref().unwrap_or(&NONE);
         Sample { status, log }
     }
 
     fn source(&self) -> Source {
-        Source {
-            node: self.status.node.as_str().into(),
-            time: self.status.time,
-        }
+        Source { node: self.status.node.as_str().into(), time: self.status.time }
     }
 }
 

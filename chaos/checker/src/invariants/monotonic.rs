@@ -41,18 +41,9 @@ struct Status {
 
 impl Status {
     fn of(sample: &Sample<'_>) -> Status {
-        let NodeSample {
-            time,
-            term,
-            commit,
-            applied,
-            ..
-        } = *sample.status;
+        let NodeSample { time, term, commit, applied, .. } = *sample.status;
         let leads = sample.status.role == Role::Leader;
-        let last = sample
-            .log
-            .term_at(sample.log.last)
-            .map(|term| (sample.log.last, term));
+        let last = sample.log.term_at(sample.log.last).map(|term| (sample.log.last, term));
         Status {
             time,
             incarnation: sample.status.incarnation.as_deref().map(Into::into),
@@ -73,10 +64,7 @@ impl Invariant for Monotonic {
         let known = self.nodes.get_mut(node);
         let before = known.as_ref().and_then(|known| known.durable);
         // `max_by_key` returns the last maximum: of equal terms, the later sample.
-        let durable = before
-            .into_iter()
-            .chain(durable(sample))
-            .max_by_key(|(term, _)| *term);
+        let durable = before.into_iter().chain(durable(sample)).max_by_key(|(term, _)| *term);
         if let Some((term, shown)) = durable.filter(|(term, _)| *term > now.term) {
             return Err(format!(
                 "{} was in term {}, although it had an entry of term {term} on disk at {}",

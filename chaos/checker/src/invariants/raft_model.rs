@@ -86,9 +86,7 @@ impl Cluster {
             process: 1,
             digest_offset: 0,
         };
-        Cluster {
-            nodes: vec![node; nodes],
-        }
+        Cluster { nodes: vec![node; nodes] }
     }
 
     /// Takes a random step that the protocol allows.
@@ -114,9 +112,8 @@ impl Cluster {
                 self.nodes[node].log.push(term);
             }
             _ => {
-                let leaders: Vec<usize> = (0..self.nodes.len())
-                    .filter(|node| self.nodes[*node].leads)
-                    .collect();
+                let leaders: Vec<usize> =
+                    (0..self.nodes.len()).filter(|node| self.nodes[*node].leads).collect();
                 if let Some(leader) = leaders.get(rng.random_range(0..=leaders.len())) {
                     self.replicate(*leader, node, rng, true);
                 }
@@ -157,9 +154,8 @@ impl Cluster {
 
     /// Holds an election in which a random part of the nodes receives the request. Without `correct`, they vote for any log.
     fn elect(&mut self, candidate: usize, rng: &mut ChaCha8Rng, correct: bool) {
-        let asked: Vec<usize> = (0..self.nodes.len())
-            .filter(|node| *node == candidate || rng.random_bool(0.8))
-            .collect();
+        let asked: Vec<usize> =
+            (0..self.nodes.len()).filter(|node| *node == candidate || rng.random_bool(0.8)).collect();
         let term = self.nodes[candidate].term + 1;
         self.nodes[candidate].enter_term(term);
         let last = self.nodes[candidate].last();
@@ -236,9 +232,8 @@ impl Cluster {
         }
         let before = snapshot.checked_sub(1).map_or(0, |at| node.log[at]);
         let applied = node.log[..node.applied.min(node.log.len())].iter();
-        let digest = applied.fold(node.digest_offset, |digest, term| {
-            digest.wrapping_mul(31).wrapping_add(*term)
-        });
+        let digest =
+            applied.fold(node.digest_offset, |digest, term| digest.wrapping_mul(31).wrapping_add(*term));
         NodeSample {
             time,
             node: name(number),

@@ -59,6 +59,5 @@ fn digests<'a>(sample: &Sample<'a>) -> impl Iterator<Item = (u64, &'a str)> {
     let now = sample.status.digest.as_deref();
     let now = now.map(|digest| (sample.status.applied, digest));
     let compared = sample.status.compared.as_ref();
-    now.into_iter()
-        .chain(compared.map(|(index, digest)| (*index, digest.as_str())))
+    now.into_iter().chain(compared.map(|(index, digest)| (*index, digest.as_str())))
 }

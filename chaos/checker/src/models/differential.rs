@@ -62,11 +62,7 @@ fn history<O>(rng: &mut ChaCha8Rng, most: usize, draw: impl Fn(&mut ChaCha8Rng) 
     let calls = (0..rng.random_range(1..=most)).map(|_| {
         let start = rng.random_range(0..span);
         let end = start + rng.random_range(0..=length);
-        Call {
-            start,
-            end: if rng.random_bool(unknown) { NEVER } else { end },
-            op: draw(rng),
-        }
+        Call { start, end: if rng.random_bool(unknown) { NEVER } else { end }, op: draw(rng) }
     });
     calls.collect()
 }

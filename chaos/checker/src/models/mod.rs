@@ -71,11 +71,7 @@ impl RecordedCall<'_> {
     }
 
     fn unsupported(&self) -> UnsupportedOperation {
-        let arguments: Vec<&str> = self
-            .arguments
-            .iter()
-            .map(|one| one.unwrap_or("nothing"))
-            .collect();
+        let arguments: Vec<&str> = self.arguments.iter().map(|one| one.unwrap_or("nothing")).collect();
         UnsupportedOperation(format!("{} of {}", self.function, arguments.join(", ")))
     }
 }
@@ -92,11 +88,7 @@ fn parsed<'a, O>(
     let mut texts = Interner::default();
     let parsed = calls.iter().map(|call| {
         let op = op(&call.op, &mut texts)?;
-        Ok(Call {
-            start: call.start,
-            end: call.end,
-            op,
-        })
+        Ok(Call { start: call.start, end: call.end, op })
     });
     parsed.collect()
 }
@@ -111,15 +103,10 @@ fn check_observed<O: Clone>(
         return check(calls);
     }
     let kept: Vec<usize> = (0..calls.len()).filter(|number| !unobserved[*number]).collect();
-    match check(
-        &kept
-            .iter()
-            .map(|number| calls[*number].clone())
-            .collect::<Vec<_>>(),
-    ) {
-        SearchResult::NotLinearizable { stuck_at } => SearchResult::NotLinearizable {
-            stuck_at: kept[stuck_at],
-        },
+    match check(&kept.iter().map(|number| calls[*number].clone()).collect::<Vec<_>>()) {
+        SearchResult::NotLinearizable { stuck_at } => {
+            SearchResult::NotLinearizable { stuck_at: kept[stuck_at] }
+        }
         found => found,
     }
 }
@@ -133,18 +120,11 @@ mod tests {
 
     /// Checks sequential calls.
     fn check_words(name: &str, words: Words<'_>) -> Result<SearchResult, UnsupportedOperation> {
-        let calls = words
-            .iter()
-            .zip(0..)
-            .map(|(&(function, arguments, results), time)| Call {
-                start: 10 * time,
-                end: 10 * time + 5,
-                op: RecordedCall {
-                    function,
-                    arguments,
-                    results,
-                },
-            });
+        let calls = words.iter().zip(0..).map(|(&(function, arguments, results), time)| Call {
+            start: 10 * time,
+            end: 10 * time + 5,
+            op: RecordedCall { function, arguments, results },
+        });
         check(name, &calls.collect::<Vec<_>>(), 1000)
     }
 
@@ -165,41 +145,19 @@ mod tests {
                 ],
                 0,
             ),
-            (
-                "list",
-                &[("append", a, &[]), ("append", b, &[]), ("read", &[], ab)],
-                1,
-            ),
-            (
-                "text",
-                &[("write", a, &[]), ("append", b, &[]), ("read", &[], whole)],
-                1,
-            ),
+            ("list", &[("append", a, &[]), ("append", b, &[]), ("read", &[], ab)], 1),
+            ("text", &[("write", a, &[]), ("append", b, &[]), ("read", &[], whole)], 1),
             (
                 "set",
-                &[
-                    ("add", b, &[]),
-                    ("add", a, &[]),
-                    ("read", &[], ab),
-                    ("delete", a, &[]),
-                    ("read", &[], b),
-                ],
+                &[("add", b, &[]), ("add", a, &[]), ("read", &[], ab), ("delete", a, &[]), ("read", &[], b)],
                 1,
             ),
             (
                 "counter",
-                &[
-                    ("add", &[Some("3")], &[]),
-                    ("add", &[Some("-1")], &[]),
-                    ("read", &[], &[Some("2")]),
-                ],
+                &[("add", &[Some("3")], &[]), ("add", &[Some("-1")], &[]), ("read", &[], &[Some("2")])],
                 1,
             ),
-            (
-                "mutex",
-                &[("acquire", a, &[]), ("release", a, &[]), ("acquire", b, &[])],
-                0,
-            ),
+            ("mutex", &[("acquire", a, &[]), ("release", a, &[]), ("acquire", b, &[])], 0),
         ];
         assert_eq!(histories.map(|(name, ..)| name), NAMES);
         for (name, words, stuck_at) in histories {

@@ -25,23 +25,16 @@ pub(super) fn check(calls: &[Call<Op<'_>>]) -> Option<SearchResult> {
         return Some(SearchResult::Linearizable);
     }
     // A history that is not linearizable up to one time is not linearizable up to any later time, so bisection finds the first end.
-    let mut ends: Vec<(i64, usize)> = calls
-        .iter()
-        .zip(0..)
-        .map(|(call, number)| (call.end, number))
-        .collect();
+    let mut ends: Vec<(i64, usize)> =
+        calls.iter().zip(0..).map(|(call, number)| (call.end, number)).collect();
     ends.sort_unstable();
     ends.truncate(ends.partition_point(|(end, _)| *end != NEVER));
     let first = ends.partition_point(|(end, _)| pieces.explain(calls, *end).is_ok());
     // Such an end exists, since the whole history is not linearizable.
     let (end, number) = *ends.get(first)?;
     let at_once = ends[first..].iter().take_while(|(other, _)| *other == end);
-    let read = at_once
-        .map(|(_, number)| *number)
-        .find(|number| matches!(calls[*number].op, Op::Get(_)));
-    Some(SearchResult::NotLinearizable {
-        stuck_at: read.unwrap_or(number),
-    })
+    let read = at_once.map(|(_, number)| *number).find(|number| matches!(calls[*number].op, Op::Get(_)));
+    Some(SearchResult::NotLinearizable { stuck_at: read.unwrap_or(number) })
 }
 
 /// Whether [`check`] can decide these calls.
@@ -104,23 +97,16 @@ impl<'a> Pieces<'a> {
         let invoked = |call: &Call<Op<'a>>| call.start <= time;
         let completed = |call: &Call<Op<'a>>| call.end <= time && !call.is_unknown();
         let actions = self.actions(calls, invoked, completed)?;
-        let ops = (0..)
-            .zip(calls)
-            .zip(&actions.of)
-            .filter_map(|((operation, call), action)| {
-                Some(register::Op {
-                    operation,
-                    action: (*action)?,
-                    start: call.start,
-                    end: if completed(call) { call.end } else { NEVER },
-                    index: None,
-                })
-            });
-        let writes = UniqueWrites {
-            ops: Cow::Owned(ops.collect()),
-            values: actions.values,
-            by_index: false,
-        };
+        let ops = (0..).zip(calls).zip(&actions.of).filter_map(|((operation, call), action)| {
+            Some(register::Op {
+                operation,
+                action: (*action)?,
+                start: call.start,
+                end: if completed(call) { call.end } else { NEVER },
+                index: None,
+            })
+        });
+        let writes = UniqueWrites { ops: Cow::Owned(ops.collect()), values: actions.values, by_index: false };
         let call = |number: usize| writes.ops[number].operation as usize;
         zones::check(&writes)
             .map_err(|contradiction| contradiction.operations().into_iter().map(call).collect())
@@ -139,11 +125,8 @@ impl<'a> Pieces<'a> {
                 let origin = self.origin(calls, seen).ok_or_else(|| vec![read])?;
                 let lineage = lineages.entry(origin).or_default();
                 let longer = seen.len() >= lineage.text.len();
-                let (short, long) = if longer {
-                    (lineage.text, seen.as_bytes())
-                } else {
-                    (seen.as_bytes(), lineage.text)
-                };
+                let (short, long) =
+                    if longer { (lineage.text, seen.as_bytes()) } else { (seen.as_bytes(), lineage.text) };
                 if !long.starts_with(short) {
                     return Err(vec![read, lineage.read]);
                 }
@@ -151,10 +134,7 @@ impl<'a> Pieces<'a> {
                 lineage.read = if longer { read } else { lineage.read };
             }
         }
-        let mut actions = Actions {
-            of: vec![None; calls.len()],
-            values: ABSENT + 1,
-        };
+        let mut actions = Actions { of: vec![None; calls.len()], values: ABSENT + 1 };
         for (origin, lineage) in &mut lineages {
             let wrong = |piece: Option<usize>| std::iter::once(lineage.read).chain(piece).collect::<Vec<_>>();
             self.number_states(calls, *origin, lineage.text, &mut actions, &invoked)

@@ -29,12 +29,7 @@ pub(super) struct Prefixes<'a, T> {
 
 impl<'a, T: Copy + Eq + Hash> Prefixes<'a, T> {
     pub(super) fn new() -> Self {
-        Self {
-            children: HashMap::default(),
-            parent: vec![EMPTY],
-            last: &[],
-            path: vec![EMPTY],
-        }
+        Self { children: HashMap::default(), parent: vec![EMPTY], last: &[], path: vec![EMPTY] }
     }
 
     pub(super) fn insert(&mut self, result: &'a [T]) -> Prefix {
@@ -56,9 +51,8 @@ impl<'a, T: Copy + Eq + Hash> Prefixes<'a, T> {
 
     /// The state after `more` is appended to `prefix`.
     pub(super) fn extend(&self, prefix: Prefix, more: &[T]) -> Prefix {
-        let longer = more.iter().try_fold(prefix, |prefix, part| {
-            self.children.get(&(prefix, *part)).copied()
-        });
+        let longer =
+            more.iter().try_fold(prefix, |prefix, part| self.children.get(&(prefix, *part)).copied());
         longer.unwrap_or(DEAD_END)
     }
 
@@ -111,9 +105,5 @@ fn common<T: Eq>(a: &[T], b: &[T]) -> usize {
     const BLOCK: usize = 64;
     let blocks = a.chunks_exact(BLOCK).zip(b.chunks_exact(BLOCK));
     let same = blocks.take_while(|(a, b)| a == b).count() * BLOCK;
-    same + a[same..]
-        .iter()
-        .zip(&b[same..])
-        .take_while(|(a, b)| a == b)
-        .count()
+    same + a[same..].iter().zip(&b[same..]).take_while(|(a, b)| a == b).count()
 }

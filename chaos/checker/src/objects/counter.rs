@@ -10,9 +10,7 @@ pub(super) fn out_of_range(prefix: &Prefix<'_>) -> Option<Argument> {
     let since = |read: Option<usize>| {
         let (range, adds) = range_since(prefix, read);
         // A counter wraps around, so sums beyond its limits exclude nothing.
-        let wraps = [range.start(), range.end()]
-            .iter()
-            .any(|sum| i64::try_from(**sum).is_err());
+        let wraps = [range.start(), range.end()].iter().any(|sum| i64::try_from(**sum).is_err());
         if wraps || range.contains(&result(prefix, prefix.accused)) {
             return None;
         }
@@ -28,11 +26,7 @@ pub(super) fn out_of_range(prefix: &Prefix<'_>) -> Option<Argument> {
         let latest = adds.into_iter().rev();
         Some(Argument::new(read.into_iter().chain(latest), reason))
     };
-    let earlier = prefix
-        .reads
-        .iter()
-        .rev()
-        .filter(|read| prefix.precedes(**read, prefix.accused));
+    let earlier = prefix.reads.iter().rev().filter(|read| prefix.precedes(**read, prefix.accused));
     let since_a_read = || earlier.take(WINDOW_MAX).find_map(|read| since(Some(*read)));
     // Where the adds are too many to show, an earlier read stands for most of them.
     if prefix.changes.len() < OPERATIONS_MAX {
@@ -44,10 +38,7 @@ pub(super) fn out_of_range(prefix: &Prefix<'_>) -> Option<Argument> {
 
 /// The words for a read that is wrong although it is within the range.
 pub(super) fn within_range(prefix: &Prefix<'_>) -> String {
-    format!(
-        " (the adds allow some values from {})",
-        display(&range_since(prefix, None).0)
-    )
+    format!(" (the adds allow some values from {})", display(&range_since(prefix, None).0))
 }
 
 /// The range of the accused read, with the adds that may have taken effect since the earlier read or the start.
@@ -67,10 +58,7 @@ fn range_since(prefix: &Prefix<'_>, read: Option<usize>) -> (RangeInclusive<i128
 }
 
 fn result(prefix: &Prefix<'_>, read: usize) -> i128 {
-    prefix
-        .results(read)
-        .find_map(|text| text.parse().ok())
-        .unwrap_or(0)
+    prefix.results(read).find_map(|text| text.parse().ok()).unwrap_or(0)
 }
 
 fn display(range: &RangeInclusive<i128>) -> String {

@@ -10,13 +10,7 @@ pub(super) fn of_set(prefix: &Prefix<'_>) -> Option<Argument> {
     let elements = Elements::new(prefix, "add");
     let plain = elements.extra().or_else(|| elements.against_change());
     plain
-        .or_else(|| {
-            prefix
-                .reads
-                .iter()
-                .rev()
-                .find_map(|read| elements.against_set(*read))
-        })
+        .or_else(|| prefix.reads.iter().rev().find_map(|read| elements.against_set(*read)))
         .or_else(|| elements.skipped())
 }
 
@@ -26,13 +20,7 @@ pub(super) fn of_list(prefix: &Prefix<'_>) -> Option<Argument> {
     plain
         .or_else(|| elements.miscounted())
         .or_else(|| elements.reordered())
-        .or_else(|| {
-            prefix
-                .reads
-                .iter()
-                .rev()
-                .find_map(|read| elements.against_list(*read))
-        })
+        .or_else(|| prefix.reads.iter().rev().find_map(|read| elements.against_list(*read)))
         .or_else(|| elements.skipped())
 }
 
@@ -56,18 +44,9 @@ impl<'a> Elements<'a> {
         }
         for &change in &prefix.changes {
             let function = prefix.calls[change].op.function;
-            changes
-                .entry((function, prefix.argument(change)))
-                .or_default()
-                .push(change);
+            changes.entry((function, prefix.argument(change))).or_default().push(change);
         }
-        Elements {
-            prefix,
-            add,
-            returned,
-            counts,
-            changes,
-        }
+        Elements { prefix, add, returned, counts, changes }
     }
 
     /// An element that nobody had added.
@@ -92,10 +71,7 @@ impl<'a> Elements<'a> {
             let is_ignored = self.has(element) != (function == self.add) && self.is_settled(element, change);
             is_ignored.then(|| {
                 let (how, when) = (self.with_or_without(element), prefix.ended(change));
-                Argument::new(
-                    [change],
-                    format!(", {how}, whose {function} had been acknowledged at {when}"),
-                )
+                Argument::new([change], format!(", {how}, whose {function} had been acknowledged at {when}"))
             })
         })
     }
@@ -103,18 +79,12 @@ impl<'a> Elements<'a> {
     /// An element on which the result disagrees with another read of a set.
     fn against_set(&self, read: usize) -> Option<Argument> {
         let prefix = self.prefix;
-        let (other, when) = (
-            HashSet::<&str>::from_iter(prefix.results(read)),
-            prefix.ended(read),
-        );
+        let (other, when) = (HashSet::<&str>::from_iter(prefix.results(read)), prefix.ended(read));
         let missing = || prefix.results(read).filter(|one| !self.has(one));
         let extra = || self.returned.iter().copied().filter(|one| !other.contains(one));
         let reason = if let Some(element) = missing().chain(extra()).find(|one| self.is_settled(one, read)) {
             let state = if self.has(element) { "gone" } else { "read" };
-            format!(
-                ", {}, which had been {state} at {when}",
-                self.with_or_without(element)
-            )
+            format!(", {}, which had been {state} at {when}", self.with_or_without(element))
         } else {
             let stays = |one: &&'a str| self.all("delete", one).is_empty();
             let (missing, extra) = (name(missing().find(stays)?), name(extra().find(stays)?));
@@ -128,16 +98,13 @@ impl<'a> Elements<'a> {
     /// The first position at which the result disagrees with another read of a list.
     fn against_list(&self, read: usize) -> Option<Argument> {
         let prefix = self.prefix;
-        let (at, other) = prefix
-            .results(read)
-            .enumerate()
-            .find(|(at, other)| self.returned.get(*at) != Some(other))?;
+        let (at, other) =
+            prefix.results(read).enumerate().find(|(at, other)| self.returned.get(*at) != Some(other))?;
         let (position, other, when) = (at + 1, name(other), prefix.ended(read));
         let reason = match self.returned.get(at) {
-            Some(own) => format!(
-                ", with {} as element {position}, where {other} had been read at {when}",
-                name(own)
-            ),
+            Some(own) => {
+                format!(", with {} as element {position}, where {other} had been read at {when}", name(own))
+            }
             None if prefix.precedes(read, prefix.accused) => {
                 format!(", without {other} as element {position}, which had been read at {when}")
             }
@@ -149,25 +116,19 @@ impl<'a> Elements<'a> {
     /// An element that a list has more or less often than it was appended.
     fn miscounted(&self) -> Option<Argument> {
         let (prefix, mut tried) = (self.prefix, HashSet::new());
-        self.returned
-            .iter()
-            .filter(|one| tried.insert(**one))
-            .find_map(|element| {
-                let (times, mut appends) = (self.counts[element], self.all(self.add, element).to_vec());
-                let why = if times > appends.len() {
-                    format!("only {} of it had begun", count(appends.len(), "append"))
-                } else {
-                    appends.retain(|append| prefix.precedes(*append, prefix.accused));
-                    (times < appends.len())
-                        .then(|| format!("{} of it had been acknowledged", count(appends.len(), "append")))?
-                };
-                let reason = format!(
-                    ", with {} of {}, although {why}",
-                    count(times, "occurrence"),
-                    name(element)
-                );
-                Some(Argument::new(appends, reason))
-            })
+        self.returned.iter().filter(|one| tried.insert(**one)).find_map(|element| {
+            let (times, mut appends) = (self.counts[element], self.all(self.add, element).to_vec());
+            let why = if times > appends.len() {
+                format!("only {} of it had begun", count(appends.len(), "append"))
+            } else {
+                appends.retain(|append| prefix.precedes(*append, prefix.accused));
+                (times < appends.len())
+                    .then(|| format!("{} of it had been acknowledged", count(appends.len(), "append")))?
+            };
+            let reason =
+                format!(", with {} of {}, although {why}", count(times, "occurrence"), name(element));
+            Some(Argument::new(appends, reason))
+        })
     }
 
     /// Two elements of a list whose appends were in the opposite order.
@@ -188,11 +149,7 @@ impl<'a> Elements<'a> {
     /// A missing element that was added before one in the result.
     fn skipped(&self) -> Option<Argument> {
         let prefix = self.prefix;
-        let latest = *self
-            .returned
-            .iter()
-            .filter_map(|one| self.all(self.add, one).first())
-            .max()?;
+        let latest = *self.returned.iter().filter_map(|one| self.all(self.add, one).first()).max()?;
         let skipped = prefix.changes.iter().find(|change| {
             let element = prefix.argument(**change);
             prefix.precedes(**change, latest) && !self.has(element) && self.all("delete", element).is_empty()
@@ -217,10 +174,7 @@ impl<'a> Elements<'a> {
         let prefix = self.prefix;
         let explaining = self.all(if self.has(element) { self.add } else { "delete" }, element);
         prefix.precedes(call, prefix.accused)
-            && explaining
-                .iter()
-                .rev()
-                .all(|change| prefix.precedes(*change, call))
+            && explaining.iter().rev().all(|change| prefix.precedes(*change, call))
     }
 
     fn all(&self, function: &'a str, element: &'a str) -> &[usize] {

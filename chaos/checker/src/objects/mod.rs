@@ -34,10 +34,8 @@ pub(super) fn check_key(history: &History, operations: &[u32], parameters: Param
     let mut kept: Vec<u32> = operations.iter().copied().filter(counts).collect();
     kept.sort_by_key(|number| all[*number as usize].start);
     let operand = history.operands(parameters.data_type, operations);
-    let values: Vec<_> = kept
-        .iter()
-        .map(|number| CallValues::new(history, &all[*number as usize], &operand))
-        .collect();
+    let values: Vec<_> =
+        kept.iter().map(|number| CallValues::new(history, &all[*number as usize], &operand)).collect();
     let calls = kept.iter().zip(&values);
     let calls = calls.map(|(number, values)| values.call(&all[*number as usize]));
     // The initial value of a counter becomes an add before all other calls.
@@ -45,17 +43,13 @@ pub(super) fn check_key(history: &History, operations: &[u32], parameters: Param
     let first = initial.iter().map(|initial| Call {
         start: -2,
         end: -1,
-        op: RecordedCall {
-            function: Function::Add.as_str(),
-            arguments: initial,
-            results: &[],
-        },
+        op: RecordedCall { function: Function::Add.as_str(), arguments: initial, results: &[] },
     });
     let calls: Vec<_> = first.chain(calls).collect();
     match models::check(parameters.data_type, &calls, parameters.budget) {
-        Ok(SearchResult::Linearizable) => KeyResult::Linearizable {
-            searched: !models::is_exact(parameters.data_type, &calls),
-        },
+        Ok(SearchResult::Linearizable) => {
+            KeyResult::Linearizable { searched: !models::is_exact(parameters.data_type, &calls) }
+        }
         Ok(SearchResult::NotLinearizable { stuck_at }) => {
             let prefix = Prefix::new(history, parameters.data_type, &calls, stuck_at, parameters.budget);
             KeyResult::NotLinearizable(Box::new(witness(history, &prefix, &kept)))
@@ -111,10 +105,7 @@ fn witness(history: &History, prefix: &Prefix<'_>, kept: &[u32]) -> Witness {
     let (sentence, mut selection) = if data_type == "mutex" {
         let process = |call| number(call).map(|number| all[number as usize].process);
         let selection = mutex::select(prefix, |one, other| process(one) == process(other));
-        (
-            mutex_sentence(history, &numbers(&selection.shown), accused),
-            selection,
-        )
+        (mutex_sentence(history, &numbers(&selection.shown), accused), selection)
     } else {
         let (argument, selection) = prefix.prove();
         let reason = argument.reason.unwrap_or_else(|| {
@@ -126,10 +117,7 @@ fn witness(history: &History, prefix: &Prefix<'_>, kept: &[u32]) -> Witness {
             )
         });
         let who = history.node(operation).unwrap_or("the store");
-        let (what, when) = (
-            operand(history, operation, data_type),
-            prefix.ended(prefix.accused),
-        );
+        let (what, when) = (operand(history, operation, data_type), prefix.ended(prefix.accused));
         (format!("{who} returned {what} at {when}{reason}"), selection)
     };
     selection.shown.sort_unstable();
@@ -159,11 +147,7 @@ fn contradictions(history: &History, operation: &Operation, others: &[u32], data
         let end = other.end().filter(ended)?;
         let what = match other.f {
             Function::Read => format!("{} had been returned", operand(history, other, data_type)),
-            f => format!(
-                "{} of {} had been acknowledged",
-                f.as_str(),
-                operand(history, other, data_type)
-            ),
+            f => format!("{} of {} had been acknowledged", f.as_str(), operand(history, other, data_type)),
         };
         Some(format!("{what} at {}", display_time(history, end)))
     });
@@ -193,10 +177,7 @@ fn mutex_sentence(history: &History, operations: &[u32], number: u32) -> String 
     let operation = &all[number as usize];
     let end = |one: &Operation| one.end().filter(|_| one.outcome == EventKind::Ok);
     let over = |one: &u32| *one != number && end(&all[*one as usize]) <= end(operation);
-    let known = operations
-        .iter()
-        .copied()
-        .filter(|one| end(&all[*one as usize]).is_some());
+    let known = operations.iter().copied().filter(|one| end(&all[*one as usize]).is_some());
     let known: Vec<u32> = known.filter(over).collect();
     // The holder is the last process that acquired the mutex and has not released it since.
     let released = |granted: &Operation| {

@@ -13,10 +13,7 @@ pub(super) fn select(prefix: &Prefix<'_>, is_same_process: impl Fn(usize, usize)
         let released = candidates
             .filter(|at| is_acquire(others[*at]) && prefix.argument(others[*at]) == prefix.argument(call))
             .min_by_key(|at| {
-                (
-                    calls[others[*at]].end > calls[accused].end,
-                    !is_same_process(others[*at], call),
-                )
+                (calls[others[*at]].end > calls[accused].end, !is_same_process(others[*at], call))
             });
         if let Some(at) = released {
             others.remove(at);
@@ -36,8 +33,5 @@ pub(super) fn select(prefix: &Prefix<'_>, is_same_process: impl Fn(usize, usize)
         return Selection { shown, omission: "" };
     }
     let latest = others.into_iter().rev().take(OPERATIONS_MAX - 1);
-    Selection {
-        shown: latest.chain([accused]).collect(),
-        omission: INCOMPLETE,
-    }
+    Selection { shown: latest.chain([accused]).collect(), omission: INCOMPLETE }
 }

@@ -40,10 +40,7 @@ pub(super) struct Argument {
 
 impl Argument {
     pub(super) fn new(core: impl IntoIterator<Item = usize>, reason: String) -> Argument {
-        Argument {
-            core: Vec::from_iter(core),
-            reason: Some(reason),
-        }
+        Argument { core: Vec::from_iter(core), reason: Some(reason) }
     }
 }
 
@@ -68,14 +65,7 @@ impl<'a> Prefix<'a> {
             invoked.partition(|call| calls[*call].op.function == "read");
         reads.retain(|read| calls[*read].end <= end);
         reads.sort_by_key(|read| calls[*read].end);
-        let mut prefix = Prefix {
-            history,
-            data_type,
-            calls,
-            accused: stuck_at,
-            reads,
-            changes,
-        };
+        let mut prefix = Prefix { history, data_type, calls, accused: stuck_at, reads, changes };
         // Of calls that complete at the same time, a search may be stuck at a correct one.
         let earlier = prefix.reads.partition_point(|read| calls[*read].end < end);
         let correct = Vec::from_iter(earlier + 1..prefix.reads.len()).partition_point(|count| {
@@ -94,10 +84,7 @@ impl<'a> Prefix<'a> {
         };
         let found = plain.or_else(|| self.search().map(|core| Argument { core, reason: None }));
         let is_found = found.is_some();
-        let mut argument = found.unwrap_or(Argument {
-            core: Vec::new(),
-            reason: None,
-        });
+        let mut argument = found.unwrap_or(Argument { core: Vec::new(), reason: None });
         let mut shown = self.with_sources(&argument.core);
         let omission = match self.data_type {
             _ if !is_found || argument.core.len() >= OPERATIONS_MAX => INCOMPLETE,
@@ -170,10 +157,7 @@ impl<'a> Prefix<'a> {
 
     fn fails_within(&self, chosen: &[usize], budget: usize) -> bool {
         let mut calls = Vec::from_iter(chosen.iter().map(|call| self.calls[*call].clone()));
-        for open in calls
-            .iter_mut()
-            .filter(|call| call.end > self.calls[self.accused].end)
-        {
+        for open in calls.iter_mut().filter(|call| call.end > self.calls[self.accused].end) {
             open.end = NEVER;
         }
         let result = general::uncounted(|| models::check(self.data_type, &calls, budget));
@@ -186,22 +170,12 @@ impl<'a> Prefix<'a> {
     }
 
     pub(super) fn argument(&self, call: usize) -> &'a str {
-        self.calls[call]
-            .op
-            .arguments
-            .first()
-            .copied()
-            .flatten()
-            .unwrap_or_default()
+        self.calls[call].op.arguments.first().copied().flatten().unwrap_or_default()
     }
 
     pub(super) fn results(&self, call: usize) -> impl Iterator<Item = &'a str> + use<'a> {
         let op = self.calls[call].op;
-        op.results
-            .iter()
-            .flatten()
-            .copied()
-            .filter(move |_| op.function == "read")
+        op.results.iter().flatten().copied().filter(move |_| op.function == "read")
     }
 
     pub(super) fn began(&self, call: usize) -> String {
@@ -214,9 +188,6 @@ impl<'a> Prefix<'a> {
 
     /// Only the add that stands for the initial value has negative times.
     fn time(&self, time: i64) -> String {
-        u64::try_from(time).map_or_else(
-            |_| "the start".to_owned(),
-            |time| display_time(self.history, time),
-        )
+        u64::try_from(time).map_or_else(|_| "the start".to_owned(), |time| display_time(self.history, time))
     }
 }

@@ -47,33 +47,16 @@ fn random_history(rng: &mut ChaCha8Rng, data_type: &str, count: u64, has_ties: b
         }
         let time = |tick: u64| 100 * tick + if has_ties { 0 } else { process };
         let has_argument = f != Function::Read && data_type != "mutex";
-        let argument = if has_argument {
-            Value::One(element)
-        } else {
-            Value::Absent
-        };
-        let mut event = event(
-            process,
-            f,
-            argument,
-            time(2 * process + 10 - rng.random_range(0..reach)),
-        );
+        let argument = if has_argument { Value::One(element) } else { Value::Absent };
+        let mut event = event(process, f, argument, time(2 * process + 10 - rng.random_range(0..reach)));
         events.push(event.clone());
         event.time = time(2 * process + 11 + rng.random_range(0..reach));
-        event.kind = if rng.random_bool(0.1) {
-            EventKind::Info
-        } else {
-            EventKind::Ok
-        };
+        event.kind = if rng.random_bool(0.1) { EventKind::Info } else { EventKind::Ok };
         if f == Function::Read {
             event.value = match data_type {
-                "counter" => Value::One(
-                    state
-                        .iter()
-                        .map(|one| one.parse::<i32>().unwrap())
-                        .sum::<i32>()
-                        .to_string(),
-                ),
+                "counter" => {
+                    Value::One(state.iter().map(|one| one.parse::<i32>().unwrap()).sum::<i32>().to_string())
+                }
                 "text" => Value::One(state.concat()),
                 _ => Value::List(state.clone()),
             };
@@ -107,21 +90,14 @@ fn proofs_hold_alone_for_every_data_type() {
             }
             // The changes that were left out must not explain the result, whether or not they took effect.
             if count == 10 && *data_type != "mutex" {
-                let is_shown = |event: &Event| {
-                    witness
-                        .operations
-                        .iter()
-                        .any(|(one, _)| one.process == event.process)
-                };
+                let is_shown =
+                    |event: &Event| witness.operations.iter().any(|(one, _)| one.process == event.process);
                 let mut doubted = events.clone();
                 doubted.retain(|event| event.kind == EventKind::Invoke || is_shown(event));
                 assert!(witness_of(&doubted, data_type).is_some(), "{witness:?}");
             }
         }
         println!("{data_type}: {complete} complete proofs, {partial} partial ones");
-        assert!(
-            complete >= rounds(600) / 30,
-            "too few violations on a {data_type}"
-        );
+        assert!(complete >= rounds(600) / 30, "too few violations on a {data_type}");
     }
 }

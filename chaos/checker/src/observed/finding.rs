@@ -18,10 +18,7 @@ pub(super) fn conclude(
     findings: impl IntoIterator<Item = Finding>,
     passed: impl FnOnce() -> String,
 ) -> Check {
-    match findings
-        .into_iter()
-        .min_by_key(|finding| matches!(finding, Finding::Overdue(_)))
-    {
+    match findings.into_iter().min_by_key(|finding| matches!(finding, Finding::Overdue(_))) {
         None => name.check(CheckStatus::Pass, passed()),
         Some(Finding::Overdue(detail)) => name.check(CheckStatus::Liveness, detail),
         Some(Finding::Violation(witness)) => Check {
@@ -41,10 +38,7 @@ pub(super) fn witness(history: &History, key: &str, sentence: String, operations
     Box::new(Witness {
         key: key.to_owned(),
         sentence,
-        operations: numbers
-            .iter()
-            .map(|number| history.both_ends(*number as usize))
-            .collect(),
+        operations: numbers.iter().map(|number| history.both_ends(*number as usize)).collect(),
     })
 }
 

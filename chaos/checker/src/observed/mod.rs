@@ -99,14 +99,8 @@ pub fn check_answers(
         sources.scans.iter_mut().for_each(|scan| scan.not_before = 0);
     }
     let has_clients = !observations.is_empty()
-        || answers
-            .iter()
-            .any(|answer| !matches!(answer, Answer::Operator(_) | Answer::Limits(_)));
-    let mut checks = if has_clients {
-        check_clients(history, &sources, basis)
-    } else {
-        Vec::new()
-    };
+        || answers.iter().any(|answer| !matches!(answer, Answer::Operator(_) | Answer::Limits(_)));
+    let mut checks = if has_clients { check_clients(history, &sources, basis) } else { Vec::new() };
     checks.extend(operators::check(history, &sources.operators, basis));
     checks
 }
@@ -125,43 +119,23 @@ fn check_clients(history: &History, sources: &Sources<'_>, basis: &Basis<'_>) ->
     };
     let mut checks = Vec::new();
     let error = untrue_error(CheckName::Watches).map(Finding::Violation);
-    let findings: Vec<Finding> = [by_indexes.watches, by_values, error]
-        .into_iter()
-        .flatten()
-        .collect();
+    let findings: Vec<Finding> = [by_indexes.watches, by_values, error].into_iter().flatten().collect();
     // An order that is wrong would accuse the scans.
-    let order = if findings.is_empty() {
-        sequences
-    } else {
-        Sequences::default()
-    };
+    let order = if findings.is_empty() { sequences } else { Sequences::default() };
     if !(findings.is_empty() && sources.watches.is_empty()) {
-        checks.push(conclude(CheckName::Watches, findings, || {
-            watches::summary(&sources.watches, &order)
-        }));
+        checks.push(conclude(CheckName::Watches, findings, || watches::summary(&sources.watches, &order)));
     }
-    let violation = by_indexes
-        .scans
-        .or_else(|| scans::check(timeline, &order, sources));
+    let violation = by_indexes.scans.or_else(|| scans::check(timeline, &order, sources));
     let violation = violation.or_else(|| untrue_error(CheckName::Scans));
     if violation.is_some() || !sources.scans.is_empty() {
-        checks.push(conclude(
-            CheckName::Scans,
-            violation.map(Finding::Violation),
-            || scans::summary(&sources.scans),
-        ));
+        checks.push(conclude(CheckName::Scans, violation.map(Finding::Violation), || {
+            scans::summary(&sources.scans)
+        }));
     }
-    let violation = by_indexes
-        .exactly_once
-        .or_else(|| untrue_error(CheckName::ExactlyOnce));
+    let violation = by_indexes.exactly_once.or_else(|| untrue_error(CheckName::ExactlyOnce));
     checks.extend(exactly_once(timeline, sources, basis.indexes, violation));
-    for check in checks
-        .iter_mut()
-        .filter(|check| check.status == CheckStatus::Pass)
-    {
-        check
-            .detail
-            .extend(refusals::unjudged(&sources.refusals, &check.name));
+    for check in checks.iter_mut().filter(|check| check.status == CheckStatus::Pass) {
+        check.detail.extend(refusals::unjudged(&sources.refusals, &check.name));
     }
     checks
 }
@@ -181,16 +155,9 @@ fn exactly_once(
     };
     Some(match retries {
         Err(witness) => conclude(name, [Finding::Violation(witness)], String::new),
-        Ok(0) => name.check(
-            CheckStatus::Inconclusive,
-            "no write got more than one response".to_owned(),
-        ),
+        Ok(0) => name.check(CheckStatus::Inconclusive, "no write got more than one response".to_owned()),
         Ok(retries) => {
-            let twice = if indexes == Indexes::Unused {
-                ""
-            } else {
-                "; no write took effect twice"
-            };
+            let twice = if indexes == Indexes::Unused { "" } else { "; no write took effect twice" };
             let detail = format!(
                 "{} to retried writes, all equal to the first one{twice}",
                 count(retries, "response")

@@ -69,21 +69,14 @@ pub(super) fn check(history: &History, calls: &[&OperatorCall], basis: &Basis<'_
         .or_else(|| operators.differing_lists(lists()))
         .or_else(|| operators.shared_condition(done.clone()));
     let passed = || {
-        let lists = done
-            .clone()
-            .filter(|(call, _)| call.request == OperatorRequest::Members)
-            .count();
+        let lists = done.clone().filter(|(call, _)| call.request == OperatorRequest::Members).count();
         format!(
             "{} answered as done and {} of members agree with all other answers",
             count(done.clone().count() - lists, "request"),
             count(lists, "list")
         )
     };
-    Some(conclude(
-        CheckName::OperatorAnswers,
-        violation.map(Finding::Violation),
-        passed,
-    ))
+    Some(conclude(CheckName::OperatorAnswers, violation.map(Finding::Violation), passed))
 }
 
 fn change_of(request: &OperatorRequest) -> Option<(Act, &str)> {
@@ -98,22 +91,10 @@ fn change_of(request: &OperatorRequest) -> Option<(Act, &str)> {
 
 impl<'a> List<'a> {
     fn of(done: &'a Done) -> Option<List<'a>> {
-        let OperatorResult::Members {
-            voters,
-            others,
-            addresses,
-            committed,
-        } = &done.says
-        else {
+        let OperatorResult::Members { voters, others, addresses, committed } = &done.says else {
             return None;
         };
-        Some(List {
-            done,
-            voters,
-            others,
-            addresses,
-            committed: *committed,
-        })
+        Some(List { done, voters, others, addresses, committed: *committed })
     }
 
     fn names(self) -> impl Iterator<Item = &'a String> {
@@ -173,26 +154,13 @@ impl Act {
 
 impl<'a> Operators<'a> {
     fn of(history: &'a History, calls: &[&'a OperatorCall], basis: &'a Basis<'a>) -> Operators<'a> {
-        let mut operators = Operators {
-            history,
-            basis,
-            members: BTreeMap::new(),
-            writes: BTreeMap::new(),
-        };
+        let mut operators = Operators { history, basis, members: BTreeMap::new(), writes: BTreeMap::new() };
         // A deposed leader may begin the addition of a new node, whatever the condition. Other invalid requests repeat valid ones.
-        for call in calls
-            .iter()
-            .filter(|call| matches!(call.invalid, None | Some(Invalid::Outdated)))
-        {
+        for call in calls.iter().filter(|call| matches!(call.invalid, None | Some(Invalid::Outdated))) {
             let Some((act, member)) = change_of(&call.request) else {
                 continue;
             };
-            let attempts = operators
-                .members
-                .entry(member)
-                .or_default()
-                .entry(act)
-                .or_default();
+            let attempts = operators.members.entry(member).or_default().entry(act).or_default();
             if let OperatorRequest::Move(_, address) = &call.request {
                 attempts.address = Some(address);
             }
@@ -206,11 +174,7 @@ impl<'a> Operators<'a> {
         for (number, operation) in (0..).zip(history.operations()) {
             let is_write = operation.f != Function::Read && operation.outcome == EventKind::Ok;
             if let Some(node) = history.node(operation).filter(|_| is_write) {
-                operators
-                    .writes
-                    .entry(node)
-                    .or_default()
-                    .push((number, operation));
+                operators.writes.entry(node).or_default().push((number, operation));
             }
         }
         for writes in operators.writes.values_mut() {
@@ -296,18 +260,10 @@ impl<'a> Operators<'a> {
     /// A change cannot be done again, nor after a later one, nor to a node that was never added.
     fn impossible_change(&self, (act, member): (Act, &str), begun: Nanos, done: &Done) -> Found {
         let said = |but: String| {
-            self.violation(
-                member,
-                done,
-                &format!("that it had {} {member}, but {but}", act.done()),
-                &[],
-            )
+            self.violation(member, done, &format!("that it had {} {member}, but {but}", act.done()), &[])
         };
         for (other, attempts) in self.members[member].range(act..) {
-            let mut earlier = attempts
-                .done
-                .iter()
-                .filter(|(_, earlier)| !std::ptr::eq(*earlier, done));
+            let mut earlier = attempts.done.iter().filter(|(_, earlier)| !std::ptr::eq(*earlier, done));
             if let Some((_, earlier)) = earlier.find(|(_, earlier)| earlier.time < begun) {
                 return said(format!(
                     "{} had already {} it",
@@ -352,15 +308,8 @@ impl<'a> Operators<'a> {
                 Act::Remove => is_listed,
             });
             missing.find_map(|(act, attempts)| {
-                let (_, done) = attempts
-                    .done
-                    .iter()
-                    .find(|(_, done)| self.must_know(done, begun, list))?;
-                said(format!(
-                    "{} had {} it",
-                    node_at(&done.node, done.time),
-                    act.done()
-                ))
+                let (_, done) = attempts.done.iter().find(|(_, done)| self.must_know(done, begun, list))?;
+                said(format!("{} had {} it", node_at(&done.node, done.time), act.done()))
             })
         })
     }
@@ -403,11 +352,7 @@ impl<'a> Operators<'a> {
     /// A transfer is done if the requested member leads, in the term of the response.
     fn untrue_transfer(&self, to: &str, leader: &str, done: &Done) -> Found {
         let but = if leader == to {
-            let mut samples = self
-                .basis
-                .samples
-                .iter()
-                .filter(|_| self.basis.indexes.are_ordered());
+            let mut samples = self.basis.samples.iter().filter(|_| self.basis.indexes.are_ordered());
             let other = samples.find(|sample| {
                 (sample.role, sample.term) == (Role::Leader, done.term) && sample.node != place(to)
             })?;
@@ -415,12 +360,7 @@ impl<'a> Operators<'a> {
         } else {
             format!("named {leader} as the leader")
         };
-        self.violation(
-            to,
-            done,
-            &format!("that it had transferred leadership to {to}, but {but}"),
-            &[],
-        )
+        self.violation(to, done, &format!("that it had transferred leadership to {to}, but {but}"), &[])
     }
 
     /// A snapshot includes what its node had acknowledged before. That the node has not restarted shows only if it still leads that term.

@@ -38,27 +38,19 @@ fn subject(refusal: &Refusal) -> (CheckName, &'static str) {
 
 fn why_untrue(refusal: &Refusal) -> Option<String> {
     Some(match (refusal.cause, refusal.request) {
-        (Cause::Invalid, _) => format!(
-            "as invalid, although it is within the limits of the API: {:?}",
-            refusal.message
-        ),
+        (Cause::Invalid, _) => {
+            format!("as invalid, although it is within the limits of the API: {:?}", refusal.message)
+        }
         (Cause::Compacted(first), Refused::Watch { start_index }) if first <= start_index => {
             format!("from index {start_index} as compacted, and named {first} as the first index that it has")
         }
-        (
-            Cause::ReplyForgotten,
-            Refused::Write {
-                sequence,
-                acknowledged,
-            },
-        ) if sequence > acknowledged => format!(
-            "because it had forgotten the reply to write {sequence}, although the client had only acknowledged those up to {acknowledged}"
-        ),
-        (Cause::StampReused, Refused::Write { sequence, .. }) => {
+        (Cause::ReplyForgotten, Refused::Write { sequence, acknowledged }) if sequence > acknowledged => {
             format!(
-                "as if another command had had the sequence number {sequence}: {:?}",
-                refusal.message
+                "because it had forgotten the reply to write {sequence}, although the client had only acknowledged those up to {acknowledged}"
             )
+        }
+        (Cause::StampReused, Refused::Write { sequence, .. }) => {
+            format!("as if another command had had the sequence number {sequence}: {:?}", refusal.message)
         }
         _ => return None,
     })

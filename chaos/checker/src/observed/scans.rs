@@ -18,10 +18,7 @@ type Entry<'a> = (&'a Change, usize);
 
 /// The first violation.
 pub(super) fn check(timeline: &Timeline<'_>, sequences: &Sequences<'_>, sources: &Sources<'_>) -> Found {
-    let paging = sources
-        .pages
-        .iter()
-        .find_map(|page| wrong_page(timeline.history, page));
+    let paging = sources.pages.iter().find_map(|page| wrong_page(timeline.history, page));
     paging.or_else(|| {
         sources.scans.iter().find_map(|scan| {
             let entries = match entries(timeline, scan.answer) {
@@ -43,26 +40,13 @@ pub(super) fn summary(scans: &[Scan<'_>]) -> String {
         all if all == scans.len() => "; they may be stale".to_owned(),
         some => format!("; {some} may be stale, and the others are up to date"),
     };
-    format!(
-        "{} with {}, all consistent{freshness}",
-        count(scans.len(), "scan"),
-        count(keys, "key")
-    )
+    format!("{} with {}, all consistent{freshness}", count(scans.len(), "scan"), count(keys, "key"))
 }
 
 fn wrong_page(history: &History, page: &Page) -> Found {
-    let Page {
-        start,
-        end,
-        next_start,
-        ..
-    } = page;
+    let Page { start, end, next_start, .. } = page;
     let wrong = if page.keys > page.limit {
-        format!(
-            "with {}, although its limit was {}",
-            count(page.keys, "key"),
-            page.limit
-        )
+        format!("with {}, although its limit was {}", count(page.keys, "key"), page.limit)
     } else if page.is_downgraded {
         "from its local state, although a linearizable one was requested".to_owned()
     } else if !next_start.is_empty() && next_start <= start {
@@ -108,12 +92,10 @@ fn entries<'a>(timeline: &Timeline<'_>, scan: &'a ScanAnswer) -> Result<Vec<Entr
 /// The keys of the history that are in the range of a scan, but not in its result.
 fn absent_keys(timeline: &Timeline<'_>, scan: &ScanAnswer) -> Vec<u32> {
     let mut entries = scan.entries.iter().peekable();
-    let absent = timeline
-        .keys_in(&scan.start, scan.end.as_deref())
-        .filter(|(key, _)| {
-            while entries.next_if(|entry| entry.key.as_str() < *key).is_some() {}
-            entries.peek().is_none_or(|entry| entry.key != *key)
-        });
+    let absent = timeline.keys_in(&scan.start, scan.end.as_deref()).filter(|(key, _)| {
+        while entries.next_if(|entry| entry.key.as_str() < *key).is_some() {}
+        entries.peek().is_none_or(|entry| entry.key != *key)
+    });
     absent.map(|(_, number)| number).collect()
 }
 
@@ -126,17 +108,11 @@ fn no_moment_in_time(
 ) -> Found {
     let history = timeline.history;
     let invoked = |(_, write): &&Entry<'_>| timeline.writes[*write].from;
-    let newest = entries
-        .iter()
-        .max_by_key(invoked)
-        .filter(|newest| invoked(newest) > scan.not_before);
+    let newest = entries.iter().max_by_key(invoked).filter(|newest| invoked(newest) > scan.not_before);
     let from = newest.as_ref().map_or(scan.not_before, invoked);
     let violation = |found: String, proof: &Sighting, write: Option<usize>| {
         let since = match newest {
-            Some((entry, _)) => format!(
-                "{} in the same scan was not written until",
-                display_reported(entry)
-            ),
+            Some((entry, _)) => format!("{} in the same scan was not written until", display_reported(entry)),
             None => "the scan was not requested until".to_owned(),
         };
         let sentence = format!(
@@ -146,10 +122,8 @@ fn no_moment_in_time(
             display_time(history, from)
         );
         let writes = write.into_iter().chain(newest.map(|(_, write)| *write));
-        let operations: Vec<u32> = writes
-            .map(|write| timeline.writes[write].operation)
-            .chain([proof.operation])
-            .collect();
+        let operations: Vec<u32> =
+            writes.map(|write| timeline.writes[write].operation).chain([proof.operation]).collect();
         Some(witness(history, history.key(proof.key), sentence, &operations))
     };
     let mut by: Nanos = scan.answer.time;
@@ -160,9 +134,7 @@ fn no_moment_in_time(
             None => {}
         }
     }
-    let proof = absent
-        .iter()
-        .find_map(|key| timeline.may_be_absent(*key, (from, by), None).err())?;
+    let proof = absent.iter().find_map(|key| timeline.may_be_absent(*key, (from, by), None).err())?;
     violation(format!("nothing for {}", history.key(proof.key)), proof, None)
 }
 
@@ -175,27 +147,19 @@ fn no_moment_in_sequence(
     entries: &[Entry<'_>],
     absent: &[u32],
 ) -> Found {
-    let places = entries
-        .iter()
-        .filter_map(|(_, write)| sequences.places.get(write).copied());
+    let places = entries.iter().filter_map(|(_, write)| sequences.places.get(write).copied());
     let invoked = |(sequence, position): &(usize, usize)| sequences.all[*sequence].changes[*position].from;
     let (number, _) = places.clone().max_by_key(invoked)?;
     let sequence = &sequences.all[number];
-    let positions = places
-        .filter(|(other, _)| *other == number)
-        .map(|(_, position)| position);
+    let positions = places.filter(|(other, _)| *other == number).map(|(_, position)| position);
     let last = positions.clone().max()?;
     // The changes of a key up to a position, and those after it.
     let split = |key: u32, position: usize| {
         let all = sequence.positions(key);
         all.split_at(all.partition_point(|other| *other <= position))
     };
-    let next = |position: usize| {
-        Some((
-            *split(sequence.changes[position].key, position).1.first()?,
-            position,
-        ))
-    };
+    let next =
+        |position: usize| Some((*split(sequence.changes[position].key, position).1.first()?, position));
     let (end, outdated) = positions.filter_map(next).min()?;
     let violation = |found: String, missed: &Received<'_>| {
         let newest = &sequence.changes[last];
@@ -206,30 +170,18 @@ fn no_moment_in_sequence(
             sequence.opening.watch,
             display_reported(missed.change)
         );
-        let operations: Vec<u32> = [missed, newest]
-            .iter()
-            .filter_map(|one| one.operation(timeline))
-            .collect();
-        Some(witness(
-            timeline.history,
-            &missed.change.key,
-            sentence,
-            &operations,
-        ))
+        let operations: Vec<u32> =
+            [missed, newest].iter().filter_map(|one| one.operation(timeline)).collect();
+        Some(witness(timeline.history, &missed.change.key, sentence, &operations))
     };
     if end <= last {
-        return violation(
-            display_reported(sequence.changes[outdated].change),
-            &sequence.changes[end],
-        );
+        return violation(display_reported(sequence.changes[outdated].change), &sequence.changes[end]);
     }
     let missed = absent.iter().find_map(|key| {
         let (before, after) = split(*key, last);
         let current = Some(&sequence.changes[*before.last()?]).filter(|current| current.state.is_some())?;
         let mut possible = after.iter().take_while(|position| **position < end);
-        possible
-            .all(|position| sequence.changes[*position].state.is_some())
-            .then_some(current)
+        possible.all(|position| sequence.changes[*position].state.is_some()).then_some(current)
     })?;
     violation(format!("nothing for {}", missed.change.key), missed)
 }

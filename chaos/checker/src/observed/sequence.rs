@@ -77,10 +77,7 @@ impl<'a> Sequences<'a> {
 
     fn add(&mut self, timeline: &Timeline<'_>, sequence: Sequence<'a>) {
         for (position, received) in sequence.changes.iter().enumerate() {
-            if let Some(write) = received
-                .state
-                .filter(|write| !timeline.writes[*write].is_repeated)
-            {
+            if let Some(write) = received.state.filter(|write| !timeline.writes[*write].is_repeated) {
                 self.places.entry(write).or_insert((self.all.len(), position));
             }
         }
@@ -115,19 +112,11 @@ impl<'a> Sequence<'a> {
         let history = timeline.history;
         for change in &message.changes {
             let wrong = |why: String, operations: &[u32]| {
-                Err(witness(
-                    history,
-                    &change.key,
-                    format!("{}{why}", sent(message, change)),
-                    operations,
-                ))
+                Err(witness(history, &change.key, format!("{}{why}", sent(message, change)), operations))
             };
             if !change.key.starts_with(&message.prefix) {
                 return wrong(
-                    format!(
-                        ", although it only watches keys that start with {}",
-                        message.prefix
-                    ),
+                    format!(", although it only watches keys that start with {}", message.prefix),
                     &[],
                 );
             }
@@ -148,14 +137,7 @@ impl<'a> Sequence<'a> {
                 (from, by) = (write.from, write.by);
             }
             self.by_key.entry(key).or_default().push(self.changes.len());
-            self.changes.push(Received {
-                message,
-                change,
-                key,
-                state,
-                from,
-                by,
-            });
+            self.changes.push(Received { message, change, key, state, from, by });
         }
         Ok(())
     }

@@ -24,11 +24,8 @@ pub(super) fn agree(history: &History, sources: &Sources<'_>) -> Result<usize, B
     for answer in &sources.stamped {
         let by = || node_at(&answer.node, answer.time);
         if answer.reply != StampReply::Expired && evicted.contains(&answer.session) {
-            let sentence = format!(
-                "{} accepted a write in session {}, which had expired",
-                by(),
-                answer.session
-            );
+            let sentence =
+                format!("{} accepted a write in session {}, which had expired", by(), answer.session);
             return Err(witness(history, &answer.key, sentence, &[]));
         }
         if answer.reply == StampReply::Expired {
@@ -36,11 +33,7 @@ pub(super) fn agree(history: &History, sources: &Sources<'_>) -> Result<usize, B
                 evicted.insert(answer.session);
                 continue;
             }
-            let sentence = format!(
-                "{} had expired session {}, which was in use",
-                by(),
-                answer.session
-            );
+            let sentence = format!("{} had expired session {}, which was in use", by(), answer.session);
             return Err(witness(history, &answer.key, sentence, &[]));
         }
         retries += usize::from(first.contains_key(&(answer.session, answer.sequence)));
@@ -66,28 +59,17 @@ fn may_be_evicted(sources: &Sources<'_>, session: u64, key: &str, time: Nanos) -
     let Some(sessions_max) = sources.sessions_max else {
         return false;
     };
-    let opened = sources
-        .sessions
-        .iter()
-        .filter(|answer| answer.says == SessionReply::Opened);
-    let used = sources
-        .stamped
-        .iter()
-        .filter(|answer| answer.reply != StampReply::Expired);
+    let opened = sources.sessions.iter().filter(|answer| answer.says == SessionReply::Opened);
+    let used = sources.stamped.iter().filter(|answer| answer.reply != StampReply::Expired);
     let mut uses = Vec::from_iter(opened.map(|answer| (answer.time, answer.session, answer.key.as_str())));
     uses.extend(used.map(|answer| (answer.time, answer.session, answer.key.as_str())));
     uses.retain(|(at, ..)| *at <= time);
     uses.sort_unstable();
     // A client makes one request at a time, so the last use was requested after the response before it.
-    let mut own = uses
-        .iter()
-        .rev()
-        .filter(|(.., client)| *client == key)
-        .skip_while(|(_, used, _)| *used != session);
+    let mut own =
+        uses.iter().rev().filter(|(.., client)| *client == key).skip_while(|(_, used, _)| *used != session);
     let since = own.nth(1).map_or(0, |(at, ..)| *at);
-    let later = uses
-        .iter()
-        .filter(|(at, used, _)| *at >= since && *used != session);
+    let later = uses.iter().filter(|(at, used, _)| *at >= since && *used != session);
     let others = HashSet::<u64>::from_iter(later.map(|(_, used, _)| *used));
     let in_doubt = sources
         .sessions
@@ -135,9 +117,7 @@ pub(super) fn untrue_answer(timeline: &Timeline<'_>, sources: &Sources<'_>) -> O
 fn found(answer: &SessionAnswer) -> String {
     match &answer.says {
         SessionReply::Deleted { existed: true, .. } => "a value".to_owned(),
-        SessionReply::Mismatch {
-            current: Some(value), ..
-        } => display_value(Some(value)),
+        SessionReply::Mismatch { current: Some(value), .. } => display_value(Some(value)),
         _ => "no value".to_owned(),
     }
 }

@@ -42,10 +42,7 @@ impl<'a> Sources<'a> {
                 Observation::Watch(message) => {
                     watches.entry(message.watch).or_default().messages.push(message)
                 }
-                Observation::Scan(answer) => all.scans.push(Scan {
-                    answer,
-                    not_before: answer.begun,
-                }),
+                Observation::Scan(answer) => all.scans.push(Scan { answer, not_before: answer.begun }),
                 Observation::Stamped(answer) => all.stamped.push(answer),
             }
         }
@@ -54,10 +51,7 @@ impl<'a> Sources<'a> {
                 Answer::WatchOpened(opened) => watches.entry(opened.watch).or_default().opened = Some(opened),
                 Answer::Changes(message) => watches.entry(message.watch).or_default().messages.push(message),
                 Answer::Page(page) => all.pages.push(page),
-                Answer::StaleScan(answer) => all.scans.push(Scan {
-                    answer,
-                    not_before: 0,
-                }),
+                Answer::StaleScan(answer) => all.scans.push(Scan { answer, not_before: 0 }),
                 Answer::Session(answer) => all.sessions.push(answer),
                 Answer::Refusal(refusal) => all.refusals.push(refusal),
                 Answer::Operator(call) => all.operators.push(call),

@@ -99,11 +99,7 @@ impl<'a> Timeline<'a> {
         let by = operation.end().filter(|_| operation.outcome == EventKind::Ok);
         let by = by.unwrap_or(Nanos::MAX);
         if operation.f == Function::Delete && operation.outcome != EventKind::Fail {
-            self.keys[key as usize].deletes.push(Delete {
-                operation: number,
-                from,
-                by,
-            });
+            self.keys[key as usize].deletes.push(Delete { operation: number, from, by });
         }
         let Some(value) = written(operation).and_then(|value| self.history.value(value)) else {
             return;
@@ -114,14 +110,7 @@ impl<'a> Timeline<'a> {
             return;
         }
         self.keys[key as usize].writes.push(write);
-        self.writes.push(Write {
-            operation: number,
-            key,
-            value,
-            from,
-            by,
-            is_repeated: false,
-        });
+        self.writes.push(Write { operation: number, key, value, from, by, is_repeated: false });
     }
 
     /// Adds what a read or a compare-and-swap has found.
@@ -136,10 +125,7 @@ impl<'a> Timeline<'a> {
         let Some(by) = operation.end().filter(|_| found != NOT_REPORTED) else {
             return;
         };
-        let state = self
-            .history
-            .value(found)
-            .and_then(|value| self.write_of(operation.key, value));
+        let state = self.history.value(found).and_then(|value| self.write_of(operation.key, value));
         if let Some(write) = state {
             self.shown(write, by);
         }
@@ -158,10 +144,7 @@ impl<'a> Timeline<'a> {
     fn add_reports(&mut self, sources: &Sources<'_>) {
         let messages = sources.watches.iter().flat_map(|watch| &watch.messages);
         let watched = messages.map(|message| (&message.changes, message.time));
-        let scanned = sources
-            .scans
-            .iter()
-            .map(|scan| (&scan.answer.entries, scan.answer.time));
+        let scanned = sources.scans.iter().map(|scan| (&scan.answer.entries, scan.answer.time));
         for (changes, time) in watched.chain(scanned) {
             for change in changes {
                 let written = self.key_number(&change.key).zip(change.value.as_deref());
@@ -183,11 +166,7 @@ impl<'a> Timeline<'a> {
     }
 
     fn index_sightings(&mut self) {
-        let writes = self
-            .writes
-            .iter()
-            .enumerate()
-            .filter(|(_, write)| write.is_certain());
+        let writes = self.writes.iter().enumerate().filter(|(_, write)| write.is_certain());
         self.sightings.extend(writes.map(|(number, write)| Sighting {
             operation: write.operation,
             key: write.key,
@@ -246,11 +225,7 @@ impl<'a> Timeline<'a> {
             return Ok(None);
         };
         let wrong = |why: String, operations: &[u32]| {
-            let sentence = format!(
-                "{} reported {}, {why}",
-                node_at(node, time),
-                display_reported(change)
-            );
+            let sentence = format!("{} reported {}, {why}", node_at(node, time), display_reported(change));
             Err(witness(self.history, &change.key, sentence, operations))
         };
         let Some(number) = self.write_of(key, value) else {
@@ -260,17 +235,11 @@ impl<'a> Timeline<'a> {
         let operation = &self.history.operations()[write.operation as usize];
         if write.from > time {
             let invoked = display_time(self.history, write.from);
-            return wrong(
-                format!("which was not written until {invoked}"),
-                &[write.operation],
-            );
+            return wrong(format!("which was not written until {invoked}"), &[write.operation]);
         }
         if operation.outcome == EventKind::Fail && !write.is_repeated {
             let failed = display_time(self.history, operation.end().unwrap_or(write.from));
-            return wrong(
-                format!("the value of a write that had failed at {failed}"),
-                &[write.operation],
-            );
+            return wrong(format!("the value of a write that had failed at {failed}"), &[write.operation]);
         }
         Ok(Some(number))
     }
@@ -289,20 +258,13 @@ impl<'a> Timeline<'a> {
         (from, by): (Nanos, Nanos),
         except: Option<u32>,
     ) -> Result<(), &Sighting> {
-        let ended = |absent_by| {
-            self.first_other(key, None, absent_by)
-                .filter(|value| value.by < from)
-        };
+        let ended = |absent_by| self.first_other(key, None, absent_by).filter(|value| value.by < from);
         let Some(mut proof) = ended(0) else {
             return Ok(());
         };
         let deletes = self.deletes(key);
         let begun = &deletes[..deletes.partition_point(|delete| delete.from <= by)];
-        for delete in begun
-            .iter()
-            .rev()
-            .filter(|delete| Some(delete.operation) != except)
-        {
+        for delete in begun.iter().rev().filter(|delete| Some(delete.operation) != except) {
             match ended(delete.by) {
                 None => return Ok(()),
                 Some(later) if later.by > proof.by => proof = later,
@@ -327,15 +289,9 @@ impl<'a> Timeline<'a> {
     /// Of the sightings of a key that begin after `after` and show another state, the first to end.
     fn first_other(&self, key: u32, state: State, after: Nanos) -> Option<&Sighting> {
         let key = &self.keys[key as usize];
-        let later = key
-            .sightings
-            .partition_point(|number| self.sightings[*number].from <= after);
+        let later = key.sightings.partition_point(|number| self.sightings[*number].from <= after);
         let (first, other) = *key.earliest.get(later)?;
-        let number = if self.sightings[first].state == state {
-            other?
-        } else {
-            first
-        };
+        let number = if self.sightings[first].state == state { other? } else { first };
         Some(&self.sightings[number])
     }
 
@@ -362,15 +318,10 @@ impl Key {
     fn find_earliest(&mut self, all: &[Sighting]) {
         for &number in self.sightings.iter().rev() {
             let (first, other) = self.earliest.last().copied().unwrap_or((number, None));
-            let first = if all[number].by < all[first].by {
-                [number, first]
-            } else {
-                [first, number]
-            };
+            let first = if all[number].by < all[first].by { [number, first] } else { [first, number] };
             let others = [Some(first[1]), other].into_iter().flatten();
             let others = others.filter(|other| all[*other].state != all[first[0]].state);
-            self.earliest
-                .push((first[0], others.min_by_key(|other| all[*other].by)));
+            self.earliest.push((first[0], others.min_by_key(|other| all[*other].by)));
         }
         self.earliest.reverse();
     }

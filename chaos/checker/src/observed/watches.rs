@@ -25,20 +25,13 @@ pub(super) fn check(
     let violation = sequences.all.iter().enumerate().find_map(|(number, sequence)| {
         missing_write(timeline, sequence)
             .or_else(|| swap_without_its_value(timeline, sequence))
-            .or_else(|| {
-                sequence
-                    .keys()
-                    .find_map(|key| phantom_delete(timeline, sequence, key))
-            })
+            .or_else(|| sequence.keys().find_map(|key| phantom_delete(timeline, sequence, key)))
             .or_else(|| unexplained_sighting(timeline, sequence))
             .or_else(|| disagreement(timeline, sequences, number))
             .or_else(|| wrong_start(timeline, sequence, &cursors))
     });
     violation.map(Finding::Violation).or_else(|| {
-        let mut last = sequences
-            .all
-            .iter()
-            .filter(|sequence| sequence.is_last && !sequence.is_short);
+        let mut last = sequences.all.iter().filter(|sequence| sequence.is_last && !sequence.is_short);
         last.find_map(|sequence| overdue(timeline, sequence, settled_at?))
     })
 }
@@ -49,29 +42,19 @@ fn first_missing<'t>(
     sequence: &Sequence<'_>,
     until: Nanos,
 ) -> Option<&'t Write<'t>> {
-    let received: HashSet<usize> = sequence
-        .changes
-        .iter()
-        .filter_map(|received| received.state)
-        .collect();
-    let first = timeline
-        .writes
-        .partition_point(|write| write.from < sequence.covers_from());
+    let received: HashSet<usize> = sequence.changes.iter().filter_map(|received| received.state).collect();
+    let first = timeline.writes.partition_point(|write| write.from < sequence.covers_from());
     let later = (first..).zip(&timeline.writes[first..]);
-    later
-        .take_while(|(_, write)| write.from < until)
-        .find_map(|(number, write)| {
-            let is_due =
-                write.is_certain() && write.by < until && sequence.watches(timeline.history.key(write.key));
-            (is_due && !received.contains(&number)).then_some(write)
-        })
+    later.take_while(|(_, write)| write.from < until).find_map(|(number, write)| {
+        let is_due =
+            write.is_certain() && write.by < until && sequence.watches(timeline.history.key(write.key));
+        (is_due && !received.contains(&number)).then_some(write)
+    })
 }
 
 fn missing_write(timeline: &Timeline<'_>, sequence: &Sequence<'_>) -> Found {
     let write = first_missing(timeline, sequence, sequence.covers_until())?;
-    let later = &sequence.changes[sequence
-        .changes
-        .partition_point(|received| received.from <= write.by)];
+    let later = &sequence.changes[sequence.changes.partition_point(|received| received.from <= write.by)];
     let key = timeline.history.key(write.key);
     let rest = format!(
         ", but not {}, which had taken effect by {}, before that was written",
@@ -116,25 +99,15 @@ fn swap_without_its_value(timeline: &Timeline<'_>, sequence: &Sequence<'_>) -> F
 
 /// Each delete in a sequence needs an operation of its own, at the right time. Of those that fit, it gets the first to end.
 fn phantom_delete(timeline: &Timeline<'_>, sequence: &Sequence<'_>, key: u32) -> Found {
-    let changes = sequence
-        .positions(key)
-        .iter()
-        .map(|position| &sequence.changes[*position]);
+    let changes = sequence.positions(key).iter().map(|position| &sequence.changes[*position]);
     let mut deletes = timeline.deletes(key).iter().peekable();
     let mut open = BinaryHeap::new();
-    for (number, received) in changes
-        .enumerate()
-        .filter(|(_, received)| received.state.is_none())
-    {
+    for (number, received) in changes.enumerate().filter(|(_, received)| received.state.is_none()) {
         if number == 0 && sequence.start == Start::Beginning {
             return Some(received.violation(timeline, ", although that key had never been written", &[]));
         }
         let begun = std::iter::from_fn(|| deletes.next_if(|delete| delete.from <= received.by));
-        open.extend(
-            begun
-                .filter(|delete| delete.by >= received.from)
-                .map(|delete| Reverse(delete.by)),
-        );
+        open.extend(begun.filter(|delete| delete.by >= received.from).map(|delete| Reverse(delete.by)));
         if !std::iter::from_fn(|| open.pop()).any(|Reverse(by)| by >= received.from) {
             let rest = format!(
                 ", which must have happened between {} and {}, but no further delete of that key was in progress then",
@@ -150,12 +123,8 @@ fn phantom_delete(timeline: &Timeline<'_>, sequence: &Sequence<'_>, key: u32) ->
 /// Replaying a sequence must give each key the states that operations have seen or caused, at their times.
 fn unexplained_sighting(timeline: &Timeline<'_>, sequence: &Sequence<'_>) -> Found {
     let until = sequence.covers_until();
-    let first = timeline
-        .sightings
-        .partition_point(|sighting| sighting.from < sequence.covers_from());
-    let covered = timeline.sightings[first..]
-        .iter()
-        .take_while(|sighting| sighting.from < until);
+    let first = timeline.sightings.partition_point(|sighting| sighting.from < sequence.covers_from());
+    let covered = timeline.sightings[first..].iter().take_while(|sighting| sighting.from < until);
     let mut covered = covered
         .filter(|sighting| sighting.by < until && sequence.watches(timeline.history.key(sighting.key)));
     covered.find_map(|sighting| {
@@ -165,10 +134,8 @@ fn unexplained_sighting(timeline: &Timeline<'_>, sequence: &Sequence<'_>) -> Fou
         let begun = positions.partition_point(|position| at(position).from <= sighting.by);
         let may_be_initial = done == 0 && (sequence.start != Start::Beginning || sighting.state.is_none());
         let possible = &positions[done.saturating_sub(1)..begun];
-        let is_explained = may_be_initial
-            || possible
-                .iter()
-                .any(|position| at(position).state == sighting.state);
+        let is_explained =
+            may_be_initial || possible.iter().any(|position| at(position).state == sighting.state);
         (!is_explained).then(|| contradicted(timeline, sequence, sighting, possible.first().map(at)))
     })
 }
@@ -187,16 +154,9 @@ fn contradicted(
             current.violation(timeline, &rest, &[Some(sighting.operation)])
         }
         None => {
-            let sentence = format!(
-                "watch {} received no change that explains why {seen}",
-                sequence.opening.watch
-            );
-            witness(
-                timeline.history,
-                timeline.history.key(sighting.key),
-                sentence,
-                &[sighting.operation],
-            )
+            let sentence =
+                format!("watch {} received no change that explains why {seen}", sequence.opening.watch);
+            witness(timeline.history, timeline.history.key(sighting.key), sentence, &[sighting.operation])
         }
     }
 }
@@ -209,32 +169,24 @@ fn disagreement(timeline: &Timeline<'_>, sequences: &Sequences<'_>, number: usiz
         (other != number).then_some((here, other, there))
     });
     let common: Vec<(usize, usize, usize)> = common.collect();
-    common
-        .windows(2)
-        .filter(|pair| pair[0].1 == pair[1].1)
-        .find_map(|pair| {
-            let ((here, other, there), (next_here, _, next_there)) = (pair[0], pair[1]);
-            let (other, before) = (&sequences.all[other], &own.changes[here]);
-            let (id, after) = (other.opening.watch, display_reported(before.change));
-            if next_there < there {
-                let rest = format!(" after {after}, but watch {id} received them in the opposite order");
-                return Some(own.changes[next_here].violation(
-                    timeline,
-                    &rest,
-                    &[before.operation(timeline)],
-                ));
-            }
-            let is_shared =
-                |one: &&Received<'_>| own.watches(&one.change.key) && other.watches(&one.change.key);
-            let mine = own.changes[here + 1..=next_here].iter().filter(is_shared);
-            let theirs = other.changes[there + 1..=next_there].iter().filter(is_shared);
-            let (mine, theirs) = mine.zip(theirs).find(|(mine, theirs)| !is_same(mine, theirs))?;
-            let rest = format!(
-                ", but after {after}, watch {id} received {} in its place",
-                display_reported(theirs.change)
-            );
-            Some(mine.violation(timeline, &rest, &[theirs.operation(timeline)]))
-        })
+    common.windows(2).filter(|pair| pair[0].1 == pair[1].1).find_map(|pair| {
+        let ((here, other, there), (next_here, _, next_there)) = (pair[0], pair[1]);
+        let (other, before) = (&sequences.all[other], &own.changes[here]);
+        let (id, after) = (other.opening.watch, display_reported(before.change));
+        if next_there < there {
+            let rest = format!(" after {after}, but watch {id} received them in the opposite order");
+            return Some(own.changes[next_here].violation(timeline, &rest, &[before.operation(timeline)]));
+        }
+        let is_shared = |one: &&Received<'_>| own.watches(&one.change.key) && other.watches(&one.change.key);
+        let mine = own.changes[here + 1..=next_here].iter().filter(is_shared);
+        let theirs = other.changes[there + 1..=next_there].iter().filter(is_shared);
+        let (mine, theirs) = mine.zip(theirs).find(|(mine, theirs)| !is_same(mine, theirs))?;
+        let rest = format!(
+            ", but after {after}, watch {id} received {} in its place",
+            display_reported(theirs.change)
+        );
+        Some(mine.violation(timeline, &rest, &[theirs.operation(timeline)]))
+    })
 }
 
 fn is_same(one: &Received<'_>, other: &Received<'_>) -> bool {
@@ -254,9 +206,7 @@ fn cursors<'s>(sequences: &'s Sequences<'s>) -> Cursors<'s> {
     for sequence in sequences.all.iter().filter(|sequence| !sequence.is_short) {
         for (position, received) in sequence.changes.iter().enumerate() {
             if starts.contains(&received.change.index) {
-                cursors
-                    .entry(received.change.index)
-                    .or_insert(&sequence.changes[position..]);
+                cursors.entry(received.change.index).or_insert(&sequence.changes[position..]);
             }
         }
     }
@@ -268,10 +218,7 @@ fn wrong_start(timeline: &Timeline<'_>, sequence: &Sequence<'_>, cursors: &Curso
     let (Start::Index(index), Some(first)) = (sequence.start, sequence.changes.first()) else {
         return None;
     };
-    let expected = cursors
-        .get(&index)?
-        .iter()
-        .find(|one| sequence.watches(&one.change.key))?;
+    let expected = cursors.get(&index)?.iter().find(|one| sequence.watches(&one.change.key))?;
     let rest = format!(
         " as its first change, but it starts where watch {} received {}",
         expected.message.watch,
@@ -285,10 +232,7 @@ pub(super) fn summary(watches: &[Watch<'_>], sequences: &Sequences<'_>) -> Strin
     let (short, long): (Vec<_>, Vec<_>) = watches.iter().partition(|watch| watch.opened.is_some());
     let changes = |watches: &[&Watch<'_>]| {
         let messages = watches.iter().flat_map(|watch| &watch.messages);
-        count(
-            messages.map(|message| message.changes.len()).sum::<usize>(),
-            "change",
-        )
+        count(messages.map(|message| message.changes.len()).sum::<usize>(), "change")
     };
     let pairs = long.iter().flat_map(|watch| watch.messages.windows(2));
     let moves = pairs.filter(|pair| pair[0].node != pair[1].node).count();
@@ -304,10 +248,8 @@ pub(super) fn summary(watches: &[Watch<'_>], sequences: &Sequences<'_>) -> Strin
     );
     let skips = sequences.all.iter().filter(|sequence| !sequence.is_last).count();
     if skips > 0 {
-        summary += &format!(
-            "; changes were skipped {} because they had been compacted",
-            count(skips, "time")
-        );
+        summary +=
+            &format!("; changes were skipped {} because they had been compacted", count(skips, "time"));
     }
     if !short.is_empty() {
         summary += &format!(

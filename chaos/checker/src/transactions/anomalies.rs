@@ -36,10 +36,7 @@ impl Anomalies {
         let mut search = Search {
             history,
             versions,
-            anomalies: Anomalies {
-                found: BTreeMap::new(),
-                updaters: vec![NONE; versions.count()],
-            },
+            anomalies: Anomalies { found: BTreeMap::new(), updaters: vec![NONE; versions.count()] },
             flawed: HashMap::new(),
             reader: NONE,
             noted: Vec::new(),
@@ -53,10 +50,7 @@ impl Anomalies {
             }
         }
         let mut by_key = Vec::new();
-        for reader in history
-            .numbers()
-            .filter(|one| history.transaction(*one).is_acknowledged())
-        {
+        for reader in history.numbers().filter(|one| history.transaction(*one).is_acknowledged()) {
             search.reader = reader;
             search.noted.clear();
             by_key.clear();
@@ -90,11 +84,7 @@ impl Search<'_> {
         }
         self.noted.push(phenomenon);
         let reader = self.reader;
-        let case = Case {
-            reader,
-            step,
-            culprit,
-        };
+        let case = Case { reader, step, culprit };
         self.anomalies.found.entry(phenomenon).or_insert((case, 0)).1 += 1;
     }
 
@@ -129,12 +119,8 @@ impl Search<'_> {
             Action::ReadValue(_) => flaws(history, key, result, |_| Some(0)),
             _ => {
                 self.note(Phenomenon::IncompatibleOrder, index, NONE);
-                let positions: HashMap<Symbol, usize> = result
-                    .iter()
-                    .enumerate()
-                    .rev()
-                    .map(|(at, one)| (*one, at))
-                    .collect();
+                let positions: HashMap<Symbol, usize> =
+                    result.iter().enumerate().rev().map(|(at, one)| (*one, at)).collect();
                 flaws(history, key, result, |element| positions.get(&element).copied())
             }
         };
@@ -167,11 +153,7 @@ impl Search<'_> {
         let first_read = steps.iter().position(|(_, step)| step.written().is_none());
         for (index, step) in steps[first_read.unwrap_or(steps.len())..].iter().rev() {
             if let Some(value) = step.written() {
-                later.extend(
-                    self.versions
-                        .made_by(step.key, value)
-                        .map(|version| (version, value)),
-                );
+                later.extend(self.versions.made_by(step.key, value).map(|version| (version, value)));
             } else if let Some(read) = self.versions.read_by(step) {
                 let from = if self.history.has_registers { read } else { 0 };
                 if let Some((_, value)) = later.range(from..=read).next() {
@@ -201,10 +183,7 @@ fn flaws(history: &History, key: u32, list: &[Symbol], position: impl Fn(Symbol)
     let mut flaws = Flaws::new();
     for (at, element) in list.iter().enumerate() {
         let is_before = |element| position(element).is_some_and(|position| position < at);
-        let flaw = match history
-            .find_write(key, *element)
-            .map(|write| history.write(write))
-        {
+        let flaw = match history.find_write(key, *element).map(|write| history.write(write)) {
             None => Phenomenon::GarbageRead,
             Some(_) if is_before(*element) => Phenomenon::DuplicateElements,
             Some(write) if history.transaction(write.transaction).outcome == EventKind::Fail => {

@@ -43,11 +43,7 @@ impl Conflicts {
         let (mut own_writes, mut own_reads) = (Vec::new(), Vec::new());
         let mut writers = vec![NONE; versions.count()];
         for transaction in history.numbers() {
-            for step in history
-                .steps_of(transaction)
-                .iter()
-                .filter(|_| versions.is_committed(transaction))
-            {
+            for step in history.steps_of(transaction).iter().filter(|_| versions.is_committed(transaction)) {
                 let object = step.key;
                 let made = step.written().and_then(|value| versions.made_by(object, value));
                 let Some(number) = made.or_else(|| versions.read_by(step)) else {
@@ -78,10 +74,7 @@ impl Conflicts {
     pub(super) fn of_lists(versions: &Versions<'_>, graph: &Graph, components: &[u32]) -> Conflicts {
         let (mut writes, mut keys) = (Vec::new(), Vec::new());
         for key in versions.history.key_numbers() {
-            let writers = versions
-                .unordered(key)
-                .iter()
-                .filter_map(|writer| graph.node_of(*writer));
+            let writers = versions.unordered(key).iter().filter_map(|writer| graph.node_of(*writer));
             let placed = writers.map(|writer| (components[writer as usize], writer));
             let mut sizes: HashMap<u32, (u32, Option<u32>)> = HashMap::new();
             for (component, _) in placed.clone() {
@@ -100,9 +93,7 @@ impl Conflicts {
         let initial = vec![0; keys.len()];
         // Objects are numbered by key, so those of each transaction are sorted.
         let writes = Groups::collect(graph.transactions as usize, |groups| {
-            writes
-                .iter()
-                .for_each(|(writer, access)| groups.push(*writer, *access));
+            writes.iter().for_each(|(writer, access)| groups.push(*writer, *access));
         });
         let reads = Groups::collect(graph.transactions as usize, |_| {});
         let end = |node| versions.history.transaction(graph.member(node)).end;
@@ -119,10 +110,7 @@ impl Conflicts {
     ) -> Conflicts {
         let readers = Groups::collect(writers.len(), |readers| {
             for reader in 0..reads.count() as u32 {
-                reads
-                    .of(reader)
-                    .iter()
-                    .for_each(|read| readers.push(read.version, reader));
+                reads.of(reader).iter().for_each(|read| readers.push(read.version, reader));
             }
         });
         let mut deadlines = Vec::from_iter((0..writes.count() as u32).map(&end));
@@ -130,15 +118,7 @@ impl Conflicts {
             let reads = readers.of(version).iter().map(|reader| end(*reader));
             deadlines[*writer as usize] = reads.fold(deadlines[*writer as usize], Nanos::min);
         }
-        Conflicts {
-            writes,
-            reads,
-            readers,
-            writers,
-            keys,
-            initial,
-            deadlines,
-        }
+        Conflicts { writes, reads, readers, writers, keys, initial, deadlines }
     }
 
     /// Whether the order of all writes that matter is known.
@@ -150,8 +130,6 @@ impl Conflicts {
 /// The access to an object among the sorted accesses of a transaction.
 #[inline]
 pub(super) fn find(accesses: &[Access], object: u32) -> Option<&Access> {
-    let at = accesses
-        .binary_search_by_key(&object, |access| access.object)
-        .ok()?;
+    let at = accesses.binary_search_by_key(&object, |access| access.object).ok()?;
     Some(&accesses[at])
 }

@@ -20,13 +20,7 @@ pub struct Counts {
 
 impl Counts {
     pub(super) fn of(history: &History) -> Counts {
-        let count = |outcome| {
-            history
-                .transactions
-                .iter()
-                .filter(|one| one.outcome == outcome)
-                .count() as u64
-        };
+        let count = |outcome| history.transactions.iter().filter(|one| one.outcome == outcome).count() as u64;
         Counts {
             committed: count(EventKind::Ok),
             failed: count(EventKind::Fail),
@@ -48,18 +42,10 @@ fn overlapping(history: &History) -> u64 {
     let mut by_start: Vec<u32> = invoked.collect();
     by_start.sort_by_key(|number| history.transaction(*number).start);
     let mut overlaps = vec![false; history.len()];
-    sweep(
-        history,
-        by_start.iter().map(|one| (*one, span(*one))),
-        &mut overlaps,
-    );
+    sweep(history, by_start.iter().map(|one| (*one, span(*one))), &mut overlaps);
     // With time reversed, the same sweep finds the overlaps with transactions that start later.
     let reversed = |(start, end): (Nanos, Nanos)| (NEVER - 1 - end, NEVER - 1 - start);
-    sweep(
-        history,
-        by_start.iter().rev().map(|one| (*one, reversed(span(*one)))),
-        &mut overlaps,
-    );
+    sweep(history, by_start.iter().rev().map(|one| (*one, reversed(span(*one)))), &mut overlaps);
     overlaps.into_iter().filter(|overlaps| *overlaps).count() as u64
 }
 

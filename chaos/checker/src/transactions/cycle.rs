@@ -31,13 +31,8 @@ pub(super) fn shortest(
     components: &Components,
     is_telling: impl Fn(&[Hop]) -> bool,
 ) -> Vec<Hop> {
-    let mut search = Search {
-        view,
-        components,
-        reached: vec![(NONE, NONE); view.nodes()],
-        touched: Vec::new(),
-        work: 0,
-    };
+    let mut search =
+        Search { view, components, reached: vec![(NONE, NONE); view.nodes()], touched: Vec::new(), work: 0 };
     // Every cycle passes a commit, since no edge leads from one snapshot to another.
     let is_on_cycle = |transaction: &u32| components.containing(view.commit(*transaction)).is_some();
     let starts: Vec<u32> = (0..view.graph.transactions).filter(is_on_cycle).collect();
@@ -136,10 +131,7 @@ impl Search<'_> {
         loop {
             let node = self.reached[to as usize].1;
             next = view.transaction(to).unwrap_or(next);
-            if let Some(from) = view
-                .transaction(node)
-                .filter(|from| view.transaction(to) != Some(*from))
-            {
+            if let Some(from) = view.transaction(node).filter(|from| view.transaction(to) != Some(*from)) {
                 let taken = view.successors(node).filter(|(target, _)| *target == to);
                 let direct = view.graph.edges.of(from).iter();
                 let direct = direct.filter(|edge| edge.to() == next && view.has(edge.kind));

@@ -72,22 +72,15 @@ impl Graph {
             edges.of_reads(updaters);
             edges.of_order(chain, first_link);
         });
-        Graph {
-            edges,
-            transactions: history.len() as u32,
-            members: None,
-        }
+        Graph { edges, transactions: history.len() as u32, members: None }
     }
 
     /// Keeps only the nodes that have a `component`, and the edges within each. Returns the component of each remaining transaction.
     pub(super) fn restrict(&mut self, component: impl Fn(u32) -> Option<u32>) -> Vec<u32> {
-        let mut kept: Vec<u32> = (0..self.edges.count() as u32)
-            .filter(|node| component(*node).is_some())
-            .collect();
+        let mut kept: Vec<u32> =
+            (0..self.edges.count() as u32).filter(|node| component(*node).is_some()).collect();
         let mut numbers = vec![0; self.edges.count()];
-        (0..)
-            .zip(&kept)
-            .for_each(|(number, node)| numbers[*node as usize] = number);
+        (0..).zip(&kept).for_each(|(number, node)| numbers[*node as usize] = number);
         self.edges.retain(&kept, |from, edge| {
             (component(from) == component(edge.to()))
                 .then(|| Edge::new(numbers[edge.to() as usize], edge.kind))
@@ -101,9 +94,7 @@ impl Graph {
 
     /// The transaction of the history that a node is.
     pub(super) fn member(&self, node: u32) -> u32 {
-        self.members
-            .as_ref()
-            .map_or(node, |members| members[node as usize])
+        self.members.as_ref().map_or(node, |members| members[node as usize])
     }
 
     /// The node of a transaction of the history, if the graph has it.
@@ -118,18 +109,11 @@ impl Graph {
     pub(super) fn with(&self, more: impl Iterator<Item = (u32, Edge)> + Clone) -> Graph {
         let edges = Groups::collect(self.edges.count(), |edges| {
             for from in 0..self.edges.count() as u32 {
-                self.edges
-                    .of(from)
-                    .iter()
-                    .for_each(|edge| edges.push(from, *edge));
+                self.edges.of(from).iter().for_each(|edge| edges.push(from, *edge));
             }
             more.clone().for_each(|(from, edge)| edges.push(from, edge));
         });
-        Graph {
-            edges,
-            transactions: self.transactions,
-            members: self.members.clone(),
-        }
+        Graph { edges, transactions: self.transactions, members: self.members.clone() }
     }
 
     /// The graph whose cycles are those that a model forbids.
@@ -144,11 +128,7 @@ impl Graph {
             Order::Process => bit(Kind::Process),
             Order::Realtime => bit(Kind::Process) | bit(Kind::Realtime),
         };
-        View {
-            graph: self,
-            kinds,
-            is_split: model.level() == Level::SnapshotIsolation,
-        }
+        View { graph: self, kinds, is_split: model.level() == Level::SnapshotIsolation }
     }
 }
 
@@ -329,9 +309,7 @@ impl Edges<'_> {
             self.add(reader, self.hub(key), Kind::Rw);
         } else if *first_updater == NONE {
             *first_updater = reader;
-            writers
-                .iter()
-                .for_each(|writer| self.add(reader, *writer, Kind::Update));
+            writers.iter().for_each(|writer| self.add(reader, *writer, Kind::Update));
         } else {
             // This closes a cycle with the first one, so edges to the other writers would change no verdict.
             self.add(reader, *first_updater, Kind::Rw);

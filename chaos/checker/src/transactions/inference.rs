@@ -43,11 +43,7 @@ struct WriteOrder {
 impl WriteOrder {
     /// The same for both orders of the writes.
     fn pair(self) -> [u32; 3] {
-        [
-            self.object,
-            self.earlier.min(self.later),
-            self.earlier.max(self.later),
-        ]
+        [self.object, self.earlier.min(self.later), self.earlier.max(self.later)]
     }
 }
 
@@ -62,12 +58,7 @@ pub(super) struct Inference<'a> {
 
 impl<'a> Inference<'a> {
     pub(super) fn new(conflicts: &'a Conflicts) -> Inference<'a> {
-        Inference {
-            conflicts,
-            settled: HashSet::new(),
-            round: 0,
-            edges: Vec::new(),
-        }
+        Inference { conflicts, settled: HashSet::new(), round: 0, edges: Vec::new() }
     }
 
     /// Adds the edges that follow from an acyclic view, and returns whether there are any.
@@ -79,34 +70,16 @@ impl<'a> Inference<'a> {
         let mut by_reads = Vec::new();
         for earlier in writers {
             reached.clear();
-            reach(
-                view,
-                view.commit(earlier),
-                earlier,
-                visits_max,
-                &mut visitors,
-                &mut reached,
-            );
+            reach(view, view.commit(earlier), earlier, visits_max, &mut visitors, &mut reached);
             let from_commit = reached.len();
-            reach(
-                view,
-                view.snapshot(earlier),
-                earlier,
-                visits_max,
-                &mut visitors,
-                &mut reached,
-            );
+            reach(view, view.snapshot(earlier), earlier, visits_max, &mut visitors, &mut reached);
             let own = conflicts.writes.of(earlier);
             let mut room = vec![[ORDERS_MAX; 2]; own.len()];
             for (at, node) in reached.iter().enumerate() {
                 let Some(other) = view.transaction(*node).filter(|other| *other != earlier) else {
                     continue;
                 };
-                let writes = conflicts
-                    .writes
-                    .of(other)
-                    .iter()
-                    .filter(|_| *node == view.commit(other));
+                let writes = conflicts.writes.of(other).iter().filter(|_| *node == view.commit(other));
                 let sees_commit = at < from_commit && *node == view.snapshot(other);
                 let reads = conflicts.reads.of(other).iter().filter(|_| sees_commit);
                 let writes = writes.map(|write| (write.object, other, false));
@@ -116,12 +89,7 @@ impl<'a> Inference<'a> {
                         continue;
                     };
                     let (order, room) = (
-                        WriteOrder {
-                            object,
-                            earlier,
-                            later,
-                            reached: other,
-                        },
+                        WriteOrder { object, earlier, later, reached: other },
                         &mut room[write][usize::from(is_by_read)],
                     );
                     if *room == 0 || later == earlier || later == NONE {
@@ -164,9 +132,7 @@ impl<'a> Inference<'a> {
             add(order.earlier, Kind::InferredWw);
         }
         let write = find(conflicts.writes.of(order.earlier), order.object);
-        let readers = write
-            .into_iter()
-            .flat_map(|write| conflicts.readers.of(write.version));
+        let readers = write.into_iter().flat_map(|write| conflicts.readers.of(write.version));
         for reader in readers.filter(|reader| **reader != order.later) {
             add(*reader, Kind::InferredRw);
         }

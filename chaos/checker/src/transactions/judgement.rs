@@ -64,10 +64,7 @@ pub fn judge(history: &History, model: Isolation) -> Judgement {
     // Every order of the transactions explains a history without a read.
     if history.steps.iter().all(|step| history.result(step).is_none()) {
         let detail = match counts.committed {
-            0 => format!(
-                "none of {} committed",
-                plural(history.len() as u64, "transaction")
-            ),
+            0 => format!("none of {} committed", plural(history.len() as u64, "transaction")),
             committed => format!(
                 "none of {} has a read, so the history cannot show whether the writes took effect",
                 plural(committed, "committed transaction")
@@ -86,10 +83,7 @@ pub fn judge(history: &History, model: Isolation) -> Judgement {
     let has_sessions = !history.is_of_run && history.transactions.iter().any(|one| one.process != NONE);
     let mut named = by_gravity();
     named.retain(|one| one.order() != Order::Process || has_sessions || model.order() == Order::Process);
-    let holding = named
-        .iter()
-        .copied()
-        .filter(|one| models.status(*one) == Status::Holds);
+    let holding = named.iter().copied().filter(|one| models.status(*one) == Status::Holds);
     let strongest = holding.max_by_key(|one| (one.level(), one.order()));
     let (status, forbidding) = match models.status(model) {
         Status::Broken => (CheckStatus::Violation, model),
@@ -108,10 +102,7 @@ pub fn judge(history: &History, model: Isolation) -> Judgement {
         strongest,
         counts,
     };
-    let violation = judgement
-        .shown()
-        .next()
-        .filter(|_| status == CheckStatus::Violation);
+    let violation = judgement.shown().next().filter(|_| status == CheckStatus::Violation);
     let witness = violation.map(Proof::witness);
     judgement.check.detail = match violation {
         Some(proof) => describe_violation(history, model, proof, &judgement),
@@ -122,17 +113,11 @@ pub fn judge(history: &History, model: Isolation) -> Judgement {
 }
 
 fn describe_violation(history: &History, model: Isolation, proof: &Proof, judgement: &Judgement) -> String {
-    let mut text = format!(
-        "{}, which {} forbids: {}",
-        proof.title(),
-        model.noun(),
-        proof.sentence()
-    );
+    let mut text = format!("{}, which {} forbids: {}", proof.title(), model.noun(), proof.sentence());
     if !history.is_of_run {
         let lines = proof.transactions.iter().zip(1..).take(LINES_MAX);
-        let lines: Vec<String> = lines
-            .map(|(one, number)| format!("T{number} is in line {}", one.line))
-            .collect();
+        let lines: Vec<String> =
+            lines.map(|(one, number)| format!("T{number} is in line {}", one.line)).collect();
         text += &format!(" ({})", lines.join(", "));
     }
     if let Some(broken) = judgement.weakest_broken() {
@@ -167,11 +152,7 @@ fn describe_other(history: &History, model: Isolation, judgement: &Judgement) ->
         grouped(counts.unknown),
         grouped(counts.overlapping)
     );
-    let uninvoked = history
-        .transactions
-        .iter()
-        .filter(|one| !one.has_invocation)
-        .count();
+    let uninvoked = history.transactions.iter().filter(|one| !one.has_invocation).count();
     if uninvoked > 0 {
         let uninvoked = plural(uninvoked as u64, "transaction");
         text += &format!("; the start of {uninvoked} without an invocation is unknown");
@@ -186,8 +167,5 @@ fn describe_other(history: &History, model: Isolation, judgement: &Judgement) ->
 }
 
 fn strongest(judgement: &Judgement) -> String {
-    format!(
-        "strongest that holds: {}",
-        judgement.strongest.map_or("none", Isolation::as_str)
-    )
+    format!("strongest that holds: {}", judgement.strongest.map_or("none", Isolation::as_str))
 }

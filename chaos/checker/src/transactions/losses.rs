@@ -147,16 +147,11 @@ impl History {
         // For each transaction, those that read an append of it which the final reads lack.
         let mut witnesses = vec![Vec::new(); self.len()];
         for read in self.places() {
-            for write in self
-                .writes_read(read)
-                .filter(|write| !state.is_kept[*write as usize])
-            {
+            for write in self.writes_read(read).filter(|write| !state.is_kept[*write as usize]) {
                 witnesses[self.write(write).transaction as usize].push(read.transaction);
             }
         }
-        let incomplete = self
-            .appends()
-            .filter(|(_, _, write)| !state.is_kept[*write as usize]);
+        let incomplete = self.appends().filter(|(_, _, write)| !state.is_kept[*write as usize]);
         let incomplete: HashSet<u32> = incomplete.map(|(append, ..)| append.transaction).collect();
         let mut is_forgotten = vec![false; self.len()];
         while let Some(number) = lost.pop() {
@@ -178,10 +173,7 @@ impl History {
     /// Makes the outcome of every failed transaction unknown, for a client whose failures may be wrong. No G1a remains.
     #[doc(hidden)]
     pub fn doubt_failures(&mut self) {
-        let failed = self
-            .transactions
-            .iter_mut()
-            .filter(|one| one.outcome == EventKind::Fail);
+        let failed = self.transactions.iter_mut().filter(|one| one.outcome == EventKind::Fail);
         failed.for_each(|transaction| transaction.outcome = EventKind::Info);
     }
 

@@ -65,13 +65,7 @@ impl<'a> Models<'a> {
     pub(super) fn of(versions: &'a Versions<'a>) -> Models<'a> {
         let history = versions.history;
         let (anomalies, chain) = beside(history.len(), || Anomalies::of(versions), || Chain::of(history));
-        let mut models = Models {
-            versions,
-            anomalies,
-            graph: None,
-            cyclic: Vec::new(),
-            holding: Vec::new(),
-        };
+        let mut models = Models { versions, anomalies, graph: None, cyclic: Vec::new(), holding: Vec::new() };
         if models.status(Isolation::ReadCommitted) != Status::Broken {
             let mut graph = Graph::of(versions, &std::mem::take(&mut models.anomalies.updaters), &chain);
             drop(chain);
@@ -105,12 +99,7 @@ impl<'a> Models<'a> {
         let mut candidates = candidates.iter().copied();
         let weakest = candidates.find(|one| model.implies(*one) && self.has_cycle(*one));
         proofs.extend(weakest.and_then(|weakest| self.cycle(weakest)));
-        proofs.sort_by_key(|proof| {
-            (
-                proof.broken.map(|one| (one.order(), one.level())),
-                proof.phenomenon,
-            )
-        });
+        proofs.sort_by_key(|proof| (proof.broken.map(|one| (one.order(), one.level())), proof.phenomenon));
         proofs
     }
 
@@ -199,10 +188,7 @@ impl<'a> Models<'a> {
         let extended = (!inferred.is_empty()).then(|| with_inferred(graph, inferred));
         let view = extended.as_ref().unwrap_or(graph).view(model);
         let only_writes = (model.level() == Level::ReadCommitted).then(|| view.without(Kind::Wr));
-        let mut views = only_writes
-            .into_iter()
-            .chain([view])
-            .map(|view| (view, Components::of(view)));
+        let mut views = only_writes.into_iter().chain([view]).map(|view| (view, Components::of(view)));
         let (view, components) = views.find(|(_, components)| components.count > 0)?;
         // A proof names transactions by their numbers in the history.
         let renumbered = |one: &Inferred| Inferred {
@@ -214,10 +200,7 @@ impl<'a> Models<'a> {
         };
         let in_history: Vec<Inferred> = inferred.iter().map(renumbered).collect();
         let explain = |hops: &[Hop]| {
-            let hops = hops.iter().map(|hop| Hop {
-                from: graph.member(hop.from),
-                kind: hop.kind,
-            });
+            let hops = hops.iter().map(|hop| Hop { from: graph.member(hop.from), kind: hop.kind });
             proof::of_cycle(self.versions, model, hops.collect(), &in_history)
         };
         // A cycle on one key mostly repeats a lost update or an internal inconsistency, which has a proof of its own.

@@ -110,9 +110,7 @@ impl<'a> Replay<'a> {
             conflicts,
             waiting,
             candidates: BTreeSet::new(),
-            unread: versions
-                .map(|version| conflicts.readers.of(version).len() as u32)
-                .collect(),
+            unread: versions.map(|version| conflicts.readers.of(version).len() as u32).collect(),
             has_updater,
             current: conflicts.initial.clone(),
             is_locked: vec![false; conflicts.keys.len()],
@@ -162,13 +160,8 @@ impl<'a> Replay<'a> {
 
     fn next_enabled(&mut self, after: Bound<Candidate>) -> Option<Candidate> {
         let mut examined = 0;
-        let mut candidates = self
-            .candidates
-            .range((after, Bound::Unbounded))
-            .inspect(|_| examined += 1);
-        let found = candidates
-            .find(|candidate| self.is_enabled(candidate.node))
-            .copied();
+        let mut candidates = self.candidates.range((after, Bound::Unbounded)).inspect(|_| examined += 1);
+        let found = candidates.find(|candidate| self.is_enabled(candidate.node)).copied();
         self.work += examined;
         found
     }
@@ -203,10 +196,7 @@ impl<'a> Replay<'a> {
             let ((reads, writes), (is_snapshot, is_commit)) = (self.accesses(node), self.roles(node));
             for read in reads.iter().filter(|_| is_snapshot) {
                 let current = self.current[read.object as usize];
-                assert_eq!(
-                    current, read.version,
-                    "a replayed read returns what the history says"
-                );
+                assert_eq!(current, read.version, "a replayed read returns what the history says");
                 self.unread[read.version as usize] -= 1;
             }
             for write in writes {
@@ -241,10 +231,7 @@ impl<'a> Replay<'a> {
             for write in writes.iter().rev() {
                 self.is_locked[write.object as usize] = !is_snapshot;
                 if is_commit {
-                    let before = self
-                        .overwritten
-                        .pop()
-                        .expect("every commit has saved what it overwrote");
+                    let before = self.overwritten.pop().expect("every commit has saved what it overwrote");
                     self.current[write.object as usize] = before;
                 }
             }

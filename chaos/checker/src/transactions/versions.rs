@@ -27,16 +27,9 @@ impl<'a> Versions<'a> {
             for key in history.key_numbers() {
                 writes.push(key, NONE);
                 if history.has_registers {
-                    history
-                        .writes
-                        .range(key)
-                        .for_each(|write| writes.push(key, write as u32));
+                    history.writes.range(key).for_each(|write| writes.push(key, write as u32));
                 } else {
-                    history
-                        .lists
-                        .longest(key)
-                        .iter()
-                        .for_each(|_| writes.push(key, NONE));
+                    history.lists.longest(key).iter().for_each(|_| writes.push(key, NONE));
                 }
             }
         });
@@ -52,13 +45,7 @@ impl<'a> Versions<'a> {
         }
         let committed = committed(history, &made);
         let unordered = unordered(history, &made, &committed);
-        Versions {
-            history,
-            writes,
-            made,
-            committed,
-            unordered,
-        }
+        Versions { history, writes, made, committed, unordered }
     }
 
     /// The number of versions of all keys.
@@ -120,11 +107,7 @@ impl<'a> Versions<'a> {
 }
 
 fn committed(history: &History, made: &[u32]) -> Vec<bool> {
-    let mut committed: Vec<bool> = history
-        .transactions
-        .iter()
-        .map(|one| one.is_acknowledged())
-        .collect();
+    let mut committed: Vec<bool> = history.transactions.iter().map(|one| one.is_acknowledged()).collect();
     let mut note_read = |write: u32| {
         let writer = history.write(write).transaction;
         committed[writer as usize] |= history.transaction(writer).outcome == EventKind::Info;
@@ -132,10 +115,7 @@ fn committed(history: &History, made: &[u32]) -> Vec<bool> {
     if history.has_registers {
         for step in &history.steps {
             if let Action::ReadValue(value) = step.action {
-                history
-                    .find_write(step.key, value)
-                    .into_iter()
-                    .for_each(&mut note_read);
+                history.find_write(step.key, value).into_iter().for_each(&mut note_read);
             }
         }
     } else {
@@ -148,12 +128,7 @@ fn committed(history: &History, made: &[u32]) -> Vec<bool> {
 fn unordered(history: &History, made: &[u32], committed: &[bool]) -> Groups<u32> {
     let mut unordered = Groups::collect(history.keys.len(), |unordered| {
         for key in history.key_numbers() {
-            for (write, version) in history
-                .writes
-                .of(key)
-                .iter()
-                .zip(&made[history.writes.range(key)])
-            {
+            for (write, version) in history.writes.of(key).iter().zip(&made[history.writes.range(key)]) {
                 let is_unordered = history.has_registers || *version == NONE;
                 if is_unordered && !write.is_intermediate && committed[write.transaction as usize] {
                     unordered.push(key, write.transaction);

@@ -68,10 +68,7 @@ impl Store {
     fn apply(&mut self, operation: &mut RunningOperation) {
         self.index += 1;
         let next = self.index;
-        let slot = self
-            .values
-            .entry(operation.event.key.clone())
-            .or_insert((None, 0));
+        let slot = self.values.entry(operation.event.key.clone()).or_insert((None, 0));
         let fresh = match (operation.event.f, &operation.event.value) {
             (Function::Read, _) => {
                 operation.answer = slot.0.clone().map_or(Value::Absent, Value::One);
@@ -99,20 +96,14 @@ impl Store {
 /// Runs a simulation.
 pub(crate) fn simulate(simulation: Simulation, seed: u64) -> Simulated {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut store = Store {
-        values: HashMap::new(),
-        index: 0,
-    };
+    let mut store = Store { values: HashMap::new(), index: 0 };
     let mut steps = BinaryHeap::new();
     let mut running: Vec<RunningOperation> = Vec::with_capacity(simulation.operations);
     let mut events = Vec::with_capacity(simulation.operations * 2);
     let mut process: Vec<u64> = (0..simulation.clients as u64).collect();
     let mut next_process = simulation.clients as u64;
     for client in 0..simulation.clients {
-        steps.push(Reverse((
-            rng.random_range(0..1_000_000u64),
-            Step::Begin { client },
-        )));
+        steps.push(Reverse((rng.random_range(0..1_000_000u64), Step::Begin { client })));
     }
     let mut last = 0;
     while let Some(Reverse((time, step))) = steps.pop() {
@@ -145,37 +136,20 @@ pub(crate) fn simulate(simulation: Simulation, seed: u64) -> Simulated {
                     process[client] = next_process;
                     next_process += 1;
                 }
-                steps.push(Reverse((
-                    time + rng.random_range(1..500_000),
-                    Step::Begin { client },
-                )));
+                steps.push(Reverse((time + rng.random_range(1..500_000), Step::Begin { client })));
             }
         }
     }
     let final_reads_from = last + 1;
     for key in 0..simulation.keys {
-        let event = begin(
-            next_process,
-            Function::Read,
-            format!("k{key}"),
-            Value::Absent,
-            final_reads_from,
-        );
-        let mut read = RunningOperation {
-            event,
-            kind: EventKind::Ok,
-            answer: Value::Absent,
-            index: 0,
-        };
+        let event = begin(next_process, Function::Read, format!("k{key}"), Value::Absent, final_reads_from);
+        let mut read = RunningOperation { event, kind: EventKind::Ok, answer: Value::Absent, index: 0 };
         store.apply(&mut read);
         events.push(read.event.clone());
         events.push(ended(&read, final_reads_from + 1000));
         next_process += 1;
     }
-    Simulated {
-        events,
-        final_reads_from,
-    }
+    Simulated { events, final_reads_from }
 }
 
 fn draw(
@@ -203,12 +177,7 @@ fn draw(
         _ => EventKind::Ok,
     };
     let answer = value.clone();
-    RunningOperation {
-        event: begin(process, f, key, value, time),
-        kind,
-        answer,
-        index: 0,
-    }
+    RunningOperation { event: begin(process, f, key, value, time), kind, answer, index: 0 }
 }
 
 fn begin(process: u64, f: Function, key: String, value: Value, time: u64) -> Event {

@@ -15,9 +15,7 @@ fn rounds(rounds: &[&str]) -> History {
         let mut completions = String::new();
         for transaction in round.split('|') {
             let (outcome, steps) = transaction.split_at(transaction.find('[').unwrap());
-            let outcome = Some(outcome.trim())
-                .filter(|outcome| !outcome.is_empty())
-                .unwrap_or("ok");
+            let outcome = Some(outcome.trim()).filter(|outcome| !outcome.is_empty()).unwrap_or("ok");
             text += &format!("{{:type :invoke, :process {process}, :value [{steps}]}}\n");
             completions += &format!("{{:type :{outcome}, :process {process}, :value [{steps}]}}\n");
             process += 1;
@@ -30,19 +28,10 @@ fn rounds(rounds: &[&str]) -> History {
 #[track_caller]
 fn assert_anomaly(history: &[&str], title: &str, models: (Isolation, Option<Isolation>), sentence: &str) {
     let judgement = judge(&rounds(history), StrictSerializable);
-    assert_eq!(
-        judgement.check.status,
-        CheckStatus::Violation,
-        "{}",
-        judgement.check.detail
-    );
+    assert_eq!(judgement.check.status, CheckStatus::Violation, "{}", judgement.check.detail);
     let proof = &judgement.proofs[0];
     assert_eq!(
-        (
-            &*proof.title(),
-            (proof.broken.unwrap(), proof.holds),
-            &*proof.sentence()
-        ),
+        (&*proof.title(), (proof.broken.unwrap(), proof.holds), &*proof.sentence()),
         (title, models, sentence)
     );
 }
@@ -87,10 +76,7 @@ fn reads_that_read_committed_forbids() {
              list only grows; T3 and T4 appended values that were read",
         ),
         (
-            &[
-                "[:append :x 1] [:append :y 1] | [:append :x 2] [:append :y 2]",
-                "[:r :x [1 2]] [:r :y [2 1]]",
-            ],
+            &["[:append :x 1] [:append :y 1] | [:append :x 2] [:append :y 2]", "[:r :x [1 2]] [:r :y [2 1]]"],
             "write cycle (G0)",
             "T1 appended 1 to key :x, and T2 appended 2 after it; T2 appended 2 to key :y, and T1 appended 1 after it; so each must \
              come before the other, given that T3 read key :x as [1 2], and T3 read key :y as [2 1]",
@@ -141,12 +127,7 @@ fn anomalies_that_snapshot_isolation_forbids() {
              appended 2 to key :x",
         ),
     ] {
-        assert_anomaly(
-            history,
-            title,
-            (SnapshotIsolation, Some(StrongReadCommitted)),
-            sentence,
-        );
+        assert_anomaly(history, title, (SnapshotIsolation, Some(StrongReadCommitted)), sentence);
     }
 }
 
@@ -159,11 +140,7 @@ fn a_lost_append_is_shown_by_two_transactions_however_many_follow_it() {
         }
     };
     (1..=300).for_each(|element| run(0, &format!("[:append 1 {element}]")));
-    let kept = Vec::from_iter(
-        (1..=300)
-            .filter(|element| *element != 7)
-            .map(|element| element.to_string()),
-    );
+    let kept = Vec::from_iter((1..=300).filter(|element| *element != 7).map(|element| element.to_string()));
     run(1, &format!("[:r 1 [{}]]", kept.join(" ")));
     let history = loaded(text);
     let judgement = judge(&history, StrictSerializable);
@@ -174,54 +151,29 @@ fn a_lost_append_is_shown_by_two_transactions_however_many_follow_it() {
     );
     assert_eq!(judgement.to_anomaly().unwrap().proofs[0].transactions.len(), 2);
     // The edges of one process and those on one list are joined.
-    assert_eq!(
-        judge(&history, StrongSessionSerializable).proofs[0].edges.len(),
-        2
-    );
+    assert_eq!(judge(&history, StrongSessionSerializable).proofs[0].edges.len(), 2);
     assert_eq!(check(&history, Serializable).status, CheckStatus::Pass);
 }
 
 #[test]
 fn a_history_without_an_answered_read_is_no_pass() {
-    let history = rounds(&[
-        "[:append :x 1] | fail [:r :x nil]",
-        "[:append :x 2] | info [:r :x nil]",
-    ]);
-    assert_eq!(
-        check(&history, StrictSerializable).status,
-        CheckStatus::Inconclusive
-    );
+    let history = rounds(&["[:append :x 1] | fail [:r :x nil]", "[:append :x 2] | info [:r :x nil]"]);
+    assert_eq!(check(&history, StrictSerializable).status, CheckStatus::Inconclusive);
 }
 
 #[test]
 fn registers_may_start_with_a_value() {
     let judged = |steps: &[&str]| {
         let mut history = rounds(steps);
-        history
-            .set_initial("0")
-            .map(|()| check(&history, StrictSerializable))
+        history.set_initial("0").map(|()| check(&history, StrictSerializable))
     };
     let status = |steps: &[&str]| judged(steps).unwrap().status;
-    assert_eq!(
-        status(&["[:r :x 0] [:w :x 2]", "[:r :x 2] [:r :y 0]"]),
-        CheckStatus::Pass
-    );
+    assert_eq!(status(&["[:r :x 0] [:w :x 2]", "[:r :x 2] [:r :y 0]"]), CheckStatus::Pass);
     assert_eq!(status(&["[:w :x 2] [:r :y nil]"]), CheckStatus::Violation);
     let stale = judged(&["[:w :x 2]", "[:r :x 0]"]).unwrap().detail;
-    assert!(
-        stale.contains("read key :x as 0, which T1 overwrote with 2"),
-        "{stale}"
-    );
-    assert!(
-        judged(&["[:w :x 0]"])
-            .unwrap_err()
-            .contains("also written to key :x")
-    );
-    assert!(
-        judged(&["[:append :x 1]"])
-            .unwrap_err()
-            .contains("requires registers")
-    );
+    assert!(stale.contains("read key :x as 0, which T1 overwrote with 2"), "{stale}");
+    assert!(judged(&["[:w :x 0]"]).unwrap_err().contains("also written to key :x"));
+    assert!(judged(&["[:append :x 1]"]).unwrap_err().contains("requires registers"));
 }
 
 #[test]
@@ -256,11 +208,7 @@ fn a_proof_says_if_it_has_no_room_for_the_writers_of_a_long_list() {
     let history = rounds(&Vec::from_iter(history.iter().map(String::as_str)));
     let proof = &judge(&history, StrictSerializable).proofs[0];
     assert_eq!(proof.transactions.len(), 2);
-    assert!(
-        proof.conclusion.ends_with("are not listed"),
-        "{}",
-        proof.conclusion
-    );
+    assert!(proof.conclusion.ends_with("are not listed"), "{}", proof.conclusion);
 }
 
 #[test]
@@ -285,26 +233,14 @@ fn the_detail_names_the_anomaly_the_lines_and_the_models() {
 #[test]
 fn an_unknown_transaction_reads_nothing_and_may_commit_late_or_never() {
     for history in [
-        &[
-            "[:append :x 1]",
-            "info [:r :x nil] [:append :x 2]",
-            "[:r :x [1 2]]",
-        ][..],
-        &[
-            "info [:append :x 1]",
-            "[:r :x []]",
-            "[:append :x 2]",
-            "[:r :x [2 1]]",
-        ],
+        &["[:append :x 1]", "info [:r :x nil] [:append :x 2]", "[:r :x [1 2]]"][..],
+        &["info [:append :x 1]", "[:r :x []]", "[:append :x 2]", "[:r :x [2 1]]"],
         &["info [:append :x 1]", "[:r :x []]"],
     ] {
         let check = check(&rounds(history), StrictSerializable);
         assert_eq!(check.status, CheckStatus::Pass, "{history:?}: {}", check.detail);
     }
-    let check = check(
-        &rounds(&["info [:append :x 1] | fail [:r :x nil]"]),
-        ReadCommitted,
-    );
+    let check = check(&rounds(&["info [:append :x 1] | fail [:r :x nil]"]), ReadCommitted);
     assert_eq!(
         (check.status, &*check.detail),
         (CheckStatus::Inconclusive, "none of 2 transactions committed")
@@ -318,13 +254,5 @@ fn only_transactions_that_conflict_on_a_key_overlap() {
         "[:r :x []] | [:r :x []] | fail [:append :x 1] | info [:append :x 2]",
     ]);
     let counts = judge(&history, Serializable).counts;
-    assert_eq!(
-        (
-            counts.committed,
-            counts.failed,
-            counts.unknown,
-            counts.overlapping
-        ),
-        (5, 1, 1, 3)
-    );
+    assert_eq!((counts.committed, counts.failed, counts.unknown, counts.overlapping), (5, 1, 1, 3));
 }

@@ -31,19 +31,11 @@ fn compare(has_registers: bool) {
         let sample = Sample::draw(&mut random, has_registers);
         let text = sample.edn();
         let history = loaded(&text);
-        let holding: Vec<Isolation> = Isolation::ALL
-            .iter()
-            .copied()
-            .filter(|one| oracle::satisfies(&sample, *one))
-            .collect();
+        let holding: Vec<Isolation> =
+            Isolation::ALL.iter().copied().filter(|one| oracle::satisfies(&sample, *one)).collect();
         let mut sentences = BTreeSet::new();
-        let committed = sample
-            .transactions
-            .iter()
-            .filter(|one| one.outcome == EventKind::Ok);
-        let has_read = committed
-            .flat_map(|one| &one.steps)
-            .any(|(_, step)| matches!(step, Step::Read(_)));
+        let committed = sample.transactions.iter().filter(|one| one.outcome == EventKind::Ok);
+        let has_read = committed.flat_map(|one| &one.steps).any(|(_, step)| matches!(step, Step::Read(_)));
         for model in Isolation::ALL.iter().copied() {
             let judgement = judge(&history, model);
             let context = format!("{model}: {}\n{text}", judgement.check.detail);
@@ -92,29 +84,17 @@ fn compare(has_registers: bool) {
 fn assert_holds_alone(sample: &Sample, proof: &Proof) {
     let mut transactions = sample.transactions.clone();
     transactions.retain_mut(|one| {
-        let Some(shown) = proof
-            .transactions
-            .iter()
-            .find(|shown| shown.line == one.end as u64 + 1)
-        else {
+        let Some(shown) = proof.transactions.iter().find(|shown| shown.line == one.end as u64 + 1) else {
             return false;
         };
         let mut steps = shown.steps.iter();
         one.steps.retain(|_| steps.next().unwrap().is_involved);
         true
     });
-    let alone = Sample {
-        transactions,
-        ..*sample
-    };
+    let alone = Sample { transactions, ..*sample };
     let again = judge(&loaded(alone.edn()), proof.broken.unwrap());
-    let context = format!(
-        "{}\n{}{}\nof\n{}",
-        proof.sentence(),
-        alone.edn(),
-        again.check.detail,
-        sample.edn()
-    );
+    let context =
+        format!("{}\n{}{}\nof\n{}", proof.sentence(), alone.edn(), again.check.detail, sample.edn());
     assert_eq!(again.check.status, CheckStatus::Violation, "{context}");
     let found = Vec::from_iter(again.proofs.iter().map(|one| one.phenomenon));
     if proof.phenomenon.is_cycle() {
@@ -147,10 +127,7 @@ fn verify(sample: &Sample, proof: &Proof) -> Result<(), String> {
     let rw = kinds.iter().filter(|kind| **kind == EdgeKind::Rw).count();
     let has_adjacent = (0..count).any(|at| [kinds[at], kinds[(at + 1) % count]] == [EdgeKind::Rw; 2]);
     // An inferred edge stands for a second cycle, whose edges count for the class too.
-    let is_inferred = proof
-        .edges
-        .iter()
-        .any(|edge| edge.clause.contains("would close a cycle"));
+    let is_inferred = proof.edges.iter().any(|edge| edge.clause.contains("would close a cycle"));
     let is_of_class = match (proof.phenomenon, model.level()) {
         (Phenomenon::WriteCycle, Level::ReadCommitted) => rw == 0 && !kinds.contains(&EdgeKind::Wr),
         (Phenomenon::CircularInformationFlow, Level::ReadCommitted) => {
@@ -176,18 +153,14 @@ fn verify(sample: &Sample, proof: &Proof) -> Result<(), String> {
 fn is_true(sample: &Sample, proof: &Proof, edge: &Edge) -> bool {
     let original = |member: usize| {
         let mut all = sample.transactions.iter();
-        all.find(|one| one.end as u64 + 1 == proof.transactions[member].line)
-            .unwrap()
+        all.find(|one| one.end as u64 + 1 == proof.transactions[member].line).unwrap()
     };
     let (from, to) = (original(edge.from), original(edge.to));
     let is_earlier = from.outcome == EventKind::Ok && from.end < to.start;
     let Some((earlier, later)) = edge.steps else {
         return is_earlier && (edge.kind == EdgeKind::Realtime || from.process == to.process);
     };
-    let shown = [
-        &proof.transactions[edge.from].steps[earlier],
-        &proof.transactions[edge.to].steps[later],
-    ];
+    let shown = [&proof.transactions[edge.from].steps[earlier], &proof.transactions[edge.to].steps[later]];
     let ((key, earlier), (other_key, later)) = (&from.steps[earlier], &to.steps[later]);
     let is_same = |shown: &ProofStep, step: &Step| {
         let (values, is_write) = match step {
@@ -197,31 +170,20 @@ fn is_true(sample: &Sample, proof: &Proof, edge: &Edge) -> bool {
         shown.is_involved
             && Some(&shown.key) == edge.key.as_ref()
             && is_write == matches!(shown.action, Action::Append | Action::Write)
-            && shown
-                .values
-                .iter()
-                .map(|value| value.parse::<u32>().unwrap())
-                .eq(values)
+            && shown.values.iter().map(|value| value.parse::<u32>().unwrap()).eq(values)
     };
-    let acknowledged = sample
-        .transactions
-        .iter()
-        .filter(|one| one.outcome == EventKind::Ok);
-    let mut lists = acknowledged
-        .flat_map(|one| &one.steps)
-        .filter_map(|step| match step {
-            (other, Step::Read(list)) if other == key && !sample.has_registers => Some(list),
-            _ => None,
-        });
+    let acknowledged = sample.transactions.iter().filter(|one| one.outcome == EventKind::Ok);
+    let mut lists = acknowledged.flat_map(|one| &one.steps).filter_map(|step| match step {
+        (other, Step::Read(list)) if other == key && !sample.has_registers => Some(list),
+        _ => None,
+    });
     let holds = match (edge.kind, earlier, later) {
         (EdgeKind::Wr, Step::Write(value), Step::Read(result)) => result.contains(value),
         (EdgeKind::Rw, Step::Read(result), Step::Write(value)) => {
             !result.contains(value) || !proof.phenomenon.is_cycle()
         }
         (EdgeKind::Ww, Step::Write(first), Step::Write(second)) => lists.all(|list| {
-            list.iter()
-                .position(|one| one == second)
-                .is_none_or(|at| list[..at].contains(first))
+            list.iter().position(|one| one == second).is_none_or(|at| list[..at].contains(first))
         }),
         _ => false,
     };

@@ -51,13 +51,9 @@ fn reversed_clients(text: &str) -> String {
 }
 
 fn ours() -> String {
-    let text = JSON
-        .replace(r#""f":"txn","value""#, r#""schema":1,"steps""#)
-        .replace(":null,\"error", ":[],\"error");
-    let text = text
-        .replace(",1,", r#","a","#)
-        .replace(",2,", r#","b","#)
-        .replace(",9,", r#","c","#);
+    let text =
+        JSON.replace(r#""f":"txn","value""#, r#""schema":1,"steps""#).replace(":null,\"error", ":[],\"error");
+    let text = text.replace(",1,", r#","a","#).replace(",2,", r#","b","#).replace(",9,", r#","c","#);
     text.replace("5]", r#""5"]"#).replace("6]", r#""6"]"#)
 }
 
@@ -71,90 +67,50 @@ fn every_spelling_gives_the_same_verdict() {
         format!("; a comment\n{nemesis}{EDN}{nemesis}"),
         format!("[{}]", EDN.replace('\n', " ")),
         format!("({})", EDN.replace(", ", "\n  ")),
-        EDN.replace("{:index", "#jepsen.history.Op{:index")
-            .replace('\n', "\r\n"),
-        EDN.replace("[[", "([")
-            .replace("]]}", "])}")
-            .replace("]], ", "]), "),
-        EDN.replace(" 1 ", " :a ")
-            .replace(" 2 ", " \"b\" ")
-            .replace("6]", "-6]"),
+        EDN.replace("{:index", "#jepsen.history.Op{:index").replace('\n', "\r\n"),
+        EDN.replace("[[", "([").replace("]]}", "])}").replace("]], ", "]), "),
+        EDN.replace(" 1 ", " :a ").replace(" 2 ", " \"b\" ").replace("6]", "-6]"),
         EDN.replace(":r 1", ":read 1N").replace("[6]", "[+6]"),
-        EDN.replace(" 1 ", " [:t 1] ")
-            .replace("6]", "99999999999999999999999]"),
-        EDN.replace(":process 1", ":process \"c1\"")
-            .replace(":process 2", ":process :c1"),
+        EDN.replace(" 1 ", " [:t 1] ").replace("6]", "99999999999999999999999]"),
+        EDN.replace(":process 1", ":process \"c1\"").replace(":process 2", ":process :c1"),
         EDN.replace(":txn", ":read"),
-        EDN.replace(":time 20", ":time 99")
-            .replace(":time 50", ":time -1"),
+        EDN.replace(":time 20", ":time 99").replace(":time 50", ":time -1"),
         EDN.replace(":value [[:r 1 nil] [:r 2 nil]]", ":value nil"),
         EDN.replace("[[:append 2 6]], :error", ":timeout, :error"),
-        EDN.lines()
-            .filter(|line| !line.contains(":info"))
-            .collect::<Vec<_>>()
-            .join("\n"),
+        EDN.lines().filter(|line| !line.contains(":info")).collect::<Vec<_>>().join("\n"),
         EDN.split_once('\n').unwrap().1.to_owned(),
         without(":f "),
         without(":time "),
         without(":index "),
         without(":process "),
         JSON.to_owned(),
-        JSON.replace(',', ", ")
-            .replace("\"r\"", "\":r\"")
-            .replace("[6]", "[6.0]"),
+        JSON.replace(',', ", ").replace("\"r\"", "\":r\"").replace("[6]", "[6.0]"),
         format!("[{}]", JSON.trim_end().replace('\n', ",")),
-        format!(
-            "[\n{}\n]\n",
-            JSON.trim_end().replace('\n', ",\n").replace(":[", ":\n[")
-        ),
+        format!("[\n{}\n]\n", JSON.trim_end().replace('\n', ",\n").replace(":[", ":\n[")),
         reversed_clients(JSON),
         reversed_clients(&ours()),
         LOG.to_owned(),
     ];
-    let files = texts
-        .map(String::into_bytes)
-        .into_iter()
-        .chain([compressed.finish().unwrap()]);
+    let files = texts.map(String::into_bytes).into_iter().chain([compressed.finish().unwrap()]);
     for file in files {
         let text = String::from_utf8_lossy(&file).into_owned();
         let (history, summary) = try_load(&file).unwrap_or_else(|error| panic!("{error} in\n{text}"));
         let judgement = judge(&history, Isolation::StrictSerializable);
-        let found = (
-            judgement.anomaly(),
-            judgement.counts.committed,
-            judgement.counts.unknown,
-            summary.cut_short,
-        );
-        assert_eq!(
-            found,
-            (Some("G-single-item-realtime".into()), 2, 1, None),
-            "{text}"
-        );
-        assert_eq!(
-            check(&history, Isolation::Serializable).status,
-            CheckStatus::Pass,
-            "{text}"
-        );
+        let found =
+            (judgement.anomaly(), judgement.counts.committed, judgement.counts.unknown, summary.cut_short);
+        assert_eq!(found, (Some("G-single-item-realtime".into()), 2, 1, None), "{text}");
+        assert_eq!(check(&history, Isolation::Serializable).status, CheckStatus::Pass, "{text}");
     }
 }
 
 #[test]
 fn completions_alone_have_the_order_of_their_processes_but_no_real_time() {
-    let completions: String = EDN
-        .split_inclusive('\n')
-        .filter(|line| !line.contains(":invoke"))
-        .collect();
+    let completions: String = EDN.split_inclusive('\n').filter(|line| !line.contains(":invoke")).collect();
     let alone = check(&loaded(&completions), Isolation::StrictSerializable);
     assert_eq!(alone.status, CheckStatus::Pass);
-    assert!(
-        alone
-            .detail
-            .contains("the start of 3 transactions without an invocation is unknown")
-    );
-    let in_session = judge(
-        &loaded(completions.replace(":process 2", ":process 0")),
-        Isolation::StrictSerializable,
-    );
+    assert!(alone.detail.contains("the start of 3 transactions without an invocation is unknown"));
+    let in_session =
+        judge(&loaded(completions.replace(":process 2", ":process 0")), Isolation::StrictSerializable);
     assert_eq!(in_session.anomaly().unwrap(), "G-single-item-process");
 }
 
@@ -176,10 +132,7 @@ fn a_file_that_is_truncated_anywhere_has_no_false_anomaly() {
             assert_ne!(check.status, CheckStatus::Violation, "{}", &text[..end]);
             let is_within_event =
                 text.starts_with('{') && !text[..end].ends_with('\n') && !text[end..].starts_with('\n');
-            assert!(
-                !is_within_event || summary.cut_short.is_some() || text[..end].ends_with('}'),
-                "{end}"
-            );
+            assert!(!is_within_event || summary.cut_short.is_some() || text[..end].ends_with('}'), "{end}");
         }
     }
 }
@@ -208,27 +161,20 @@ fn bad_input_is_refused_with_its_line() {
             EDN.replace("append 2", "w 2"),
             "history:3:1: this history mixes lists (`append`) with registers (`w`)",
         ),
-        (
-            EDN.replace("[6]", "6"),
-            "history:6:1: a read returns a single value, but the keys are lists",
-        ),
+        (EDN.replace("[6]", "6"), "history:6:1: a read returns a single value, but the keys are lists"),
         (
             EDN.replace("[:r 1 []]", "[:r 3 []]"),
             "history:6:1: the steps differ from those that were invoked in line 5",
         ),
         (
-            EDN.replace(":type :info", ":type :invoke")
-                .replacen("2 6", "2 7", 1),
+            EDN.replace(":type :info", ":type :invoke").replacen("2 6", "2 7", 1),
             "history:4:1: process 1 invokes a transaction while that of line 3 is still open",
         ),
         (
             EDN.replace("[:append 2 6]", "[:delete 2 6]"),
             "history:3:66: expected a step such as [:append key element], [:w key value] or [:r key nil], found [:delete 2 6]",
         ),
-        (
-            EDN.replacen(":process 2, ", "", 1),
-            "history:5:1: this event has no field `process`",
-        ),
+        (EDN.replacen(":process 2, ", "", 1), "history:5:1: this event has no field `process`"),
         (
             ours().replace(r#""schema":1"#, r#""schema":2"#),
             "history:1:49: these transactions have schema version 2, but this tool supports only 1; update it",
@@ -251,10 +197,7 @@ fn the_first_operation_decides_what_a_file_is() {
     assert!(matches!(either(format!("{nemesis}{EDN}")), Ok(Loaded::Transactions(all)) if all.len() == 3));
     assert!(matches!(either(String::new()), Ok(Loaded::Operations(_))));
     let error = either(format!("{operation}{EDN}")).unwrap_err().to_string();
-    assert!(
-        error.contains(":2:1: this history mixes transactions with other operations"),
-        "{error}"
-    );
+    assert!(error.contains(":2:1: this history mixes transactions with other operations"), "{error}");
     assert!(
         matches!(either(format!("{nemesis}{operation}")), Ok(Loaded::Operations(all)) if all.operations().len() == 1)
     );

@@ -49,13 +49,7 @@ impl Run {
 
 fn excused(mut history: History) -> History {
     let losses = history.losses();
-    history.excuse_losses(
-        losses
-            .lost
-            .iter()
-            .chain(&losses.seen_and_lost)
-            .map(|lost| lost.transaction),
-    );
+    history.excuse_losses(losses.lost.iter().chain(&losses.seen_and_lost).map(|lost| lost.transaction));
     history
 }
 
@@ -74,32 +68,15 @@ fn the_final_reads_show_what_is_lost_in_events_and_in_their_file() {
         .then(Fail, &[append("never", 1)])
         .finally(&[read("x", &[1])])
         .then(Done, &[append("x", 5)]);
-    let lines = run
-        .events
-        .iter()
-        .map(|event| serde_json::to_string(event).unwrap() + "\n");
+    let lines = run.events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n");
     let (history, of_file) = (run.history(), loaded(lines.collect::<String>()));
     let losses = history.losses();
     assert_eq!(of_file.losses(), losses);
-    assert_eq!(
-        judge(&of_file, Isolation::default()),
-        judge(&history, Isolation::default())
-    );
-    assert_eq!(
-        (losses.acknowledged, &losses.unread_keys[..]),
-        (2, &["unread".to_owned()][..])
-    );
-    let ([lost], [seen]) = (&losses.lost[..], &losses.seen_and_lost[..]) else {
-        panic!("{losses:?}")
-    };
-    let facts = (
-        lost.transaction,
-        &*lost.key,
-        &*lost.element,
-        lost.node.as_deref(),
-        lost.invoked,
-        lost.acknowledged,
-    );
+    assert_eq!(judge(&of_file, Isolation::default()), judge(&history, Isolation::default()));
+    assert_eq!((losses.acknowledged, &losses.unread_keys[..]), (2, &["unread".to_owned()][..]));
+    let ([lost], [seen]) = (&losses.lost[..], &losses.seen_and_lost[..]) else { panic!("{losses:?}") };
+    let facts =
+        (lost.transaction, &*lost.key, &*lost.element, lost.node.as_deref(), lost.invoked, lost.acknowledged);
     assert_eq!(facts, (1, "x", "2", Some("n1"), 2, 3));
     assert_eq!((&*seen.element, seen.acknowledged), ("3", 7));
     assert_eq!(
@@ -158,10 +135,7 @@ fn a_failover_leaves_no_anomaly_once_its_losses_are_excused() {
             states.push(state);
             run = run.then(if random.random_bool(0.2) { Info } else { Done }, &steps);
         }
-        let last = KEYS
-            .iter()
-            .zip(states.last().unwrap())
-            .map(|(key, list)| read(key, list));
+        let last = KEYS.iter().zip(states.last().unwrap()).map(|(key, list)| read(key, list));
         let reads: Vec<Step> = last.take(random.random_range(2..=3)).collect();
         let history = run.finally(&reads).history();
         let losses = history.losses();
@@ -176,9 +150,7 @@ fn a_failover_leaves_no_anomaly_once_its_losses_are_excused() {
 
 #[test]
 fn an_aborted_read_goes_away_if_failures_are_in_doubt() {
-    let run = Run::default()
-        .then(Fail, &[append("x", 1)])
-        .then(Done, &[read("x", &[1])]);
+    let run = Run::default().then(Fail, &[append("x", 1)]).then(Done, &[read("x", &[1])]);
     let mut history = run.history();
     assert!(judge(&history, Isolation::ReadCommitted).rests_on_failure());
     history.doubt_failures();
@@ -187,12 +159,7 @@ fn an_aborted_read_goes_away_if_failures_are_in_doubt() {
 
 #[test]
 fn an_invalid_event_is_named_by_its_number() {
-    let run = Run::default()
-        .then(Fail, &[append("x", 1)])
-        .then(Done, &[append("x", 1)]);
+    let run = Run::default().then(Fail, &[append("x", 1)]).then(Done, &[append("x", 1)]);
     let error = History::of_events(&run.events).unwrap_err().to_string();
-    assert!(
-        error.starts_with("event 4: 1 is appended to key x twice"),
-        "{error}"
-    );
+    assert!(error.starts_with("event 4: 1 is appended to key x twice"), "{error}");
 }

@@ -10,16 +10,8 @@ type State = [Vec<u32>; KEYS];
 
 /// Whether some of the unknown transactions and all acknowledged ones have an order of commits that satisfies the model.
 pub(super) fn satisfies(sample: &Sample, model: Isolation) -> bool {
-    let candidates = sample
-        .transactions
-        .iter()
-        .filter(|one| one.outcome != EventKind::Fail);
-    let mut search = Search {
-        sample,
-        model,
-        committed: Vec::new(),
-        states: vec![State::default()],
-    };
+    let candidates = sample.transactions.iter().filter(|one| one.outcome != EventKind::Fail);
+    let mut search = Search { sample, model, committed: Vec::new(), states: vec![State::default()] };
     search.completes(&candidates.collect::<Vec<_>>())
 }
 
@@ -66,25 +58,16 @@ impl<'a> Search<'a> {
     fn may_commit(&self, next: &Transaction) -> bool {
         let now = self.committed.len();
         let reads = || {
-            next.steps
-                .iter()
-                .enumerate()
-                .filter_map(|(index, (key, step))| match step {
-                    Step::Read(result) if next.outcome == EventKind::Ok => Some((
-                        *key,
-                        result,
-                        written(&next.steps[..index], *key).collect::<Vec<u32>>(),
-                    )),
-                    _ => None,
-                })
+            next.steps.iter().enumerate().filter_map(|(index, (key, step))| match step {
+                Step::Read(result) if next.outcome == EventKind::Ok => {
+                    Some((*key, result, written(&next.steps[..index], *key).collect::<Vec<u32>>()))
+                }
+                _ => None,
+            })
         };
         let shows = |state: usize, key: usize, own: &[u32], result: &[u32]| {
             let all = [&self.states[state][key], own].concat();
-            let hidden = if self.sample.has_registers {
-                all.len().saturating_sub(1)
-            } else {
-                0
-            };
+            let hidden = if self.sample.has_registers { all.len().saturating_sub(1) } else { 0 };
             all[hidden..] == *result
         };
         let is_snapshot = |state: usize| reads().all(|(key, result, own)| shows(state, key, &own, result));
@@ -95,11 +78,7 @@ impl<'a> Search<'a> {
                 let must_be_seen = |other: &&Transaction| {
                     self.precedes(other, next) || (0..KEYS).any(|key| writes(other, key) && writes(next, key))
                 };
-                let earliest = self
-                    .committed
-                    .iter()
-                    .rposition(must_be_seen)
-                    .map_or(0, |last| last + 1);
+                let earliest = self.committed.iter().rposition(must_be_seen).map_or(0, |last| last + 1);
                 (earliest..=now).any(is_snapshot)
             }
             // Each read returns some committed state, or the latest one with some of the transaction's own writes.

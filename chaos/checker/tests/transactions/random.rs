@@ -40,10 +40,7 @@ pub(super) fn written(steps: &[(usize, Step)], key: usize) -> impl Iterator<Item
 
 impl Sample {
     pub(super) fn draw(random: &mut impl Rng, has_registers: bool) -> Sample {
-        let mut sample = Sample {
-            has_registers,
-            transactions: schedule(random),
-        };
+        let mut sample = Sample { has_registers, transactions: schedule(random) };
         sample.answer(random);
         sample
     }
@@ -75,17 +72,9 @@ impl Sample {
                         random.random_range(0..=position + usize::from(position + 1 < order.len()) * 2);
                 }
                 let own: Vec<u32> = written(&all[reader].steps[..index], *key).collect();
-                let seen = if own.is_empty() || random.random_bool(0.1) {
-                    snapshot
-                } else {
-                    position
-                };
+                let seen = if own.is_empty() || random.random_bool(0.1) { snapshot } else { position };
                 let earlier = orders[*key][..seen].iter();
-                result.extend(
-                    earlier
-                        .flat_map(|writer| written(&all[*writer].steps, *key))
-                        .chain(own),
-                );
+                result.extend(earlier.flat_map(|writer| written(&all[*writer].steps, *key)).chain(own));
                 match random.random_range(0..100) {
                     0 => result.push(random.random_range(1..5)),
                     1 => result.shuffle(random),
@@ -116,10 +105,8 @@ impl Sample {
                 };
                 let steps: Vec<String> = one.steps.iter().map(step).collect();
                 let (kind, steps) = (format!("{kind:?}").to_lowercase(), steps.join(" "));
-                lines[line] = format!(
-                    "{{:type :{kind}, :process {}, :f :txn, :value [{steps}]}}\n",
-                    one.process
-                );
+                lines[line] =
+                    format!("{{:type :{kind}, :process {}, :f :txn, :value [{steps}]}}\n", one.process);
             }
         }
         lines.concat()
@@ -152,13 +139,7 @@ fn schedule(random: &mut impl Rng) -> Vec<Transaction> {
                 _ => EventKind::Ok,
             };
             open[process] = Some(all.len());
-            all.push(Transaction {
-                process,
-                start: event,
-                end: event,
-                outcome,
-                steps,
-            });
+            all.push(Transaction { process, start: event, end: event, outcome, steps });
         } else {
             continue;
         }

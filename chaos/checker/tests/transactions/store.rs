@@ -104,9 +104,7 @@ impl Workload {
             (None, Some(last), true) => write!(out, "[:r {key} {last}]"),
             (None, Some(last), false) => {
                 write!(out, "[:r {key} [")?;
-                read[..read.len() - 1]
-                    .iter()
-                    .try_for_each(|element| write!(out, "{element} "))?;
+                read[..read.len() - 1].iter().try_for_each(|element| write!(out, "{element} "))?;
                 write!(out, "{last}]]")
             }
         }
@@ -126,10 +124,7 @@ impl Store {
             }
         }
         Open {
-            snapshot: steps
-                .iter()
-                .map(|(key, ..)| self.lists.entry(*key).or_default().len())
-                .collect(),
+            snapshot: steps.iter().map(|(key, ..)| self.lists.entry(*key).or_default().len()).collect(),
             steps,
             has_committed: None,
         }

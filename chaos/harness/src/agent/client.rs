@@ -48,21 +48,15 @@ impl Agent {
     /// Starts an agent with this command, whose standard input and output become the connection, and waits until it
     /// responds. `host` is its name in messages.
     pub(crate) async fn start(host: &str, command: Command) -> Result<Agent, AgentError> {
-        let (process, pipes) = HostProcess::start(command).map_err(|source| AgentError::Start {
-            host: host.to_owned(),
-            source,
-        })?;
+        let (process, pipes) = HostProcess::start(command)
+            .map_err(|source| AgentError::Start { host: host.to_owned(), source })?;
         let client = match tunnel::connect(pipes).await {
             // The log of a node can have many megabytes.
             Ok(channel) => Client::new(channel).max_decoding_message_size(usize::MAX),
             Err(problem) => return Err(start_error(host.to_owned(), problem, &process).await),
         };
-        let agent = Agent {
-            host: host.into(),
-            client,
-            process: Arc::new(process),
-            runtime: Handle::current(),
-        };
+        let agent =
+            Agent { host: host.into(), client, process: Arc::new(process), runtime: Handle::current() };
         // The connection begins with the first request. Until then, the agent hears nothing, and would soon give up.
         // Every version knows this request, and its answer shows whether the agent has another version.
         agent.execute::<u64>(Request::ReadClock).await?;
@@ -103,8 +97,7 @@ impl Agent {
     /// Listens on this port of the loopback interface here, and forwards the connections of this user to the same port there,
     /// until the guard is dropped.
     pub(crate) async fn forward(&self, port: u16) -> Result<ForwardedPort, AgentError> {
-        self.forward_from(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port), port)
-            .await
+        self.forward_from(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port), port).await
     }
 
     /// Like `forward`, but listens at `here`, which may be any loopback address.
@@ -169,11 +162,7 @@ impl Agent {
     }
 
     fn refused(&self, what: String) -> AgentError {
-        AgentError::Refused {
-            host: self.host().to_owned(),
-            what,
-            is_missing: false,
-        }
+        AgentError::Refused { host: self.host().to_owned(), what, is_missing: false }
     }
 }
 
@@ -186,14 +175,8 @@ impl FreezeHost for Agent {
 async fn start_error(host: String, problem: NoAgent, process: &HostProcess) -> AgentError {
     match problem {
         NoAgent::Printed(output) => AgentError::Printed { host, output },
-        NoAgent::Ended => AgentError::Lost {
-            host,
-            said: process.last_lines().await,
-        },
-        NoAgent::Silent => AgentError::Silent {
-            host,
-            said: process.last_lines().await,
-        },
+        NoAgent::Ended => AgentError::Lost { host, said: process.last_lines().await },
+        NoAgent::Silent => AgentError::Silent { host, said: process.last_lines().await },
     }
 }
 
@@ -284,10 +267,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let mut latest = None;
         for (name, data) in [("a/log", "on"), ("a/log", "e"), ("empty", ""), ("b", "two")] {
-            let part = FilePart {
-                path: name.to_owned(),
-                data: data.into(),
-            };
+            let part = FilePart { path: name.to_owned(), data: data.into() };
             let file = write_part(&folder.path().join(name), &part, latest).unwrap();
             latest = Some((part.path, file));
         }

@@ -150,11 +150,7 @@ impl NodeFailure {
     pub(super) fn new(error: NodeError, folder: &Path) -> NodeFailure {
         let here = format!("{}/", folder.display());
         let relocated = |text: String| text.replace(&here, "nodes/");
-        if let NodeError::Spawn {
-            node,
-            program,
-            source,
-        } = &error
+        if let NodeError::Spawn { node, program, source } = &error
             && let Some(late) = LateStart::behind(source)
         {
             return NodeFailure::LateStart {
@@ -169,17 +165,9 @@ impl NodeFailure {
             };
         }
         match error {
-            NodeError::NotReady {
-                node,
-                port,
-                waited,
-                log,
-            } => NodeFailure::NotReady {
-                node,
-                port,
-                waited,
-                log: relocated(log.display().to_string()).into(),
-            },
+            NodeError::NotReady { node, port, waited, log } => {
+                NodeFailure::NotReady { node, port, waited, log: relocated(log.display().to_string()).into() }
+            }
             NodeError::Segfault(crash) => NodeFailure::Segfault(relocated(with_causes(&*crash))),
             error if error.is_crash() => NodeFailure::Crash(relocated(with_causes(&error))),
             error => NodeFailure::Other(relocated(with_causes(&error))),
@@ -188,23 +176,11 @@ impl NodeFailure {
 
     /// The error for the caller of the agent on `host`.
     pub(super) fn on_host(self, host: &str) -> NodeError {
-        let on_host = |what, is_crash| NodeError::OnHost {
-            host: host.to_owned(),
-            what,
-            is_crash,
-        };
+        let on_host = |what, is_crash| NodeError::OnHost { host: host.to_owned(), what, is_crash };
         match self {
-            NodeFailure::NotReady {
-                node,
-                port,
-                waited,
-                log,
-            } => NodeError::NotReady {
-                node: format!("{node} on {host}"),
-                port,
-                waited,
-                log,
-            },
+            NodeFailure::NotReady { node, port, waited, log } => {
+                NodeError::NotReady { node: format!("{node} on {host}"), port, waited, log }
+            }
             NodeFailure::LateStart { node, program, late } => late.of(format!("{node} on {host}"), program),
             NodeFailure::Crash(what) => on_host(what, true),
             NodeFailure::Segfault(what) => NodeError::Segfault(Box::new(on_host(what, true))),

@@ -36,11 +36,7 @@ impl RemoteNode {
         queue.prepare(config).await?;
         let mut monitor = JoinSet::new();
         monitor.spawn(Arc::clone(&queue).monitor());
-        Ok(RemoteNode {
-            queue,
-            excuse: Excuse::default(),
-            _monitor: monitor,
-        })
+        Ok(RemoteNode { queue, excuse: Excuse::default(), _monitor: monitor })
     }
 
     pub(crate) fn tracer(&self) -> Arc<dyn NodeTracer> {

@@ -74,9 +74,7 @@ impl RequestQueue {
     pub(super) async fn prepare(&self, config: NodeConfig) -> Result<(), NodeError> {
         debug_assert!(self.pid.get().is_none(), "{} is prepared twice", self.name);
         let (node, config) = (self.node, Box::new(config));
-        self.exchange(Request::PrepareNode { node, config })
-            .await
-            .map(drop)
+        self.exchange(Request::PrepareNode { node, config }).await.map(drop)
     }
 
     /// Sends a request after the earlier ones, and waits for its response.
@@ -107,9 +105,7 @@ impl RequestQueue {
             let _turn = turn;
             queue.ask(request).await
         });
-        response
-            .await
-            .unwrap_or_else(|panic| resume_unwind(panic.into_panic()))
+        response.await.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))
     }
 
     /// Sends a request whose result does not matter.
@@ -175,9 +171,7 @@ impl RequestQueue {
         let report: NodeReport = self.agent.execute(request).await?;
         self.pid.update(report.pid, report.is_paused);
         self.lock().free_bytes = report.free_bytes;
-        report
-            .result
-            .map_err(|failure| failure.on_host(self.agent.host()))
+        report.result.map_err(|failure| failure.on_host(self.agent.host()))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -223,12 +217,7 @@ mod tests {
     }
 
     fn report(pid: Option<i32>, response: NodeResponse) -> NodeReport {
-        NodeReport {
-            pid,
-            is_paused: false,
-            free_bytes: Some(5),
-            result: Ok(response),
-        }
+        NodeReport { pid, is_paused: false, free_bytes: Some(5), result: Ok(response) }
     }
 
     #[tokio::test]
@@ -237,10 +226,9 @@ mod tests {
             let crash = NodeFailure::Crash("node n1 exited unexpectedly with exit code 3".to_owned());
             match request {
                 NodeRequest::start {} => report(Some(7), NodeResponse::start(())),
-                NodeRequest::poll_exit {} => NodeReport {
-                    result: Err(crash),
-                    ..report(None, NodeResponse::Done)
-                },
+                NodeRequest::poll_exit {} => {
+                    NodeReport { result: Err(crash), ..report(None, NodeResponse::Done) }
+                }
                 // A `ready` request would never complete.
                 _ => std::future::pending().await,
             }
@@ -254,10 +242,7 @@ mod tests {
         }
         let error = queue.execute(NodeRequest::ready {}).await.unwrap_err();
         assert!(error.is_crash(), "{error}");
-        assert_eq!(
-            error.to_string(),
-            "on db1: node n1 exited unexpectedly with exit code 3"
-        );
+        assert_eq!(error.to_string(), "on db1: node n1 exited unexpectedly with exit code 3");
         assert!(queue.take_exit().is_none(), "it is reported once");
         assert_eq!(queue.free_bytes(), Some(5));
     }

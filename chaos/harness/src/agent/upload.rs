@@ -94,11 +94,7 @@ impl Piece {
         if path.exists() {
             fs::set_permissions(&path, Permissions::from_mode(0o600))?;
         }
-        let mut file = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .mode(0o600)
-            .open(path)?;
+        let mut file = OpenOptions::new().create(true).append(true).mode(0o600).open(path)?;
         file.write_all(&BASE64_STANDARD.decode(&self.base64).map_err(io::Error::other)?)?;
         file.set_permissions(Permissions::from_mode(self.mode & 0o777))
     }
@@ -138,13 +134,7 @@ mod tests {
     fn an_agent_gets_what_nodes_need_and_finds_it_from_here() {
         let (source, agent) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let large = "x".repeat(PIECE_BYTES_MAX as usize + 1);
-        let names = [
-            "bin/node",
-            "store/lib/a/b.py",
-            "store/lib/.env",
-            "store/client.py",
-            "store/other",
-        ];
+        let names = ["bin/node", "store/lib/a/b.py", "store/lib/.env", "store/client.py", "store/other"];
         for name in names {
             let path = source.path().join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -155,9 +145,7 @@ mod tests {
                     client: { command: [python3, '{here}/client.py'] }\n";
         let file = StoreFile::parse(&source.path().join("store/a.yaml"), text).unwrap();
         for path in needed_files(file, &Settings::new()).unwrap() {
-            pieces(&path)
-                .unwrap()
-                .for_each(|piece| piece.unwrap().write(agent.path()).unwrap());
+            pieces(&path).unwrap().for_each(|piece| piece.unwrap().write(agent.path()).unwrap());
         }
         let store = uploaded(&Store::File(file), agent.path()).unwrap();
         let here = store.user_file().unwrap().here();
@@ -165,13 +153,7 @@ mod tests {
         let is_there =
             |name: &&str| fs::read_to_string(here.join("..").join(name)).is_ok_and(|text| text == large);
         assert_eq!(Vec::from_iter(names.into_iter().filter(is_there)), names[..2]);
-        assert_eq!(
-            here.join("../bin/node").metadata().unwrap().permissions().mode() & 0o777,
-            0o550
-        );
-        assert_eq!(
-            mirrored(Path::new("/root"), Path::new("/a/../../../b")),
-            Path::new("/root/b")
-        );
+        assert_eq!(here.join("../bin/node").metadata().unwrap().permissions().mode() & 0o777, 0o550);
+        assert_eq!(mirrored(Path::new("/root"), Path::new("/a/../../../b")), Path::new("/root/b"));
     }
 }

@@ -45,17 +45,11 @@ impl Attempts {
         messages.sort_unstable();
         let waits = changes.iter().map(|change| {
             let next = messages.get(messages.partition_point(|at| *at < change.started));
-            Period {
-                from: change.acked,
-                until: next.copied().unwrap_or(end),
-            }
+            Period { from: change.acked, until: next.copied().unwrap_or(end) }
         });
         let mut tried: Vec<Period> = waits.filter(|wait| wait.length() > 0).collect();
         tried.sort_unstable_by_key(|wait| wait.until);
-        Attempts {
-            tried,
-            answered: messages,
-        }
+        Attempts { tried, answered: messages }
     }
 
     fn add(&mut self, period: Period, is_answered: bool) {
@@ -72,18 +66,14 @@ impl Attempts {
 
     /// Whether an answer came within `period`.
     pub(crate) fn has_answer(&self, period: Period) -> bool {
-        let first = self
-            .answered
-            .get(self.answered.partition_point(|at| *at < period.from));
+        let first = self.answered.get(self.answered.partition_point(|at| *at < period.from));
         first.is_some_and(|at| *at <= period.until)
     }
 
     /// Whether an attempt was open at some time within `period`.
     pub(crate) fn has_attempt(&self, period: Period) -> bool {
         let ended = self.tried.partition_point(|attempt| attempt.until < period.from);
-        self.tried[ended..]
-            .iter()
-            .any(|attempt| attempt.from <= period.until)
+        self.tried[ended..].iter().any(|attempt| attempt.from <= period.until)
     }
 
     /// The number of attempts within `period` that got no answer.
@@ -97,10 +87,7 @@ impl Attempts {
     /// [`Attempts::tries`] for `calm`.
     pub(crate) fn first_outage(&self, stretches: &[Period], limit: Nanos, calm: &[Period]) -> Option<Period> {
         let answers = || self.answered.iter().copied();
-        let silences = [0]
-            .into_iter()
-            .chain(answers())
-            .zip(answers().chain([Nanos::MAX]));
+        let silences = [0].into_iter().chain(answers()).zip(answers().chain([Nanos::MAX]));
         silences
             .map(|(from, until)| Period { from, until })
             .filter(|silence| silence.length() > limit)
@@ -115,10 +102,7 @@ impl Attempts {
     pub(crate) fn tries(&self, period: Period, limit: Nanos, calm: &[Period]) -> Vec<Period> {
         let pause = limit / PAUSES_PER_DEADLINE;
         let as_counted = |&Period { from, until }: &Period| {
-            let is_calm = || {
-                calm.iter()
-                    .any(|calm| calm.from <= from && from + limit <= calm.until)
-            };
+            let is_calm = || calm.iter().any(|calm| calm.from <= from && from + limit <= calm.until);
             let end = from + limit - pause;
             let until = if until <= end || is_calm() { until } else { end };
             Period { from, until }.within(period)
@@ -193,15 +177,9 @@ impl<'a> Services<'a> {
     }
 
     fn add(&mut self, from: Nanos, end: &'a Event) {
-        let period = Period {
-            from,
-            until: end.time,
-        };
+        let period = Period { from, until: end.time };
         let is_served = end.kind == EventKind::Ok || end.error.as_deref() == Some(MISMATCH);
-        let node = end
-            .node
-            .as_deref()
-            .map(|node| self.nodes.entry(node).or_default());
+        let node = end.node.as_deref().map(|node| self.nodes.entry(node).or_default());
         if end.f == Function::Read {
             self.reads.add(period, is_served);
             if let Some(node) = node {
@@ -224,10 +202,7 @@ mod tests {
 
     #[test]
     fn a_watch_waits_only_for_a_change_that_it_has_not_received() {
-        let changes = [10, 50].map(|started| AckedWrite {
-            started,
-            acked: started + 2,
-        });
+        let changes = [10, 50].map(|started| AckedWrite { started, acked: started + 2 });
         let run = Period { from: 0, until: 100 };
         let outage =
             |messages| Attempts::of_watch(&changes, messages, run.until).first_outage(&[run], 5, &[run]);
@@ -258,11 +233,7 @@ mod tests {
         assert_eq!(outage(0..50, 1, (20, 32)), None, "the stretch is too short");
         assert_eq!(outage((0..50).step_by(10), 1, (0, 50)), None, "rare attempts");
         assert_eq!(outage([10].into_iter(), 20, (0, 50)), Some((10, 30)), "one hangs");
-        assert_eq!(
-            outage([10].into_iter(), 40, (11, 50)),
-            None,
-            "a fault may have lost it"
-        );
+        assert_eq!(outage([10].into_iter(), 40, (11, 50)), None, "a fault may have lost it");
         assert_eq!(outage(0..15, 1, (0, 50)), None, "the clients have ended");
     }
 }

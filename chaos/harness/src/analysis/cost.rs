@@ -43,60 +43,32 @@ pub(crate) struct Observed<'a> {
 impl Observed<'_> {
     /// The cost of each fault, without its description.
     pub(crate) fn costs(&self) -> Vec<FaultCost> {
-        let (writes, reads) = (
-            Requests::of(self, |f| f != Function::Read),
-            Requests::of(self, |f| f == Function::Read),
-        );
+        let (writes, reads) =
+            (Requests::of(self, |f| f != Function::Read), Requests::of(self, |f| f == Function::Read));
         // The pools of groups do not wait for each other.
         let all = (!self.has_groups).then(|| Requests::of(self, |_| true));
         let losses = self.losses.unwrap_or_default();
-        let acked = if losses.is_empty() {
-            Vec::new()
-        } else {
-            self.acked_writes()
-        };
-        let survivors = Vec::from_iter(
-            acked
-                .iter()
-                .filter(|one| one.is_read_back)
-                .map(|one| one.write.acked),
-        );
+        let acked = if losses.is_empty() { Vec::new() } else { self.acked_writes() };
+        let survivors =
+            Vec::from_iter(acked.iter().filter(|one| one.is_read_back).map(|one| one.write.acked));
         let blamed = Vec::from_iter(losses.iter().map(|loss| self.blame(loss, &survivors)));
         let undone = undone_writes(&acked, losses, &blamed);
         let cost = |(number, fault): (usize, &FaultWindow)| {
-            let next = self
-                .faults
-                .iter()
-                .map(|other| other.injecting)
-                .filter(|at| *at > fault.injecting);
-            let own = Period {
-                from: fault.injecting,
-                until: next.fold(self.end, Nanos::min),
-            };
-            let lost = losses
-                .iter()
-                .zip(&blamed)
-                .filter(|(_, blamed)| **blamed == number);
+            let next = self.faults.iter().map(|other| other.injecting).filter(|at| *at > fault.injecting);
+            let own = Period { from: fault.injecting, until: next.fold(self.end, Nanos::min) };
+            let lost = losses.iter().zip(&blamed).filter(|(_, blamed)| **blamed == number);
             // A fault may lose writes that were acknowledged before it.
-            let from = lost
-                .clone()
-                .map(|(loss, _)| loss.write.started)
-                .fold(own.from, Nanos::min);
+            let from = lost.clone().map(|(loss, _)| loss.write.started).fold(own.from, Nanos::min);
             let lasted = |write: &AckedWrite| undone.get(write) != Some(&number);
             // While all clients wait for answers to one kind of request, none of the other kind is even sent.
             let silences = all.as_ref().and_then(|all| all.outages(own, |_| true));
-            let without_write = writes.with(
-                writes.outages(Period { from, ..own }, lasted),
-                silences.as_deref(),
-            );
+            let without_write =
+                writes.with(writes.outages(Period { from, ..own }, lasted), silences.as_deref());
             let without_read = reads.with(reads.outages(own, |_| true), silences.as_deref());
             let of_shards = Vec::from_iter(self.shard_outages.iter().map(|outage| outage.within(own)));
             let longest_of_shard = of_shards.iter().map(|outage| outage.length()).max().unwrap_or(0);
             let is_at_return = |outage: &&Period| fault.healing.is_some_and(|at| outage.from >= at);
-            let is_unended = without_write
-                .iter()
-                .flatten()
-                .any(|outage| outage.until == own.until);
+            let is_unended = without_write.iter().flatten().any(|outage| outage.until == own.until);
             let p99 = self.p99(fault);
             FaultCost {
                 planned_fault: String::new(),
@@ -113,13 +85,7 @@ impl Observed<'_> {
         };
         let faults = self.faults.iter().enumerate();
         faults
-            .map(|fault| {
-                if fault.1.injected.is_some() {
-                    cost(fault)
-                } else {
-                    FaultCost::default()
-                }
-            })
+            .map(|fault| if fault.1.injected.is_some() { cost(fault) } else { FaultCost::default() })
             .collect()
     }
 
@@ -129,20 +95,14 @@ impl Observed<'_> {
     /// that were read back were acknowledged.
     fn blame(&self, loss: &Loss, survivors: &[Nanos]) -> usize {
         let acked = loss.write.acked;
-        let injected = || {
-            self.faults
-                .iter()
-                .enumerate()
-                .filter(|(_, fault)| fault.injected.is_some())
-        };
+        let injected = || self.faults.iter().enumerate().filter(|(_, fault)| fault.injected.is_some());
         let last_until = |time: Nanos| {
             let begun = injected().filter(|(_, fault)| fault.injecting <= time);
             begun.max_by_key(|(_, fault)| fault.injecting)
         };
         let in_force = last_until(acked).filter(|(_, fault)| fault.healed.is_none_or(|at| at >= acked));
-        let next_survivor = survivors
-            .get(survivors.partition_point(|at| *at <= acked))
-            .unwrap_or(&Nanos::MAX);
+        let next_survivor =
+            survivors.get(survivors.partition_point(|at| *at <= acked)).unwrap_or(&Nanos::MAX);
         let rollbacks = injected().filter(|(_, fault)| (acked..*next_survivor).contains(&fault.injecting));
         let blamed = (loss.allowed_at.and_then(last_until))
             .or(in_force)
@@ -164,17 +124,13 @@ impl Observed<'_> {
         for event in self.events.iter().filter(|event| event.f != Function::Read) {
             if event.kind == EventKind::Invoke {
                 invoked.insert(event.process, event);
-            } else if let Some(invoke) = invoked
-                .remove(&event.process)
-                .filter(|_| event.kind == EventKind::Ok)
+            } else if let Some(invoke) =
+                invoked.remove(&event.process).filter(|_| event.kind == EventKind::Ok)
             {
                 acked.push(Acked {
                     process: event.process,
                     node: event.node.as_deref(),
-                    write: AckedWrite {
-                        started: invoke.time,
-                        acked: event.time,
-                    },
+                    write: AckedWrite { started: invoke.time, acked: event.time },
                     is_read_back: content(invoke).is_some_and(|written| read_back.contains(&written)),
                 });
             }
@@ -188,16 +144,10 @@ impl Observed<'_> {
         let (log, measure) = self.latencies?;
         let (from, until) = (fault.injecting as i64, fault.healed.unwrap_or(self.end) as i64);
         let (mut succeeded, mut count) = (record::detail::Buckets::default(), 0);
-        for entry in log
-            .entries
-            .iter()
-            .filter(|entry| entry.start < until && entry.start + entry.length > from)
+        for entry in
+            log.entries.iter().filter(|entry| entry.start < until && entry.start + entry.length > from)
         {
-            if let Some(tag) = entry
-                .tag
-                .as_deref()
-                .and_then(Tag::parse)
-                .filter(|tag| tag.measure == measure)
+            if let Some(tag) = entry.tag.as_deref().and_then(Tag::parse).filter(|tag| tag.measure == measure)
             {
                 let values = record::detail::Buckets::of(&entry.histogram());
                 count += values.count();
@@ -232,9 +182,7 @@ fn undone_writes(acked: &[Acked<'_>], losses: &[Loss], blamed: &[usize]) -> Hash
     for one in acked {
         let series = series.entry(one.node).or_default();
         if one.is_read_back
-            || series
-                .first()
-                .is_some_and(|last_lost| one.write.acked - last_lost.acked > LOSS_GAP_MAX)
+            || series.first().is_some_and(|last_lost| one.write.acked - last_lost.acked > LOSS_GAP_MAX)
         {
             series.clear();
         }
@@ -273,9 +221,7 @@ impl<'a> Requests<'a> {
             of_load.filter(|event| observed.final_reads_from.is_none_or(|from| event.time < from));
         Requests {
             times: Writes::of(observed.events, is_meant),
-            idle_gaps: observed
-                .has_groups
-                .then(|| IdleGaps::of(before_final_reads, OUTAGE_MIN)),
+            idle_gaps: observed.has_groups.then(|| IdleGaps::of(before_final_reads, OUTAGE_MIN)),
         }
     }
 
@@ -300,25 +246,16 @@ impl<'a> Requests<'a> {
     /// The parts of a period from a pending request to the next acknowledgement that `counts`; `None` if no request was pending in it.
     fn outages(&self, period: Period, counts: impl Fn(&AckedWrite) -> bool) -> Option<Vec<Period>> {
         let times = &self.times;
-        times
-            .first_pending_from(period.from)
-            .filter(|at| *at < period.until)?;
+        times.first_pending_from(period.from).filter(|at| *at < period.until)?;
         let later = &times.acked[times.acked.partition_point(|one| one.acked < period.from)..];
-        let served = later
-            .iter()
-            .take_while(|one| one.acked < period.until)
-            .filter(|one| counts(one));
+        let served = later.iter().take_while(|one| one.acked < period.until).filter(|one| counts(one));
         let is_outage = |wait: &Period| {
             wait.length() >= OUTAGE_MIN && !self.idle_gaps.as_ref().is_some_and(|gaps| gaps.explains(*wait))
         };
         let (mut outages, mut last) = (Vec::new(), period.from);
         for until in served.map(|one| one.acked).chain([period.until]) {
-            outages.extend(
-                times
-                    .first_pending_from(last)
-                    .map(|from| Period { from, until })
-                    .filter(is_outage),
-            );
+            outages
+                .extend(times.first_pending_from(last).map(|from| Period { from, until }).filter(is_outage));
             last = until;
         }
         Some(outages)
@@ -355,24 +292,13 @@ mod tests {
         for at in (0..END).step_by(step) {
             let event =
                 |kind, f, time| Event::bare(at, kind, f, format!("k{at}"), Value::One("v".into()), time);
-            let write = AckedWrite {
-                started: at * MS,
-                acked: (at + 1) * MS,
-            };
-            let outcome = if fate(at) == Fate::Refused {
-                EventKind::Fail
-            } else {
-                EventKind::Ok
-            };
+            let write = AckedWrite { started: at * MS, acked: (at + 1) * MS };
+            let outcome = if fate(at) == Fate::Refused { EventKind::Fail } else { EventKind::Ok };
             events.push(event(EventKind::Invoke, Function::Write, write.started));
             events.push(event(outcome, Function::Write, write.acked));
             reads
                 .extend((fate(at) == Fate::ReadBack).then(|| event(EventKind::Ok, Function::Read, END * MS)));
-            losses.extend((fate(at) == Fate::Lost).then_some(Loss {
-                process: at,
-                write,
-                allowed_at: None,
-            }));
+            losses.extend((fate(at) == Fate::Lost).then_some(Loss { process: at, write, allowed_at: None }));
         }
         observe(faults, &[events, reads].concat(), &losses, false)
     }
@@ -413,22 +339,9 @@ mod tests {
 
     #[test]
     fn every_outage_until_the_next_fault_counts_and_so_does_the_return() {
-        let is_down = |at| {
-            [3000..4000, 6000..10_000, 19_000..END]
-                .iter()
-                .any(|down| down.contains(&at))
-        };
-        let costs = costs(&FAULTS, 10, |at| {
-            if is_down(at) {
-                Fate::Refused
-            } else {
-                Fate::ReadBack
-            }
-        });
-        assert_eq!(
-            two_numbers(&costs),
-            [(Some(5002), Some(0)), (Some(1000), Some(0))]
-        );
+        let is_down = |at| [3000..4000, 6000..10_000, 19_000..END].iter().any(|down| down.contains(&at));
+        let costs = costs(&FAULTS, 10, |at| if is_down(at) { Fate::Refused } else { Fate::ReadBack });
+        assert_eq!(two_numbers(&costs), [(Some(5002), Some(0)), (Some(1000), Some(0))]);
         assert_eq!(costs[0].time_without_write_at_return, Some(4001 * MS));
         assert_eq!((costs[0].is_lower_bound, costs[1].is_lower_bound), (false, true));
         assert_eq!(costs[0].time_without_read, None, "nobody has read");
@@ -441,20 +354,13 @@ mod tests {
             _ if at % 20 == 0 => Fate::ReadBack,
             _ => Fate::Overwritten,
         };
-        assert_eq!(
-            two_numbers(&costs(&FAULTS, 10, fate)),
-            [(Some(2011), Some(101)), (Some(0), Some(0))]
-        );
+        assert_eq!(two_numbers(&costs(&FAULTS, 10, fate)), [(Some(2011), Some(101)), (Some(0), Some(0))]);
     }
 
     #[test]
     fn single_losses_among_writes_that_last_are_no_outage() {
         let fate = |at| {
-            if (3000..5000).contains(&at) && at % 50 == 0 {
-                Fate::Lost
-            } else {
-                Fate::ReadBack
-            }
+            if (3000..5000).contains(&at) && at % 50 == 0 { Fate::Lost } else { Fate::ReadBack }
         };
         assert_eq!(two_numbers(&costs(&FAULTS, 10, fate))[0], (Some(0), Some(40)));
     }
@@ -462,37 +368,20 @@ mod tests {
     #[test]
     fn writes_from_before_a_fault_count_for_the_fault_that_loses_them() {
         let fate = |at| {
-            if (11_000..12_000).contains(&at) {
-                Fate::Lost
-            } else {
-                Fate::ReadBack
-            }
+            if (11_000..12_000).contains(&at) { Fate::Lost } else { Fate::ReadBack }
         };
-        assert_eq!(
-            two_numbers(&costs(&FAULTS, 10, fate)),
-            [(Some(0), Some(0)), (Some(1001), Some(100))]
-        );
+        assert_eq!(two_numbers(&costs(&FAULTS, 10, fate)), [(Some(0), Some(0)), (Some(1001), Some(100))]);
     }
 
     #[test]
     fn with_groups_the_refusals_of_a_follower_are_no_outage_and_those_of_the_next_leader_are() {
         // The follower is asked every 10 ms, and the leader every 200 ms. That refuses the writes at 3 s and 3.2 s.
         let requests = (0..END).step_by(10).map(|at| (at, "n1", false));
-        let requests = requests.chain(
-            (0..END)
-                .step_by(200)
-                .map(|at| (at + 5, "n2", !(3000..3400).contains(&at))),
-        );
+        let requests =
+            requests.chain((0..END).step_by(200).map(|at| (at + 5, "n2", !(3000..3400).contains(&at))));
         let events = requests.flat_map(|(at, node, is_served)| {
             let event = |kind, time| {
-                Event::bare(
-                    at,
-                    kind,
-                    Function::Write,
-                    "k".into(),
-                    Value::One("v".into()),
-                    time * MS,
-                )
+                Event::bare(at, kind, Function::Write, "k".into(), Value::One("v".into()), time * MS)
             };
             let end = Event {
                 node: Some(node.into()),
@@ -507,11 +396,8 @@ mod tests {
 
     #[test]
     fn an_outage_in_which_the_only_client_waits_for_a_read_has_no_write_either() {
-        let requests = [
-            (Function::Write, 2900, 2901),
-            (Function::Read, 3000, 5000),
-            (Function::Write, 5001, 5002),
-        ];
+        let requests =
+            [(Function::Write, 2900, 2901), (Function::Read, 3000, 5000), (Function::Write, 5001, 5002)];
         let events = requests.into_iter().flat_map(|(f, from, until)| {
             let event = |kind, time| Event::bare(0, kind, f, "k".into(), Value::One("v".into()), time * MS);
             [event(EventKind::Invoke, from), event(EventKind::Ok, until)]
@@ -523,23 +409,13 @@ mod tests {
     #[test]
     fn writes_that_are_lost_after_a_return_count_for_that_fault_if_later_ones_have_survived() {
         let fate = |at| {
-            if (6000..7000).contains(&at) {
-                Fate::Lost
-            } else {
-                Fate::ReadBack
-            }
+            if (6000..7000).contains(&at) { Fate::Lost } else { Fate::ReadBack }
         };
-        assert_eq!(
-            two_numbers(&costs(&FAULTS, 10, fate)),
-            [(Some(1001), Some(100)), (Some(0), Some(0))]
-        );
+        assert_eq!(two_numbers(&costs(&FAULTS, 10, fate)), [(Some(1001), Some(100)), (Some(0), Some(0))]);
     }
 
     #[test]
     fn a_slow_load_is_no_outage() {
-        assert_eq!(
-            two_numbers(&costs(&FAULTS, 700, |_| Fate::ReadBack)),
-            [(Some(0), Some(0)); 2]
-        );
+        assert_eq!(two_numbers(&costs(&FAULTS, 700, |_| Fate::ReadBack)), [(Some(0), Some(0)); 2]);
     }
 }

@@ -10,18 +10,11 @@ use record::{EventKind, Nanos, Value};
 /// How many acknowledged writes were looked for, and how many of them the final reads returned, if none was lost.
 pub(crate) fn coverage(history: &History, final_reads_from: Option<Nanos>) -> Option<String> {
     let from = final_reads_from?;
-    let acknowledged = || {
-        (0..)
-            .zip(history.operations())
-            .filter(|(_, one)| one.outcome == EventKind::Ok)
-    };
+    let acknowledged = || (0..).zip(history.operations()).filter(|(_, one)| one.outcome == EventKind::Ok);
     let finals = acknowledged().filter(|(_, one)| one.f == Function::Read && one.start >= from);
-    let finals: HashSet<_, FixedState> = finals
-        .filter_map(|(number, read)| Some((read.key, history.both_ends(number).1?.value)))
-        .collect();
-    let writes: Vec<_> = acknowledged()
-        .filter(|(_, one)| one.f != Function::Read)
-        .collect();
+    let finals: HashSet<_, FixedState> =
+        finals.filter_map(|(number, read)| Some((read.key, history.both_ends(number).1?.value))).collect();
+    let writes: Vec<_> = acknowledged().filter(|(_, one)| one.f != Function::Read).collect();
     let mut found = HashSet::with_hasher(FixedState::default());
     for (number, write) in writes.iter().rev() {
         if found.contains(&write.key) {
@@ -37,8 +30,5 @@ pub(crate) fn coverage(history: &History, final_reads_from: Option<Nanos>) -> Op
     }
     let all = plural(writes.len() as u64, "acknowledged write");
     let overwritten = grouped((writes.len() - found.len()) as u64);
-    Some(format!(
-        "none of {all} lost: {} read back, {overwritten} overwritten",
-        grouped(found.len() as u64)
-    ))
+    Some(format!("none of {all} lost: {} read back, {overwritten} overwritten", grouped(found.len() as u64)))
 }

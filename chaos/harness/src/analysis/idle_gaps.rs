@@ -55,10 +55,7 @@ impl<'a> IdleGaps<'a> {
 
     /// Whether chance explains a wait: it is short enough, and the node that ended it had no request in it that it did not serve.
     pub(super) fn explains(&self, wait: Period) -> bool {
-        let Some((_, node)) = self
-            .acks
-            .get(self.acks.partition_point(|(at, _)| *at < wait.until))
-        else {
+        let Some((_, node)) = self.acks.get(self.acks.partition_point(|(at, _)| *at < wait.until)) else {
             return wait.length() <= self.longest_by_chance;
         };
         let requests = self.unserved.get(node).map_or(&[][..], Vec::as_slice);

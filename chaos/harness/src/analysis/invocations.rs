@@ -35,17 +35,12 @@ pub(crate) fn ended<'a>(
     events: impl IntoIterator<Item = &'a Event>,
 ) -> impl Iterator<Item = (Nanos, &'a Event)> {
     let mut open = Invocations::default();
-    events
-        .into_iter()
-        .filter_map(move |event| Some((open.pair(event)?, event)))
+    events.into_iter().filter_map(move |event| Some((open.pair(event)?, event)))
 }
 
 /// The invocations of the operations that have never ended.
 pub(crate) fn unfinished(events: &[Event]) -> impl Iterator<Item = &Event> {
     let mut later = HashSet::with_hasher(FixedState::default());
-    let last = events
-        .iter()
-        .rev()
-        .filter(move |event| later.insert(event.process));
+    let last = events.iter().rev().filter(move |event| later.insert(event.process));
     last.filter(|event| event.kind == EventKind::Invoke)
 }

@@ -34,25 +34,15 @@ impl<'a> Applied<'a> {
     /// Extracts the applied indexes of `node` from the samples of all nodes, in order of time.
     pub(crate) fn of(node: &'a str, samples: &[NodeSample], stretches: Vec<Period>) -> Applied<'a> {
         let own = samples.iter().filter(|sample| sample.node == node);
-        let polls: Vec<_> = own
-            .map(|sample| (sample.time, sample.is_answer().then_some(sample.applied)))
-            .collect();
-        let answers = polls
-            .iter()
-            .filter_map(|(time, applied)| Some((*time, (*applied)?)));
-        Applied {
-            node,
-            answers: answers.collect(),
-            polls,
-            stretches,
-        }
+        let polls: Vec<_> =
+            own.map(|sample| (sample.time, sample.is_answer().then_some(sample.applied))).collect();
+        let answers = polls.iter().filter_map(|(time, applied)| Some((*time, (*applied)?)));
+        Applied { node, answers: answers.collect(), polls, stretches }
     }
 
     /// The stretch that contains `period`.
     fn stretch_around(&self, period: Period) -> Option<Period> {
-        let ended = self
-            .stretches
-            .partition_point(|stretch| stretch.until < period.until);
+        let ended = self.stretches.partition_point(|stretch| stretch.until < period.until);
         let stretch = self.stretches.get(ended)?;
         (stretch.from <= period.from).then_some(*stretch)
     }
@@ -81,13 +71,7 @@ impl<'a> Applied<'a> {
             let kept = others.filter_map(|other| Some((other.kept(period)?, other.node)));
             let (wanted, ahead) = kept.max()?;
             let applied = self.last_answer(from, until);
-            (applied.unwrap_or(0) < wanted).then_some(Lag {
-                node: self.node,
-                applied,
-                ahead,
-                wanted,
-                period,
-            })
+            (applied.unwrap_or(0) < wanted).then_some(Lag { node: self.node, applied, ahead, wanted, period })
         })
     }
 }
@@ -101,14 +85,9 @@ pub(crate) fn committed(samples: &[NodeSample], time: Nanos) -> Option<u64> {
 
 /// When a node had first applied more than was `committed` at `from`, and had no backlog. `None` if it never had.
 pub(crate) fn caught_up(samples: &[NodeSample], node: &str, from: Nanos, committed: u64) -> Option<Nanos> {
-    let later = samples
-        .iter()
-        .enumerate()
-        .skip_while(|(_, sample)| sample.time <= from);
+    let later = samples.iter().enumerate().skip_while(|(_, sample)| sample.time <= from);
     let mut ahead = later.filter(|(_, sample)| sample.node == node && sample.applied > committed);
-    ahead
-        .find(|(at, _)| !has_backlog(samples, *at))
-        .map(|(_, sample)| sample.time)
+    ahead.find(|(at, _)| !has_backlog(samples, *at)).map(|(_, sample)| sample.time)
 }
 
 /// Whether the node of this sample is still being sent committed entries: it has no others, and a longer log is seen before its next
@@ -152,21 +131,10 @@ mod tests {
     #[test]
     fn a_node_may_lag_by_the_deadline_while_it_has_to_keep_up() {
         assert_eq!(first_lag(|time| Some(time.saturating_sub(10)), 0), None);
-        assert_eq!(
-            first_lag(|time| Some(time / 2), 0),
-            Some((21, Some(10))),
-            "too slow"
-        );
-        assert_eq!(
-            first_lag(|time| Some(time.min(5)), 50),
-            Some((60, Some(5))),
-            "stuck"
-        );
+        assert_eq!(first_lag(|time| Some(time / 2), 0), Some((21, Some(10))), "too slow");
+        assert_eq!(first_lag(|time| Some(time.min(5)), 50), Some((60, Some(5))), "stuck");
         assert_eq!(first_lag(|time| (time >= 59).then_some(time), 50), None);
-        assert_eq!(
-            first_lag(|time| (time >= 61).then_some(time), 50),
-            Some((60, None))
-        );
+        assert_eq!(first_lag(|time| (time >= 61).then_some(time), 50), Some((60, None)));
     }
 
     #[test]
@@ -174,13 +142,7 @@ mod tests {
         let sample = |node, time, [commit, last]: [u64; 2]| NodeSample {
             commit,
             applied: commit,
-            log: Some(NodeLog {
-                voted_for: None,
-                start: (0, 0),
-                runs: vec![(1, 1)],
-                last,
-                durable: last,
-            }),
+            log: Some(NodeLog { voted_for: None, start: (0, 0), runs: vec![(1, 1)], last, durable: last }),
             ..NodeSample::bare(node, time, Role::Follower)
         };
         let caught_up_with = |restored, other| {

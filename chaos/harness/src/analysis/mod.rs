@@ -42,10 +42,7 @@ pub(crate) struct Period {
 
 impl Period {
     /// The whole run, and all after it.
-    pub(crate) const ALWAYS: Period = Period {
-        from: 0,
-        until: Nanos::MAX,
-    };
+    pub(crate) const ALWAYS: Period = Period { from: 0, until: Nanos::MAX };
 
     /// The length of the period; zero if it is empty.
     pub(crate) fn length(self) -> Nanos {
@@ -59,10 +56,7 @@ impl Period {
 
     /// The intersection with `other`.
     pub(crate) fn within(self, other: Period) -> Period {
-        Period {
-            from: self.from.max(other.from),
-            until: self.until.min(other.until),
-        }
+        Period { from: self.from.max(other.from), until: self.until.min(other.until) }
     }
 }
 

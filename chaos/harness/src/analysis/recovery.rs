@@ -20,24 +20,17 @@ pub(crate) fn measure(
     samples: &[NodeSample],
     end: Nanos,
 ) {
-    let (leaders, progress) = (
-        Leaders::from_samples(samples),
-        NodeProgress::from_samples(samples),
-    );
+    let (leaders, progress) = (Leaders::from_samples(samples), NodeProgress::from_samples(samples));
     let mut throughput = Throughput::from_events(events, end);
-    let spans: Vec<(Nanos, Nanos)> = windows
-        .iter()
-        .map(|window| attribution_period(window, windows, end))
-        .collect();
+    let spans: Vec<(Nanos, Nanos)> =
+        windows.iter().map(|window| attribution_period(window, windows, end)).collect();
     for (window, (from, until)) in windows.iter_mut().zip(spans) {
         let loss = throughput.loss_after(window.injecting, from, window.healed, until);
         let leader = leaders.next(from).filter(|leader| leader.at <= until);
         window.recovery = Recovery {
             new_leader: leader.map(|leader| leader.at - from),
             first_write: writes.first_ack_from(from).map(|at| at - from),
-            converged: window
-                .healed
-                .and_then(|healed| progress.converged(healed).map(|at| at - healed)),
+            converged: window.healed.and_then(|healed| progress.converged(healed).map(|at| at - healed)),
             longest_write_gap: writes.longest_gap(from, until),
             progress_required: availability.requires_progress(window),
             throughput_before: loss.map(|loss| loss.before as u64),
@@ -45,10 +38,7 @@ pub(crate) fn measure(
             lost_operations: loss.map(|loss| loss.operations),
         };
         let recovery = &mut window.recovery;
-        for outage in shard_outages
-            .iter()
-            .filter(|outage| outage.until > from && outage.from < until)
-        {
+        for outage in shard_outages.iter().filter(|outage| outage.until > from && outage.from < until) {
             recovery.first_write = recovery.first_write.map(|first| first.max(outage.until - from));
             let gap = outage.within(Period { from, until }).length();
             recovery.longest_write_gap = recovery.longest_write_gap.max(Some(gap));
@@ -133,16 +123,9 @@ struct NodeProgress<'a> {
 
 impl<'a> NodeProgress<'a> {
     fn from_samples(samples: &'a [NodeSample]) -> NodeProgress<'a> {
-        let mut progress = NodeProgress {
-            commits: Vec::new(),
-            applied: BTreeMap::new(),
-        };
+        let mut progress = NodeProgress { commits: Vec::new(), applied: BTreeMap::new() };
         for sample in samples {
-            if progress
-                .commits
-                .last()
-                .is_none_or(|(_, most)| sample.commit > *most)
-            {
+            if progress.commits.last().is_none_or(|(_, most)| sample.commit > *most) {
                 progress.commits.push((sample.time, sample.commit));
             }
             let applied = progress.applied.entry(&sample.node).or_default();
@@ -155,9 +138,7 @@ impl<'a> NodeProgress<'a> {
     fn converged(&self, healed: Nanos) -> Option<Nanos> {
         let seen = self.commits.partition_point(|(at, _)| *at <= healed);
         // Without an index, a response does not show that a node has caught up.
-        let (_, committed) = self.commits[..seen]
-            .last()
-            .filter(|(_, committed)| *committed > 0)?;
+        let (_, committed) = self.commits[..seen].last().filter(|(_, committed)| *committed > 0)?;
         let caught_up = |applied: &Vec<(Nanos, u64)>| {
             let later = applied.partition_point(|(at, _)| *at < healed);
             let mut later = applied[later..].iter();

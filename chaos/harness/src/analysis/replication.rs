@@ -57,9 +57,7 @@ impl Leadership<'_> {
     /// Whether a follower can have got this step from this leader.
     fn explains(&self, step: &Step<'_>) -> bool {
         let next = self.indexes.partition_point(|(time, _)| *time < step.time);
-        self.indexes
-            .get(next)
-            .is_some_and(|(_, index)| step.applied <= *index)
+        self.indexes.get(next).is_some_and(|(_, index)| step.applied <= *index)
     }
 }
 
@@ -104,16 +102,9 @@ impl<'a> Replication<'a> {
             // The first index after a restart or a demotion is the node's own.
             if sample.role != Role::Follower {
                 last_index.remove(node);
-            } else if let Some(before) = last_index
-                .insert(node, applied)
-                .filter(|before| *before != applied)
+            } else if let Some(before) = last_index.insert(node, applied).filter(|before| *before != applied)
             {
-                steps.push(Step {
-                    node,
-                    time,
-                    before,
-                    applied,
-                });
+                steps.push(Step { node, time, before, applied });
             }
         }
         Replication { leaderships, steps }
@@ -126,22 +117,12 @@ impl<'a> Replication<'a> {
 
     /// The periods between two changes of leadership, each with the nodes that led.
     pub(crate) fn periods(&self) -> Vec<(Period, Vec<&'a str>)> {
-        let mut edges: Vec<Nanos> = self
-            .leaderships
-            .iter()
-            .flat_map(|one| [one.from, one.until])
-            .collect();
+        let mut edges: Vec<Nanos> = self.leaderships.iter().flat_map(|one| [one.from, one.until]).collect();
         edges.sort_unstable();
         edges.dedup();
         let periods = edges.windows(2).map(|pair| {
             let leaders = self.leaders_at(pair[0]).map(|leader| leader.node);
-            (
-                Period {
-                    from: pair[0],
-                    until: pair[1],
-                },
-                leaders.collect(),
-            )
+            (Period { from: pair[0], until: pair[1] }, leaders.collect())
         });
         periods.collect()
     }
@@ -162,8 +143,7 @@ impl<'a> Replication<'a> {
 
     /// The leader from which a follower has got this step, if that is certain.
     fn source_of(&self, step: &Step<'_>) -> Option<&Leadership<'a>> {
-        self.sole_leader_at(step.time)
-            .filter(|leader| leader.explains(step))
+        self.sole_leader_at(step.time).filter(|leader| leader.explains(step))
     }
 
     /// When a follower was first seen to have all that its leader had at `since` or later.
@@ -172,18 +152,12 @@ impl<'a> Replication<'a> {
             let copied = || self.source_of(step)?.last_at_most(step.applied);
             step.node == node && copied().is_some_and(|until| until >= since)
         };
-        self.steps_in(since, Nanos::MAX)
-            .iter()
-            .find(has_all)
-            .map(|step| step.time)
+        self.steps_in(since, Nanos::MAX).iter().find(has_all).map(|step| step.time)
     }
 
     /// When a node was first seen to be the only leader, at `since` or later.
     pub(crate) fn leads_alone(&self, node: &str, since: Nanos) -> Option<Nanos> {
-        let own = self
-            .leaderships
-            .iter()
-            .filter(|one| one.node == node && one.last_seen >= since);
+        let own = self.leaderships.iter().filter(|one| one.node == node && one.last_seen >= since);
         let mut times = own.flat_map(|one| &one.indexes).map(|(time, _)| *time);
         times.find(|time| *time >= since && self.sole_leader_at(*time).is_some())
     }
@@ -206,14 +180,10 @@ impl<'a> Replication<'a> {
         if !self.has_indexes() {
             return successor.from > leader.from;
         }
-        let mut steps = self
-            .steps_in(leader.from, leader.until.max(successor.from))
-            .iter();
+        let mut steps = self.steps_in(leader.from, leader.until.max(successor.from)).iter();
         steps.any(|step| {
             step.applied < step.before
-                || self
-                    .source_of(step)
-                    .is_some_and(|source| source.node == leader.node)
+                || self.source_of(step).is_some_and(|source| source.node == leader.node)
         })
     }
 }

@@ -76,9 +76,7 @@ impl Throughput {
         until: Nanos,
     ) -> Option<ThroughputLoss> {
         self.baseline = self.baseline_before(injecting).or(self.baseline);
-        let loss = self
-            .baseline
-            .map(|before| self.compare(before, from, healed.unwrap_or(until), until));
+        let loss = self.baseline.map(|before| self.compare(before, from, healed.unwrap_or(until), until));
         let recovered_after = loss.and_then(|loss| loss.recovered_after);
         let over = healed
             .unwrap_or(Nanos::MAX)
@@ -90,9 +88,7 @@ impl Throughput {
     /// Operations per second before `time`, if the undisturbed period is long enough.
     fn baseline_before(&self, time: Nanos) -> Option<f64> {
         let begin = self.disturbed_until.max(time.saturating_sub(BASELINE_LENGTH_MAX));
-        let length = time
-            .checked_sub(begin)
-            .filter(|length| *length >= BASELINE_LENGTH_MIN)?;
+        let length = time.checked_sub(begin).filter(|length| *length >= BASELINE_LENGTH_MIN)?;
         if self.count(begin, time) < BASELINE_OPERATIONS_MIN {
             return None;
         }
@@ -112,9 +108,7 @@ impl Throughput {
         let window_starts = |from: Nanos| {
             let later = self.acked.partition_point(|acked| *acked <= from);
             let later = self.acked[later..].iter().copied();
-            std::iter::once(from)
-                .chain(later)
-                .take_while(move |at| at + window <= until)
+            std::iter::once(from).chain(later).take_while(move |at| at + window <= until)
         };
         let next_drop = |from: Nanos| window_starts(from).find(|at| share(*at) < DEGRADED_SHARE);
         // The first period begins with the fault, so that a slight drop counts too. Each later one begins with a deep drop.
@@ -152,10 +146,7 @@ mod tests {
 
     /// An operation every `every_ms` in `from..until`, all in milliseconds.
     fn steady(from: u64, until: u64, every_ms: usize) -> Vec<Nanos> {
-        (from..until)
-            .step_by(every_ms)
-            .map(|at| at * SECOND / 1000)
-            .collect()
+        (from..until).step_by(every_ms).map(|at| at * SECOND / 1000).collect()
     }
 
     fn ms(millis: u64) -> Nanos {
@@ -170,35 +161,20 @@ mod tests {
     #[test]
     fn an_outage_loses_the_operations_expected_during_it() {
         // 200/s, nothing from 10 s to 11.5 s, then the backlog at once, then 200/s again.
-        let acked = [
-            steady(2000, 10_000, 5),
-            vec![ms(11_500); 300],
-            steady(11_500, 20_000, 5),
-        ];
+        let acked = [steady(2000, 10_000, 5), vec![ms(11_500); 300], steady(11_500, 20_000, 5)];
         let mut throughput = Throughput::new(acked.concat());
-        let loss = throughput
-            .loss_after(ms(9990), ms(10_000), Some(ms(12_000)), ms(20_000))
-            .unwrap();
+        let loss = throughput.loss_after(ms(9990), ms(10_000), Some(ms(12_000)), ms(20_000)).unwrap();
         assert_eq!(loss.before, 200.0);
         assert_near(loss.recovered_after.unwrap(), ms(1500), ms(50));
         assert_near(loss.operations, 300, 10);
         // The burst does not raise the next baseline.
-        let next = throughput
-            .loss_after(ms(14_000), ms(14_000), Some(ms(15_000)), ms(20_000))
-            .unwrap();
-        assert_eq!(
-            (next.before, next.recovered_after, next.operations),
-            (200.0, Some(0), 0)
-        );
+        let next = throughput.loss_after(ms(14_000), ms(14_000), Some(ms(15_000)), ms(20_000)).unwrap();
+        assert_eq!((next.before, next.recovered_after, next.operations), (200.0, Some(0), 0));
     }
 
     #[test]
     fn a_good_second_between_two_outages_does_not_end_the_count() {
-        let acked = [
-            steady(0, 5000, 5),
-            steady(6000, 7000, 5),
-            steady(11_000, 20_000, 5),
-        ];
+        let acked = [steady(0, 5000, 5), steady(6000, 7000, 5), steady(11_000, 20_000, 5)];
         let loss = Throughput::new(acked.concat())
             .loss_after(ms(5000), ms(5000), Some(ms(6000)), ms(20_000))
             .unwrap();
@@ -210,17 +186,10 @@ mod tests {
     fn a_fault_right_after_another_uses_the_same_baseline() {
         let acked = [steady(0, 5000, 5), steady(9000, 20_000, 5)].concat();
         let mut throughput = Throughput::new(acked);
-        let first = throughput
-            .loss_after(ms(5000), ms(5000), Some(ms(8000)), ms(6000))
-            .unwrap();
-        assert_eq!(
-            first.recovered_after, None,
-            "the second fault came before the recovery"
-        );
+        let first = throughput.loss_after(ms(5000), ms(5000), Some(ms(8000)), ms(6000)).unwrap();
+        assert_eq!(first.recovered_after, None, "the second fault came before the recovery");
         assert_near(first.operations, 200, 2);
-        let second = throughput
-            .loss_after(ms(6000), ms(6000), Some(ms(9000)), ms(20_000))
-            .unwrap();
+        let second = throughput.loss_after(ms(6000), ms(6000), Some(ms(9000)), ms(20_000)).unwrap();
         assert_eq!(second.before, 200.0);
         assert_near(second.recovered_after.unwrap(), ms(3000), ms(50));
         assert_near(second.operations, 600, 10);
@@ -230,14 +199,7 @@ mod tests {
     fn a_mismatch_counts_as_throughput_and_an_error_does_not() {
         let failed = |time, error: &str| Event {
             error: Some(error.to_owned()),
-            ..Event::bare(
-                1,
-                EventKind::Fail,
-                record::Function::Cas,
-                "k".into(),
-                record::Value::Absent,
-                time,
-            )
+            ..Event::bare(1, EventKind::Fail, record::Function::Cas, "k".into(), record::Value::Absent, time)
         };
         let events = [failed(1, MISMATCH), failed(2, "no leader")];
         assert_eq!(Throughput::from_events(&events, SECOND).acked, [1]);
@@ -246,24 +208,16 @@ mod tests {
     #[test]
     fn too_little_traffic_gives_no_result() {
         let mut throughput = Throughput::new(steady(0, 20_000, 50));
-        assert_eq!(
-            throughput.loss_after(ms(9000), ms(9000), Some(ms(10_000)), ms(20_000)),
-            None
-        );
+        assert_eq!(throughput.loss_after(ms(9000), ms(9000), Some(ms(10_000)), ms(20_000)), None);
         // A fault right after the first acknowledgement has no baseline, whatever the length of the load before.
         let mut late = Throughput::new(steady(8500, 20_000, 1));
-        assert_eq!(
-            late.loss_after(ms(9000), ms(9000), Some(ms(10_000)), ms(20_000)),
-            None
-        );
+        assert_eq!(late.loss_after(ms(9000), ms(9000), Some(ms(10_000)), ms(20_000)), None);
     }
 
     #[test]
     fn a_store_that_stays_slow_loses_operations_until_the_end() {
         let acked = [steady(0, 5000, 5), steady(5000, 15_000, 20)].concat();
-        let loss = Throughput::new(acked)
-            .loss_after(ms(5000), ms(5000), Some(ms(6000)), ms(15_000))
-            .unwrap();
+        let loss = Throughput::new(acked).loss_after(ms(5000), ms(5000), Some(ms(6000)), ms(15_000)).unwrap();
         assert_eq!(loss.recovered_after, None);
         assert_near(loss.operations, 1500, 5);
     }

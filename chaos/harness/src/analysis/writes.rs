@@ -70,11 +70,7 @@ impl Writes {
     pub(crate) fn first_pending_from(&self, from: Nanos) -> Option<Nanos> {
         let started = self.started.partition_point(|started| *started <= from);
         let ended = self.ended.partition_point(|ended| *ended <= from);
-        if started > ended {
-            Some(from)
-        } else {
-            self.started.get(started).copied()
-        }
+        if started > ended { Some(from) } else { self.started.get(started).copied() }
     }
 
     /// The number of acknowledgements in `from..=until`.
@@ -143,18 +139,9 @@ mod tests {
 
     #[test]
     fn the_longest_gap_includes_the_edges() {
-        let acked = |millis: u64| AckedWrite {
-            started: 0,
-            acked: millis * SECOND / 1000,
-        };
-        let writes = Writes {
-            acked: vec![acked(6000), acked(6500)],
-            ..Writes::default()
-        };
-        assert_eq!(
-            writes.longest_gap(5 * SECOND, 8 * SECOND),
-            Some(SECOND + SECOND / 2)
-        );
+        let acked = |millis: u64| AckedWrite { started: 0, acked: millis * SECOND / 1000 };
+        let writes = Writes { acked: vec![acked(6000), acked(6500)], ..Writes::default() };
+        assert_eq!(writes.longest_gap(5 * SECOND, 8 * SECOND), Some(SECOND + SECOND / 2));
         let none = Writes::default();
         assert_eq!(none.longest_gap(5 * SECOND, 8 * SECOND), Some(3 * SECOND));
     }

@@ -58,19 +58,13 @@ enum DisplayKind {
 
 impl RunDisplay {
     pub(super) fn new(arguments: &DisplayArgs, json: bool, title: String) -> RunDisplay {
-        let options = DisplayPreferences {
-            screen: arguments.screen,
-            color: arguments.color,
-            quiet: false,
-            json,
-        };
+        let options =
+            DisplayPreferences { screen: arguments.screen, color: arguments.color, quiet: false, json };
         let kind = match DisplayMode::choose(options, TerminalEnvironment::detect()) {
             DisplayMode::Screen { color } => match Live::on_terminal(View::default(), color) {
                 Ok(live) => DisplayKind::Live(live, Box::new(State::new(title))),
                 Err(error) => {
-                    print_stderr(&format!(
-                        "no live view: {error}; use --screen off to avoid this message"
-                    ));
+                    print_stderr(&format!("no live view: {error}; use --screen off to avoid this message"));
                     DisplayKind::Bar(progress_bar(0))
                 }
             },
@@ -79,10 +73,7 @@ impl RunDisplay {
         };
         RunDisplay {
             kind: Mutex::new(kind),
-            printed: Mutex::new(Printed {
-                at: Instant::now(),
-                line: LastLine::default(),
-            }),
+            printed: Mutex::new(Printed { at: Instant::now(), line: LastLine::default() }),
         }
     }
 
@@ -97,10 +88,7 @@ impl RunDisplay {
                 return;
             }
         }
-        kind.event(
-            event,
-            &mut self.printed.lock().unwrap_or_else(PoisonError::into_inner),
-        );
+        kind.event(event, &mut self.printed.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
     /// Restores the terminal before it returns.
@@ -121,29 +109,22 @@ impl DisplayKind {
     fn event(&self, event: RunEvent, printed: &mut Printed) {
         match event {
             RunEvent::Host { what } => self.line(format!("  {what}")),
-            RunEvent::Ready {
-                proxy_api: Some(address),
-            } => self.line(format!(
-                "  cluster is up; list its proxies with: toxiproxy-cli -h {address} list"
-            )),
+            RunEvent::Ready { proxy_api: Some(address) } => {
+                self.line(format!("  cluster is up; list its proxies with: toxiproxy-cli -h {address} list"))
+            }
             RunEvent::Ready { proxy_api: None } => self.line("  cluster is up".to_owned()),
             RunEvent::Fault { at, step, what, .. } => {
                 self.line(format!("  {:6.2} s  {}", at as f64 / 1e9, step.describe(&what)));
             }
             // Too frequent for lines: the observer takes twenty samples a second of every node.
             RunEvent::Role { .. } => {}
-            RunEvent::Violation { at, what } => self.line(format!(
-                "  {:6.2} s  SAFETY VIOLATION: {what}; the load has stopped",
-                at as f64 / 1e9
-            )),
+            RunEvent::Violation { at, what } => self
+                .line(format!("  {:6.2} s  SAFETY VIOLATION: {what}; the load has stopped", at as f64 / 1e9)),
             RunEvent::Settling => self.line("  load finished; reading every key once more".to_owned()),
             RunEvent::Judging => self.line("  checking".to_owned()),
-            RunEvent::Progress {
-                elapsed,
-                total,
-                counts,
-                ok_per_second,
-            } => self.progress(elapsed, total, counts.ok, ok_per_second, printed),
+            RunEvent::Progress { elapsed, total, counts, ok_per_second } => {
+                self.progress(elapsed, total, counts.ok, ok_per_second, printed)
+            }
         }
     }
 

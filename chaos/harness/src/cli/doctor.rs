@@ -99,12 +99,8 @@ async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Res
         settings,
         hosts: None,
     };
-    let printer = Arc::new(Mutex::new(Printer {
-        log,
-        is_verbose: arguments.verbose,
-        step: Step::File,
-        warnings: 0,
-    }));
+    let printer =
+        Arc::new(Mutex::new(Printer { log, is_verbose: arguments.verbose, step: Step::File, warnings: 0 }));
     let shared = Arc::clone(&printer);
     let tell =
         ProgressSink::new(move |event| shared.lock().unwrap_or_else(PoisonError::into_inner).event(event));
@@ -149,20 +145,14 @@ impl Printer {
     }
 
     fn finish(&mut self, ended: Result<(), Halt>, arguments: &DoctorArgs, folder: &Path) -> Outcome {
-        let (step, file) = (
-            self.step as u8,
-            printable(&arguments.file().display().to_string()),
-        );
+        let (step, file) = (self.step as u8, printable(&arguments.file().display().to_string()));
         let (outcome, summary) = match ended {
             Ok(()) => {
                 let warnings = match self.warnings {
                     0 => String::new(),
                     number => format!(", with {}", count(number, "warning")),
                 };
-                (
-                    Outcome::Pass,
-                    format!("{file} has passed{warnings}\nnext: {}", next_command(arguments)),
-                )
+                (Outcome::Pass, format!("{file} has passed{warnings}\nnext: {}", next_command(arguments)))
             }
             Err(Halt::Failed(findings)) => {
                 for (number, finding) in findings.iter().enumerate() {
@@ -172,10 +162,7 @@ impl Printer {
             }
             Err(Halt::Undecided(finding)) => {
                 self.print(&marked("UNCLEAR", &finding));
-                (
-                    Outcome::Inconclusive,
-                    format!("either {file} or the store is wrong: see step {step}"),
-                )
+                (Outcome::Inconclusive, format!("either {file} or the store is wrong: see step {step}"))
             }
             Err(Halt::OfStore(finding)) => {
                 self.print(&marked("FINDING", &finding));
@@ -188,9 +175,7 @@ impl Printer {
             Err(Halt::Interrupted) => (Outcome::Interrupted, format!("interrupted at step {step} of 7")),
         };
         let folder = folder.display();
-        self.print(&format!(
-            "\n{summary}\nlogs: {folder} ({LOG_FILE} has every request and response)\n"
-        ));
+        self.print(&format!("\n{summary}\nlogs: {folder} ({LOG_FILE} has every request and response)\n"));
         outcome
     }
 
@@ -221,10 +206,7 @@ fn next_command(arguments: &DoctorArgs) -> String {
     words.extend(["run", "leader-isolated", "--target"].map(str::to_owned));
     words.push(arguments.file().display().to_string());
     for (name, value) in &arguments.with {
-        words.extend([
-            "--with".to_owned(),
-            edges::secrets::mask_option(&format!("{name}={value}")),
-        ]);
+        words.extend(["--with".to_owned(), edges::secrets::mask_option(&format!("{name}={value}"))]);
     }
     reports::shell_command(&words)
 }

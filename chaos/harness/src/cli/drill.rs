@@ -48,13 +48,7 @@ pub(super) struct DrillArgs {
     access: DrillAccessArgs,
 
     /// How often the command runs.
-    #[arg(
-        long,
-        value_name = "N",
-        default_value_t = 1,
-        requires = "command",
-        help_heading = "Faults"
-    )]
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "command", help_heading = "Faults")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
     /// How long the load goes on after each fault. The next one also waits until the store serves.
@@ -148,28 +142,9 @@ pub(super) fn main(drill: DrillArgs) -> ExitCode {
         Ok(text) => text,
         Err(error) => return usage_error(error),
     };
-    let DrillArgs {
-        url,
-        with,
-        access,
-        strict,
-        out,
-        show,
-        json,
-        results,
-        ..
-    } = drill;
+    let DrillArgs { url, with, access, strict, out, show, json, results, .. } = drill;
     let store = StoreArgs::of_url(url, with);
-    let mut arguments = RunArgs {
-        store,
-        access,
-        strict,
-        out,
-        show,
-        json,
-        results,
-        ..plain_arguments()
-    };
+    let mut arguments = RunArgs { store, access, strict, out, show, json, results, ..plain_arguments() };
     let mut selected =
         match Conditions::of(&arguments, None, None).select_one("drill", ScenarioSource::Flags(text)) {
             Ok(selected) => selected,
@@ -192,11 +167,7 @@ pub(super) fn obstacle(arguments: &RunArgs, selected: &SelectedScenario) -> Opti
     let is_recorded =
         matches!(source, ScenarioSource::File(path) if path.with_file_name(MANIFEST_FILE).is_file());
     let why = if !scenario.is_drill() {
-        match scenario
-            .commands()
-            .next()
-            .filter(|_| is_recorded && !scenario.has_consent)
-        {
+        match scenario.commands().next().filter(|_| is_recorded && !scenario.has_consent) {
             Some(command) => {
                 format!("this recorded run would run `{command}`; to allow its commands, add --allow-faults")
             }

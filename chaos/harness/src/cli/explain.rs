@@ -19,15 +19,9 @@ struct Section {
 /// The headings of the groups of the page, each with its sections.
 fn groups() -> impl Iterator<Item = (&'static str, Vec<Section>)> {
     PAGE.split("\n## ").skip(1).map(|group| {
-        let sections = group
-            .split("\n### ")
-            .skip(1)
-            .filter_map(|section| section.split_once("\n\n"));
+        let sections = group.split("\n### ").skip(1).filter_map(|section| section.split_once("\n\n"));
         let heading = group.lines().next().unwrap_or_default();
-        (
-            heading,
-            sections.map(|(name, text)| Section { name, text }).collect(),
-        )
+        (heading, sections.map(|(name, text)| Section { name, text }).collect())
     })
 }
 
@@ -52,16 +46,14 @@ pub(super) fn main(names: &[String]) -> ExitCode {
 /// Pages write `lost writes`, and a terminal `LIVENESS VIOLATION`.
 fn find(name: &str) -> Result<Section, String> {
     let plain = |name: &str| name.to_lowercase().replace(['-', ' '], "_");
-    sections()
-        .find(|section| plain(section.name) == plain(name))
-        .ok_or_else(|| {
-            let meant = nearest(&name.to_lowercase(), sections().map(|section| section.name));
-            let question = meant.map(|meant| format!("did you mean `{meant}`? "));
-            format!(
-                "error: there is no check or verdict `{name}`; {}`chaos explain` lists all",
-                question.unwrap_or_default()
-            )
-        })
+    sections().find(|section| plain(section.name) == plain(name)).ok_or_else(|| {
+        let meant = nearest(&name.to_lowercase(), sections().map(|section| section.name));
+        let question = meant.map(|meant| format!("did you mean `{meant}`? "));
+        format!(
+            "error: there is no check or verdict `{name}`; {}`chaos explain` lists all",
+            question.unwrap_or_default()
+        )
+    })
 }
 
 /// The first paragraph of each section.
@@ -87,19 +79,11 @@ impl Section {
                 text.extend(part.lines().map(|line| format!("    {line}\n")));
                 continue;
             }
-            for paragraph in part
-                .split("\n\n")
-                .map(str::trim)
-                .filter(|paragraph| !paragraph.is_empty())
-            {
+            for paragraph in part.split("\n\n").map(str::trim).filter(|paragraph| !paragraph.is_empty()) {
                 text += "\n";
                 let items = paragraph.split("\n* ").enumerate();
                 text.extend(items.map(|(number, item)| {
-                    format!(
-                        "  {}{}\n",
-                        if number == 0 { "" } else { "* " },
-                        plain_paragraph(item)
-                    )
+                    format!("  {}{}\n", if number == 0 { "" } else { "* " }, plain_paragraph(item))
                 }));
             }
         }
@@ -109,9 +93,7 @@ impl Section {
 
 /// A paragraph in one line. A link to another page becomes its text and the path of that page in the manual.
 fn plain_paragraph(markdown: &str) -> String {
-    let mut rest = &*Vec::from_iter(markdown.split_whitespace())
-        .join(" ")
-        .replace("**", "");
+    let mut rest = &*Vec::from_iter(markdown.split_whitespace()).join(" ").replace("**", "");
     let mut text = String::new();
     while let Some((before, label, target, after)) = first_link(rest) {
         text += before;
@@ -161,27 +143,16 @@ mod tests {
         for section in sections() {
             let text = section.for_terminal();
             assert!(text.contains("Example.") && text.contains("What to do"), "{text}");
-            assert!(
-                ["](", "**", "```", "../"]
-                    .iter()
-                    .all(|markup| !text.contains(markup)),
-                "{text}"
-            );
+            assert!(["](", "**", "```", "../"].iter().all(|markup| !text.contains(markup)), "{text}");
         }
     }
 
     #[test]
     fn a_name_is_found_as_any_output_writes_it() {
-        for (written, name) in [
-            ("lost writes", "lost_writes"),
-            ("LIVENESS VIOLATION", "liveness-violation"),
-        ] {
+        for (written, name) in [("lost writes", "lost_writes"), ("LIVENESS VIOLATION", "liveness-violation")]
+        {
             assert_eq!(find(written).unwrap().name, name);
         }
-        assert!(
-            find("serves_agian")
-                .unwrap_err()
-                .contains("did you mean `serves_again`?")
-        );
+        assert!(find("serves_agian").unwrap_err().contains("did you mean `serves_again`?"));
     }
 }

@@ -51,10 +51,8 @@ pub(super) fn run(arguments: &RunArgs) -> Result<Outcome, Box<dyn Error>> {
     let retry =
         |index: usize, tries, last: &Finished| is_tried_again(arguments, possible[index], tries, last);
     let result = session::run_with_retries(arguments, None, "gallery".to_owned(), planned, &retry)?;
-    let (cells, judgements): (_, Vec<_>) = selected
-        .iter()
-        .map(|one| evaluate(arguments, one, &result))
-        .unzip();
+    let (cells, judgements): (_, Vec<_>) =
+        selected.iter().map(|one| evaluate(arguments, one, &result)).unzip();
     let started_at = result.suite.started_at.clone();
     let gallery = Gallery { started_at, cells };
     write(&gallery, &judgements, &result.root)?;
@@ -71,16 +69,12 @@ pub(super) fn run(arguments: &RunArgs) -> Result<Outcome, Box<dyn Error>> {
 
 /// An error message for each named scenario that the gallery would not run.
 pub(super) fn name_errors(arguments: &RunArgs) -> Vec<String> {
-    let entries = ENTRIES.iter().filter(|entry| {
-        entry
-            .scenario()
-            .is_ok_and(|scenario| has_target(arguments, &scenario))
-    });
-    let names: Vec<&str> = entries.map(|entry| entry.included.name).collect();
-    let unknown = arguments
-        .scenarios
+    let entries = ENTRIES
         .iter()
-        .filter(|given| !names.iter().any(|name| given.as_os_str() == *name));
+        .filter(|entry| entry.scenario().is_ok_and(|scenario| has_target(arguments, &scenario)));
+    let names: Vec<&str> = entries.map(|entry| entry.included.name).collect();
+    let unknown =
+        arguments.scenarios.iter().filter(|given| !names.iter().any(|name| given.as_os_str() == *name));
     unknown
         .map(|given| {
             format!(
@@ -121,11 +115,8 @@ fn select(arguments: &RunArgs) -> Result<Vec<Selected>, Box<dyn Error>> {
 
 fn plan(arguments: &RunArgs, one: &Selected) -> PlannedRuns {
     let source = ScenarioSource::BuiltIn(&one.entry.included);
-    let selected = SelectedScenario {
-        label: one.scenario.name.value.clone(),
-        source,
-        scenario: one.scenario.clone(),
-    };
+    let selected =
+        SelectedScenario { label: one.scenario.name.value.clone(), source, scenario: one.scenario.clone() };
     PlannedRuns {
         expects_missed_deadline: one.entry.expects_missed_deadline(one.version.as_deref()),
         ..planned_runs(arguments, selected)
@@ -150,10 +141,7 @@ fn evaluate(arguments: &RunArgs, one: &Selected, result: &SessionResult) -> (Gal
         folder: run.folder.display().to_string(),
     });
     let runs: Vec<GalleryRun<'_>> = runs.collect();
-    let seen: Vec<Signature> = runs
-        .iter()
-        .map(|run| Signature::of(run.verdict, &run.anomalies))
-        .collect();
+    let seen: Vec<Signature> = runs.iter().map(|run| Signature::of(run.verdict, &run.anomalies)).collect();
     (
         one.entry.evaluate(&one.scenario, one.version.clone(), &runs),
         one.entry.judge(one.version.as_deref(), &seen, arguments.repeat),
@@ -162,9 +150,7 @@ fn evaluate(arguments: &RunArgs, one: &Selected, result: &SessionResult) -> (Gal
 
 fn judged<'a>(gallery: &'a Gallery, judgements: &'a [GalleryJudgement]) -> Vec<JudgedCell<'a>> {
     let cells = gallery.cells.iter().zip(judgements);
-    cells
-        .map(|(cell, judgement)| JudgedCell { cell, judgement })
-        .collect()
+    cells.map(|(cell, judgement)| JudgedCell { cell, judgement }).collect()
 }
 
 fn write(gallery: &Gallery, judgements: &[GalleryJudgement], folder: &Path) -> Result<(), Box<dyn Error>> {
@@ -193,18 +179,12 @@ fn print(arguments: &RunArgs, cells: &[JudgedCell<'_>], folder: &Path) -> std::i
             (None, _) => cell.missing.clone().unwrap_or_default(),
             (_, Some(mismatch)) => format!("NOT AS EXPECTED: {mismatch}"),
             (Some(as_expected), None) => {
-                let expected = if as_expected {
-                    "as expected"
-                } else {
-                    "NOT AS EXPECTED"
-                };
+                let expected = if as_expected { "as expected" } else { "NOT AS EXPECTED" };
                 let runs = match judgement.retries {
                     0 => reports::count(cell.runs, "run"),
                     retries => format!("{} tries", retries + 1),
                 };
-                let word = cell
-                    .verdict()
-                    .map_or_else(|| "found".to_owned(), str::to_uppercase);
+                let word = cell.verdict().map_or_else(|| "found".to_owned(), str::to_uppercase);
                 format!("{word} in {} of {runs}, {expected}", cell.found)
             }
         };
@@ -212,10 +192,7 @@ fn print(arguments: &RunArgs, cells: &[JudgedCell<'_>], folder: &Path) -> std::i
     }
     if !arguments.json {
         if let Some(first) = cells.iter().find(|judged| judged.cell.found > 0) {
-            text += &format!(
-                "help: chaos explain {}, or any other check above\n",
-                first.cell.check
-            );
+            text += &format!("help: chaos explain {}, or any other check above\n", first.cell.check);
         }
         text += &format!("page: {}\n", folder.join(GALLERY_PAGE).display());
     }
@@ -235,23 +212,13 @@ mod tests {
 
     #[test]
     fn each_scenario_can_be_repeated_by_its_name() {
-        let Command::Run(arguments) = Cli::try_parse_from(["chaos", "run", "--gallery"])
-            .unwrap()
-            .command
+        let Command::Run(arguments) = Cli::try_parse_from(["chaos", "run", "--gallery"]).unwrap().command
         else {
             panic!("another command")
         };
         // This executable has no tracer to admit the others with.
-        for entry in ENTRIES
-            .iter()
-            .filter(|entry| !entry.scenario().unwrap().needs_tracer())
-        {
-            let one = Selected {
-                entry,
-                scenario: entry.scenario().unwrap(),
-                version: None,
-                obstacle: None,
-            };
+        for entry in ENTRIES.iter().filter(|entry| !entry.scenario().unwrap().needs_tracer()) {
+            let one = Selected { entry, scenario: entry.scenario().unwrap(), version: None, obstacle: None };
             let argument = plan(&arguments, &one).selected.source.to_string();
             let (selected, errors) = select_scenarios(&[argument.into()], &Conditions::default());
             assert!(errors.is_empty(), "{errors:?}");

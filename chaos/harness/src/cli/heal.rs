@@ -34,11 +34,8 @@ pub(super) fn main(mut runs: Vec<PathBuf>, forget: bool) -> ExitCode {
     };
     let mut code = ExitCode::SUCCESS;
     for run in runs {
-        let healed = if forget {
-            runtime.block_on(heal_and_forget(&run))
-        } else {
-            runtime.block_on(heal(&run))
-        };
+        let healed =
+            if forget { runtime.block_on(heal_and_forget(&run)) } else { runtime.block_on(heal(&run)) };
         match healed {
             Ok(healed) => {
                 for line in lines_of(&run, &healed) {
@@ -60,8 +57,7 @@ pub(super) fn main(mut runs: Vec<PathBuf>, forget: bool) -> ExitCode {
 /// A hunt, a suite or a benchmark stands for those of its runs that have left something behind, if any has.
 fn runs_in(folder: PathBuf) -> Vec<PathBuf> {
     let runs = (!folder.join(record::MANIFEST_FILE).exists()).then(|| unhealed(&folder));
-    runs.filter(|runs| !runs.is_empty())
-        .unwrap_or_else(|| vec![folder])
+    runs.filter(|runs| !runs.is_empty()).unwrap_or_else(|| vec![folder])
 }
 
 /// Ends what the runs in the directory of a killed hunt or benchmark have left running, and says what only the user can undo.
@@ -82,18 +78,10 @@ fn lines_of(run: &Path, healed: &Healed) -> Vec<String> {
     let mut parts = Vec::new();
     if !healed.processes.is_empty() {
         let pids: Vec<String> = healed.processes.iter().map(i32::to_string).collect();
-        parts.push(format!(
-            "killed {} ({})",
-            count(pids.len(), "process"),
-            pids.join(", ")
-        ));
+        parts.push(format!("killed {} ({})", count(pids.len(), "process"), pids.join(", ")));
     }
     if !healed.disks.is_empty() {
-        parts.push(format!(
-            "unmounted {} ({})",
-            count(healed.disks.len(), "disk"),
-            healed.disks.join(", ")
-        ));
+        parts.push(format!("unmounted {} ({})", count(healed.disks.len(), "disk"), healed.disks.join(", ")));
     }
     if !healed.proxies.is_empty() {
         parts.push(format!(

@@ -11,13 +11,7 @@ use crate::gallery;
 use crate::scenario::{Faults, INCLUDED, Overrides, ScenarioError};
 
 /// The scenarios to begin with, one for each of the usual kinds of faults.
-const FIRST: [&str; 5] = [
-    "leader-kill",
-    "leader-isolated",
-    "leader-pauses",
-    "slow-links",
-    "power-loss-torn",
-];
+const FIRST: [&str; 5] = ["leader-kill", "leader-isolated", "leader-pauses", "slow-links", "power-loss-torn"];
 
 /// Lists the scenarios in a directory, or else all that `chaos run` knows by name. The JSON leaves out the gallery: programs may run all
 /// that is in it, and the gallery needs other stores.
@@ -48,11 +42,8 @@ pub(super) fn main(folder: Option<PathBuf>, filter: Option<&str>, json: bool) ->
         print_stdout(format!("{}\n", serde_json::Value::Array(rows)));
         return code;
     }
-    let text = if lists_gallery {
-        format_all(rows, filter)
-    } else {
-        rows.iter().map(format_scenario).collect()
-    };
+    let text =
+        if lists_gallery { format_all(rows, filter) } else { rows.iter().map(format_scenario).collect() };
     if let Some(filter) = filter.filter(|_| text.is_empty()) {
         edges::say!("no scenario has `{filter}` in its name or description");
     }
@@ -62,14 +53,9 @@ pub(super) fn main(folder: Option<PathBuf>, filter: Option<&str>, json: bool) ->
 
 /// Whether the name or the description of a scenario has a text, in any letter case.
 fn matches(row: &serde_json::Value, filter: Option<&str>) -> bool {
-    let has = |field: &str, text: &str| {
-        row[field]
-            .as_str()
-            .is_some_and(|all| all.to_lowercase().contains(text))
-    };
-    filter
-        .map(str::to_lowercase)
-        .is_none_or(|text| has("name", &text) || has("about", &text))
+    let has =
+        |field: &str, text: &str| row[field].as_str().is_some_and(|all| all.to_lowercase().contains(text));
+    filter.map(str::to_lowercase).is_none_or(|text| has("name", &text) || has("about", &text))
 }
 
 fn describe(source: &ScenarioSource) -> Result<serde_json::Value, ScenarioError> {
@@ -99,17 +85,11 @@ fn format_all(rows: Vec<serde_json::Value>, filter: Option<&str>) -> String {
     let parts = [
         ("Begin with these", first),
         ("More scenarios", others),
-        (
-            "Gallery, known problems of other stores",
-            gallery.filter(|row| matches(row, filter)).collect(),
-        ),
+        ("Gallery, known problems of other stores", gallery.filter(|row| matches(row, filter)).collect()),
     ];
     let parts = parts.iter().filter(|(_, rows)| !rows.is_empty());
     let parts = parts.map(|(heading, rows)| {
-        format!(
-            "{heading}:\n\n{}",
-            String::from_iter(rows.iter().map(format_scenario))
-        )
+        format!("{heading}:\n\n{}", String::from_iter(rows.iter().map(format_scenario)))
     });
     Vec::from_iter(parts).join("\n")
 }
@@ -121,9 +101,7 @@ fn format_scenario(row: &serde_json::Value) -> String {
         text("file"),
         count(&row["nodes"], "node") + ",",
         row["seconds"],
-        row["draws"]
-            .as_str()
-            .map_or_else(|| count(&row["faults"], "fault"), str::to_owned),
+        row["draws"].as_str().map_or_else(|| count(&row["faults"], "fault"), str::to_owned),
         text("about")
     )
 }
@@ -134,9 +112,7 @@ mod tests {
 
     #[test]
     fn every_built_in_scenario_with_drawn_faults_says_so() {
-        let rows = INCLUDED
-            .iter()
-            .flat_map(|included| describe(&ScenarioSource::BuiltIn(included)));
+        let rows = INCLUDED.iter().flat_map(|included| describe(&ScenarioSource::BuiltIn(included)));
         let random = Vec::from_iter(rows.filter(|row| matches(row, Some("RANDOM-mix"))));
         assert!(!random.is_empty() && random.len() < INCLUDED.len());
         for row in random {
@@ -151,9 +127,6 @@ mod tests {
         };
         let (one, three) = (row(1), row(3));
         assert!(one.contains(" 1 node, ") && one.contains(" 1 fault\n"), "{one}");
-        assert!(
-            three.contains(" 3 nodes, ") && three.contains(" 3 faults\n"),
-            "{three}"
-        );
+        assert!(three.contains(" 3 nodes, ") && three.contains(" 3 faults\n"), "{three}");
     }
 }

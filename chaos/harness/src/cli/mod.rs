@@ -333,10 +333,7 @@ fn usage_error(error: impl Display) -> ExitCode {
 
 /// The program name from the command line.
 fn program() -> String {
-    reports::command_line()
-        .into_iter()
-        .next()
-        .unwrap_or_else(|| "chaos".to_owned())
+    reports::command_line().into_iter().next().unwrap_or_else(|| "chaos".to_owned())
 }
 
 fn print_stderr(line: &str) {
@@ -385,10 +382,7 @@ fn executable() -> PathBuf {
 
 /// The command that runs this executable as a node.
 fn node_command() -> std::io::Result<Vec<String>> {
-    Ok(vec![
-        std::env::current_exe()?.display().to_string(),
-        "node".to_owned(),
-    ])
+    Ok(vec![std::env::current_exe()?.display().to_string(), "node".to_owned()])
 }
 
 /// Turns true at the first SIGINT, SIGTERM or SIGHUP, or at a panic. A second signal exits this process at once, and its nodes exit

@@ -47,39 +47,18 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
     };
     let is_external = finished.manifest().is_external();
     let is_paused = !is_external && finished.halt().is_some();
-    let nodes = if is_paused {
-        "data and logs of the paused nodes:"
-    } else {
-        "data and logs of the nodes:"
-    };
-    let place = if is_external {
-        "on their hosts".to_owned()
-    } else {
-        format!("{path}/nodes")
-    };
+    let nodes = if is_paused { "data and logs of the paused nodes:" } else { "data and logs of the nodes:" };
+    let place = if is_external { "on their hosts".to_owned() } else { format!("{path}/nodes") };
     let lines = [
-        (
-            "measure how often it fails again:",
-            command(&["replay", &path, "--repeat", "5"]),
-        ),
-        (
-            "find the smallest scenario that fails:",
-            command(&["shrink", &path]),
-        ),
+        ("measure how often it fails again:", command(&["replay", &path, "--repeat", "5"])),
+        ("find the smallest scenario that fails:", command(&["shrink", &path])),
         (nodes, place),
     ];
     // A crash state has its own command, and needs no other run.
-    let skipped = if crate::symptom::Symptom::of(finished.verdict()).is_of_crash_state() {
-        lines.len() - 1
-    } else {
-        0
-    };
-    let lines = Vec::from_iter(
-        lines
-            .iter()
-            .skip(skipped)
-            .map(|(what, how)| format!("  {what}\n    {how}\n")),
-    );
+    let skipped =
+        if crate::symptom::Symptom::of(finished.verdict()).is_of_crash_state() { lines.len() - 1 } else { 0 };
+    let lines =
+        Vec::from_iter(lines.iter().skip(skipped).map(|(what, how)| format!("  {what}\n    {how}\n")));
     format!("next steps\n{}", lines.concat())
 }
 
@@ -95,10 +74,7 @@ mod tests {
         let text = "{ name: a, duration: 5s, cluster: { with: { password: word, save: 1 } } }";
         let (mut arguments, scenario) = (plain_arguments(), Scenario::unchecked(text).unwrap());
         arguments.node_arguments = vec!["--verbose".to_owned()];
-        assert_eq!(
-            unrecorded_flags(&arguments, &scenario),
-            ["--with", "password=***"]
-        );
+        assert_eq!(unrecorded_flags(&arguments, &scenario), ["--with", "password=***"]);
         arguments.node_arguments.push("--token=word".to_owned());
         assert_eq!(
             unrecorded_flags(&arguments, &scenario)[2..],

@@ -91,9 +91,7 @@ impl<'a> Progress<'a> {
 
     fn advance(&mut self, finished: u64) {
         self.done += finished;
-        let ParallelRuns {
-            count, unit, label, ..
-        } = self.runs;
+        let ParallelRuns { count, unit, label, .. } = self.runs;
         let rate = self.done as f64 / self.started.elapsed().as_secs_f64();
         let digits = usize::from(rate < 10.0);
         let all = reports::count(count, unit);

@@ -54,10 +54,7 @@ mod tests {
         assert!(load_place(&parse(&on[..1]).unwrap()).unwrap().is_none());
         let simulated = parse(&[&on[..], &["--engine", "sim"]].concat()).unwrap();
         let error = load_place(&simulated).unwrap_err();
-        assert!(
-            error.contains("--on is not possible with --engine sim"),
-            "{error}"
-        );
+        assert!(error.contains("--on is not possible with --engine sim"), "{error}");
     }
 
     #[test]
@@ -86,24 +83,16 @@ mod tests {
     #[test]
     fn the_command_that_repeats_a_run_names_the_file() {
         let arguments = parse(&["leader-kill", "--on", "lab.yaml"]).unwrap();
-        let command = options(&arguments, "leader-kill", "run".into(), 7)
-            .unwrap()
-            .command;
+        let command = options(&arguments, "leader-kill", "run".into(), 7).unwrap().command;
         let again = Cli::try_parse_from(&command).unwrap().command;
-        let Command::Run(again) = again else {
-            panic!("{command:?}")
-        };
+        let Command::Run(again) = again else { panic!("{command:?}") };
         assert_eq!(again.on.as_deref(), Some(Path::new("lab.yaml")), "{command:?}");
         assert_eq!(again.seed, Some(7));
     }
 
     #[test]
     fn options_that_need_this_machine_are_refused() {
-        for other in [
-            &["--toxiproxy=localhost"][..],
-            &["--proxy-api=127.0.0.1:0"],
-            &["--seeds=5"],
-        ] {
+        for other in [&["--toxiproxy=localhost"][..], &["--proxy-api=127.0.0.1:0"], &["--seeds=5"]] {
             let arguments = [&["leader-kill", "--on", "lab.yaml"][..], other].concat();
             assert!(parse(&arguments).is_err(), "{other:?}");
         }

@@ -25,10 +25,7 @@ fn unknown_bug(name: &str, known: &[String]) -> String {
         Some(id) => format!("did you mean `{id}`?"),
         None => "chaos/MUTANTS.md lists them".to_owned(),
     };
-    format!(
-        "{VARIABLE}: there is no planted bug `{}`; {advice}",
-        printable(name)
-    )
+    format!("{VARIABLE}: there is no planted bug `{}`; {advice}", printable(name))
 }
 
 /// `WHITEWATER_MUTANT=M01`, if that is set.
@@ -55,13 +52,8 @@ pub(super) fn split(command: &[String]) -> (Option<&String>, &[String]) {
 
 /// What to do if a recorded command has planted other bugs than the environment does now.
 pub(super) fn advice(command: &[String]) -> Option<String> {
-    let recorded = split(command)
-        .0
-        .filter(|recorded| assignment().as_ref() != Some(*recorded))?;
-    Some(format!(
-        "the run was recorded with {}; set that to plant the same bugs",
-        printable(recorded)
-    ))
+    let recorded = split(command).0.filter(|recorded| assignment().as_ref() != Some(*recorded))?;
+    Some(format!("the run was recorded with {}; set that to plant the same bugs", printable(recorded)))
 }
 
 #[cfg(test)]

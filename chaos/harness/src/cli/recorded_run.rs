@@ -52,14 +52,9 @@ pub(super) struct Secrets<'a> {
 impl Secrets<'_> {
     /// The values and arguments that have a secret.
     fn values(self) -> Vec<String> {
-        let settings = self
-            .settings
-            .iter()
-            .map(|(name, value)| (value, mask_setting(name, value)));
+        let settings = self.settings.iter().map(|(name, value)| (value, mask_setting(name, value)));
         let arguments = self.node_arguments.iter().zip(mask_options(self.node_arguments));
-        let secret = settings
-            .chain(arguments)
-            .filter(|(given, masked)| *given != masked);
+        let secret = settings.chain(arguments).filter(|(given, masked)| *given != masked);
         secret.map(|(given, _)| given.clone()).collect()
     }
 }
@@ -67,14 +62,8 @@ impl Secrets<'_> {
 impl SecretArgs {
     /// Returns an error message for a setting that is no secret, because that would make it another run.
     pub(super) fn secrets(&self) -> Result<Secrets<'_>, String> {
-        let settings = self
-            .with
-            .iter()
-            .map(|(name, value)| (format!("--with {name}"), value));
-        let arguments = self
-            .node_arguments
-            .iter()
-            .map(|value| ("--node-arg".to_owned(), value));
+        let settings = self.with.iter().map(|(name, value)| (format!("--with {name}"), value));
+        let arguments = self.node_arguments.iter().map(|value| ("--node-arg".to_owned(), value));
         if let Some((option, _)) = settings.chain(arguments).find(|(_, value)| value.contains(MASK)) {
             return Err(format!(
                 "error: `{option}` has {MASK} in it; put the password or token of the run in its place"
@@ -86,10 +75,7 @@ impl SecretArgs {
                 "error: `{name}` is no password or token, so the record has it; to change it, use `chaos run` with the {SCENARIO_FILE} of the run"
             ));
         }
-        Ok(Secrets {
-            settings: &self.with,
-            node_arguments: &self.node_arguments,
-        })
+        Ok(Secrets { settings: &self.with, node_arguments: &self.node_arguments })
     }
 }
 
@@ -100,14 +86,10 @@ impl Secrets<'_> {
             Ok(self.node_arguments.to_vec())
         } else if !self.node_arguments.is_empty() {
             let recorded = reports::shell_command(recorded);
-            Err(printable(&format!(
-                "its nodes had other arguments than --node-arg gives: [{recorded}]"
-            )))
+            Err(printable(&format!("its nodes had other arguments than --node-arg gives: [{recorded}]")))
         } else if recorded.iter().any(|argument| argument.contains(MASK)) {
-            Err(
-                "a password or token in --node-arg was not recorded; give each --node-arg of the run again"
-                    .to_owned(),
-            )
+            Err("a password or token in --node-arg was not recorded; give each --node-arg of the run again"
+                .to_owned())
         } else {
             Ok(recorded.to_vec())
         }
@@ -117,17 +99,9 @@ impl Secrets<'_> {
 impl RecordedRun {
     /// The episode during which the run has failed, if its files show that.
     pub(super) fn suspect(&self) -> Option<usize> {
-        let (verdict, timeline) = (
-            self.folder.read_verdict().ok()??,
-            self.folder.read_timeline().ok()??,
-        );
+        let (verdict, timeline) = (self.folder.read_verdict().ok()??, self.folder.read_timeline().ok()??);
         let episodes = self.folder.read_episodes().ok()?.runs;
-        crate::verdict::suspect(
-            &verdict,
-            &episodes,
-            timeline.halt.as_ref(),
-            timeline.final_reads_from,
-        )
+        crate::verdict::suspect(&verdict, &episodes, timeline.halt.as_ref(), timeline.final_reads_from)
     }
 
     /// Reads a run by its directory or name. With the file `on`, the nodes run where it says, and not where they ran
@@ -157,18 +131,13 @@ impl RecordedRun {
         }
         let is_secret = |(name, value): &&(String, String)| mask_setting(name, value) != *value;
         let settings = Vec::from_iter(secrets.settings.iter().filter(is_secret).cloned());
-        let overrides = Overrides {
-            settings: &settings,
-            ..Overrides::default()
-        };
+        let overrides = Overrides { settings: &settings, ..Overrides::default() };
         let mut scenario =
             Scenario::load_with(&scenario_path, overrides).map_err(|error| error.to_string())?;
         let verdict: Option<Verdict> = folder.read_verdict().map_err(damaged)?;
         let mut arguments = arguments(&manifest, &folder, on)
             .ok_or_else(|| refuse("this version cannot parse the command in its manifest.json"))?;
-        arguments.node_arguments = secrets
-            .unmasked(&arguments.node_arguments)
-            .map_err(|why| refuse(&why))?;
+        arguments.node_arguments = secrets.unmasked(&arguments.node_arguments).map_err(|why| refuse(&why))?;
         // Earlier releases recorded the watches, scans and sessions that their simulator left out.
         if arguments.engine == Engine::Sim && !folder.file(OBSERVATIONS_FILE).is_file() {
             let workload = &mut scenario.workload;
@@ -187,23 +156,14 @@ impl RecordedRun {
             source: ScenarioSource::File(scenario_path.clone()),
             scenario,
         };
-        let refusals = admit_here(
-            &scenario.scenario,
-            place.as_ref(),
-            arguments.engine,
-            &super::executable(),
-        );
+        let refusals = admit_here(&scenario.scenario, place.as_ref(), arguments.engine, &super::executable());
         if !refusals.is_empty() {
             return Err(refusal_errors(&scenario.source, &refusals));
         }
         check_store_files(&manifest, &scenario.scenario, &folder).map_err(|why| refuse(&why))?;
         warn_about_other_build(&manifest);
         Ok(RecordedRun {
-            arguments: RunArgs {
-                scenarios: vec![scenario_path],
-                seed: Some(manifest.seed),
-                ..arguments
-            },
+            arguments: RunArgs { scenarios: vec![scenario_path], seed: Some(manifest.seed), ..arguments },
             scenario,
             names_place: place.is_some() && on.is_none(),
             place,
@@ -278,10 +238,7 @@ fn run_of_find(path: PathBuf) -> PathBuf {
         return path;
     };
     let run = path.join(&find.folder);
-    print_stderr(&printable(&format!(
-        "note: using {}, the first find of the hunt",
-        run.display()
-    )));
+    print_stderr(&printable(&format!("note: using {}, the first find of the hunt", run.display())));
     run
 }
 
@@ -311,10 +268,7 @@ fn check_store_files(manifest: &Manifest, scenario: &Scenario, folder: &RunFolde
     }
     let note = |text: String| print_stderr(&printable(&format!("note: {text}")));
     for path in changes.changed {
-        note(format!(
-            "{} has changed since the run, and is used as it is now",
-            path.display()
-        ));
+        note(format!("{} has changed since the run, and is used as it is now", path.display()));
     }
     if file.path.is_file() && reports::text_file::read(&file.path).is_ok_and(|text| text != file.text) {
         let words =
@@ -339,9 +293,7 @@ fn warn_about_other_build(manifest: &Manifest) {
         && *theirs != ours
     {
         let commit = manifest.commit.as_deref().unwrap_or("an unknown commit");
-        print_stderr(&format!(
-            "note: the run was recorded by another build, from {commit}"
-        ));
+        print_stderr(&format!("note: the run was recorded by another build, from {commit}"));
     }
 }
 

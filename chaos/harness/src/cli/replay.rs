@@ -67,10 +67,8 @@ pub(super) fn main(arguments: ReplayArgs) -> ExitCode {
     let mut recorded = secrets.and_then(|secrets| RecordedRun::read(&run, arguments.on.as_deref(), secrets));
     if let (Some(outcome), Ok(recorded)) = (state, &mut recorded) {
         recorded.scenario.scenario.try_only(arguments.run.clone());
-        recorded.symptom = Some(Symptom {
-            outcome,
-            checks: vec![record::CheckName::CrashStates.to_string()],
-        });
+        recorded.symptom =
+            Some(Symptom { outcome, checks: vec![record::CheckName::CrashStates.to_string()] });
     }
     let recorded = recorded.map(|recorded| recorded.judged_by(arguments.evidence));
     match recorded.and_then(|recorded| arguments.trust.confirm(recorded)) {
@@ -80,25 +78,14 @@ pub(super) fn main(arguments: ReplayArgs) -> ExitCode {
 }
 
 fn replay(arguments: ReplayArgs, recorded: RecordedRun) -> ExitCode {
-    let ReplayArgs {
-        times,
-        out,
-        json,
-        show,
-        ..
-    } = arguments;
+    let ReplayArgs { times, out, json, show, .. } = arguments;
     let name = format!("{}-replay", recorded.scenario.label);
     let entry = PlannedRuns {
         selected: recorded.scenario,
         seeds: vec![recorded.seed; times as usize],
         expects_missed_deadline: false,
     };
-    let run = RunArgs {
-        out,
-        json,
-        show,
-        ..recorded.arguments
-    };
+    let run = RunArgs { out, json, show, ..recorded.arguments };
     let symptom = recorded.symptom;
     let result = session::run(&run, recorded.place.as_ref(), name, vec![entry]);
     super::exit_code(result.map(|result| {

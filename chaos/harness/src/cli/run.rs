@@ -196,8 +196,7 @@ impl RunArgs {
             && self.engine == Engine::Process
             && self.repeat == 1
             && !self.fail_fast;
-        self.jobs
-            .unwrap_or(if may_overlap { Jobs::Auto } else { Jobs::ONE })
+        self.jobs.unwrap_or(if may_overlap { Jobs::Auto } else { Jobs::ONE })
     }
 
     /// The number of runs of each scenario, if their verdicts are only counted.
@@ -222,11 +221,7 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
     // others.
     let (place, store) = match (
         load_place(&arguments),
-        if arguments.gallery {
-            arguments.store.store()
-        } else {
-            arguments.store.store_unless_url()
-        },
+        if arguments.gallery { arguments.store.store() } else { arguments.store.store_unless_url() },
     ) {
         (Ok(place), Ok(store)) => (place, store),
         (Err(error), _) | (_, Err(error)) => return usage_error(error),
@@ -256,23 +251,16 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
         return super::exit_code(sweep::run(&arguments, &selected, seeds));
     }
     let name = suite_name(&arguments.scenarios, &selected);
-    let entries = selected
-        .into_iter()
-        .map(|selected| planned_runs(&arguments, selected));
+    let entries = selected.into_iter().map(|selected| planned_runs(&arguments, selected));
     let result = session::run(&arguments, place.as_ref(), name, entries.collect());
     super::exit_code(result.map(|result| result.outcome))
 }
 
 /// A scenario with the seeds of its runs.
 pub(super) fn planned_runs(arguments: &RunArgs, selected: SelectedScenario) -> PlannedRuns {
-    let first = arguments
-        .seed
-        .or(selected.scenario.seed)
-        .unwrap_or_else(drawn_seed);
+    let first = arguments.seed.or(selected.scenario.seed).unwrap_or_else(drawn_seed);
     PlannedRuns {
-        seeds: (0..arguments.repeat.into())
-            .map(|run| first.wrapping_add(run))
-            .collect(),
+        seeds: (0..arguments.repeat.into()).map(|run| first.wrapping_add(run)).collect(),
         selected,
         expects_missed_deadline: false,
     }

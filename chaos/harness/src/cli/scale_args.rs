@@ -37,20 +37,8 @@ pub(super) struct ScaleArgs {
 
 impl ScaleArgs {
     pub(super) fn scale(self) -> Scale {
-        let ScaleArgs {
-            duration,
-            nodes,
-            rate,
-            generator,
-            max_memory,
-        } = self;
-        Scale {
-            duration,
-            nodes,
-            rate,
-            generator,
-            max_memory,
-        }
+        let ScaleArgs { duration, nodes, rate, generator, max_memory } = self;
+        Scale { duration, nodes, rate, generator, max_memory }
     }
 }
 

@@ -90,10 +90,7 @@ pub(super) fn select_scenarios(
     }
     if errors.len() > PROBLEMS_SHOWN_MAX {
         let others = errors.split_off(PROBLEMS_SHOWN_MAX).len();
-        errors.push(format!(
-            "and errors in {}",
-            reports::count(others, "more scenario")
-        ));
+        errors.push(format!("and errors in {}", reports::count(others, "more scenario")));
     }
     let is_limited =
         conditions.place.is_some() || conditions.url.is_some() || conditions.scale != Scale::default();
@@ -152,11 +149,7 @@ impl<'a> Conditions<'a> {
     fn select(&self, label: String, source: ScenarioSource, mut scenario: Scenario) -> SelectedScenario {
         (scenario.has_consent, scenario.cluster.url_files) = (self.access.allow_faults, self.access.files());
         let demands = source.demands().or_strict(self.is_strict);
-        SelectedScenario {
-            label,
-            source,
-            scenario: scenario.demanding(demands).judged_by(self.evidence),
-        }
+        SelectedScenario { label, source, scenario: scenario.demanding(demands).judged_by(self.evidence) }
     }
 
     fn load(&self, source: &ScenarioSource, in_folder: bool) -> Result<Scenario, Obstacle> {
@@ -195,23 +188,17 @@ fn misfit(source: &ScenarioSource, overrides: Overrides<'_>, error: &ScenarioErr
     let ScenarioError::Wrong { problems, .. } = error else {
         return None;
     };
-    let first = problems
-        .iter()
-        .find(|problem| problem.severity == Severity::Error)?;
+    let first = problems.iter().find(|problem| problem.severity == Severity::Error)?;
     let is_valid = || {
         let loaded = source.load(Overrides { scale, ..overrides });
-        loaded
-            .err()
-            .is_none_or(|error| error.lack().is_some() && overrides.store.is_some())
+        loaded.err().is_none_or(|error| error.lack().is_some() && overrides.store.is_some())
     };
     (!flags.is_empty() && is_valid()).then(|| format!("with {}, {}", flags.join(" "), first.message))
 }
 
 /// An error message for each reason why a scenario cannot run.
 pub(super) fn refusal_errors(source: &ScenarioSource, refusals: &[Refusal]) -> String {
-    let errors = refusals
-        .iter()
-        .map(|refusal| format!("error: {source}: {refusal}"));
+    let errors = refusals.iter().map(|refusal| format!("error: {source}: {refusal}"));
     errors.collect::<Vec<_>>().join("\n")
 }
 
@@ -273,17 +260,12 @@ fn checkout_file(name: &Path) -> Option<PathBuf> {
 
 /// The built-in scenario of this name, which may also be given as `chaos list` prints it in a checkout.
 pub(super) fn built_in_named(text: &str) -> Result<&'static Included, String> {
-    let file = text
-        .strip_prefix(CHECKOUT_FOLDER)
-        .and_then(|file| file.strip_prefix('/'));
+    let file = text.strip_prefix(CHECKOUT_FOLDER).and_then(|file| file.strip_prefix('/'));
     let name = file.and_then(|file| file.strip_suffix(".yaml")).unwrap_or(text);
     built_in().find(|one| one.name == name).ok_or_else(|| {
         let meant = nearest(name, built_in().map(|one| one.name));
         let question = meant.map(|meant| format!("did you mean `{meant}`? "));
-        format!(
-            "no built-in scenario has this name; {}`chaos list` shows all",
-            question.unwrap_or_default()
-        )
+        format!("no built-in scenario has this name; {}`chaos list` shows all", question.unwrap_or_default())
     })
 }
 
@@ -349,11 +331,7 @@ fn label(name: &str, others: &[SelectedScenario]) -> String {
     let taken = |label: &String| others.iter().any(|other| other.label == *label);
     let mut labels = (2..).map(|number| format!("{name}-{number}"));
     let plain = name.to_owned();
-    if taken(&plain) {
-        labels.find(|label| !taken(label)).unwrap_or(plain)
-    } else {
-        plain
-    }
+    if taken(&plain) { labels.find(|label| !taken(label)).unwrap_or(plain) } else { plain }
 }
 
 /// The directory of the scenarios in a checkout, where somebody may be changing them. Commands use the built-in scenarios
@@ -368,11 +346,9 @@ pub(super) fn scenario_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
-        let is_yaml = path.extension().is_some_and(|extension| {
-            ["yaml", "yml"]
-                .iter()
-                .any(|one| extension.eq_ignore_ascii_case(one))
-        });
+        let is_yaml = path
+            .extension()
+            .is_some_and(|extension| ["yaml", "yml"].iter().any(|one| extension.eq_ignore_ascii_case(one)));
         files.extend((is_yaml && !is_store_file(&path)).then_some(path));
     }
     files.sort();
@@ -392,13 +368,7 @@ pub(super) fn suite_name(paths: &[PathBuf], selected: &[SelectedScenario]) -> St
         [folder] => folder.canonicalize().ok(),
         _ => None,
     };
-    match (
-        selected,
-        folder
-            .as_deref()
-            .and_then(Path::file_name)
-            .and_then(OsStr::to_str),
-    ) {
+    match (selected, folder.as_deref().and_then(Path::file_name).and_then(OsStr::to_str)) {
         ([only], _) => only.label.clone(),
         (_, Some(folder)) => folder.to_owned(),
         _ => "suite".to_owned(),
@@ -430,16 +400,11 @@ mod tests {
         let found: Vec<(&str, &str)> = selected
             .iter()
             .map(|one| {
-                let ScenarioSource::File(path) = &one.source else {
-                    panic!("{} is no file", one.source)
-                };
+                let ScenarioSource::File(path) = &one.source else { panic!("{} is no file", one.source) };
                 (path.file_name().unwrap().to_str().unwrap(), one.label.as_str())
             })
             .collect();
-        assert_eq!(
-            found,
-            [("a.yaml", "twin"), ("b.YAML", "twin-2"), ("a.yaml", "twin-3")]
-        );
+        assert_eq!(found, [("a.yaml", "twin"), ("b.YAML", "twin-2"), ("a.yaml", "twin-3")]);
         assert_eq!(suite_name(&paths, &selected), "suite");
         assert!(suite_name(&paths[..1], &selected).starts_with("nightly"));
         assert_eq!(suite_name(&paths[..1], &selected[..1]), "twin");
@@ -451,10 +416,8 @@ mod tests {
         let empty = folder.path().join("empty");
         std::fs::create_dir(&empty).unwrap();
         let wrong = write(folder.path(), "wrong.yaml", "NOT A NAME");
-        let (selected, errors) = select_scenarios(
-            &[empty, wrong, folder.path().join("missing.yaml")],
-            &Conditions::default(),
-        );
+        let (selected, errors) =
+            select_scenarios(&[empty, wrong, folder.path().join("missing.yaml")], &Conditions::default());
         assert!(selected.is_empty());
         assert_eq!(errors.len(), 3, "{errors:?}");
         assert!(errors[0].contains("no scenario in"), "{errors:?}");
@@ -510,10 +473,7 @@ mod tests {
             std::fs::write(folder.join(file), text).unwrap();
         };
         scenario("fits.yaml", "");
-        scenario(
-            "moves.yaml",
-            "faults: [{ move: { target: n1, at: 5s, for: 1s } }]",
-        );
+        scenario("moves.yaml", "faults: [{ move: { target: n1, at: 5s, for: 1s } }]");
         write(folder, "needs-three.yaml", "needs-three");
     }
 
@@ -525,10 +485,7 @@ mod tests {
         std::fs::create_dir(&scenarios).unwrap();
         write_three(&scenarios);
         let place = Inventory::load(&lab).unwrap();
-        let conditions = Conditions {
-            place: Some(&place),
-            ..Conditions::default()
-        };
+        let conditions = Conditions { place: Some(&place), ..Conditions::default() };
         let select = |path: &Path| select_scenarios(&[path.to_owned()], &conditions);
 
         let (selected, errors) = select(&scenarios);
@@ -537,10 +494,7 @@ mod tests {
         assert_eq!(labels, ["fits"]);
 
         let (_, errors) = select(&scenarios.join("moves.yaml"));
-        assert!(
-            errors[0].contains("moves.yaml: `move` is not possible here"),
-            "{errors:?}"
-        );
+        assert!(errors[0].contains("moves.yaml: `move` is not possible here"), "{errors:?}");
         let (_, errors) = select(&scenarios.join("needs-three.yaml"));
         assert!(errors[0].ends_with("name 1 more host in that file"), "{errors:?}");
 
@@ -555,15 +509,10 @@ mod tests {
         write(folder.path(), "own.yaml", "own");
         let etcd = folder.path().join("etcd.yaml");
         std::fs::write(&etcd, "name: other\nduration: 5s\ncluster: { target: etcd }\n").unwrap();
-        let conditions = Conditions {
-            engine: Engine::Sim,
-            ..Conditions::default()
-        };
+        let conditions = Conditions { engine: Engine::Sim, ..Conditions::default() };
         for path in [folder.path().to_owned(), etcd] {
             let (_, errors) = select_scenarios(&[path], &conditions);
-            let [error] = &errors[..] else {
-                panic!("{errors:?}")
-            };
+            let [error] = &errors[..] else { panic!("{errors:?}") };
             assert!(error.ends_with("; run it with --engine process"), "{error}");
         }
     }
@@ -574,10 +523,7 @@ mod tests {
         let text = "name: moves\nduration: 20s\nfaults: [{ move: { target: n1, at: 5s, for: 1s } }]\n";
         std::fs::write(folder.path().join("moves.yaml"), text).unwrap();
         let store = Store::built_in("etcd").unwrap();
-        let conditions = Conditions {
-            store: Some(&store),
-            ..Conditions::default()
-        };
+        let conditions = Conditions { store: Some(&store), ..Conditions::default() };
         let (selected, errors) = select_scenarios(&[folder.path().to_owned()], &conditions);
         assert!(selected.is_empty() && errors.is_empty(), "{errors:?}");
     }

@@ -16,12 +16,7 @@ pub(super) struct SecretArgs {
     pub(super) with: Vec<(String, String)>,
 
     /// The extra arguments of the nodes again, if one of them has a password or token; may be repeated.
-    #[arg(
-        long = "node-arg",
-        value_name = "ARG",
-        allow_hyphen_values = true,
-        hide_short_help = true
-    )]
+    #[arg(long = "node-arg", value_name = "ARG", allow_hyphen_values = true, hide_short_help = true)]
     pub(super) node_arguments: Vec<String>,
 }
 
@@ -56,10 +51,7 @@ impl TargetArg {
 impl StoreArgs {
     /// The flags for a running cluster.
     pub(super) fn of_url(url: String, with: Vec<(String, String)>) -> StoreArgs {
-        StoreArgs {
-            target: Some(TargetArg::Url(url)),
-            with,
-        }
+        StoreArgs { target: Some(TargetArg::Url(url)), with }
     }
 
     /// The store that `--target` names, if its nodes are to be started. Its file is not read.
@@ -95,15 +87,10 @@ impl StoreArgs {
 
     /// The flags as they were given, but without passwords and tokens.
     pub(super) fn words(&self) -> Vec<String> {
-        let target = self
-            .named()
-            .map(Store::to_string)
-            .or_else(|| self.url().map(masked_url));
+        let target = self.named().map(Store::to_string).or_else(|| self.url().map(masked_url));
         let target = target.into_iter().map(|target| ("--target", target));
-        let settings = self
-            .with
-            .iter()
-            .map(|(name, value)| ("--with", mask_option(&format!("{name}={value}"))));
+        let settings =
+            self.with.iter().map(|(name, value)| ("--with", mask_option(&format!("{name}={value}"))));
         let flags = target.chain(settings);
         flags.flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
     }
@@ -186,26 +173,17 @@ pub(super) struct UpgradeArgs {
 
 impl UpgradeArgs {
     pub(super) fn release(&self) -> NewRelease<'_> {
-        NewRelease {
-            is_optional: false,
-            programs: self.upgrade_to.as_deref(),
-            settings: &self.upgrade_with,
-        }
+        NewRelease { is_optional: false, programs: self.upgrade_to.as_deref(), settings: &self.upgrade_with }
     }
 
     /// The flags as they were given, but without passwords and tokens.
     pub(super) fn words(&self) -> Vec<String> {
-        let programs = self
-            .upgrade_to
-            .iter()
-            .map(|directory| ("--upgrade-to", directory.display().to_string()));
+        let programs =
+            self.upgrade_to.iter().map(|directory| ("--upgrade-to", directory.display().to_string()));
         let settings = self
             .upgrade_with
             .iter()
             .map(|(name, value)| ("--upgrade-with", mask_option(&format!("{name}={value}"))));
-        programs
-            .chain(settings)
-            .flat_map(|(flag, value)| [flag.to_owned(), value])
-            .collect()
+        programs.chain(settings).flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
     }
 }

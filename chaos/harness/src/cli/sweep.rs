@@ -79,10 +79,7 @@ pub(super) fn run(
     let interrupt = runtime.block_on(async { super::watch_for_interrupt() })?;
     let mut worst = Outcome::Pass;
     for selected in selected {
-        let first = arguments
-            .seed
-            .or(selected.scenario.seed)
-            .unwrap_or_else(drawn_seed);
+        let first = arguments.seed.or(selected.scenario.seed).unwrap_or_else(drawn_seed);
         let started = Instant::now();
         let tally = try_seeds(arguments, selected, first, seeds, || {
             // Signals are only handled while the runtime runs.
@@ -143,11 +140,7 @@ fn try_seeds(
             stops |= arguments.fail_fast && one.verdict.outcome >= Outcome::Error;
             tally.add(seed, one);
         }
-        if stops {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        }
+        if stops { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     tally
 }
@@ -200,10 +193,7 @@ fn format_tally(
         .outcomes
         .iter()
         .map(|(outcome, count)| format!("{} {}", reports::grouped(*count), outcome.name()));
-    let generator = selected
-        .scenario
-        .generator_version()
-        .map(|version| format!(", generator {version}"));
+    let generator = selected.scenario.generator_version().map(|version| format!(", generator {version}"));
     let generator = generator.unwrap_or_default();
     let mut text = format!(
         "{}: {} from {first}{generator}: {}\n  {} acknowledged in {:.0} s of simulated time, in {:.1} s of real time: {:.0} times \
@@ -220,11 +210,7 @@ fn format_tally(
     for (outcome, found) in tally.found.iter().rev() {
         for (seed, reason) in found {
             let command = options(arguments, &selected.source, "".into(), *seed)?.command;
-            text += &format!(
-                "  {}: {reason}\n    {}\n",
-                outcome.name(),
-                reports::shell_command(&command)
-            );
+            text += &format!("  {}: {reason}\n    {}\n", outcome.name(), reports::shell_command(&command));
         }
         let help = reports::internal::ExplainCommand::new(*outcome, false, []);
         text.extend(help.map(|command| format!("  help: {command}\n")));
@@ -240,11 +226,7 @@ mod tests {
     fn inconclusive_seeds_pass_only_if_their_faults_were_random() {
         let outcome = |passed: u64, drawn| {
             let outcomes = [(Outcome::Pass, passed), (Outcome::Inconclusive, 10 - passed)];
-            let tally = Tally {
-                seeds: 10,
-                outcomes: outcomes.into(),
-                ..Tally::default()
-            };
+            let tally = Tally { seeds: 10, outcomes: outcomes.into(), ..Tally::default() };
             tally.outcome(drawn)
         };
         assert_eq!(outcome(5, true), Outcome::Pass);

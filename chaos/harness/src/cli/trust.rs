@@ -33,11 +33,7 @@ impl TrustArgs {
                 Err("error: not confirmed; nothing was started".to_owned())
             };
         }
-        let other_place = if recorded.names_place {
-            ", or name your own file with --on"
-        } else {
-            ""
-        };
+        let other_place = if recorded.names_place { ", or name your own file with --on" } else { "" };
         Err(format!(
             "error: repeating {folder} would\n{actions}nothing was started; if you want all this, add --trust{other_place}"
         ))
@@ -48,27 +44,18 @@ impl TrustArgs {
 /// sealed: their users may have agreed to one run, and not to the next.
 fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
     let arguments = &recorded.arguments;
-    let mut actions = hazards(
-        &recorded.scenario.scenario,
-        &arguments.node_arguments,
-        arguments.toxiproxy.as_deref(),
-    );
+    let mut actions =
+        hazards(&recorded.scenario.scenario, &arguments.node_arguments, arguments.toxiproxy.as_deref());
     // The simulator starts nothing.
     if arguments.engine == Engine::Sim || is_sealed(&recorded.folder, &actions) {
         actions.clear();
     } else if recorded.scenario.scenario.cluster.target.user_file().is_some() {
         let copy = recorded.folder.file(STORE_FILE);
-        actions.push(format!(
-            "replace the placeholders as its store file says: read {}",
-            copy.display()
-        ));
+        actions.push(format!("replace the placeholders as its store file says: read {}", copy.display()));
     }
     // A seal shows who has written a command, and not that it may run again.
     let scenario = &recorded.scenario.scenario;
-    for command in scenario
-        .commands()
-        .map(|words| format!("run the command `{words}`"))
-    {
+    for command in scenario.commands().map(|words| format!("run the command `{words}`")) {
         if !actions.contains(&command) {
             actions.push(command);
         }
@@ -76,18 +63,13 @@ fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
     if let Some(url) = &scenario.cluster.url {
         let files = reports::shell_command(&arguments.access.words());
         actions.push(
-            format!("write to the running cluster at {} {files}", masked_url(url))
-                .trim_end()
-                .to_owned(),
+            format!("write to the running cluster at {} {files}", masked_url(url)).trim_end().to_owned(),
         );
     }
     if let Some(place) = recorded.place.as_ref().filter(|_| recorded.names_place) {
         let preview = place.preview(recorded.scenario.scenario.cluster.nodes.value as usize);
-        actions.extend(
-            place
-                .running()
-                .map(|_| "inject faults into a cluster that others may use".to_owned()),
-        );
+        actions
+            .extend(place.running().map(|_| "inject faults into a cluster that others may use".to_owned()));
         actions.push(format!("use {}", preview.hosts.join(", ")));
         actions.extend(preview.steps);
     }
@@ -96,9 +78,7 @@ fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
             *action = action.replace(secret, edges::secrets::MASK);
         }
     }
-    let lines = actions
-        .iter()
-        .map(|action| format!("  - {}\n", printable(action)));
+    let lines = actions.iter().map(|action| format!("  - {}\n", printable(action)));
     (!actions.is_empty()).then(|| lines.collect())
 }
 
@@ -114,13 +94,9 @@ mod tests {
 
     #[test]
     fn only_yes_is_consent() {
-        for (answer, expected) in [
-            ("y\n", true),
-            ("Yes\n", true),
-            ("\n", false),
-            ("", false),
-            ("no\n", false),
-        ] {
+        for (answer, expected) in
+            [("y\n", true), ("Yes\n", true), ("\n", false), ("", false), ("no\n", false)]
+        {
             assert_eq!(agrees("", answer.as_bytes()), expected, "{answer:?}");
         }
     }

@@ -58,15 +58,11 @@ fn parse_store(text: &str) -> Result<Choice, String> {
     if let Some(store) = Store::named(text).ok().filter(Store::has_user_file) {
         return Ok(Choice::File(store));
     }
-    let endpoints: Endpoints = text
-        .parse()
-        .map_err(|error: InvalidEndpoints| error.to_string())?;
+    let endpoints: Endpoints = text.parse().map_err(|error: InvalidEndpoints| error.to_string())?;
     if endpoints.wants_local_cluster() {
         Ok(Choice::Scheme(Arc::clone(endpoints.target())))
     } else {
-        Err(format!(
-            "name a store that can be started, such as etcd, not {endpoints}"
-        ))
+        Err(format!("name a store that can be started, such as etcd, not {endpoints}"))
     }
 }
 
@@ -79,10 +75,7 @@ pub(super) fn main(arguments: UpArgs) -> ExitCode {
     if let Some(error) = arguments.out.as_deref().and_then(super::outputs::folder_error) {
         return usage_error(error);
     }
-    if let Some(error) = store
-        .as_deref()
-        .and_then(|store| arguments.local_options().settings_error(store))
-    {
+    if let Some(error) = store.as_deref().and_then(|store| arguments.local_options().settings_error(store)) {
         return usage_error(format!("error: {error}"));
     }
     let runtime = super::runtime().map_err(Into::into);
@@ -96,11 +89,7 @@ impl UpArgs {
     }
 
     fn local_options(&self) -> LocalOptions {
-        LocalOptions {
-            nodes: self.nodes.map(usize::from),
-            dir: self.out.clone(),
-            ..LocalOptions::default()
-        }
+        LocalOptions { nodes: self.nodes.map(usize::from), dir: self.out.clone(), ..LocalOptions::default() }
     }
 
     /// The store with its settings; `None` for the reference store.
@@ -114,10 +103,7 @@ impl UpArgs {
             Choice::Scheme(target) => target.with_settings(&settings).map(Some),
             Choice::File(store) => {
                 let store = store.resolved(Path::new("")).map_err(|error| error.to_string())?;
-                store
-                    .user_file()
-                    .map(|file| declared::target(file, &settings))
-                    .transpose()
+                store.user_file().map(|file| declared::target(file, &settings)).transpose()
             }
         }
     }
@@ -141,25 +127,14 @@ async fn up(arguments: &UpArgs, store: Option<Arc<dyn Target>>) -> Result<(), Bo
 
 /// Starts the reference store behind the same proxies that scenarios use.
 async fn up_raft(arguments: &UpArgs, mut interrupt: watch::Receiver<bool>) -> Result<(), Box<dyn Error>> {
-    if let Some(out) = arguments
-        .out
-        .as_ref()
-        .filter(|out| out.join(MANIFEST_FILE).exists())
-    {
-        return Err(format!(
-            "{} contains a recorded run; choose another directory",
-            out.display()
-        )
-        .into());
+    if let Some(out) = arguments.out.as_ref().filter(|out| out.join(MANIFEST_FILE).exists()) {
+        return Err(format!("{} contains a recorded run; choose another directory", out.display()).into());
     }
     let temporary = match &arguments.out {
         Some(_) => None,
         None => Some(TemporaryFolder::new()?),
     };
-    let folder = arguments
-        .out
-        .clone()
-        .or(temporary.as_ref().map(|folder| folder.path().to_owned()));
+    let folder = arguments.out.clone().or(temporary.as_ref().map(|folder| folder.path().to_owned()));
     let spec = ClusterConfig {
         nodes: usize::from(arguments.nodes.unwrap_or(3)),
         folder: folder.unwrap_or_default(),
@@ -174,9 +149,7 @@ async fn up_raft(arguments: &UpArgs, mut interrupt: watch::Receiver<bool>) -> Re
     };
     let mut cluster = Cluster::start(&spec, FaultProxy::embedded(0)).await?;
     let nodes = cluster.nodes().iter();
-    let nodes: Vec<_> = nodes
-        .map(|node| (node.name().to_owned(), node.address()))
-        .collect();
+    let nodes: Vec<_> = nodes.map(|node| (node.name().to_owned(), node.address())).collect();
     print_endpoints(arguments, &nodes);
     let _ = interrupt.wait_for(|wanted| *wanted).await;
     cluster.shutdown().await;
@@ -196,13 +169,8 @@ async fn up_local(
         _ = interrupt.wait_for(|wanted| *wanted) => return Ok(()),
     };
     let endpoints = cluster.endpoints();
-    let nodes = cluster
-        .nodes()
-        .iter()
-        .filter(|node| endpoints.contains(&node.address));
-    let nodes: Vec<_> = nodes
-        .map(|node| (node.name.clone(), node.address.clone()))
-        .collect();
+    let nodes = cluster.nodes().iter().filter(|node| endpoints.contains(&node.address));
+    let nodes: Vec<_> = nodes.map(|node| (node.name.clone(), node.address.clone())).collect();
     print_endpoints(arguments, &nodes);
     let mut poll = tokio::time::interval(POLL_INTERVAL);
     let ended = loop {
@@ -230,22 +198,14 @@ fn print_endpoints(arguments: &UpArgs, nodes: &[(String, String)]) {
             Choice::Scheme(target) => format!("--target {}://{endpoints}", target.scheme()),
             Choice::File(store) => {
                 let nodes = format!("{store}@{endpoints}");
-                let settings = arguments
-                    .with
-                    .iter()
-                    .map(|(name, value)| format!("{name}={value}"));
+                let settings = arguments.with.iter().map(|(name, value)| format!("{name}={value}"));
                 // Server settings are refused for nodes that are already running.
                 let is_for_clients =
                     |setting: &String| format!("{nodes}?{setting}").parse::<Endpoints>().is_ok();
-                let settings = settings
-                    .filter(is_for_clients)
-                    .map(|setting| edges::secrets::mask_option(&setting));
+                let settings =
+                    settings.filter(is_for_clients).map(|setting| edges::secrets::mask_option(&setting));
                 let settings = Vec::from_iter(settings).join("&");
-                let target = if settings.is_empty() {
-                    nodes
-                } else {
-                    format!("{nodes}?{settings}")
-                };
+                let target = if settings.is_empty() { nodes } else { format!("{nodes}?{settings}") };
                 reports::shell_command(&["--target".to_owned(), target])
             }
         };

@@ -140,10 +140,11 @@ impl Preview {
     fn new(selected: &SelectedScenario, place: Option<&Inventory>, arguments: &ValidateArgs) -> Preview {
         let given = &selected.scenario;
         let seed = arguments.seed.or(given.seed).unwrap_or_else(drawn_seed);
-        let scenario = given
-            .clone()
-            .within_network(place, &super::executable())
-            .for_run_up_to(place, seed, FAULTS_MAX + 1);
+        let scenario = given.clone().within_network(place, &super::executable()).for_run_up_to(
+            place,
+            seed,
+            FAULTS_MAX + 1,
+        );
         let nodes = scenario.cluster.nodes.value as usize;
         let (hosts, mut steps) = match place.map(|place| place.preview(nodes)) {
             Some(preview) => (preview.hosts, preview.steps),
@@ -153,10 +154,9 @@ impl Preview {
         };
         steps.extend(hazards(&scenario.without_secrets(), &[], None));
         steps.extend(match place.and_then(Inventory::running) {
-            Some(running) => steps_if_external(
-                &scenario,
-                &running.ports(&scenario.cluster.target.info().usual_ports()),
-            ),
+            Some(running) => {
+                steps_if_external(&scenario, &running.ports(&scenario.cluster.target.info().usual_ports()))
+            }
             None if scenario.is_drill() => vec![format!(
                 "write {}, only to keys of its own, and delete them",
                 WriteVolume::of(&scenario)
@@ -217,11 +217,7 @@ impl Preview {
             }
             None => "and inject these faults".to_owned(),
         });
-        lines.extend(
-            self.faults
-                .iter()
-                .map(|fault| format!("  - {}", fault.describe())),
-        );
+        lines.extend(self.faults.iter().map(|fault| format!("  - {}", fault.describe())));
         if self.has_more_faults {
             lines.push(format!("and more: only the first {FAULTS_MAX} are shown"));
         }
@@ -230,9 +226,7 @@ impl Preview {
 }
 
 fn steps_if_managed(scenario: &Scenario) -> Vec<String> {
-    let tracing = scenario
-        .needs_tracer()
-        .then(|| "trace the processes of the nodes with ptrace".to_owned());
+    let tracing = scenario.needs_tracer().then(|| "trace the processes of the nodes with ptrace".to_owned());
     let lacks = scenario.lacks_of_load();
     let lacks = (!lacks.is_empty()).then(|| format!("leave out what the store lacks: {}", lacks.join(", ")));
     let others = [
@@ -273,12 +267,7 @@ impl FaultPreview {
     fn new(fault: &PlannedFault, hosts: &[String]) -> FaultPreview {
         let afterwards = fault.kind.node_effects().healing_suffix();
         let candidates = match fault.target {
-            Target::Node(number) => hosts
-                .iter()
-                .skip(usize::from(number) - 1)
-                .take(1)
-                .cloned()
-                .collect(),
+            Target::Node(number) => hosts.iter().skip(usize::from(number) - 1).take(1).cloned().collect(),
             _ => hosts.to_vec(),
         };
         FaultPreview {
@@ -292,28 +281,18 @@ impl FaultPreview {
     fn of_steps(scenario: &Scenario, hosts: &[String]) -> Vec<FaultPreview> {
         let no_roles = BTreeMap::new();
         let episodes = scenario.episodes.iter().map(|episode| {
-            let roles = episode
-                .roles
-                .iter()
-                .map(|(name, nodes)| format!(", {name}: {}", nodes.value));
-            let times = episode
-                .times
-                .map(|times| format!(", {}", count(times.value, "time")));
+            let roles = episode.roles.iter().map(|(name, nodes)| format!(", {name}: {}", nodes.value));
+            let times = episode.times.map(|times| format!(", {}", count(times.value, "time")));
             let title = format!(
                 "episode {}{}{}{}",
                 episode.name.value,
                 times.unwrap_or_default(),
                 roles.collect::<String>(),
-                episode
-                    .load
-                    .map(|load| format!("; {}", load.describe()))
-                    .unwrap_or_default()
+                episode.load.map(|load| format!("; {}", load.describe())).unwrap_or_default()
             );
             (title, &episode.steps, &episode.roles)
         });
-        let scopes = [("background".to_owned(), &scenario.background, &no_roles)]
-            .into_iter()
-            .chain(episodes);
+        let scopes = [("background".to_owned(), &scenario.background, &no_roles)].into_iter().chain(episodes);
         let mut previews = Vec::new();
         for (title, steps, roles) in scopes {
             previews.extend(steps.iter().map(|step| {
@@ -325,9 +304,7 @@ impl FaultPreview {
                     }
                     _ => None,
                 });
-                let named = named
-                    .collect::<Option<Vec<String>>>()
-                    .filter(|named| !named.is_empty());
+                let named = named.collect::<Option<Vec<String>>>().filter(|named| !named.is_empty());
                 let most = step
                     .sides()
                     .map(|nodes| nodes.count_max(roles, hosts.len()))

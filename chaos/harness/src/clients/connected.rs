@@ -83,9 +83,7 @@ impl Connected {
                     result = Some(response.unwrap_or_else(|_| Err(timed_out())));
                 }
                 Step::Receive(limit) => {
-                    let stream = stream
-                        .as_mut()
-                        .expect("a client receives only after its watch has begun");
+                    let stream = stream.as_mut().expect("a client receives only after its watch has begun");
                     let message = timeout(limit, stream.next()).await.unwrap_or(Ok(None));
                     result = message.transpose().map(|message| message.map(Response::Changes));
                 }

@@ -120,12 +120,8 @@ impl Clients {
         sink: Arc<dyn EventSink>,
     ) -> Clients {
         let (stopping, stop_requested) = state::channel(false);
-        let mut clients = Clients {
-            stopping,
-            sessions: JoinSet::new(),
-            progress: Vec::new(),
-            _others: JoinSet::new(),
-        };
+        let mut clients =
+            Clients { stopping, sessions: JoinSet::new(), progress: Vec::new(), _others: JoinSet::new() };
         let node = |(_, address): &(String, String)| {
             Node::new((setup.ranges)(address), address, setup.config.timeout)
         };
@@ -212,13 +208,8 @@ mod tests {
     async fn a_session_without_a_response_ends_at_the_deadline() {
         let silent_node = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = silent_node.local_addr().unwrap().to_string();
-        let config = ClientsConfig {
-            watches: 0,
-            scans: 0,
-            sessions: 1,
-            timeout: Duration::from_secs(600),
-            seed: 1,
-        };
+        let config =
+            ClientsConfig { watches: 0, scans: 0, sessions: 1, timeout: Duration::from_secs(600), seed: 1 };
         let sink: Arc<dyn EventSink> = Arc::new(NoRecord);
         let nodes = [("n1".to_owned(), address)];
         let mut clients = Clients::start(&config, &nodes, RunClock::start(), Arc::clone(&sink));

@@ -61,11 +61,7 @@ impl Damage {
         let Some((path, _, used)) = chosen else {
             return Ok(None);
         };
-        let first = if rng.random() {
-            used.len().saturating_sub(LAST_SECTORS)
-        } else {
-            0
-        };
+        let first = if rng.random() { used.len().saturating_sub(LAST_SECTORS) } else { 0 };
         let place = rng.random_range(first..used.len());
         let file = OpenOptions::new().read(true).write(true).open(path)?;
         let mut before = read_sector(&file, used[place])?;
@@ -85,21 +81,13 @@ impl Damage {
         let length = used_bytes(&before).max(used_bytes(&after));
         before.truncate(length);
         after.truncate(length);
-        Ok(Some(Damage {
-            file: path.clone(),
-            sector: used[place],
-            before,
-            after,
-        }))
+        Ok(Some(Damage { file: path.clone(), sector: used[place], before, after }))
     }
 
     /// The offsets of the bytes that were changed.
     pub(crate) fn changed(&self) -> Vec<u64> {
         let bytes = (self.sector * SECTOR as u64..).zip(self.before.iter().zip(&self.after));
-        bytes
-            .filter(|(_, (before, after))| before != after)
-            .map(|(offset, _)| offset)
-            .collect()
+        bytes.filter(|(_, (before, after))| before != after).map(|(offset, _)| offset).collect()
     }
 
     /// Whether the file has the damaged sector.
@@ -142,10 +130,7 @@ fn read_sector(file: &File, sector: u64) -> io::Result<Vec<u8>> {
 }
 
 fn used_bytes(sector: &[u8]) -> usize {
-    sector
-        .iter()
-        .rposition(|byte| *byte != 0)
-        .map_or(0, |last| last + 1)
+    sector.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
 }
 
 #[cfg(test)]
@@ -163,20 +148,15 @@ mod tests {
         fs::create_dir(data.path().join("wal")).unwrap();
         fs::write(data.path().join("myid"), "1").unwrap();
         let mut rng = ChaCha8Rng::seed_from_u64(1);
-        assert!(
-            Damage::inflict(data.path(), DamageKind::BitFlip, &mut rng)
-                .unwrap()
-                .is_none()
-        );
+        assert!(Damage::inflict(data.path(), DamageKind::BitFlip, &mut rng).unwrap().is_none());
         let mut written: Vec<u8> = (0..1_300u32).map(|number| (number % 251 + 1) as u8).collect();
         written.resize(8_000, 0);
         for kind in [DamageKind::BitFlip, DamageKind::MisdirectedWrite].repeat(5) {
             fs::write(&log, &written).unwrap();
             let damage = Damage::inflict(data.path(), kind, &mut rng).unwrap().unwrap();
             let mut found = fs::read(&log).unwrap();
-            let changed: Vec<u64> = (0..8_000)
-                .filter(|at| found[*at as usize] != written[*at as usize])
-                .collect();
+            let changed: Vec<u64> =
+                (0..8_000).filter(|at| found[*at as usize] != written[*at as usize]).collect();
             assert_eq!((&changed, found.len()), (&damage.changed(), 8_000));
             assert!(changed[0] < 1_300 && (kind != DamageKind::BitFlip || changed.len() == 1));
             found.push(7);

@@ -12,9 +12,7 @@ impl DataCopy {
     pub fn restore(self) -> Result<(), ClusterError> {
         match self.0.into_local() {
             Some(copy) => Ok(copy.restore()?),
-            None => Err(ClusterError::Unsupported(
-                "restore data on other hosts with this call".to_owned(),
-            )),
+            None => Err(ClusterError::Unsupported("restore data on other hosts with this call".to_owned())),
         }
     }
 

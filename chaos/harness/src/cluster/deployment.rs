@@ -92,19 +92,11 @@ impl Deployment {
         let own = numbers.len() * count;
         // Hosts can be far away, so they are asked only once, also for the links: each port for other nodes needs a
         // proxy for each of them, and perhaps a detour or an address that they share.
-        let has_pages = self
-            .config
-            .external
-            .as_ref()
-            .is_some_and(|store| store.installation.has_status_page);
+        let has_pages = self.config.external.as_ref().is_some_and(|store| store.installation.has_status_page);
         let pages = if has_pages { numbers.len() } else { 0 };
         let between = numbers.len().pow(2) * self.config.peer_ports() + pages;
         let mut taken = self.hosts.free_ports(own + between, ports).await?;
-        assert_eq!(
-            taken.len(),
-            own + between,
-            "all ports that were asked for are taken"
-        );
+        assert_eq!(taken.len(), own + between, "all ports that were asked for are taken");
         self.free_ports = taken.split_off(own);
         let hosts = numbers.map(|number| self.host_of(number));
         let nodes: Vec<(usize, &[u16])> = hosts.zip(taken.chunks(count)).collect();
@@ -209,11 +201,7 @@ impl Deployment {
             ports: node_spec.ports.clone(),
             proxies: node_spec.proxies.clone(),
         });
-        let config = NodeConfig {
-            token: plan.token.clone(),
-            nodes: nodes.collect(),
-            ..self.config.clone()
-        };
+        let config = NodeConfig { token: plan.token.clone(), nodes: nodes.collect(), ..self.config.clone() };
         // What is known about the node is kept here during the run, and its files come later.
         let folder = plan.folder.join(&plan.seats[node].name);
         fs::create_dir_all(&folder).map_err(|source| ClusterError::Folder { path: folder, source })?;
@@ -230,9 +218,7 @@ impl Deployment {
 /// For each host, the port behind the shared address of this port of node `to`: a proxy's port, or the port
 /// itself on the host of the node.
 fn ports_behind(to: usize, port: u16, links: &[&Link]) -> Vec<(usize, u16)> {
-    let proxies = links
-        .iter()
-        .filter_map(|link| Some((link.from?, link.address.port())));
+    let proxies = links.iter().filter_map(|link| Some((link.from?, link.address.port())));
     proxies.chain([(to, port)]).collect()
 }
 
@@ -260,18 +246,12 @@ mod tests {
         let host = fake_host("db1", |request| ready(usual_answer(&request, "a"))).await;
         let hosts = Arc::new(Hosts::open(vec![host], None, 1).await.unwrap());
         let is_possible = |store, nodes| {
-            let deployment = Deployment::of(&ClusterConfig {
-                nodes,
-                store,
-                ..etcd_on(&hosts, "run".as_ref())
-            });
+            let deployment =
+                Deployment::of(&ClusterConfig { nodes, store, ..etcd_on(&hosts, "run".as_ref()) });
             !matches!(deployment, Err(ClusterError::WrongHosts))
         };
         assert!(is_possible(Store::built_in("etcd").unwrap(), 1));
-        assert!(
-            !is_possible(Store::built_in("etcd").unwrap(), 2),
-            "there is only one host"
-        );
+        assert!(!is_possible(Store::built_in("etcd").unwrap(), 2), "there is only one host");
         assert!(!is_possible(Store::built_in("galera").unwrap(), 1));
     }
 
@@ -329,9 +309,6 @@ mod tests {
             address: ([127, 0, 0, 1], port).into(),
         };
         let (first, third) = (link(0, 40_000), link(2, 50_000));
-        assert_eq!(
-            ports_behind(1, 20_001, &[&first, &third]),
-            [(0, 40_000), (2, 50_000), (1, 20_001)]
-        );
+        assert_eq!(ports_behind(1, 20_001, &[&first, &third]), [(0, 40_000), (2, 50_000), (1, 20_001)]);
     }
 }

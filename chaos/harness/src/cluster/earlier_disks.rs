@@ -45,10 +45,7 @@ pub(crate) fn unmount_all(nodes: &Path) -> Result<Vec<String>, DiskError> {
     for node in fs::read_dir(nodes).into_iter().flatten().flatten() {
         let [root, image] = ["disk", "disk.img"].map(|name| node.path().join(name));
         let device = |path: &Path| fs::symlink_metadata(path).map(|about| about.dev()).ok();
-        if device(&root)
-            .zip(device(&image))
-            .is_some_and(|(root, image)| root != image)
-        {
+        if device(&root).zip(device(&image)).is_some_and(|(root, image)| root != image) {
             unmount(root)?;
             unmounted.push(node.file_name().to_string_lossy().into_owned());
         }

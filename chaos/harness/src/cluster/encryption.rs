@@ -30,9 +30,7 @@ impl Cluster {
     /// Checks the certificates of external nodes, before anything happens to them. An error if a client or a peer could not connect to
     /// a node through a proxy.
     pub(super) async fn find_encryption(&self) -> Result<Encryption, ClusterError> {
-        let external = self
-            .hosts()
-            .and_then(|hosts| Some((hosts, hosts.external.as_ref()?)));
+        let external = self.hosts().and_then(|hosts| Some((hosts, hosts.external.as_ref()?)));
         let Some((hosts, external)) = external else {
             return Ok(Encryption::default());
         };
@@ -45,17 +43,11 @@ impl Cluster {
                 let names = given.map_or_else(|| valid_names(&own).collect(), |name| vec![name]);
                 security = self.with_accepted_name(security, node, names).await?;
             }
-            return Ok(Encryption {
-                security,
-                ports: BTreeSet::new(),
-            });
+            return Ok(Encryption { security, ports: BTreeSet::new() });
         }
         let (mut ports, mut for_members) = (BTreeSet::new(), Vec::new());
         for (node, node_spec) in self.plan.seats.iter().enumerate() {
-            let refusal = |what: String| ClusterError::Process {
-                node: node_spec.name.clone(),
-                what,
-            };
+            let refusal = |what: String| ClusterError::Process { node: node_spec.name.clone(), what };
             let mut shown = Vec::new();
             for port in &node_spec.ports {
                 let certificate = certificate_at(*port).await.map_err(refusal)?;
@@ -79,15 +71,9 @@ impl Cluster {
     /// Expects this name in the certificate of a node, at all addresses that lead to its port for clients.
     fn with_name(&self, security: Security, node: usize, name: &ServerName<'static>) -> Security {
         let port = self.plan.seats[node].ports[0];
-        let proxies = self
-            .links
-            .iter()
-            .filter(|link| link.port == port)
-            .map(|link| link.address.to_string());
+        let proxies = self.links.iter().filter(|link| link.port == port).map(|link| link.address.to_string());
         let addresses = proxies.chain([self.address_for_clients(node)]);
-        addresses.fold(security, |security, address| {
-            security.with_server_name(&address, name.clone())
-        })
+        addresses.fold(security, |security, address| security.with_server_name(&address, name.clone()))
     }
 
     /// For a store whose protocol asks for TLS itself: the first of `names` with which its client gets an answer from a node.
@@ -125,9 +111,7 @@ async fn certificate_at(port: u16) -> Result<Option<ShownCertificate>, String> {
     let address = format!("127.0.0.1:{port}");
     match timeout(ANSWER_TIMEOUT, ShownCertificate::of(&address)).await {
         Ok(shown) => Ok(shown.ok()),
-        Err(_) => Err(format!(
-            "has not shown within {ANSWER_TIMEOUT:?} whether it speaks TLS; try again"
-        )),
+        Err(_) => Err(format!("has not shown within {ANSWER_TIMEOUT:?} whether it speaks TLS; try again")),
     }
 }
 
@@ -139,9 +123,7 @@ fn names_of(host: &str, addresses: &[Ipv4Addr]) -> Vec<String> {
 }
 
 fn valid_names(texts: &[String]) -> impl Iterator<Item = ServerName<'static>> {
-    texts
-        .iter()
-        .filter_map(|name| ServerName::try_from(name.clone()).ok())
+    texts.iter().filter_map(|name| ServerName::try_from(name.clone()).ok())
 }
 
 /// The name for which the certificate of a node has to be valid: the user's `server_name`, or else one of its `own`. `None` without TLS.
@@ -154,15 +136,13 @@ fn name_for_clients(
         (Some(tls), Some(shown)) => (tls, shown),
         (None, None) => return Ok(None),
         (None, Some(_)) => {
-            return Err(
-                "accepts only TLS from clients: name the authority that has signed its \
+            return Err("accepts only TLS from clients: name the authority that has signed its \
                         certificate with `tls: { ca: FILE }` in the file given with --on"
-                    .to_owned(),
-            );
+                .to_owned());
         }
         (Some(_), None) => {
             return Err(
-                "does not speak TLS with clients; leave out `tls` in the file given with --on".to_owned(),
+                "does not speak TLS with clients; leave out `tls` in the file given with --on".to_owned()
             );
         }
     };

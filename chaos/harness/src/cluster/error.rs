@@ -226,50 +226,16 @@ impl From<NodeError> for ClusterError {
             NodeError::Store(error) => error.into(),
             NodeError::Local(error) => error.into(),
             NodeError::Agent(error) => error.into(),
-            NodeError::Spawn {
-                node,
-                program,
-                source,
-            } => ClusterError::Spawn {
-                node,
-                program,
-                source,
-            },
-            NodeError::EndedEarly {
-                node,
-                exit,
-                log,
-                tail,
-            } => ClusterError::EndedEarly {
-                node,
-                exit,
-                log,
-                tail,
-            },
-            NodeError::NotReady {
-                node,
-                port,
-                waited,
-                log,
-            } => ClusterError::NotReady {
-                node,
-                port,
-                waited,
-                log,
-            },
-            NodeError::Crashed {
-                surroundings,
-                node,
-                what,
-                log,
-                tail,
-            } => ClusterError::Crashed {
-                surroundings,
-                node,
-                what,
-                log,
-                tail,
-            },
+            NodeError::Spawn { node, program, source } => ClusterError::Spawn { node, program, source },
+            NodeError::EndedEarly { node, exit, log, tail } => {
+                ClusterError::EndedEarly { node, exit, log, tail }
+            }
+            NodeError::NotReady { node, port, waited, log } => {
+                ClusterError::NotReady { node, port, waited, log }
+            }
+            NodeError::Crashed { surroundings, node, what, log, tail } => {
+                ClusterError::Crashed { surroundings, node, what, log, tail }
+            }
             NodeError::Segfault(crash) => ClusterError::from(*crash),
             NodeError::ExternalCrash { .. } => ClusterError::OnHost {
                 host: THIS_MACHINE.to_owned(),
@@ -308,11 +274,7 @@ impl ClusterError {
 
     /// Trouble at an address that no node is to blame for.
     pub(crate) fn at(address: &str, what: String) -> ClusterError {
-        ClusterError::OnHost {
-            host: address.to_owned(),
-            what,
-            is_crash: false,
-        }
+        ClusterError::OnHost { host: address.to_owned(), what, is_crash: false }
     }
 
     /// Whether a node runs, but was not ready in time.
@@ -377,40 +339,18 @@ mod tests {
             NodeError::killed(node(), 0),
             NodeError::killed(node(), 1),
             NodeError::process("n2", what()),
-            NodeError::Spawn {
-                node: node(),
-                program: "etcd".to_owned(),
-                source: source(),
-            },
-            NodeError::NotReady {
-                node: node(),
-                port: 1,
-                waited: Duration::from_secs(1),
-                log: log(),
-            },
-            NodeError::Folder {
-                path: log(),
-                source: source(),
-            },
-            NodeError::OnHost {
-                host: "db2".to_owned(),
-                what: what(),
-                is_crash: true,
-            },
+            NodeError::Spawn { node: node(), program: "etcd".to_owned(), source: source() },
+            NodeError::NotReady { node: node(), port: 1, waited: Duration::from_secs(1), log: log() },
+            NodeError::Folder { path: log(), source: source() },
+            NodeError::OnHost { host: "db2".to_owned(), what: what(), is_crash: true },
         ] {
             let before = (error.to_string(), error.is_crash());
             let error = ClusterError::from(error);
             assert_eq!((error.to_string(), error.is_crash()), before);
         }
         for error in [
-            NodeError::ExternalCrash {
-                node: node(),
-                what: what(),
-            },
-            NodeError::Unsupported {
-                node: node(),
-                operation: "stop",
-            },
+            NodeError::ExternalCrash { node: node(), what: what() },
+            NodeError::Unsupported { node: node(), operation: "stop" },
         ] {
             assert_eq!(error.is_crash(), ClusterError::from(error).is_crash());
         }
@@ -429,17 +369,12 @@ mod tests {
 
     #[test]
     fn errors_of_folders_and_ports_keep_their_kind() {
-        let folder = LocalError::Folder {
-            path: "data".into(),
-            source: io::ErrorKind::PermissionDenied.into(),
-        };
+        let folder =
+            LocalError::Folder { path: "data".into(), source: io::ErrorKind::PermissionDenied.into() };
         assert!(matches!(ClusterError::from(folder), ClusterError::Folder { .. }));
         let port = |kind: io::ErrorKind| ClusterError::from(LocalError::NoPort { source: kind.into() });
         assert!(matches!(port(io::ErrorKind::AddrInUse), ClusterError::NoPort));
         // A permission error does not mean that the ports are in use.
-        assert!(matches!(
-            port(io::ErrorKind::PermissionDenied),
-            ClusterError::Local(_)
-        ));
+        assert!(matches!(port(io::ErrorKind::PermissionDenied), ClusterError::Local(_)));
     }
 }

@@ -99,20 +99,14 @@ async fn look_for(
     store: ExternalStore,
 ) -> Result<(ExternalStore, Vec<FoundStore>), ClusterError> {
     let find = async |store: ExternalStore| {
-        let found = hosts
-            .request_all::<FoundStore>(|_| Request::FindStore(store.clone()))
-            .await;
+        let found = hosts.request_all::<FoundStore>(|_| Request::FindStore(store.clone())).await;
         found.map(|found| (store, found))
     };
     let (usual, manager) = (find(store.clone()).await, store.installation.main_port);
     let Some(installation) = store.installation.unmanaged().filter(|_| usual.is_err()) else {
         return Ok(usual?);
     };
-    let unmanaged = find(ExternalStore {
-        installation,
-        ..store
-    })
-    .await;
+    let unmanaged = find(ExternalStore { installation, ..store }).await;
     // A manager that is missing on some hosts only has failed there.
     let has_no_manager =
         |(_, found): &(_, Vec<FoundStore>)| found.iter().all(|one| one.listening[manager].is_none());
@@ -142,16 +136,12 @@ impl ExternalCluster {
         }
         let direct = found.iter().zip(&hosts.gateways).map(|(found, gateway)| {
             let listening = found.listening.iter().flatten().map(|address| *address.ip());
-            let mut own = listening
-                .chain(ip_v4(gateway))
-                .filter(|ip| found.host.contains(ip));
+            let mut own = listening.chain(ip_v4(gateway)).filter(|ip| found.host.contains(ip));
             own.next().unwrap_or(found.host[0])
         });
         let direct = direct.collect();
         Ok(ExternalCluster {
-            security: login
-                .or_else(|| Some(tls.as_ref()?.security.clone()))
-                .unwrap_or_default(),
+            security: login.or_else(|| Some(tls.as_ref()?.security.clone())).unwrap_or_default(),
             store,
             tls,
             found,
@@ -273,9 +263,7 @@ impl Cluster {
             let (name, address) = self.observed(node);
             let answer = timeout(ANSWER_TIMEOUT, self.kind.introduction(&address, self.security()));
             let answer = answer.await.unwrap_or_else(|_| {
-                Err(format!(
-                    "did not report its name within {ANSWER_TIMEOUT:?}; try again"
-                ))
+                Err(format!("did not report its name within {ANSWER_TIMEOUT:?}; try again"))
             });
             match answer {
                 Ok(introduction) => introductions.push(introduction.map(|one| (one, name))),
@@ -348,9 +336,7 @@ mod tests {
             Request::FindStore(store) => {
                 let ports = store.ports.iter();
                 json!(FoundStore {
-                    listening: ports
-                        .map(|port| Some(SocketAddrV4::new(address(host), *port)))
-                        .collect(),
+                    listening: ports.map(|port| Some(SocketAddrV4::new(address(host), *port))).collect(),
                     host: vec![BRIDGE, address(host)],
                 })
             }
@@ -372,10 +358,7 @@ mod tests {
         }
         let store = ExternalStore {
             ports: vec![2379, 2380],
-            installation: crate::store::Store::built_in("etcd")
-                .unwrap()
-                .info()
-                .installation(),
+            installation: crate::store::Store::built_in("etcd").unwrap().info().installation(),
             takes_probes: true,
             restart: None,
             is_out_of_reach: false,
@@ -419,11 +402,7 @@ mod tests {
             }
             let links = cluster.links().iter().filter(|link| link.from == Some(host));
             let expected: Vec<Redirect> = links
-                .map(|link| Redirect {
-                    to: vec![address(link.to)],
-                    port: 2380,
-                    proxy: link.address.port(),
-                })
+                .map(|link| Redirect { to: vec![address(link.to)], port: 2380, proxy: link.address.port() })
                 .collect();
             assert_eq!(expected.len(), 2);
             assert_eq!(redirects, [expected]);
@@ -472,10 +451,7 @@ mod tests {
             // Without its proxies, a node that still needs them would be cut off.
             let farewell: Vec<&Request> = requests.iter().filter(is_farewell).collect();
             assert!(
-                matches!(
-                    farewell[..],
-                    [Request::Redirect(_), Request::Node { .. }, Request::Proxy(_)]
-                ),
+                matches!(farewell[..], [Request::Redirect(_), Request::Node { .. }, Request::Proxy(_)]),
                 "{farewell:?}"
             );
         }

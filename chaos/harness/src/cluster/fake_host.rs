@@ -37,10 +37,7 @@ where
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port().to_string();
     let exit = Arc::new(Notify::new());
-    let service = HostServiceServer::new(FakeHost {
-        answer,
-        exit: Arc::clone(&exit),
-    });
+    let service = HostServiceServer::new(FakeHost { answer, exit: Arc::clone(&exit) });
     tokio::spawn(async move {
         let (connection, _) = listener.accept().await.unwrap();
         let connections = once(Ok::<_, io::Error>(connection)).chain(pending());
@@ -51,21 +48,14 @@ where
     });
     let mut command = Command::new("bash");
     command.args(["-c", CONNECT, &port, AGENT_LINE]);
-    HostPipe {
-        name: name.to_owned(),
-        command,
-        address: None,
-    }
+    HostPipe { name: name.to_owned(), command, address: None }
 }
 
 /// The answer of a host in this network that reaches all others. All its ports are free, and its nodes do nothing.
 pub(crate) fn usual_answer(request: &Request, network: &str) -> Value {
     match request {
         Request::OpenGateway { .. } => {
-            let gateway = Gateway {
-                address: ([127, 0, 0, 1], 1).into(),
-                network: network.to_owned(),
-            };
+            let gateway = Gateway { address: ([127, 0, 0, 1], 1).into(), network: network.to_owned() };
             serde_json::to_value(gateway).unwrap()
         }
         Request::TryGateways(others) => json!(vec![Ok::<_, String>(Duration::ZERO); others.len()]),
@@ -83,12 +73,7 @@ pub(crate) fn usual_answer(request: &Request, network: &str) -> Value {
 }
 
 fn report(response: NodeResponse) -> Value {
-    json!(NodeReport {
-        pid: Some(7),
-        is_paused: false,
-        free_bytes: None,
-        result: Ok(response),
-    })
+    json!(NodeReport { pid: Some(7), is_paused: false, free_bytes: None, result: Ok(response) })
 }
 
 /// An etcd cluster with a node on each of these hosts.
@@ -129,9 +114,7 @@ where
             self.exit.notify_one();
         }
         let answer = (self.answer)(request).await;
-        Ok(with_version(wire::Result {
-            json: answer.to_string().into(),
-        }))
+        Ok(with_version(wire::Result { json: answer.to_string().into() }))
     }
 
     async fn tunnel(

@@ -71,9 +71,8 @@ impl Hosts {
         seed: u64,
     ) -> Result<Hosts, ClusterError> {
         let addresses: Vec<Option<IpAddr>> = hosts.iter().map(|host| host.address).collect();
-        let starts = hosts
-            .into_iter()
-            .map(|host| async move { Agent::start(&host.name, host.command).await });
+        let starts =
+            hosts.into_iter().map(|host| async move { Agent::start(&host.name, host.command).await });
         let (mut agents, mut failed) = (Vec::new(), None);
         for started in at_once(starts).await {
             match started {
@@ -110,12 +109,7 @@ impl Hosts {
         let token = random_token();
         let hosts = self.agents.iter().cloned().zip(addresses);
         let connects = hosts.map(|(agent, address)| {
-            let request = Request::OpenGateway {
-                token: token.clone(),
-                address,
-                port,
-                seed,
-            };
+            let request = Request::OpenGateway { token: token.clone(), address, port, seed };
             connect(agent, request)
         });
         let mut networks = vec![(THIS_MACHINE.to_owned(), own_network())];
@@ -126,11 +120,7 @@ impl Hosts {
             self.gateways.push(gateway.address);
             self.timings.push(timing);
         }
-        debug_assert_eq!(
-            self.gateways.len(),
-            self.agents.len(),
-            "each host has one gateway"
-        );
+        debug_assert_eq!(self.gateways.len(), self.agents.len(), "each host has one gateway");
         match shared_network(&networks) {
             Some((one, other)) => Err(ClusterError::SharedLoopback { one, other }),
             None => self.try_gateways().await,
@@ -191,9 +181,7 @@ impl Hosts {
                 }
             }
         }
-        Ok(self
-            .request_all(|_| Request::ReadVersion(store.clone(), settings.clone()))
-            .await?)
+        Ok(self.request_all(|_| Request::ReadVersion(store.clone(), settings.clone())).await?)
     }
 
     /// Makes the ports of nodes lead there from everywhere. Each node is given by the number of its host and its
@@ -212,10 +200,7 @@ impl Hosts {
             }
             let gateway = self.gateways[home];
             let to_home = |(number, &port): (usize, &u16)| {
-                let direct = self
-                    .external
-                    .as_ref()
-                    .and_then(|external| external.direct_way(home, number));
+                let direct = self.external.as_ref().and_then(|external| external.direct_way(home, number));
                 Forward {
                     port: detours.get(&port).copied().unwrap_or(port),
                     to: direct.unwrap_or(Destination::Host { gateway, port }),
@@ -256,13 +241,8 @@ impl Hosts {
 
     /// Makes each host forward ports of its loopback interface. `forwards` are in the order of the hosts.
     pub(super) async fn forward(&self, forwards: Vec<Vec<Forward>>) -> Result<(), ClusterError> {
-        assert_eq!(
-            forwards.len(),
-            self.agents.len(),
-            "each host has one list of forwards"
-        );
-        self.request_all::<()>(|host| Request::Forward(forwards[host].clone()))
-            .await?;
+        assert_eq!(forwards.len(), self.agents.len(), "each host has one list of forwards");
+        self.request_all::<()>(|host| Request::Forward(forwards[host].clone())).await?;
         Ok(())
     }
 
@@ -301,11 +281,7 @@ impl Hosts {
             let folder = folder.to_owned();
             async move { agent.fetch(&folder, logs_only).await }
         });
-        at_once(copies)
-            .await
-            .into_iter()
-            .filter_map(Result::err)
-            .collect()
+        at_once(copies).await.into_iter().filter_map(Result::err).collect()
     }
 
     /// Ends all agents at once, and with them what they have started. Does nothing if they have ended
@@ -320,9 +296,7 @@ impl Hosts {
 pub(super) async fn at_once<T: Send + 'static>(
     calls: impl Iterator<Item: Future<Output = T> + Send + 'static>,
 ) -> Vec<T> {
-    let calls = calls
-        .enumerate()
-        .map(|(number, call)| async move { (number, call.await) });
+    let calls = calls.enumerate().map(|(number, call)| async move { (number, call.await) });
     let mut results = calls.collect::<JoinSet<_>>().join_all().await;
     results.sort_by_key(|(number, _)| *number);
     results.into_iter().map(|(_, result)| result).collect()
@@ -354,11 +328,7 @@ async fn measure(agent: &Agent) -> Result<HostTiming, AgentError> {
     }
     let fastest = readings.into_iter().min_by_key(|(round_trip, _)| *round_trip);
     let (round_trip, clock_offset_ms) = fastest.expect("there are several readings");
-    Ok(HostTiming {
-        host: agent.host().to_owned(),
-        round_trip,
-        clock_offset_ms,
-    })
+    Ok(HostTiming { host: agent.host().to_owned(), round_trip, clock_offset_ms })
 }
 
 /// How far a clock that showed `shown_ns` since 1970 at the moment `now` is ahead.
@@ -404,10 +374,7 @@ mod tests {
         ];
         let error = Hosts::open(hosts, None, 1).await.unwrap_err().to_string();
         let expected = "db2 cannot reach db3: 10.0.0.3:4000: timed out; open the firewall";
-        assert!(
-            error.starts_with(expected) && error.contains("`port: 7700`"),
-            "{error}"
-        );
+        assert!(error.starts_with(expected) && error.contains("`port: 7700`"), "{error}");
     }
 
     #[tokio::test]
@@ -415,15 +382,10 @@ mod tests {
         let here = own_network();
         for (networks, expected) in [
             (["a", "a"], "db1 and db2 share a loopback interface"),
-            (
-                ["a", here.as_str()],
-                "this machine and db2 share a loopback interface",
-            ),
+            (["a", here.as_str()], "this machine and db2 share a loopback interface"),
         ] {
-            let hosts = vec![
-                host("db1", networks[0], [None; 2]).await,
-                host("db2", networks[1], [None; 2]).await,
-            ];
+            let hosts =
+                vec![host("db1", networks[0], [None; 2]).await, host("db2", networks[1], [None; 2]).await];
             let error = Hosts::open(hosts, None, 1).await.unwrap_err().to_string();
             assert!(error.starts_with(expected), "{error}");
         }

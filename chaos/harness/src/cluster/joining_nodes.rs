@@ -28,16 +28,13 @@ impl Cluster {
                     let what = "start another node where one that has joined is still running";
                     return Err(ClusterError::Unsupported(what.to_owned()));
                 }
-                deployment
-                    .open_ports(number..number + 1, 1, &mut self.ports)
-                    .await?
+                deployment.open_ports(number..number + 1, 1, &mut self.ports).await?
             }
         };
         for (node, seat) in plan.seats.iter_mut().enumerate() {
             seat.name = self.own_name(node);
         }
-        plan.seats
-            .push(NodeSpec::new(self.folder(), self.next_newcomer(), &port));
+        plan.seats.push(NodeSpec::new(self.folder(), self.next_newcomer(), &port));
         let plan = self.folder.apply(plan);
         let node = plan.seats.len() - 1;
         let mut process = self.prepare_node(&plan, number, node).await?;
@@ -72,8 +69,6 @@ impl Cluster {
     /// The direct address of each node, including those that have joined during the run.
     pub fn addresses(&self) -> HashMap<String, String> {
         let nodes = self.nodes.iter().chain(&self.joining_nodes);
-        nodes
-            .map(|node| (node.name().to_owned(), node.address()))
-            .collect()
+        nodes.map(|node| (node.name().to_owned(), node.address())).collect()
     }
 }

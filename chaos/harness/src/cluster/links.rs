@@ -39,11 +39,7 @@ impl Link {
 
     /// The stream of the link's proxy that carries bytes from `node` to the other end.
     pub fn stream_from(&self, node: usize) -> Stream {
-        if self.from == Some(node) {
-            Stream::Upstream
-        } else {
-            Stream::Downstream
-        }
+        if self.from == Some(node) { Stream::Upstream } else { Stream::Downstream }
     }
 }
 
@@ -136,19 +132,10 @@ impl Cluster {
     pub(super) fn routes_to(&self, to: usize, port: u16) -> Vec<PeerRoute> {
         let home = SocketAddr::from(([127, 0, 0, 1], port));
         let direct = [&self.nodes[to]].into_iter().chain(&self.joining_nodes);
-        let direct = direct.map(|node| PeerRoute {
-            caller: node.shared_pid(),
-            to: home,
-        });
-        let links = self
-            .links
-            .iter()
-            .filter(|link| (link.to, link.port) == (to, port));
+        let direct = direct.map(|node| PeerRoute { caller: node.shared_pid(), to: home });
+        let links = self.links.iter().filter(|link| (link.to, link.port) == (to, port));
         let others = links.filter_map(|link| {
-            Some(PeerRoute {
-                caller: self.nodes[link.from?].shared_pid(),
-                to: link.address,
-            })
+            Some(PeerRoute { caller: self.nodes[link.from?].shared_pid(), to: link.address })
         });
         others.chain(direct).collect()
     }
@@ -168,11 +155,7 @@ pub(super) async fn create_proxy(
 /// The ports among `ports` on which this process still listens.
 pub fn still_open(ports: &[u16]) -> Vec<u16> {
     let own = std::process::id() as i32;
-    ports
-        .iter()
-        .copied()
-        .filter(|port| sockets::listens(own, *port))
-        .collect()
+    ports.iter().copied().filter(|port| sockets::listens(own, *port)).collect()
 }
 
 /// The name of the proxy for a link.

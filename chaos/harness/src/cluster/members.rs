@@ -32,10 +32,7 @@ impl Cluster {
             return Ok(());
         };
         let (_, address) = self.observed(&self.nodes[node]);
-        let answer = timeout(
-            IDENTITY_TIMEOUT,
-            self.kind.introduction(&address, self.security()),
-        );
+        let answer = timeout(IDENTITY_TIMEOUT, self.kind.introduction(&address, self.security()));
         match answer.await {
             Ok(Ok(Some(now))) if now.name != *before => Err(self.member_error(
                 node,
@@ -54,10 +51,7 @@ impl Cluster {
         let mut samples = Vec::new();
         // All members are asked, because observers learn the names of the members from each other.
         for observer in observers {
-            let sample = timeout(self.sample_timeout(), observer.sample())
-                .await
-                .ok()
-                .flatten();
+            let sample = timeout(self.sample_timeout(), observer.sample()).await.ok().flatten();
             samples.push(sample.filter(|sample| sample.role != Role::Candidate));
         }
         samples
@@ -65,10 +59,7 @@ impl Cluster {
 
     /// Whether exactly one member leads, if the store has a single leader.
     fn has_one_leader(&self, samples: &[Option<NodeSample>]) -> bool {
-        let leaders = samples
-            .iter()
-            .flatten()
-            .filter(|sample| sample.role == Role::Leader);
+        let leaders = samples.iter().flatten().filter(|sample| sample.role == Role::Leader);
         !self.has_leader || self.target.has_shards() || leaders.count() == 1
     }
 
@@ -93,9 +84,7 @@ impl Cluster {
     /// exactly one node leads.
     pub(crate) async fn wait_until_joined(&self, nodes: &[usize]) -> Result<(), ClusterError> {
         let (mut observers, limit) = (self.observers(), self.kind.start_timeout());
-        let names_leader = self
-            .external()
-            .is_none_or(|external| external.store.installation.names_leader);
+        let names_leader = self.external().is_none_or(|external| external.store.installation.names_leader);
         let deadline = Instant::now() + limit;
         loop {
             let samples = self.sample_members(&mut observers).await;
@@ -106,10 +95,7 @@ impl Cluster {
                     self.has_one_leader(&samples)
                 }
             };
-            let missing = nodes
-                .iter()
-                .copied()
-                .find(|node| !samples[*node].as_ref().is_some_and(has_joined));
+            let missing = nodes.iter().copied().find(|node| !samples[*node].as_ref().is_some_and(has_joined));
             match missing {
                 None => return Ok(()),
                 Some(node) if Instant::now() > deadline => {
@@ -122,9 +108,6 @@ impl Cluster {
     }
 
     fn member_error(&self, node: usize, what: &str) -> ClusterError {
-        ClusterError::Process {
-            node: self.member_name(node),
-            what: what.to_owned(),
-        }
+        ClusterError::Process { node: self.member_name(node), what: what.to_owned() }
     }
 }

@@ -186,17 +186,10 @@ impl Cluster {
         let (mut ports, mut deployment) = (Ports::default(), Deployment::of(spec)?);
         let taken = match &mut deployment {
             None => ports.take(spec.nodes * kind.ports())?,
-            Some(deployment) => {
-                deployment
-                    .open_ports(0..spec.nodes, kind.ports(), &mut ports)
-                    .await?
-            }
+            Some(deployment) => deployment.open_ports(0..spec.nodes, kind.ports(), &mut ports).await?,
         };
         let plan = Plan::new(&spec.folder, spec.nodes, &taken);
-        Ok(Cluster {
-            deployment,
-            ..Cluster::new(spec, kind, plan, ports, proxy)?
-        })
+        Ok(Cluster { deployment, ..Cluster::new(spec, kind, plan, ports, proxy)? })
     }
 
     /// A cluster without nodes and links.
@@ -244,10 +237,7 @@ impl Cluster {
         spec: &ClusterConfig,
         on_prepared: OnPrepared<'_>,
     ) -> Result<(), ClusterError> {
-        let network = spec
-            .hosts
-            .is_none()
-            .then(|| spec.store.local_network(spec.executable()));
+        let network = spec.hosts.is_none().then(|| spec.store.local_network(spec.executable()));
         if let Some(LocalNetwork::Direct(unavailable)) = &network {
             if let Some(why) = unavailable.as_ref().filter(|_| spec.store.has_own_addresses()) {
                 return Err(namespaces::failed(format!(
@@ -260,11 +250,7 @@ impl Cluster {
         self.create_links().await?;
         let clients = self.links.iter().filter(|link| link.from.is_none());
         self.client_endpoints = clients.map(|link| link.address.to_string()).collect();
-        assert_eq!(
-            self.client_endpoints.len(),
-            spec.nodes,
-            "each node has one link for its clients"
-        );
+        assert_eq!(self.client_endpoints.len(), spec.nodes, "each node has one link for its clients");
         if network == Some(LocalNetwork::Namespaces) {
             self.create_namespaces(spec).await?;
         }
@@ -318,10 +304,7 @@ impl Cluster {
 
     /// What the commands of a store file have learnt of this cluster.
     pub(crate) fn state(&self) -> ClusterState {
-        self.kind
-            .startup()
-            .map(|startup| startup.state().clone())
-            .unwrap_or_default()
+        self.kind.startup().map(|startup| startup.state().clone()).unwrap_or_default()
     }
 
     /// Prepares a node without starting it. `number` counts all nodes, `node` those in `plan`.
@@ -359,9 +342,7 @@ impl Cluster {
         let mut listeners = Vec::new();
         for (node, node_spec) in plan.seats.iter_mut().enumerate() {
             for port in self.ports_for_peers(node_spec).to_vec() {
-                let listener = TcpListener::bind("127.0.0.1:0")
-                    .await
-                    .map_err(ClusterError::NoDoor)?;
+                let listener = TcpListener::bind("127.0.0.1:0").await.map_err(ClusterError::NoDoor)?;
                 let address = listener.local_addr().map_err(ClusterError::NoDoor)?;
                 node_spec.proxies.insert(port, address.to_string());
                 listeners.push(((node, port), listener));
@@ -372,11 +353,7 @@ impl Cluster {
 
     /// Whether each node has a network of its own, in which the real addresses of the others lead to the proxies.
     fn has_real_addresses(&self) -> bool {
-        self.namespaces.is_some()
-            || self
-                .deployment
-                .as_ref()
-                .is_some_and(Deployment::has_real_addresses)
+        self.namespaces.is_some() || self.deployment.as_ref().is_some_and(Deployment::has_real_addresses)
     }
 
     /// The plan with the proxy addresses by which this node reaches the others.
@@ -394,9 +371,7 @@ impl Cluster {
     /// Waits until all nodes agree on who leads, and follow. Returns false after `limit`.
     pub(crate) async fn wait_until_settled(&self, limit: Duration) -> bool {
         if self.is_at_url() {
-            return tokio::time::timeout(limit, self.has_no_rival_leaders())
-                .await
-                .is_ok();
+            return tokio::time::timeout(limit, self.has_no_rival_leaders()).await.is_ok();
         }
         let ask = || self.kind.is_settled(&self.shared_plan, self.sample_timeout());
         let settled = async {

@@ -41,18 +41,13 @@ impl Cluster {
     /// Creates the namespaces, the routes to the proxies of all links, and the links for datagrams.
     pub(super) async fn create_namespaces(&mut self, spec: &ClusterConfig) -> Result<(), ClusterError> {
         let kind = Arc::clone(&self.kind);
-        let addressed = kind
-            .startup()
-            .filter(|startup| startup.file().has_own_addresses());
+        let addressed = kind.startup().filter(|startup| startup.file().has_own_addresses());
         let count = u8::try_from(spec.nodes + 1 + usize::from(addressed.is_some())).map_err(failed)?;
         let keeper = Keeper::start_in(addressed.map(|_| subnet(&self.plan)), spec.executable(), count)
             .map_err(failed)?;
         let hosts: Vec<Ipv4Addr> = keeper.namespaces().iter().map(Namespace::host).collect();
         let own_ports = addressed.map(|startup| {
-            let prefixes = keeper
-                .namespaces()
-                .iter()
-                .map(|namespace| namespace.prefix().to_vec());
+            let prefixes = keeper.namespaces().iter().map(|namespace| namespace.prefix().to_vec());
             startup.state().lock().addressing = Addressing::InNamespaces(prefixes.collect());
             startup.placeholders(&self.plan).nodes.swap_remove(0).ports
         });
@@ -69,11 +64,7 @@ impl Cluster {
             }
         }
         let network = Arc::new(Network::open(keeper.namespaces(), routes).map_err(failed)?);
-        self.namespaces = Some(Namespaces {
-            network,
-            keeper,
-            has_reported_failure: false,
-        });
+        self.namespaces = Some(Namespaces { network, keeper, has_reported_failure: false });
         Ok(())
     }
 
@@ -83,12 +74,7 @@ impl Cluster {
         port: NodePort,
         hosts: &[Ipv4Addr],
     ) -> Result<Vec<Route>, ClusterError> {
-        let NodePort {
-            to,
-            planned,
-            own,
-            has_udp,
-        } = port;
+        let NodePort { to, planned, own, has_udp } = port;
         let (clients, is_shared) = (self.plan.seats.len(), hosts[to] == Ipv4Addr::LOCALHOST);
         let on_machine = |source: Ipv4Addr| Route {
             entrance: (source, planned).into(),
@@ -97,10 +83,7 @@ impl Cluster {
         };
         let mut routes = vec![on_machine(Ipv4Addr::LOCALHOST)];
         if has_udp && is_shared {
-            routes.push(
-                self.datagram_route(&on_machine(Ipv4Addr::LOCALHOST), planned)
-                    .await?,
-            );
+            routes.push(self.datagram_route(&on_machine(Ipv4Addr::LOCALHOST), planned).await?);
         }
         for (from, &source) in hosts.iter().enumerate().filter(|(from, _)| *from != to) {
             let is_its = |link: &&Link| {
@@ -110,19 +93,13 @@ impl Cluster {
             let route = Route {
                 entrance: (hosts[to], own).into(),
                 source,
-                proxy: self
-                    .links
-                    .iter()
-                    .find(is_its)
-                    .map(|link| (link.name.clone(), link.address)),
+                proxy: self.links.iter().find(is_its).map(|link| (link.name.clone(), link.address)),
                 ..Route::new(Some(from), to, own)
             };
             if let Some((name, _)) = route.proxy.as_ref().filter(|_| !is_shared && from < clients) {
                 // Some stores know a peer by the address from which it connects, so each link goes on by a route of its own.
                 let onward = on_machine(source);
-                self.proxy
-                    .redirect(name, None, &onward.entrance.to_string())
-                    .await?;
+                self.proxy.redirect(name, None, &onward.entrance.to_string()).await?;
                 routes.push(onward);
             }
             if has_udp {
@@ -135,9 +112,7 @@ impl Cluster {
 
     /// The route for UDP beside one for TCP. If the TCP route has a proxy, the UDP route gets a link of its own.
     async fn datagram_route(&mut self, beside: &Route, planned: u16) -> Result<Route, ClusterError> {
-        let tunnel_end = TcpListener::bind("127.0.0.1:0")
-            .await
-            .map_err(ClusterError::NoDoor)?;
+        let tunnel_end = TcpListener::bind("127.0.0.1:0").await.map_err(ClusterError::NoDoor)?;
         let upstream = tunnel_end.local_addr().map_err(ClusterError::NoDoor)?;
         let mut proxy = None;
         if let Some((name, _)) = &beside.proxy {
@@ -152,11 +127,7 @@ impl Cluster {
             });
             proxy = Some((name, address));
         }
-        Ok(Route {
-            proxy,
-            tunnel_end: Some(tunnel_end),
-            ..*beside
-        })
+        Ok(Route { proxy, tunnel_end: Some(tunnel_end), ..*beside })
     }
 
     /// The namespace of a node, if the nodes have any.
@@ -182,19 +153,14 @@ impl Cluster {
 
     /// Why the nodes may not have reached each other, although no fault was to partition them. Returned once.
     pub(crate) fn take_network_failure(&mut self) -> Option<String> {
-        let namespaces = self
-            .namespaces
-            .as_mut()
-            .filter(|them| !them.has_reported_failure)?;
+        let namespaces = self.namespaces.as_mut().filter(|them| !them.has_reported_failure)?;
         let failure = if namespaces.keeper.has_ended() {
             "the process `keep-namespaces` was killed"
         } else {
             namespaces.network.failure()?
         };
         namespaces.has_reported_failure = true;
-        Some(format!(
-            "the network namespaces of the nodes have failed: {failure}"
-        ))
+        Some(format!("the network namespaces of the nodes have failed: {failure}"))
     }
 
     /// Tells the namespaces what faults do to new connections, by the names of the links.

@@ -114,18 +114,13 @@ mod tests {
             mentions_names: true,
         };
         let nodes = names.iter().zip(1..);
-        nodes
-            .map(|(name, number)| (introduction(name), format!("n{number}")))
-            .collect()
+        nodes.map(|(name, number)| (introduction(name), format!("n{number}"))).collect()
     }
 
     fn sample(leader: &str, vote: &str) -> NodeSample {
         NodeSample {
             leader: Some(leader.to_owned()),
-            log: Some(NodeLog {
-                voted_for: Some(vote.to_owned()),
-                ..NodeLog::default()
-            }),
+            log: Some(NodeLog { voted_for: Some(vote.to_owned()), ..NodeLog::default() }),
             ..NodeSample::bare("n1", 1, Role::Follower)
         }
     }
@@ -142,10 +137,7 @@ mod tests {
         assert_eq!(reported, sample("n3", "n2"));
         let mut reported = sample("n3", "n2");
         names.translate_sample(&mut reported);
-        assert_eq!(
-            (reported.leader, reported.log.unwrap().voted_for),
-            (None, Some("n1".to_owned()))
-        );
+        assert_eq!((reported.leader, reported.log.unwrap().voted_for), (None, Some("n1".to_owned())));
 
         let mut seen = Observation::Stamped(StampedAnswer {
             session: 1,
@@ -156,10 +148,7 @@ mod tests {
             reply: StampReply::Done(1),
         });
         names.translate_observation(&mut seen);
-        assert!(
-            matches!(&seen, Observation::Stamped(answer) if answer.node == "n1"),
-            "{seen:?}"
-        );
+        assert!(matches!(&seen, Observation::Stamped(answer) if answer.node == "n1"), "{seen:?}");
     }
 
     #[test]
@@ -190,10 +179,7 @@ mod tests {
     fn nodes_that_are_not_one_whole_cluster_are_refused() {
         let refused = |names: &[&str], members: &[&str]| NodeNames::new(nodes(names, members)).unwrap_err();
         let error = refused(&["a", "b"], &["c", "b", "a"]);
-        assert!(
-            error.contains("a cluster of a, b, c, but") && error.ends_with("are a, b"),
-            "{error}"
-        );
+        assert!(error.contains("a cluster of a, b, c, but") && error.ends_with("are a, b"), "{error}");
         // Each node is the only member of a cluster.
         refused(&["a", "a"], &["a"]);
         // A new cluster may have no leader yet that could list the members.

@@ -17,8 +17,7 @@ impl Cluster {
         if self.is_observed_by_client() {
             return stores::store::observe_by_client(&self.kind, &self.target, &nodes, self.security());
         }
-        self.kind
-            .observers(&self.plan, &self.target, &nodes, self.security())
+        self.kind.observers(&self.plan, &self.target, &nodes, self.security())
     }
 
     /// A new observer for a node that has moved.
@@ -38,10 +37,6 @@ impl Cluster {
 
     /// Checks that need more information than the nodes provide, each with the reason.
     pub fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
-        if self.is_observed_by_client() {
-            url::UNSUPPORTED_BY_CLIENT
-        } else {
-            self.kind.unsupported_checks()
-        }
+        if self.is_observed_by_client() { url::UNSUPPORTED_BY_CLIENT } else { self.kind.unsupported_checks() }
     }
 }

@@ -149,10 +149,7 @@ mod tests {
             clients.push(client);
             tokio::spawn(async move {
                 let (mut connection, _) = upstream.accept().await.unwrap();
-                connection
-                    .write_all(format!("route {number}").as_bytes())
-                    .await
-                    .unwrap();
+                connection.write_all(format!("route {number}").as_bytes()).await.unwrap();
             });
         }
         let _router = PeerRouter::new(listener, routes).unwrap();
@@ -184,10 +181,7 @@ mod tests {
             received
         };
         let (answer, received) = tokio::join!(client, server);
-        assert_eq!(
-            (answer.as_slice(), received == request),
-            (&b"all of it"[..], true)
-        );
+        assert_eq!((answer.as_slice(), received == request), (&b"all of it"[..], true));
     }
 
     #[tokio::test]

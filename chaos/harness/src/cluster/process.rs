@@ -35,11 +35,7 @@ impl NodeProcess {
         host: Option<String>,
         pid: SharedPid,
     ) -> NodeProcess {
-        assert_eq!(
-            node.name(),
-            spec.name,
-            "a node has the specification of another one"
-        );
+        assert_eq!(node.name(), spec.name, "a node has the specification of another one");
         NodeProcess {
             node: SharedNode::new(node, pid.clone()),
             spec,
@@ -55,10 +51,7 @@ impl NodeProcess {
 
     /// Sets a callback for whenever the node has become ready.
     pub(super) fn once_ready(self, once_ready: Option<Box<dyn Fn() + Send + Sync>>) -> NodeProcess {
-        NodeProcess {
-            once_ready: once_ready.map(Arc::from),
-            ..self
-        }
+        NodeProcess { once_ready: once_ready.map(Arc::from), ..self }
     }
 
     /// All operations on the node, including those that are not public.

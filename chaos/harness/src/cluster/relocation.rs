@@ -33,19 +33,13 @@ impl Cluster {
             let what = "move nodes on other hosts to another address";
             return Err(ClusterError::Unsupported(what.to_owned()));
         }
-        assert!(
-            !self.kind.shares_addresses(),
-            "the nodes of this store have fixed addresses"
-        );
+        assert!(!self.kind.shares_addresses(), "the nodes of this store have fixed addresses");
         let mut left_ports: Vec<u16> = self.plan.seats[node].ports.clone();
         let port = self.plan.seats[node].peer_port();
         if let Some(router) = self.peer_routers.remove(&(node, port)) {
             left_ports.push(router.close().await);
         }
-        let links = self
-            .links
-            .iter()
-            .filter(|link| link.to == node && link.from.is_some());
+        let links = self.links.iter().filter(|link| link.to == node && link.from.is_some());
         left_ports.extend(links.map(|link| link.address.port()));
         let mut new_ports = self.ports.take(self.kind.ports() + self.nodes.len() - 1)?;
         self.plan.seats[node].ports = new_ports.split_off(self.nodes.len() - 1);
@@ -53,25 +47,17 @@ impl Cluster {
         for port in left_ports {
             let address = SocketAddr::from(([127, 0, 0, 1], port));
             let socket = reserve_port(&address.to_string()).await;
-            self.vacated.push((
-                node,
-                VacatedAddress {
-                    address,
-                    _socket: socket.ok().map(|(socket, _)| socket),
-                },
-            ));
+            self.vacated
+                .push((node, VacatedAddress { address, _socket: socket.ok().map(|(socket, _)| socket) }));
         }
-        let listener = TcpListener::bind("127.0.0.1:0")
-            .await
-            .map_err(ClusterError::NoDoor)?;
+        let listener = TcpListener::bind("127.0.0.1:0").await.map_err(ClusterError::NoDoor)?;
         let mut plan = self.plan_for_node(node, &self.plan);
         let port = plan.seats[node].peer_port();
         let address = listener.local_addr().map_err(ClusterError::NoDoor)?;
         plan.seats[node].proxies.insert(port, address.to_string());
         self.nodes[node].apply_plan(&plan, node)?;
         let routes = self.routes_to(node, port);
-        self.peer_routers
-            .insert((node, port), PeerRouter::new(listener, routes)?);
+        self.peer_routers.insert((node, port), PeerRouter::new(listener, routes)?);
         Ok(())
     }
 
@@ -80,18 +66,14 @@ impl Cluster {
         let (node_spec, mut ports) = (&self.plan.seats[node], ports.iter());
         for link in self.links.iter_mut().filter(|link| link.to == node) {
             if link.from.is_none() {
-                self.proxy
-                    .redirect(&link.name, None, &node_spec.address())
-                    .await?;
+                self.proxy.redirect(&link.name, None, &node_spec.address()).await?;
                 link.port = node_spec.ports[0];
                 continue;
             }
             let port = *ports.next().expect("one port for each other node");
             let listen = SocketAddr::from(([127, 0, 0, 1], port));
             let upstream = node_spec.peer_address();
-            self.proxy
-                .redirect(&link.name, Some(&listen.to_string()), &upstream)
-                .await?;
+            self.proxy.redirect(&link.name, Some(&listen.to_string()), &upstream).await?;
             (link.port, link.address) = (node_spec.peer_port(), listen);
         }
         Ok(())

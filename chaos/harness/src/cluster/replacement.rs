@@ -42,11 +42,7 @@ impl Cluster {
         }
         process.as_node().replace(Replacement { names, absent }).await?;
         if self.kind.startup().is_some() {
-            process
-                .as_node()
-                .prepare_data()
-                .await?
-                .map_err(ClusterError::Data)?;
+            process.as_node().prepare_data().await?.map_err(ClusterError::Data)?;
         }
         process.start().await
     }

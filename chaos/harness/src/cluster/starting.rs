@@ -75,13 +75,7 @@ impl StartingNodes for Starting<'_> {
     type Error = ClusterError;
 
     fn prepare(&mut self, node: usize) -> BoxFuture<'_, Result<(), ClusterError>> {
-        Box::pin(async move {
-            self.0[node]
-                .as_node()
-                .prepare_data()
-                .await?
-                .map_err(ClusterError::Data)
-        })
+        Box::pin(async move { self.0[node].as_node().prepare_data().await?.map_err(ClusterError::Data) })
     }
 
     fn start(&mut self, node: usize) -> BoxFuture<'_, Result<(), ClusterError>> {

@@ -16,24 +16,12 @@ impl Cluster {
     /// How clients with this security reach the node at an address.
     pub(super) fn contact<'a>(&'a self, address: &'a str, security: &'a Security) -> Contact<'a> {
         let settings = const { &Settings::new() };
-        Contact {
-            address,
-            security,
-            client: &self.target,
-            settings,
-            at_url: self.is_at_url(),
-        }
+        Contact { address, security, client: &self.target, settings, at_url: self.is_at_url() }
     }
 
     async fn survey(&self, node: usize) -> Option<Survey> {
         let address = self.address_for_clients(node);
-        timeout(
-            ANSWER_TIMEOUT,
-            self.kind.survey(self.contact(&address, self.security())),
-        )
-        .await
-        .ok()?
-        .ok()
+        timeout(ANSWER_TIMEOUT, self.kind.survey(self.contact(&address, self.security()))).await.ok()?.ok()
     }
 
     /// The settings that decide what the store guarantees, from the first node that answers.
@@ -62,9 +50,8 @@ impl Cluster {
     /// A gauge for each member, with its name and host. None if the store has no quota.
     pub(crate) fn quota_gauges(&self) -> Vec<(String, Box<dyn QuotaGauge>)> {
         let gauges = (0..self.nodes.len()).filter_map(|node| {
-            let gauge = self
-                .kind
-                .quota_gauge(self.contact(&self.address_for_clients(node), self.security()))?;
+            let gauge =
+                self.kind.quota_gauge(self.contact(&self.address_for_clients(node), self.security()))?;
             Some((self.member_name(node), gauge))
         });
         gauges.collect()

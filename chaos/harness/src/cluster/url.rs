@@ -38,23 +38,15 @@ impl Cluster {
         })?;
         let addresses = surveyed.addresses.clone();
         // No port of this machine leads to the nodes.
-        let plan = Plan::new(
-            &spec.folder,
-            addresses.len(),
-            &vec![0; addresses.len() * kind.ports()],
-        );
+        let plan = Plan::new(&spec.folder, addresses.len(), &vec![0; addresses.len() * kind.ports()]);
         let mut cluster = Cluster::new(spec, kind, plan, Ports::default(), FaultProxy::embedded(0))?;
         cluster.target = surveyed.client.clone();
         for seat in &cluster.plan.seats {
             let node = Box::new(AddressNode(seat.name.clone()));
-            cluster
-                .nodes
-                .push(NodeProcess::new(node, seat.clone(), None, SharedPid::default()));
+            cluster.nodes.push(NodeProcess::new(node, seat.clone(), None, SharedPid::default()));
         }
-        cluster.encryption = Encryption {
-            security: surveyed.access.security.clone(),
-            ..Encryption::default()
-        };
+        cluster.encryption =
+            Encryption { security: surveyed.access.security.clone(), ..Encryption::default() };
         (cluster.client_endpoints, cluster.url) = (addresses, Some(surveyed.clone()));
         Ok(cluster)
     }
@@ -73,14 +65,10 @@ impl Cluster {
     pub(super) async fn has_no_rival_leaders(&self) {
         let mut observers = self.observers();
         loop {
-            let polls = observers
-                .iter_mut()
-                .map(|observer| timeout(SAMPLE_TIMEOUT, observer.sample()));
+            let polls = observers.iter_mut().map(|observer| timeout(SAMPLE_TIMEOUT, observer.sample()));
             let samples = join_all(polls).await.into_iter().flatten().flatten();
             let mut leaders = Vec::from_iter(
-                samples
-                    .filter(|sample| sample.role == Role::Leader)
-                    .map(|sample| sample.incarnation),
+                samples.filter(|sample| sample.role == Role::Leader).map(|sample| sample.incarnation),
             );
             leaders.dedup();
             if leaders.len() <= 1 || self.target.has_shards() {
@@ -103,10 +91,6 @@ impl Cluster {
 
     /// The address at which this process reaches the port for clients of a node, without a proxy.
     pub(super) fn address_for_clients(&self, node: usize) -> String {
-        if self.is_at_url() {
-            self.client_endpoints[node].clone()
-        } else {
-            self.plan.seats[node].address()
-        }
+        if self.is_at_url() { self.client_endpoints[node].clone() } else { self.plan.seats[node].address() }
     }
 }

@@ -55,11 +55,7 @@ impl fmt::Display for Expectation<'_> {
         if verdicts.is_empty() {
             verdicts.push("exit code 0".to_owned());
         }
-        verdicts.extend(
-            self.bugs
-                .iter()
-                .map(|bug| format!("the known bug {}", bug.finding)),
-        );
+        verdicts.extend(self.bugs.iter().map(|bug| format!("the known bug {}", bug.finding)));
         f.write_str(&verdicts.join(", or "))
     }
 }

@@ -95,12 +95,7 @@ impl Results {
     /// The run that stands for the cell: the last one with these inputs, unless the same build has also given a mismatch. So trying
     /// again cannot turn a mismatch into a match. An unconfirmed run decides nothing, and neither does an earlier one until it is repeated.
     pub(crate) fn deciding(&self, inputs: &Inputs, expected: &Expectation<'_>) -> Option<&CellRun> {
-        let mut runs = self
-            .runs
-            .iter()
-            .rev()
-            .filter(|run| run.inputs == *inputs)
-            .peekable();
+        let mut runs = self.runs.iter().rev().filter(|run| run.inputs == *inputs).peekable();
         let last = *runs.peek().filter(|last| !last.is_unconfirmed)?;
         runs.find(|run| run.build == last.build && !run.is_unconfirmed && !expected.accepts(&run.verdict))
             .or(Some(last))
@@ -120,10 +115,7 @@ impl CellFolder {
         fs::create_dir_all(path)?;
         let lock = File::create(path.join(LOCK_FILE))?;
         match lock.try_lock() {
-            Ok(()) => Ok(Some(CellFolder {
-                path: path.to_owned(),
-                _lock: lock,
-            })),
+            Ok(()) => Ok(Some(CellFolder { path: path.to_owned(), _lock: lock })),
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(error)) => Err(error),
         }
@@ -142,10 +134,7 @@ impl CellFolder {
     pub(crate) fn write(&self, results: &Results) -> io::Result<()> {
         OutputFile::write(
             &self.path.join(RESULTS_FILE),
-            &serde_json::to_vec_pretty(&Versioned {
-                format: Some(FORMAT),
-                content: results,
-            })?,
+            &serde_json::to_vec_pretty(&Versioned { format: Some(FORMAT), content: results })?,
         )
     }
 }
@@ -176,10 +165,7 @@ mod tests {
             results.runs.push(CellRun {
                 number: results.runs.len() + 1,
                 build: build.to_owned(),
-                inputs: Inputs {
-                    seed,
-                    ..Inputs::default()
-                },
+                inputs: Inputs { seed, ..Inputs::default() },
                 started_at: String::new(),
                 seconds: 0,
                 verdict: Signature::written(verdict),

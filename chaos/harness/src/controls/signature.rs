@@ -72,18 +72,12 @@ impl Pattern {
         let Signature { outcome, terms } = &self.required;
         seen.outcome == *outcome
             && seen.terms.is_superset(terms)
-            && seen
-                .terms
-                .difference(terms)
-                .all(|term| self.optional.contains(term))
+            && seen.terms.difference(terms).all(|term| self.optional.contains(term))
     }
 
     fn bare(outcome: String) -> Pattern {
         let terms = BTreeSet::new();
-        Pattern {
-            required: Signature { outcome, terms },
-            optional: BTreeSet::new(),
-        }
+        Pattern { required: Signature { outcome, terms }, optional: BTreeSet::new() }
     }
 }
 
@@ -122,10 +116,7 @@ impl fmt::Display for Signature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.outcome)?;
         let (checks, anomalies): (Vec<_>, Vec<_>) = self.terms.iter().partition(|term| term.contains('='));
-        anomalies
-            .iter()
-            .chain(&checks)
-            .try_for_each(|term| write!(f, " {term}"))
+        anomalies.iter().chain(&checks).try_for_each(|term| write!(f, " {term}"))
     }
 }
 
@@ -142,16 +133,9 @@ fn is_listed(status: CheckStatus) -> bool {
 
 /// Whether a text is a term that accuses the store.
 pub(super) fn is_accusation(term: &str) -> bool {
-    let has_failed = |status| {
-        matches!(
-            named(status),
-            Some(CheckStatus::Violation | CheckStatus::Liveness)
-        )
-    };
+    let has_failed = |status| matches!(named(status), Some(CheckStatus::Violation | CheckStatus::Liveness));
     is_term(term)
-        && term
-            .split_once('=')
-            .map_or(term.starts_with("forbidden"), |(_, status)| has_failed(status))
+        && term.split_once('=').map_or(term.starts_with("forbidden"), |(_, status)| has_failed(status))
 }
 
 fn is_term(term: &str) -> bool {
@@ -174,9 +158,7 @@ fn word(variant: impl Serialize) -> String {
 
 /// The variant with this very name: [`AnomalyKind`] reads any unknown name as one of its variants.
 fn named<T: Serialize + DeserializeOwned>(name: &str) -> Option<T> {
-    serde_json::from_value(name.into())
-        .ok()
-        .filter(|variant: &T| word(variant) == name)
+    serde_json::from_value(name.into()).ok().filter(|variant: &T| word(variant) == name)
 }
 
 #[cfg(test)]
@@ -201,32 +183,19 @@ mod tests {
         let mut loss = Anomaly::new(AnomalyKind::LostWrites, (1, 2), None);
         loss.allowed = true;
         let seen = Signature::of(&verdict, &[loss]);
-        assert_eq!(
-            seen.to_string(),
-            "allowed-anomaly allowed(lost-writes) lost_writes=not-promised"
-        );
+        assert_eq!(seen.to_string(), "allowed-anomaly allowed(lost-writes) lost_writes=not-promised");
         assert!(seen.to_string().parse::<Pattern>().unwrap().matches(&seen) && !seen.is_pass());
     }
 
     #[test]
     fn every_part_of_a_verdict_has_to_match() {
-        let pattern: Pattern = "liveness allowed(lost-writes) converges=liveness catches_up=liveness?"
-            .parse()
-            .unwrap();
+        let pattern: Pattern =
+            "liveness allowed(lost-writes) converges=liveness catches_up=liveness?".parse().unwrap();
         for (seen, is_match) in [
             ("liveness converges=liveness allowed(lost-writes)", true),
-            (
-                "liveness allowed(lost-writes) converges=liveness catches_up=liveness",
-                true,
-            ),
-            (
-                "liveness allowed(lost-writes) converges=liveness catches_up=inconclusive",
-                false,
-            ),
-            (
-                "liveness allowed(lost-writes) converges=liveness traffic=inconclusive",
-                false,
-            ),
+            ("liveness allowed(lost-writes) converges=liveness catches_up=liveness", true),
+            ("liveness allowed(lost-writes) converges=liveness catches_up=inconclusive", false),
+            ("liveness allowed(lost-writes) converges=liveness traffic=inconclusive", false),
             ("liveness allowed(lost-writes) catches_up=liveness", false),
             ("liveness allowed(stale-reads) converges=liveness", false),
             ("liveness forbidden(lost-writes) converges=liveness", false),

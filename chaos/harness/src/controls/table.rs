@@ -125,24 +125,16 @@ impl Table {
     pub(super) fn parse(text: &str, directory: &Path) -> Result<Table, Vec<Problem>> {
         let WrittenTable { format, seed, stores } = parse_yaml(text).map_err(|problem| vec![problem])?;
         if let Some(other) = format.filter(|format| !(1..=FORMAT).contains(&format.value)) {
-            let message = format!(
-                "this version of `chaos` reads the formats 1 and {FORMAT}, and not {}",
-                other.value
-            );
+            let message =
+                format!("this version of `chaos` reads the formats 1 and {FORMAT}, and not {}", other.value);
             return Err(vec![Problem::error(other.location(), message)]);
         }
         let format = format.map_or(1, |format| format.value);
         let rule = |path: &[&str], _| {
-            if path.contains(&"with") {
-                Variables::Allowed
-            } else {
-                Variables::Refused
-            }
+            if path.contains(&"with") { Variables::Allowed } else { Variables::Refused }
         };
-        let (mut rows, mut problems) = (
-            Vec::new(),
-            misplaced_variables(text, &rule, "a table takes variables only under `with`"),
-        );
+        let (mut rows, mut problems) =
+            (Vec::new(), misplaced_variables(text, &rule, "a table takes variables only under `with`"));
         if stores.is_empty() {
             problems.push(
                 Problem::error(stores.location(), "the table has no store")
@@ -156,10 +148,7 @@ impl Table {
             }
         }
         let seed = seed.unwrap_or(1);
-        problems
-            .is_empty()
-            .then_some(Table { seed, rows })
-            .ok_or(problems)
+        problems.is_empty().then_some(Table { seed, rows }).ok_or(problems)
     }
 }
 
@@ -190,9 +179,7 @@ impl Row {
     fn new(written: WrittenRow, format: u32, directory: &Path, others: &[Row]) -> Result<Row, Problem> {
         let wrong = |message: String| Problem::error(written.target.location(), message);
         let store = Store::named(&written.target).map_err(wrong)?;
-        let store = store
-            .resolved(directory)
-            .map_err(|error| wrong(error.to_string()))?;
+        let store = store.resolved(directory).map_err(|error| wrong(error.to_string()))?;
         let name = written.name.unwrap_or_else(|| store.to_string());
         if !Scenario::is_valid_name(&name) || others.iter().any(|other| other.name == name) {
             let problem = wrong(format!("this store cannot be called `{name}` in the table"));
@@ -225,12 +212,7 @@ impl Row {
             row.add(&one.scenarios, one.versions.as_ref(), &one.reason, says)?;
         }
         for one in &written.known_bugs {
-            row.add(
-                &one.scenarios,
-                one.versions.as_ref(),
-                &one.finding,
-                Says::Bug(known_bug(one)?),
-            )?;
+            row.add(&one.scenarios, one.versions.as_ref(), &one.finding, Says::Bug(known_bug(one)?))?;
         }
         for one in &written.except {
             if one.verdicts.is_empty() {
@@ -289,8 +271,7 @@ fn known_bug(written: &WrittenBug) -> Result<KnownBug, Problem> {
 }
 
 fn parsed<T: std::str::FromStr<Err = String>>(text: &Spanned<String>) -> Result<T, Problem> {
-    text.parse()
-        .map_err(|message: String| Problem::error(text.location(), message))
+    text.parse().map_err(|message: String| Problem::error(text.location(), message))
 }
 
 /// The built-in scenarios without those that need what the store lacks, or whose number of nodes does not suit it.
@@ -300,11 +281,7 @@ fn admitted(
     format: u32,
 ) -> Result<Vec<(&'static Included, Scenario)>, String> {
     let pairs: Vec<(String, String)> = settings.clone().into_iter().collect();
-    let overrides = Overrides {
-        store: Some(store),
-        settings: &pairs,
-        ..Overrides::default()
-    };
+    let overrides = Overrides { store: Some(store), settings: &pairs, ..Overrides::default() };
     let is_misfit = |included: &Included, error: &ScenarioError| {
         let size_error = |own: Scenario| store.size_error(settings, own.cluster.nodes.value);
         error.lack().is_some() || included.load(None).ok().and_then(size_error).is_some()
@@ -320,9 +297,7 @@ fn admitted(
         }
     }
     if scenarios.is_empty() {
-        return Err(
-            "with these settings, the store admits no scenario; `chaos validate` says why".to_owned(),
-        );
+        return Err("with these settings, the store admits no scenario; `chaos validate` says why".to_owned());
     }
     Ok(scenarios)
 }
@@ -342,38 +317,26 @@ mod tests {
         let table = Table::read(&package.join("controls.yaml")).unwrap_or_else(|error| panic!("{error}"));
         let examples = std::fs::read_dir(package.join("examples/stores")).unwrap();
         let examples = examples.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-        let built_in = stores::builtin::names()
-            .into_iter()
-            .chain(["raft"])
-            .map(str::to_owned);
+        let built_in = stores::builtin::names().into_iter().chain(["raft"]).map(str::to_owned);
         let listed: BTreeSet<String> = table.rows.iter().map(|row| row.store.to_string()).collect();
         assert_eq!(listed, built_in.chain(examples).collect());
         let raft = table.rows.iter().find(|row| row.name == "raft").unwrap();
         assert_eq!(raft.scenarios.len(), crate::scenario::INCLUDED.len());
         // The store file of dqlite has `max_voters`.
         let dqlite = table.rows.iter().find(|row| row.name == "dqlite").unwrap();
-        let sizes = dqlite
-            .scenarios
-            .iter()
-            .map(|(_, scenario)| scenario.cluster.nodes.value);
+        let sizes = dqlite.scenarios.iter().map(|(_, scenario)| scenario.cluster.nodes.value);
         assert_eq!(sizes.max(), Some(3));
         let findings = std::fs::read_to_string(package.join("docs/findings.md")).unwrap();
         for entry in table.rows.iter().flat_map(|row| &row.entries) {
             if let Says::Bug(KnownBug { finding, .. }) = &entry.says {
                 let names = [format!("`{finding}`"), format!("/{finding}.md")];
-                assert!(
-                    names.iter().any(|name| findings.contains(name)),
-                    "{finding} is not described"
-                );
+                assert!(names.iter().any(|name| findings.contains(name)), "{finding} is not described");
             }
         }
     }
 
     fn with_row(fields: &str) -> Result<Table, Vec<Problem>> {
-        Table::parse(
-            &format!("format: 2\nstores: [{{ target: etcd, {fields} }}]"),
-            Path::new(""),
-        )
+        Table::parse(&format!("format: 2\nstores: [{{ target: etcd, {fields} }}]"), Path::new(""))
     }
 
     #[test]
@@ -384,48 +347,25 @@ mod tests {
         .unwrap();
         for (verdict, is_accepted, is_known) in [
             ("pass", true, false),
-            (
-                "allowed-anomaly allowed(lost-writes) lost_writes=not-promised",
-                true,
-                false,
-            ),
+            ("allowed-anomaly allowed(lost-writes) lost_writes=not-promised", true, false),
             ("inconclusive traffic=inconclusive", false, false),
             ("error", false, false),
-            (
-                "violation forbidden(stale-reads) linearizable=violation traffic=inconclusive",
-                true,
-                true,
-            ),
-            (
-                "violation forbidden(lost-writes) linearizable=violation",
-                false,
-                false,
-            ),
-            (
-                "violation forbidden(stale-reads) linearizable=violation converges=liveness",
-                false,
-                false,
-            ),
+            ("violation forbidden(stale-reads) linearizable=violation traffic=inconclusive", true, true),
+            ("violation forbidden(lost-writes) linearizable=violation", false, false),
+            ("violation forbidden(stale-reads) linearizable=violation converges=liveness", false, false),
         ] {
             let words: Vec<&str> = verdict.split(' ').collect();
             let seen = serde_json::json!({ "outcome": words[0], "terms": words[1..] });
             let seen = serde_json::from_value(seen).unwrap();
             let [listed, other] = ["alone", "leader-kill"].map(|name| table.rows[0].expectation(name, None));
             assert_eq!(listed.accepts(&seen), is_accepted, "{verdict}");
-            assert_eq!(
-                listed.known_bug(&seen),
-                is_known.then_some("old-reads"),
-                "{verdict}"
-            );
+            assert_eq!(listed.known_bug(&seen), is_known.then_some("old-reads"), "{verdict}");
             assert_eq!(other.accepts(&seen), is_accepted && !is_known, "{verdict}");
         }
     }
 
     fn with_entry(entry: &str) -> Result<Table, Vec<Problem>> {
-        Table::parse(
-            &format!("stores: [{{ target: etcd, except: [{{ {entry} }}] }}]"),
-            Path::new(""),
-        )
+        Table::parse(&format!("stores: [{{ target: etcd, except: [{{ {entry} }}] }}]"), Path::new(""))
     }
 
     #[test]
@@ -434,11 +374,7 @@ mod tests {
         let table = Table::read(&package.join("controls.yaml")).unwrap();
         for (store, expected) in [("dqlite", true), ("raft", false)] {
             let row = table.rows.iter().find(|row| row.name == store).unwrap();
-            let (_, scenario) = row
-                .scenarios
-                .iter()
-                .find(|(one, _)| one.name == "random-mix")
-                .unwrap();
+            let (_, scenario) = row.scenarios.iter().find(|(one, _)| one.name == "random-mix").unwrap();
             assert_eq!(scenario.workload.fresh_keys.is_some(), expected, "{store}");
         }
     }
@@ -447,9 +383,7 @@ mod tests {
     fn a_table_of_format_1_has_no_cells_of_locks() {
         let has_locks = |table: Table| table.rows[0].scenarios.iter().any(|(one, _)| one.name == "locks");
         assert!(has_locks(with_row("name: a").unwrap()));
-        assert!(!has_locks(
-            with_entry("scenarios: [alone], verdicts: [pass], reason: a").unwrap()
-        ));
+        assert!(!has_locks(with_entry("scenarios: [alone], verdicts: [pass], reason: a").unwrap()));
     }
 
     #[test]
@@ -473,28 +407,13 @@ mod tests {
     fn mistakes_are_refused_with_their_place() {
         let stores = |list: &str| Table::parse(&format!("stores: [{list}]"), Path::new(""));
         for (table, said) in [
-            (
-                with_entry("scenarios: [alone], verdicts: [liveness]"),
-                "missing field `reason`",
-            ),
-            (
-                with_entry("scenarios: [alone], verdicts: [liveness], reason: ' '"),
-                "needs a scenario",
-            ),
-            (
-                with_entry("scenarios: [alone], verdicts: [slow], reason: a"),
-                "no outcome",
-            ),
-            (
-                with_entry("scenarios: [new-address], verdicts: [liveness], reason: a"),
-                "admits no",
-            ),
+            (with_entry("scenarios: [alone], verdicts: [liveness]"), "missing field `reason`"),
+            (with_entry("scenarios: [alone], verdicts: [liveness], reason: ' '"), "needs a scenario"),
+            (with_entry("scenarios: [alone], verdicts: [slow], reason: a"), "no outcome"),
+            (with_entry("scenarios: [new-address], verdicts: [liveness], reason: a"), "admits no"),
             (stores(""), "no store"),
             (Table::parse("format: 3\nstores: []", Path::new("")), "and not 3"),
-            (
-                stores("{ target: etcd, refuse: [{ scenarios: [alone], reason: a }] }"),
-                "belong to format 2",
-            ),
+            (stores("{ target: etcd, refuse: [{ scenarios: [alone], reason: a }] }"), "belong to format 2"),
             (
                 with_row("except: [{ scenarios: [alone], verdicts: [pass], reason: a }]"),
                 "belongs to format 1",
@@ -507,16 +426,10 @@ mod tests {
             ),
             (stores("{ target: raft }, { target: raft }"), "cannot be called"),
             (stores("{ target: raft, name: ../up }"), "cannot be called"),
-            (
-                stores("{ target: redis, with: { wait: 8 } }"),
-                "admits no scenario",
-            ),
+            (stores("{ target: redis, with: { wait: 8 } }"), "admits no scenario"),
         ] {
             let problem = table.unwrap_err().remove(0);
-            assert!(
-                problem.message.contains(said) && problem.place.is_some(),
-                "{problem:?}"
-            );
+            assert!(problem.message.contains(said) && problem.place.is_some(), "{problem:?}");
         }
     }
 }

@@ -13,10 +13,7 @@ pub(crate) struct Versions {
 impl Versions {
     /// No range contains a version that does not begin with a number.
     pub(crate) fn contains(&self, version: &str) -> bool {
-        let mut numbers: Vec<u32> = version
-            .split('.')
-            .map_while(|number| number.parse().ok())
-            .collect();
+        let mut numbers: Vec<u32> = version.split('.').map_while(|number| number.parse().ok()).collect();
         if numbers.is_empty() {
             return false;
         }
@@ -35,21 +32,13 @@ impl FromStr for Versions {
 
     fn from_str(text: &str) -> Result<Versions, String> {
         let numbers = |end: &str| {
-            end.split_terminator('.')
-                .map(|number| number.parse().ok())
-                .collect::<Option<Vec<u32>>>()
+            end.split_terminator('.').map(|number| number.parse().ok()).collect::<Option<Vec<u32>>>()
         };
         let (first, last) = text.split_once("..").unwrap_or((text, text));
-        let range = numbers(first)
-            .zip(numbers(last))
-            .map(|(first, last)| Versions { first, last });
-        range
-            .filter(|range| range.contains(first) || range.contains(last))
-            .ok_or_else(|| {
-                format!(
-                    "`{text}` is no range of versions; write one like `3.4`, `2.10..` or `3.4.20..3.4.41`"
-                )
-            })
+        let range = numbers(first).zip(numbers(last)).map(|(first, last)| Versions { first, last });
+        range.filter(|range| range.contains(first) || range.contains(last)).ok_or_else(|| {
+            format!("`{text}` is no range of versions; write one like `3.4`, `2.10..` or `3.4.20..3.4.41`")
+        })
     }
 }
 
@@ -81,14 +70,8 @@ mod tests {
             ("3.4.20..3.4.41", "3.4.20 3.4.41", "3.4.19 3.4.42"),
         ] {
             let range: Versions = range.parse().unwrap();
-            assert!(
-                inside.split(' ').all(|version| range.contains(version)),
-                "{range}"
-            );
-            assert!(
-                !outside.split(' ').any(|version| range.contains(version)),
-                "{range}"
-            );
+            assert!(inside.split(' ').all(|version| range.contains(version)), "{range}");
+            assert!(!outside.split(' ').any(|version| range.contains(version)), "{range}");
         }
         for wrong in ["", "..", "v3", "3.5..3.4", "1..2..3"] {
             assert!(wrong.parse::<Versions>().is_err(), "{wrong}");

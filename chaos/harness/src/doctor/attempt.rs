@@ -58,9 +58,7 @@ impl Classification {
     /// The outcome as text for the user.
     pub(super) fn describe(&self) -> String {
         match self {
-            Classification::Answer(Answer::Read {
-                value: Some(value), ..
-            }) => format!("the value {value:?}"),
+            Classification::Answer(Answer::Read { value: Some(value), .. }) => format!("the value {value:?}"),
             Classification::Answer(Answer::Read { value: None, .. }) => "absent".to_owned(),
             Classification::Answer(Answer::Mismatch { .. }) => "mismatch".to_owned(),
             Classification::Answer(_) => "ok".to_owned(),
@@ -106,10 +104,7 @@ impl Attempt {
     }
 
     pub(super) fn is_mismatch(&self) -> bool {
-        matches!(
-            self.classification,
-            Classification::Answer(Answer::Mismatch { .. })
-        )
+        matches!(self.classification, Classification::Answer(Answer::Mismatch { .. }))
     }
 
     /// Whether the client claims that nothing was changed.
@@ -126,17 +121,10 @@ impl Attempt {
     pub(super) fn rows(&self) -> Vec<Row> {
         let key = self.key();
         let arguments = match &self.call {
-            Call::Put { value, .. }
-            | Call::Cas {
-                expected: None,
-                value,
-                ..
-            } => format!("{key} = {value:?}"),
-            Call::Cas {
-                expected: Some(expected),
-                value,
-                ..
-            } => format!("{key} from {expected:?} to {value:?}"),
+            Call::Put { value, .. } | Call::Cas { expected: None, value, .. } => format!("{key} = {value:?}"),
+            Call::Cas { expected: Some(expected), value, .. } => {
+                format!("{key} from {expected:?} to {value:?}")
+            }
             _ => key.to_string(),
         };
         let mut rows = vec![(format!("{} at {}", self.operation(), self.name), arguments)];
@@ -149,10 +137,7 @@ impl Attempt {
 /// The rows for a request and its response.
 pub(super) fn raw_rows(request: String, response: Option<String>) -> [Row; 2] {
     let response = response.unwrap_or_else(|| "(nothing)".to_owned());
-    [
-        ("  sent".to_owned(), request),
-        ("  received".to_owned(), response),
-    ]
+    [("  sent".to_owned(), request), ("  received".to_owned(), response)]
 }
 
 pub(super) fn operation_of(call: &Call) -> Operation {

@@ -63,9 +63,7 @@ impl Caller {
     }
 
     pub(super) fn nodes(&self) -> Vec<usize> {
-        (0..self.endpoints.len())
-            .filter(|node| self.file.takes_clients(*node))
-            .collect()
+        (0..self.endpoints.len()).filter(|node| self.file.takes_clients(*node)).collect()
     }
 
     pub(super) fn name(&self, node: usize) -> &str {
@@ -100,10 +98,7 @@ impl Caller {
         }
         let Some(http) = &client.http else {
             let builtin = client.builtin.as_ref().and_then(|name| name.location());
-            return client
-                .command
-                .as_ref()
-                .map_or(builtin, |command| command.location());
+            return client.command.as_ref().map_or(builtin, |command| command.location());
         };
         http.exchange(operation)?.request.location()
     }
@@ -150,12 +145,8 @@ impl Caller {
     async fn by_connection(&self, node: usize, call: &Call) -> (Classification, Vec<Row>) {
         let idle = self.idle()[node].pop();
         let connection = idle.unwrap_or_else(|| self.connect(&self.endpoints[node]));
-        let grace = self
-            .file
-            .client
-            .command
-            .as_ref()
-            .map_or(Duration::ZERO, |_| 2 * self.limit + PROGRAM_GRACE);
+        let grace =
+            self.file.client.command.as_ref().map_or(Duration::ZERO, |_| 2 * self.limit + PROGRAM_GRACE);
         let ended = timeout(self.limit + grace, connection.call(call, false, self.limit)).await;
         let raw = last_exchange(&connection);
         let classification = match ended {
@@ -164,10 +155,7 @@ impl Caller {
             Ok(Err(CallError::NotSent { reason })) => Classification::NotSent(reason),
             Ok(Err(error)) => Classification::NoResponse(error.to_string()),
             Err(_) => {
-                return (
-                    Classification::NoResponse(format!("none within {:?}", self.limit + grace)),
-                    raw,
-                );
+                return (Classification::NoResponse(format!("none within {:?}", self.limit + grace)), raw);
             }
         };
         self.idle()[node].push(connection);
@@ -204,11 +192,7 @@ impl Caller {
             let connection = self.connect(&rows[0].1);
             let status = connection.status(self.limit).await;
             rows.extend(last_exchange(&connection));
-            rows.extend(
-                status
-                    .err()
-                    .map(|error| ("  error".to_owned(), error.to_string())),
-            );
+            rows.extend(status.err().map(|error| ("  error".to_owned(), error.to_string())));
         }
         (rows, place)
     }
@@ -230,11 +214,7 @@ impl Caller {
     }
 
     fn connect(&self, address: &str) -> NodeConnection {
-        let options = Options {
-            connect_timeout: self.limit,
-            keep_alive: self.limit,
-            waiting_max: 1,
-        };
+        let options = Options { connect_timeout: self.limit, keep_alive: self.limit, waiting_max: 1 };
         NodeConnection::new(&self.target, address, options, self.security.clone())
     }
 
@@ -272,7 +252,5 @@ fn rows_of(sent: &Sent) -> Vec<Row> {
 
 fn last_exchange(connection: &NodeConnection) -> Vec<Row> {
     let exchange = connection.last_exchange().into_iter();
-    exchange
-        .flat_map(|(request, response)| raw_rows(request, response))
-        .collect()
+    exchange.flat_map(|(request, response)| raw_rows(request, response)).collect()
 }

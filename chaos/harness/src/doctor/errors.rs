@@ -77,16 +77,10 @@ impl Examination<'_> {
         let swaps = self.prepare_swaps().await?;
         let (leader, _) = self.leader().await?;
         let caller = Arc::clone(&self.session.caller);
-        let others: Vec<usize> = caller
-            .nodes()
-            .into_iter()
-            .filter(|node| *node != leader)
-            .collect();
+        let others: Vec<usize> = caller.nodes().into_iter().filter(|node| *node != leader).collect();
         let mut planned = vec![(leader, swaps), (leader, self.writes())];
         for node in caller.nodes() {
-            let read = Call::Get {
-                key: Arc::clone(known.key()),
-            };
+            let read = Call::Get { key: Arc::clone(known.key()) };
             planned.extend([(node, self.writes()), (node, vec![read; OPERATIONS as usize])]);
         }
         let fault = if self.has_peer_links {
@@ -96,9 +90,7 @@ impl Examination<'_> {
             self.apply(Action::Pause, &others).await?;
             format!("all nodes but {} are paused", caller.name(leader))
         };
-        self.tell.note(Finding::new(format!(
-            "{fault}; each write goes to a key of its own"
-        )));
+        self.tell.note(Finding::new(format!("{fault}; each write goes to a key of its own")));
         let (began, mut clients) = (Instant::now(), JoinSet::new());
         for (node, calls) in planned {
             clients.spawn(client(Arc::clone(&caller), node, calls, window));
@@ -129,17 +121,15 @@ impl Examination<'_> {
         let offered = self.session.caller.file.operations();
         let mut calls = Vec::new();
         for number in 0..OPERATIONS {
-            let (key, expected) = match (
-                offered.contains(&Operation::Cas),
-                offered.contains(&Operation::Create),
-            ) {
-                (false, false) => return Ok(self.writes()),
-                (true, has_create) if number % 2 == 0 || !has_create => {
-                    let write = self.session.write_visibly().await?;
-                    (Arc::clone(write.key()), write.written().map(str::to_owned))
-                }
-                _ => (self.session.new_key(), None),
-            };
+            let (key, expected) =
+                match (offered.contains(&Operation::Cas), offered.contains(&Operation::Create)) {
+                    (false, false) => return Ok(self.writes()),
+                    (true, has_create) if number % 2 == 0 || !has_create => {
+                        let write = self.session.write_visibly().await?;
+                        (Arc::clone(write.key()), write.written().map(str::to_owned))
+                    }
+                    _ => (self.session.new_key(), None),
+                };
             let value = self.session.new_value(&key);
             calls.push(Call::Cas { key, expected, value });
         }
@@ -153,27 +143,16 @@ impl Examination<'_> {
         let mut kinds: BTreeMap<(&str, String), Counts> = BTreeMap::new();
         for outcome in outcomes {
             let counts = kinds.entry(kind_of(&outcome.1)).or_default();
-            *(if is_present(&outcome) {
-                &mut counts.present
-            } else {
-                &mut counts.absent
-            }) += 1;
+            *(if is_present(&outcome) { &mut counts.present } else { &mut counts.absent }) += 1;
         }
         let writes = count(outcomes.len(), "write");
-        self.tell.note(Finding::new(format!(
-            "what became of {writes}:\n{}",
-            table(&kinds)
-        )));
-        if let Some((read, change)) = outcomes
-            .iter()
-            .filter(is_present)
-            .find(|(_, change)| change.is_denied())
+        self.tell.note(Finding::new(format!("what became of {writes}:\n{}", table(&kinds))));
+        if let Some((read, change)) =
+            outcomes.iter().filter(is_present).find(|(_, change)| change.is_denied())
         {
             return Err(wrong::denied_but_applied(caller, change, read).into());
         }
-        if let Some((read, change)) = outcomes
-            .iter()
-            .find(|one| one.1.is_acknowledged() && !is_present(one))
+        if let Some((read, change)) = outcomes.iter().find(|one| one.1.is_acknowledged() && !is_present(one))
         {
             let what = format!(
                 "a {} was taken as ok during the fault, and is absent afterwards",
@@ -192,8 +171,7 @@ impl Examination<'_> {
         }
         let denied = outcomes.iter().filter(|(_, change)| change.is_denied()).count();
         if denied == 0 {
-            self.tell
-                .skipped("no write was taken as `fail` or as a mismatch, so no such rule was tested");
+            self.tell.skipped("no write was taken as `fail` or as a mismatch, so no such rule was tested");
         } else {
             self.tell.passed(format!(
                 "nothing that was taken as `fail` or as a mismatch is present ({})",
@@ -209,8 +187,7 @@ impl Examination<'_> {
             } else {
                 "it counts as `unknown`, which is safe; add a rule with `is: fail` only if the store never applies a write after it"
             };
-            self.tell
-                .note(Finding::new(format!("no rule covers {words}")).advice(advice));
+            self.tell.note(Finding::new(format!("no rule covers {words}")).advice(advice));
         }
         Ok(())
     }
@@ -266,10 +243,7 @@ fn kind_of(change: &Attempt) -> (&'static str, String) {
     match change.classification.error() {
         Some((meaning, words)) => {
             let words = words.replace(change.written().unwrap_or_default(), "VALUE");
-            (
-                meaning,
-                without_long_numbers(&words.replace(&**change.key(), "KEY")),
-            )
+            (meaning, without_long_numbers(&words.replace(&**change.key(), "KEY")))
         }
         None if change.is_mismatch() => ("mismatch", String::new()),
         None => ("ok", String::new()),
@@ -280,27 +254,15 @@ fn kind_of(change: &Attempt) -> (&'static str, String) {
 fn without_long_numbers(words: &str) -> String {
     let characters: Vec<char> = words.chars().collect();
     let runs = characters.chunk_by(|one, next| one.is_alphanumeric() == next.is_alphanumeric());
-    let runs = runs.map(|run| {
-        if run.len() > 3 && run.iter().any(char::is_ascii_digit) {
-            &['#'][..]
-        } else {
-            run
-        }
-    });
+    let runs =
+        runs.map(|run| if run.len() > 3 && run.iter().any(char::is_ascii_digit) { &['#'][..] } else { run });
     runs.flatten().take(WORDS_MAX).collect()
 }
 
 fn table(kinds: &BTreeMap<(&str, String), Counts>) -> String {
-    let head = ["taken as", "present", "absent", "error"]
-        .map(str::to_owned)
-        .to_vec();
+    let head = ["taken as", "present", "absent", "error"].map(str::to_owned).to_vec();
     let rows = kinds.iter().map(|((meaning, words), counts)| {
-        vec![
-            (*meaning).to_owned(),
-            counts.present.to_string(),
-            counts.absent.to_string(),
-            words.clone(),
-        ]
+        vec![(*meaning).to_owned(), counts.present.to_string(), counts.absent.to_string(), words.clone()]
     });
     let rows: Vec<Vec<String>> = std::iter::once(head).chain(rows).collect();
     let lines = aligned(&rows, |column| matches!(column, 1 | 2));

@@ -89,18 +89,12 @@ async fn start_and_examine(
     let (ports, prepared, began) = (PortWatch::default(), OnceLock::new(), Instant::now());
     let on_prepared = |cluster: &Cluster| {
         ports.follow(spec, cluster);
-        let (launcher, plan) = prepared.get_or_init(|| {
-            (
-                super::launcher_for(launcher, cluster),
-                cluster.shared_plan().clone(),
-            )
-        });
+        let (launcher, plan) =
+            prepared.get_or_init(|| (super::launcher_for(launcher, cluster), cluster.shared_plan().clone()));
         (0..spec.nodes).for_each(|node| tell.exchange(vec![start::commands(launcher, plan, node, true).0]));
     };
     let waiting = || {
-        let what = prepared
-            .get()
-            .map(|(launcher, plan)| start::waiting(launcher, plan));
+        let what = prepared.get().map(|(launcher, plan)| start::waiting(launcher, plan));
         what.into_iter().chain(ports.undeclared()).collect()
     };
     let starting = Processes::start(spec, FaultProxy::embedded(0), interrupt, &on_prepared);
@@ -114,17 +108,12 @@ async fn start_and_examine(
         Ok(started) => started.ok_or(Halt::Interrupted)?,
         Err(error) => {
             let finding = start::explain(launcher, prepared.get().map(|(_, plan)| plan), &error, true);
-            return Err(Halt::Failed(
-                std::iter::once(finding).chain(ports.hints()).collect(),
-            ));
+            return Err(Halt::Failed(std::iter::once(finding).chain(ports.hints()).collect()));
         }
     };
     let cluster = testbed.cluster();
     start::describe(launcher, cluster, began.elapsed(), tell);
-    let config = WorkloadConfig {
-        value_size: VALUE_BYTES.into(),
-        ..WorkloadConfig::default()
-    };
+    let config = WorkloadConfig { value_size: VALUE_BYTES.into(), ..WorkloadConfig::default() };
     let load = Workload::new(config, 0).expect("the default workload is valid");
     let mut examination = Examination {
         spec,
@@ -149,9 +138,7 @@ async fn start_and_examine(
     drop(examination);
     let problems = testbed.shut_down().await.tool_errors;
     ended?;
-    problems
-        .first()
-        .map_or(Ok(()), |problem| Err(Finding::new(problem).into()))
+    problems.first().map_or(Ok(()), |problem| Err(Finding::new(problem).into()))
 }
 
 impl Examination<'_> {
@@ -178,9 +165,7 @@ impl Examination<'_> {
             let finding = Finding::new(
                 "after the partition, the client program got writes acknowledged only when it was started again",
             );
-            return Err(finding
-                .advice("make it open a new connection after an error")
-                .into());
+            return Err(finding.advice("make it open a new connection after an error").into());
         }
         ended
     }
@@ -202,12 +187,7 @@ impl Examination<'_> {
         }
 
         tell.begins(Step::Leader);
-        if let Some(error) = self
-            .session
-            .caller
-            .leader_command_error(self.session.writer)
-            .await
-        {
+        if let Some(error) = self.session.caller.leader_command_error(self.session.writer).await {
             tell.note(Finding::new(format!("`leader`: {error}")));
         }
         if self.has_leader {
@@ -219,9 +199,7 @@ impl Examination<'_> {
                 tell.skipped("there is no term, so runs cannot check that each term has one leader");
             }
             let samples = self.observers.sample().await;
-            self.observed = (0..samples.len())
-                .filter(|node| samples[*node].is_some())
-                .collect();
+            self.observed = (0..samples.len()).filter(|node| samples[*node].is_some()).collect();
         } else {
             tell.skipped("there is no `status` and no `leader`; faults that aim at a leader or a follower hit a random node");
         }
@@ -250,19 +228,14 @@ impl Examination<'_> {
             return Ok(());
         };
         let place = self.session.caller.place_of(Operation::Read);
-        Err(Finding::new(broken.what)
-            .at(self.launcher.file, place)
-            .advice(wrong::ANSWER_EACH_REQUEST))
+        Err(Finding::new(broken.what).at(self.launcher.file, place).advice(wrong::ANSWER_EACH_REQUEST))
     }
 
     /// The end of step 2.
     async fn await_first_write(&mut self, ports: PortWatch) -> Result<(), Halt> {
         self.set_timeout(TIMEOUT).await?;
         let (began, nodes) = (Instant::now(), self.session.caller.nodes());
-        let (caller, limit) = (
-            Arc::clone(&self.session.caller),
-            self.launcher.file.starts_within(),
-        );
+        let (caller, limit) = (Arc::clone(&self.session.caller), self.launcher.file.starts_within());
         // If the nodes never agree, the steps will show why.
         self.testbed.wait_until_settled(limit).await;
         let (mut is_first, mut was_applied) = (true, false);
@@ -274,9 +247,7 @@ impl Examination<'_> {
                 let finding = wrong::no_write(&caller, &errors, limit);
                 let log = start::log(self.testbed.cluster().shared_plan(), 0);
                 let log = Finding::new("the log may say why").rows([log]);
-                return Err(Halt::Failed(
-                    [finding, log].into_iter().chain(ports.hints()).collect(),
-                ));
+                return Err(Halt::Failed([finding, log].into_iter().chain(ports.hints()).collect()));
             }
             // A single occurrence may be an error during the first election.
             if let Some(finding) = self.applied_without_rule(&errors).await?
@@ -289,24 +260,17 @@ impl Examination<'_> {
                 let what = format!(
                     "waiting up to {limit:?} (`node.starts_within`) for a write to be acknowledged; so far:"
                 );
-                self.tell
-                    .note(Finding::new(what).rows(most_informative_error(&errors).rows()));
+                self.tell.note(Finding::new(what).rows(most_informative_error(&errors).rows()));
             }
         }
         self.session.await_shards().await?;
-        self.tell.passed(format!(
-            "a write is acknowledged {} later",
-            seconds(began.elapsed())
-        ));
+        self.tell.passed(format!("a write is acknowledged {} later", seconds(began.elapsed())));
         Ok(start::check_ports(&ports, self.tell)?)
     }
 
     /// A write among these that no rule covers, although the store has applied it.
     async fn applied_without_rule(&mut self, errors: &[Attempt]) -> Result<Option<Finding>, Finding> {
-        for write in errors
-            .iter()
-            .filter(|write| matches!(write.classification, Classification::NoRule(_)))
-        {
+        for write in errors.iter().filter(|write| matches!(write.classification, Classification::NoRule(_))) {
             let read = self.session.read(write.node, write.key()).await?;
             if read.found() == Some(write.written()) {
                 let what = "writes are applied, but no rule takes their response as `ok`".to_owned();
@@ -383,9 +347,7 @@ impl Examination<'_> {
 
     /// Waits until the cluster serves again after a fault, and a new write has reached the nodes that answer.
     pub(super) async fn recover(&mut self) -> Result<(), Finding> {
-        self.testbed
-            .wait_until_settled(self.launcher.file.starts_within())
-            .await;
+        self.testbed.wait_until_settled(self.launcher.file.starts_within()).await;
         self.session.await_shards().await?;
         let mut tries = 1;
         loop {
@@ -405,10 +367,7 @@ impl Examination<'_> {
         node: usize,
         write: &Attempt,
     ) -> Result<Option<Attempt>, Finding> {
-        timeout(SILENCE, self.session.read(node, write.key()))
-            .await
-            .ok()
-            .transpose()
+        timeout(SILENCE, self.session.read(node, write.key())).await.ok().transpose()
     }
 
     /// Fails if a node has ended by itself.
@@ -417,10 +376,8 @@ impl Examination<'_> {
         for node in 0..cluster.nodes().len() {
             if let Some(Err(error)) = cluster.node_mut(node).ended_by_itself() {
                 let is_first = cluster.nodes()[node].starts() == 1;
-                return Err(
-                    start::explain(self.launcher, Some(cluster.shared_plan()), &error, is_first)
-                        .after(self.session.partition.as_deref()),
-                );
+                return Err(start::explain(self.launcher, Some(cluster.shared_plan()), &error, is_first)
+                    .after(self.session.partition.as_deref()));
             }
         }
         Ok(())
@@ -457,9 +414,5 @@ impl Examination<'_> {
 }
 
 fn cut(shape: Shape) -> LinkFault {
-    LinkFault {
-        route: Route::Cut(shape),
-        toxic: CutMode::Drop.kind(),
-        symptom: Symptom::Dropped,
-    }
+    LinkFault { route: Route::Cut(shape), toxic: CutMode::Drop.kind(), symptom: Symptom::Dropped }
 }

@@ -25,11 +25,7 @@ pub(super) type Row = (String, String);
 
 impl Finding {
     pub(crate) fn new(what: impl Into<String>) -> Finding {
-        Finding {
-            what: what.into(),
-            rows: Vec::new(),
-            is_of_store: false,
-        }
+        Finding { what: what.into(), rows: Vec::new(), is_of_store: false }
     }
 
     pub(super) fn row(self, label: impl Into<String>, text: impl Into<String>) -> Finding {

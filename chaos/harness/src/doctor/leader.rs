@@ -31,11 +31,7 @@ impl Observers {
         Observers {
             monitor,
             _polling: polling,
-            names: cluster
-                .nodes()
-                .iter()
-                .map(|node| node.name().to_owned())
-                .collect(),
+            names: cluster.nodes().iter().map(|node| node.name().to_owned()).collect(),
             known: 0,
         }
     }
@@ -47,18 +43,13 @@ impl Observers {
         self.known += recent.len();
         let last = |name: &String| recent.iter().rfind(|sample| sample.node == *name);
         let each = self.names.iter().map(last);
-        each.map(|sample| sample.filter(|sample| sample.is_answer()).cloned())
-            .collect()
+        each.map(|sample| sample.filter(|sample| sample.is_answer()).cloned()).collect()
     }
 }
 
 /// The nodes that say that they lead.
 pub(super) fn leaders(samples: &[Option<NodeSample>]) -> Vec<usize> {
-    let leads = |node: &usize| {
-        samples[*node]
-            .as_ref()
-            .is_some_and(|sample| sample.role == Role::Leader)
-    };
+    let leads = |node: &usize| samples[*node].as_ref().is_some_and(|sample| sample.role == Role::Leader);
     (0..samples.len()).filter(leads).collect()
 }
 
@@ -73,9 +64,7 @@ pub(super) async fn find(
         let samples = observers.sample().await;
         let leaders = leaders(&samples);
         let busy = leaders.iter().find(|leader| **leader == session.writer);
-        if let Some(&leader) = busy
-            .or(leaders.first())
-            .filter(|_| leaders.len() == 1 || session.has_shards())
+        if let Some(&leader) = busy.or(leaders.first()).filter(|_| leaders.len() == 1 || session.has_shards())
         {
             return Ok((leader, samples[leader].as_ref().map_or(0, |sample| sample.term)));
         }
@@ -97,9 +86,7 @@ pub(super) async fn find(
             ),
         };
         let finding = caller.with_status(Finding::new(what), &[session.writer]).await;
-        return Err(finding
-            .advice(format!("{advice};\n{without}"))
-            .after(session.partition.as_deref()));
+        return Err(finding.advice(format!("{advice};\n{without}")).after(session.partition.as_deref()));
     }
     let what = format!(
         "{} all say that they lead, for {limit:?} and without any fault in force",
@@ -126,27 +113,16 @@ pub(super) async fn check(
     let mut tries = 0;
     loop {
         // A command may take seconds.
-        let limit = AGREE_WITHIN
-            * if session.caller.file.leader.is_some() {
-                3
-            } else {
-                1
-            };
+        let limit = AGREE_WITHIN * if session.caller.file.leader.is_some() { 3 } else { 1 };
         let (leader, _) = find(session, observers, limit).await?;
         if !session.caller.file.takes_clients(leader) {
-            tell.passed(format!(
-                "only {} leads; its kind takes no clients",
-                session.caller.name(leader)
-            ));
+            tell.passed(format!("only {} leads; its kind takes no clients", session.caller.name(leader)));
             return Ok(());
         }
         let write = session.write_at(leader).await?;
         if write.is_acknowledged() && session.has_shards() {
             let leaders = session.caller.names(&leaders(&observers.sample().await));
-            tell.passed(format!(
-                "shards are led by {leaders}; {} takes writes",
-                write.name
-            ));
+            tell.passed(format!("shards are led by {leaders}; {} takes writes", write.name));
             return Ok(());
         }
         if write.is_acknowledged() {
@@ -162,10 +138,7 @@ pub(super) async fn check(
                 write.name, elsewhere.name
             );
             let finding = Finding::new(what).rows(write.rows());
-            let finding = session
-                .caller
-                .with_status(finding, &[elsewhere.node, leader])
-                .await;
+            let finding = session.caller.with_status(finding, &[elsewhere.node, leader]).await;
             return Err(finding.advice("correct how the role is taken from the status"));
         }
     }
@@ -210,10 +183,7 @@ None if session.has_shards() => {}
             }
         };
         if !backoff.lasts(AGREE_WITHIN).await {
-            let finding = caller
-                .with_status(Finding::new(what), &nodes)
-                .await
-                .advice(advice);
+            let finding = caller.with_status(Finding::new(what), &nodes).await.advice(advice);
             // A node without a status only disables checks, but a wrong digest causes false violations.
             if silent.is_none() {
                 return Err(finding);

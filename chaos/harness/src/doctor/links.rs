@@ -47,10 +47,8 @@ impl Examination<'_> {
             let before = (traffic(cluster, here).await, traffic(cluster, elsewhere).await);
             let read = self.session.read(node, &key).await?;
             if traffic(cluster, here).await == before.0 && traffic(cluster, elsewhere).await > before.1 {
-                let what = format!(
-                    "the client ignores `node`: it sent a read for {} to another node",
-                    read.name
-                );
+                let what =
+                    format!("the client ignores `node`: it sent a read for {} to another node", read.name);
                 return Err(wrong::showing(&caller, what, &[&read], &read).advice(STAY_WITH_THE_NODE));
             }
         }
@@ -85,10 +83,7 @@ impl Examination<'_> {
                 sum => used.push(format!("{} at `{}`", bytes(sum), port.name)),
             }
         }
-        self.tell.passed(format!(
-            "traffic between the nodes passes the proxies: {}",
-            used.join(", ")
-        ));
+        self.tell.passed(format!("traffic between the nodes passes the proxies: {}", used.join(", ")));
         Ok(())
     }
 
@@ -97,31 +92,18 @@ impl Examination<'_> {
         let (cut_off, term) = self.leader().await?;
         let caller = self.session.caller.clone();
         let (file, name) = (caller.file, caller.name(cut_off));
-        let others: Vec<usize> = caller
-            .nodes()
-            .into_iter()
-            .filter(|node| *node != cut_off)
-            .collect();
-        let limit = file
-            .recovery_time()
-            .map_or(FAILOVER_WITHIN, |usual| MARGIN * usual);
+        let others: Vec<usize> = caller.nodes().into_iter().filter(|node| *node != cut_off).collect();
+        let limit = file.recovery_time().map_or(FAILOVER_WITHIN, |usual| MARGIN * usual);
         self.partition(Shape::Isolate, cut_off).await?;
         let began = Instant::now();
         let waiting = format!("{name} is cut off; waiting up to {limit:?} for another node to take a write");
         let written = self
             .tell
-            .if_slow(
-                || vec![Finding::new(&waiting)],
-                self.session.write_to_each_shard(&others, limit),
-            )
+            .if_slow(|| vec![Finding::new(&waiting)], self.session.write_to_each_shard(&others, limit))
             .await?;
         let took = began.elapsed();
         let Ok(write) = written else {
-            let keys = if self.session.has_shards() {
-                " of its keys"
-            } else {
-                ""
-            };
+            let keys = if self.session.has_shards() { " of its keys" } else { "" };
             let what = format!("with {name} cut off, no other node has taken a write{keys} within {limit:?}");
             self.tell.warning(Finding::new(what).advice(
                 "if the store is slower, set `recovers_within`; if it does not replace its leader by itself, set `failover: false`",
@@ -131,11 +113,7 @@ impl Examination<'_> {
         };
         self.tell.passed(format!(
             "with {name} cut off, {} took a write after {}",
-            if self.session.has_shards() {
-                "every shard"
-            } else {
-                &write.name
-            },
+            if self.session.has_shards() { "every shard" } else { &write.name },
             seconds(took)
         ));
         let read = self.read_briefly(cut_off, &write).await?;
@@ -178,8 +156,7 @@ impl Examination<'_> {
                     let finding = caller.with_status(Finding::new(what), &[new]).await;
                     return Err(finding.advice("`term` has to be a number that grows with each election; if there is none, leave it out"));
                 }
-                self.tell
-                    .passed(format!("the status shows {} as the new leader", caller.name(new)));
+                self.tell.passed(format!("the status shows {} as the new leader", caller.name(new)));
                 return Ok(());
             }
             if !backoff.lasts(NOTICED_WITHIN).await {

@@ -62,11 +62,7 @@ pub(crate) enum Halt {
 
 impl From<Finding> for Halt {
     fn from(finding: Finding) -> Halt {
-        if finding.is_of_store() {
-            Halt::OfStore(finding)
-        } else {
-            Halt::Failed(vec![finding])
-        }
+        if finding.is_of_store() { Halt::OfStore(finding) } else { Halt::Failed(vec![finding]) }
     }
 }
 
@@ -86,9 +82,7 @@ pub(crate) async fn guard(
     let mut checked = operations::check(&mut session, &quiet).await.map(drop);
     // A URL need not name the leader.
     if checked.is_ok() && declared::info(launcher.file).has_leader && !cluster.is_at_url() {
-        checked = leader::check(&mut session, &mut Observers::start(cluster), &quiet)
-            .await
-            .map(drop);
+        checked = leader::check(&mut session, &mut Observers::start(cluster), &quiet).await.map(drop);
     }
     if cluster.is_external() && cluster.target().supports(record::Operation::Delete) {
         session.delete_keys().await;
@@ -110,10 +104,7 @@ pub(crate) fn launcher(file: &'static StoreFile, settings: &Settings, node_comma
 
 /// A launcher that knows the addresses of this cluster, and what its set-up has kept.
 fn launcher_for(launcher: &Launcher, cluster: &Cluster) -> Launcher {
-    let mut launcher = Launcher {
-        state: cluster.state(),
-        ..launcher.clone()
-    };
+    let mut launcher = Launcher { state: cluster.state(), ..launcher.clone() };
     launcher.settings.extend(cluster.state().lock().kept.clone());
     launcher
 }

@@ -20,11 +20,8 @@ const WRITE_TRIES: usize = 3;
 /// The pause after a trial in which no node has answered, as during an election.
 const ELECTION_PAUSE: Duration = Duration::from_secs(1);
 /// Values that break a request that is put together without quoting.
-const AWKWARD_VALUES: [&str; 3] = [
-    "two words & a=b+c%20/?#",
-    r#"it's "quoted" \n {key} $HOME"#,
-    "größer 水 🌊",
-];
+const AWKWARD_VALUES: [&str; 3] =
+    ["two words & a=b+c%20/?#", r#"it's "quoted" \n {key} $HOME"#, "größer 水 🌊"];
 
 /// A few operations on a new key, whose answers are known.
 #[derive(Debug, Clone, Copy)]
@@ -59,23 +56,13 @@ pub(super) async fn check(session: &mut Session, tell: &ProgressSink) -> Result<
     } else {
         session.caller.names(&session.readers)
     };
-    tell.passed(format!(
-        "a key that was never written is absent; reads are answered by {readers}"
-    ));
+    tell.passed(format!("a key that was never written is absent; reads are answered by {readers}"));
     write_at_each_node(session, tell).await?;
     require(session, Trial::Overwrite).await?;
     let offered = session.caller.file.operations();
     let optional = [
-        (
-            Operation::Cas,
-            Trial::Swap,
-            "cas replaces the expected value, and is a mismatch with another one",
-        ),
-        (
-            Operation::Create,
-            Trial::Create,
-            "create sets an absent key, and is a mismatch the second time",
-        ),
+        (Operation::Cas, Trial::Swap, "cas replaces the expected value, and is a mismatch with another one"),
+        (Operation::Create, Trial::Create, "create sets an absent key, and is a mismatch the second time"),
         (Operation::Delete, Trial::Delete, "delete makes a key absent"),
     ];
     for (operation, trial, what) in optional {
@@ -83,10 +70,7 @@ pub(super) async fn check(session: &mut Session, tell: &ProgressSink) -> Result<
             require(session, trial).await?;
             tell.passed(what);
         } else {
-            tell.skipped(format!(
-                "the client has no `{}`; runs leave it out",
-                name_of(operation)
-            ));
+            tell.skipped(format!("the client has no `{}`; runs leave it out", name_of(operation)));
         }
     }
     if offered.contains(&Operation::Cas)
@@ -147,18 +131,13 @@ async fn write_at_each_node(session: &mut Session, tell: &ProgressSink) -> Resul
     }
     if !writers.is_empty() {
         let writers = session.caller.names(&writers);
-        tell.passed(format!(
-            "a write is read back unchanged; writes are taken by {writers}"
-        ));
+        tell.passed(format!("a write is read back unchanged; writes are taken by {writers}"));
     }
     let (refusals, others): (Vec<Attempt>, Vec<Attempt>) = errors.into_iter().partition(Attempt::is_denied);
     if let Some(refusal) = refusals.first() {
         let nodes: Vec<usize> = refusals.iter().map(|refusal| refusal.node).collect();
         let nodes = session.caller.names(&nodes);
-        tell.passed(format!(
-            "writes are refused by {nodes} ({})",
-            refusal.classification.describe()
-        ));
+        tell.passed(format!("writes are refused by {nodes} ({})", refusal.classification.describe()));
     }
     if let Some(error) = others.first() {
         let what = format!("{} neither takes nor refuses a write", error.name);
@@ -284,9 +263,5 @@ fn confirm_mismatch(session: &Session, write: Option<&Attempt>, swap: &Attempt) 
 /// Sends a change to the node that took the last one.
 async fn change(session: &mut Session, call: Call) -> Result<Attempt, TrialError> {
     let attempt = session.send_change(call).await?;
-    if attempt.is_answered() {
-        Ok(attempt)
-    } else {
-        Err(TrialError::Error(Box::new(attempt)))
-    }
+    if attempt.is_answered() { Ok(attempt) } else { Err(TrialError::Error(Box::new(attempt))) }
 }

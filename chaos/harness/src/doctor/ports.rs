@@ -88,10 +88,7 @@ impl PortWatch {
     /// A port that is not declared, on which one node listens, and which another one has failed to reach.
     pub(super) fn blocked(&self) -> Option<Finding> {
         let watched = self.0.get()?;
-        watched
-            .refusals
-            .iter()
-            .find(|refusals| !refusals.ports().is_empty())?;
+        watched.refusals.iter().find(|refusals| !refusals.ports().is_empty())?;
         let undeclared = watched.undeclared();
         let blocked = undeclared.iter().find_map(|(node, port)| {
             let mut callers = watched.refusals.iter().enumerate();
@@ -133,9 +130,8 @@ impl PortWatch {
         } else {
             "no other node can reach such a port"
         };
-        let finding = Finding::new(format!(
-            "{name} listens on a port that is not declared: {ports}; {effect}"
-        ));
+        let finding =
+            Finding::new(format!("{name} listens on a port that is not declared: {ports}; {effect}"));
         Some(
             watched
                 .with_ports(finding)
@@ -147,12 +143,8 @@ impl PortWatch {
     pub(super) fn unused(&self) -> Option<Finding> {
         let watched = self.0.get()?;
         let (seen, declared) = (watched.seen.look(), watched.file.port_list());
-        let started = watched
-            .nodes
-            .iter()
-            .zip(&seen)
-            .enumerate()
-            .filter(|(_, (_, listeners))| !listeners.is_empty());
+        let started =
+            watched.nodes.iter().zip(&seen).enumerate().filter(|(_, (_, listeners))| !listeners.is_empty());
         let declared = &declared;
         let mut all = started.flat_map(|(number, (node, listeners))| {
             let ports = watched.file.ports_of(number).into_iter();
@@ -162,9 +154,7 @@ impl PortWatch {
             let fits = |one: &Listener| {
                 one.address.port() == *number && if one.is_udp { port.udp } else { port.tcp }
             };
-            !listeners
-                .iter()
-                .any(|one| fits(one) && is_reachable(one.address.ip(), node))
+            !listeners.iter().any(|one| fits(one) && is_reachable(one.address.ip(), node))
         })?;
         let name = port.name;
         let finding = Finding::new(format!(
@@ -184,12 +174,7 @@ impl PortWatch {
     /// A port that all nodes have, and on which one listens at all addresses.
     pub(super) fn needs_namespaces(&self) -> Option<Finding> {
         let watched = self.0.get().filter(|watched| watched.file.has_own_addresses())?;
-        let mut addresses = watched
-            .seen
-            .look()
-            .swap_remove(0)
-            .into_iter()
-            .map(|one| one.address);
+        let mut addresses = watched.seen.look().swap_remove(0).into_iter().map(|one| one.address);
         let address = addresses.find(|address| {
             address.ip().is_unspecified() && watched.nodes[0].ports.contains(&address.port())
         })?;
@@ -211,13 +196,7 @@ impl Watched {
                 let is_declared = ports.any(|(number, port)| {
                     *number == address.port() && if is_udp { port.udp } else { port.tcp }
                 });
-                let one = (
-                    node,
-                    RefusedPort {
-                        port: address.port(),
-                        is_udp,
-                    },
-                );
+                let one = (node, RefusedPort { port: address.port(), is_udp });
                 if !is_declared && !found.contains(&one) {
                     found.push(one);
                 }
@@ -234,11 +213,7 @@ impl Watched {
                 "write `{0}/tcp+udp` in `ports`: the node uses the number of `{0}` for both protocols",
                 same.name
             ),
-            None if self
-                .undeclared()
-                .iter()
-                .any(|(other, same)| *other != node && *same == port) =>
-            {
+            None if self.undeclared().iter().any(|(other, same)| *other != node && *same == port) => {
                 format!(
                     "add a name to `ports`, and `fixed_ports: {{ NAME: {} }}`: each node then has an address of its own, `{{host}}`",
                     port.port
@@ -263,11 +238,7 @@ impl Watched {
                 format!("{}/{} ({name})", one.address, protocol(one.is_udp))
             });
             let shown: Vec<String> = shown.collect();
-            let shown = if shown.is_empty() {
-                "no port".to_owned()
-            } else {
-                shown.join(", ")
-            };
+            let shown = if shown.is_empty() { "no port".to_owned() } else { shown.join(", ") };
             finding = finding.row(format!("{} listens on", node.name), shown);
         }
         finding.at(self.file, self.file.ports.location())

@@ -16,18 +16,9 @@ impl Examination<'_> {
         let write = self.session.write_visibly().await?;
         // Not the first node or the leader, at which a client that ignores `node` ends up.
         let (leader, _) = self.leader().await?;
-        let node = self
-            .session
-            .caller
-            .nodes()
-            .into_iter()
-            .rfind(|node| *node != leader);
+        let node = self.session.caller.nodes().into_iter().rfind(|node| *node != leader);
         // With shards, another node may not have the key.
-        let node = if self.session.has_shards() {
-            write.node
-        } else {
-            node.unwrap_or(leader)
-        };
+        let node = if self.session.has_shards() { write.node } else { node.unwrap_or(leader) };
         let pids = self.testbed.cluster().nodes()[node].shared_pid().processes();
         // The first process is the suite's wrapper, so it is not counted.
         let processes = format!(
@@ -45,8 +36,7 @@ impl Examination<'_> {
         self.apply(Action::Pause, &[node]).await?;
         self.confirm_silence(node, "paused", &write).await?;
         self.apply(Action::Resume, &[node]).await?;
-        self.tell
-            .passed(format!("pause stops {processes}, and it answers nothing"));
+        self.tell.passed(format!("pause stops {processes}, and it answers nothing"));
 
         self.session.find_readers(&write).await?;
         self.apply(Action::Kill, &[node]).await?;
@@ -62,11 +52,9 @@ impl Examination<'_> {
         // Nothing says that another node has the key.
         let is_alone = self.spec.nodes == 1 || self.session.has_shards();
         self.guarantees().allowances.iter().any(|one| match one.allows {
-            Allows::LossInCrash {
-                after: Ending::Restart | Ending::Crash,
-                of,
-                ..
-            } => is_alone || of == Crashed::Any || of == Crashed::Leader && is_leader,
+            Allows::LossInCrash { after: Ending::Restart | Ending::Crash, of, .. } => {
+                is_alone || of == Crashed::Any || of == Crashed::Leader && is_leader
+            }
             Allows::LossInOutage | Allows::Divergence => true,
             _ => false,
         })
@@ -131,10 +119,7 @@ impl Examination<'_> {
         serves: bool,
         is_leader: bool,
     ) -> Result<Attempt, Finding> {
-        let (caller, plan) = (
-            self.session.caller.clone(),
-            self.testbed.cluster().shared_plan().clone(),
-        );
+        let (caller, plan) = (self.session.caller.clone(), self.testbed.cluster().shared_plan().clone());
         let (file, name) = (caller.file, caller.name(node));
         let (command, place) = start::commands(self.launcher, &plan, node, false);
         let may_lose = self.may_lose_at_restart(is_leader);
@@ -159,9 +144,7 @@ impl Examination<'_> {
                     true => "a new write; it lacked the one before, which `guarantees` allows",
                     false => "what was written before",
                 };
-                self.tell.passed(format!(
-                    "{name} has restarted after {took}, and returns {returns}"
-                ));
+                self.tell.passed(format!("{name} has restarted after {took}, and returns {returns}"));
                 return Ok(write);
             }
             if read.found().flatten().is_some() {
@@ -181,10 +164,7 @@ impl Examination<'_> {
             self.check_running()?;
             if !backoff.lasts(limit).await {
                 let what = format!("{name} does not serve its data {limit:?} after its restart");
-                let finding = Finding::new(what)
-                    .rows(read.rows())
-                    .rows([command])
-                    .at(file, place);
+                let finding = Finding::new(what).rows(read.rows()).rows([command]).at(file, place);
                 return Err(finding.rows([start::log(&plan, node)]).advice(
                     "`node.command` has to start a node on `{data}`, as a member of its cluster; if it only needs longer, set `node.starts_within`.\n\
                      If its manual allows that a restart loses writes, say so in `guarantees`",
@@ -201,9 +181,7 @@ impl Examination<'_> {
 
 fn confirm_ended(pids: &[i32]) -> Result<(), Finding> {
     match pids.iter().find(|pid| ProcessStat::of(**pid).is_some()) {
-        Some(survivor) => Err(Finding::new(format!(
-            "process {survivor} has survived the kill of its node"
-        ))),
+        Some(survivor) => Err(Finding::new(format!("process {survivor} has survived the kill of its node"))),
         None => Ok(()),
     }
 }

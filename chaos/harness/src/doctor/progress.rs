@@ -100,8 +100,6 @@ impl ProgressSink {
         let mut rows = rows.into_iter();
         let (what, arguments) = rows.next().unwrap_or_default();
         let rows = rows.map(|(label, text)| (label.trim_start().to_owned(), text));
-        (self.0)(Event::Exchange(
-            Finding::new(format!("{what}: {arguments}")).rows(rows),
-        ));
+        (self.0)(Event::Exchange(Finding::new(format!("{what}: {arguments}")).rows(rows)));
     }
 }

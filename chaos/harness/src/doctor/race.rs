@@ -21,8 +21,7 @@ impl Examination<'_> {
             return Ok(());
         }
         if self.may_lose_updates() {
-            self.tell
-                .skipped("the file allows lost updates, so concurrent swaps are not tried");
+            self.tell.skipped("the file allows lost updates, so concurrent swaps are not tried");
             return Ok(());
         }
         let mut has_succeeded = false;
@@ -40,9 +39,8 @@ impl Examination<'_> {
             }
             let swaps: Vec<Attempt> = racing.join_all().await;
             let caller = &self.session.caller;
-            if let Some(swap) = swaps
-                .iter()
-                .find(|swap| matches!(swap.classification, Classification::BrokenClient(_)))
+            if let Some(swap) =
+                swaps.iter().find(|swap| matches!(swap.classification, Classification::BrokenClient(_)))
             {
                 return Err(wrong::broken_client(caller, swap).into());
             }
@@ -60,8 +58,7 @@ impl Examination<'_> {
             has_succeeded |= !winners.is_empty();
         }
         if has_succeeded {
-            self.tell
-                .passed("of concurrent swaps from the same value, at most one succeeds");
+            self.tell.passed("of concurrent swaps from the same value, at most one succeeds");
         } else {
             self.tell.skipped(
                 "none of the concurrent swaps has succeeded, so they do not show whether `cas` is atomic",

@@ -48,10 +48,7 @@ pub(super) struct Backoff {
 
 impl Backoff {
     pub(super) fn new() -> Backoff {
-        Backoff {
-            began: Instant::now(),
-            pause: PAUSES.0,
-        }
+        Backoff { began: Instant::now(), pause: PAUSES.0 }
     }
 
     /// Pauses and returns true, or returns false if `limit` has passed since the beginning.
@@ -196,11 +193,7 @@ impl Session {
             if is_seen && stale.is_empty() {
                 return Ok(());
             }
-            let limit = if is_seen {
-                REPLICATED_WITHIN
-            } else {
-                VISIBLE_WITHIN
-            };
+            let limit = if is_seen { REPLICATED_WITHIN } else { VISIBLE_WITHIN };
             if !backoff.lasts(limit).await {
                 let finding = match stale.first() {
                     Some(read) if is_seen => wrong::not_replicated(&self.caller, change, read, limit),
@@ -241,11 +234,7 @@ impl Session {
                 readers.push(node);
             }
         }
-        self.readers = if readers.is_empty() || self.has_shards() {
-            self.caller.nodes()
-        } else {
-            readers
-        };
+        self.readers = if readers.is_empty() || self.has_shards() { self.caller.nodes() } else { readers };
         Ok(())
     }
 }

@@ -30,11 +30,7 @@ impl Session {
 
     /// The number of new keys that reach all shards.
     fn keys_for_all_shards(&self) -> usize {
-        if self.has_shards() {
-            stores::target::shard_probe_count(self.caller.nodes().len())
-        } else {
-            1
-        }
+        if self.has_shards() { stores::target::shard_probe_count(self.caller.nodes().len()) } else { 1 }
     }
 
     /// A write of a new key at a node. With shards, further keys are tried while the node refuses them.
@@ -60,9 +56,7 @@ impl Session {
     ) -> Result<Result<Attempt, Vec<Attempt>>, Finding> {
         let (began, mut keys_left) = (Instant::now(), self.keys_for_all_shards());
         loop {
-            let written = self
-                .write_at_any(nodes, limit.saturating_sub(began.elapsed()))
-                .await?;
+            let written = self.write_at_any(nodes, limit.saturating_sub(began.elapsed())).await?;
             keys_left -= 1;
             if written.is_err() || keys_left == 0 {
                 return Ok(written);

@@ -29,18 +29,13 @@ pub(super) fn check_programs(
         _ => "a program".to_owned(),
     };
     let operations: Vec<&str> = file.operations().into_iter().map(name_of).collect();
-    tell.passed(format!(
-        "it is valid; the client is {kind}, with {}",
-        operations.join(", ")
-    ));
+    tell.passed(format!("it is valid; the client is {kind}, with {}", operations.join(", ")));
     let options = NodeOptions {
         command: spec.command.clone(),
         settings: spec.settings.clone(),
         ..NodeOptions::default()
     };
-    spec.store
-        .kind(options)
-        .map_err(|error| Finding::new(error.to_string()))?;
+    spec.store.kind(options).map_err(|error| Finding::new(error.to_string()))?;
     tell.passed("its programs are installed");
     let Some(command) = &file.version else {
         tell.skipped("there is no `version`, so reports do not say which one was tested");
@@ -64,14 +59,9 @@ pub(super) fn commands(
     node: usize,
     is_first: bool,
 ) -> (Row, Option<Location>) {
-    let lines: Vec<String> = launcher
-        .commands(plan, node, is_first)
-        .iter()
-        .map(|words| record::format::command(words))
-        .collect();
-    let place = start_commands(launcher.file, node, is_first)
-        .first()
-        .and_then(|command| command.location());
+    let lines: Vec<String> =
+        launcher.commands(plan, node, is_first).iter().map(|words| record::format::command(words)).collect();
+    let place = start_commands(launcher.file, node, is_first).first().and_then(|command| command.location());
     (
         (
             format!("command of {}", plan.seats[node].name),
@@ -98,11 +88,9 @@ pub(super) fn explain(
             format!("{node} ended with {exit} before it was ready, and left no process behind"),
             "start the server itself, in the foreground: what a service manager or a container engine starts is no part of the node",
         ),
-        ClusterError::EndedEarly { node, exit, .. } if is_first => (
-            node,
-            format!("{node} ended with {exit} before it was ready"),
-            SEE_THE_LOG,
-        ),
+        ClusterError::EndedEarly { node, exit, .. } if is_first => {
+            (node, format!("{node} ended with {exit} before it was ready"), SEE_THE_LOG)
+        }
         ClusterError::EndedEarly { node, exit, .. } => (
             node,
             format!("{node} ended with {exit} when it was restarted"),
@@ -135,10 +123,7 @@ pub(super) fn explain(
 
 /// What a slow start is waiting for.
 pub(super) fn waiting(launcher: &Launcher, plan: &Plan) -> Finding {
-    let limit = format!(
-        "waiting up to {:?} (`node.starts_within`)",
-        launcher.file.starts_within()
-    );
+    let limit = format!("waiting up to {:?} (`node.starts_within`)", launcher.file.starts_within());
     match launcher.state.lock().unready.clone() {
         Some((node, why)) => {
             Finding::new(format!("{limit} for {}: {why}", plan.seats[node].name)).rows([log(plan, node)])
@@ -186,15 +171,8 @@ pub(super) fn describe(launcher: &Launcher, cluster: &Cluster, took: Duration, t
         "in the network of this machine"
     };
     let nodes = count(cluster.nodes().len(), "node");
-    tell.passed(format!(
-        "{nodes} ready{set_up} after {}, {network}",
-        seconds(took)
-    ));
-    let stats = cluster.nodes()[0]
-        .shared_pid()
-        .processes()
-        .into_iter()
-        .filter_map(ProcessStat::of);
+    tell.passed(format!("{nodes} ready{set_up} after {}, {network}", seconds(took)));
+    let stats = cluster.nodes()[0].shared_pid().processes().into_iter().filter_map(ProcessStat::of);
     let sessions: Vec<i32> = stats.map(|stat| stat.session).collect();
     if sessions.iter().any(|session| *session != sessions[0]) {
         tell.note(Finding::new(
@@ -212,10 +190,7 @@ pub(super) fn check_ports(ports: &PortWatch, tell: &ProgressSink) -> Result<(), 
     if hints.is_empty() {
         tell.passed("the nodes listen on all declared ports, and on no others");
     }
-    ports
-        .needs_namespaces()
-        .into_iter()
-        .for_each(|note| tell.note(note));
+    ports.needs_namespaces().into_iter().for_each(|note| tell.note(note));
     hints.into_iter().for_each(|hint| tell.warning(hint));
     Ok(())
 }

@@ -22,8 +22,7 @@ pub(crate) async fn check_workload(
 ) -> Result<String, Finding> {
     let all = cluster.client_endpoints().iter().enumerate();
     let nodes = Vec::from_iter(
-        all.filter(|(node, _)| cluster.takes_clients(*node))
-            .map(|(_, endpoint)| endpoint.clone()),
+        all.filter(|(node, _)| cluster.takes_clients(*node)).map(|(_, endpoint)| endpoint.clone()),
     );
     let (info, mut last_error) = (kind.info(), String::new());
     let finding = |what: String| Finding::new(what).at(file, (info.declared_at)(file));

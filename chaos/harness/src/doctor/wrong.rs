@@ -76,10 +76,7 @@ pub(super) fn value_from_nowhere(caller: &Caller, read: &Attempt) -> Finding {
 
 /// A read returns what was never written to its key.
 pub(super) fn other_value(caller: &Caller, change: &Attempt, read: &Attempt) -> Finding {
-    let what = format!(
-        "{} returns another value than the one that was written",
-        read.name
-    );
+    let what = format!("{} returns another value than the one that was written", read.name);
     let (written, found) = (change.written().unwrap_or_default(), read.found().flatten());
     let advice = match found {
         None => caller.advice(

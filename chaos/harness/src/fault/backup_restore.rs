@@ -20,10 +20,7 @@ impl FaultKind for BackupRestore {
     const NEEDS: &'static [Capability] = &[Capability::Copies];
 
     fn node_effects(&self) -> NodeEffects {
-        NodeEffects {
-            data: Data::Restored,
-            ..NodeEffects::default()
-        }
+        NodeEffects { data: Data::Restored, ..NodeEffects::default() }
     }
 
     fn check_random(cluster: Context, found: &mut Vec<Problem>) {

@@ -44,9 +44,7 @@ impl FaultKind for Bandwidth {
         let bytes = (rate / 4).clamp(1_000, 1_000_000);
         Some(LinkFault {
             route: Route::All(self.links.value),
-            toxic: Some(ToxicKind::Bandwidth {
-                rate_kb_per_s: rate.div_ceil(1000),
-            }),
+            toxic: Some(ToxicKind::Bandwidth { rate_kb_per_s: rate.div_ceil(1000) }),
             symptom: Symptom::Delayed {
                 bytes,
                 least: Duration::from_secs_f64(0.5 * bytes as f64 / rate.max(1) as f64),
@@ -72,9 +70,6 @@ impl FaultKind for Bandwidth {
     fn random(params: &mut RandomParams<'_>) -> Bandwidth {
         let kilobytes: u64 = params.rng.random_range(20..400);
         let rate = ByteRate(kilobytes * 1000).into();
-        Bandwidth {
-            links: params.links,
-            rate,
-        }
+        Bandwidth { links: params.links, rate }
     }
 }

@@ -33,10 +33,7 @@ fields! {
 impl Clock {
     fn skew(&self) -> (Jump, Drift) {
         let (jump, drift) = (self.jump.as_ref(), self.drift.as_ref());
-        (
-            jump.map_or(Jump::default(), |jump| jump.value),
-            drift.map_or(Drift::default(), |drift| drift.value),
-        )
+        (jump.map_or(Jump::default(), |jump| jump.value), drift.map_or(Drift::default(), |drift| drift.value))
     }
 }
 
@@ -59,11 +56,7 @@ impl FaultKind for Clock {
         NodeEffects {
             needs_fault_injection: true,
             skews_clocks: true,
-            watch: Watch {
-                clocks: true,
-                drift: self.drift.is_some(),
-                ..Watch::default()
-            },
+            watch: Watch { clocks: true, drift: self.drift.is_some(), ..Watch::default() },
             ..NodeEffects::default()
         }
     }

@@ -70,57 +70,19 @@ pub(super) mod listed {
 
     impl Command {
         pub(crate) fn read(self, wrap: fn(super::Command) -> Fault) -> ListedFault {
-            let Command {
-                run,
-                heal,
-                timeout,
-                within,
-                at,
-                length,
-                every,
-                times,
-            } = self;
+            let Command { run, heal, timeout, within, at, length, every, times } = self;
             ListedFault {
-                kind: wrap(super::Command {
-                    run,
-                    heal,
-                    timeout,
-                    within,
-                }),
+                kind: wrap(super::Command { run, heal, timeout, within }),
                 target: None,
                 of: None,
-                timing: Timing {
-                    every,
-                    times,
-                    ..Timing::once(at, length)
-                },
+                timing: Timing { every, times, ..Timing::once(at, length) },
             }
         }
 
         pub(crate) fn write(kind: &super::Command, entry: &ListedFault) -> Self {
-            let super::Command {
-                run,
-                heal,
-                timeout,
-                within,
-            } = kind.clone();
-            let Timing {
-                at,
-                length,
-                every,
-                times,
-                ..
-            } = entry.timing;
-            Command {
-                run,
-                heal,
-                timeout,
-                within,
-                at,
-                length,
-                every,
-                times,
-            }
+            let super::Command { run, heal, timeout, within } = kind.clone();
+            let Timing { at, length, every, times, .. } = entry.timing;
+            Command { run, heal, timeout, within, at, length, every, times }
         }
     }
 }
@@ -131,9 +93,7 @@ impl Words {
         let words = self.0.iter().zip(mask_options(&self.0));
         let is_variable = |word: &str, masked: &str| {
             let (before, after) = masked.split_once(MASK).unwrap_or((masked, ""));
-            let hidden = word
-                .strip_prefix(before)
-                .and_then(|rest| rest.strip_suffix(after));
+            let hidden = word.strip_prefix(before).and_then(|rest| rest.strip_suffix(after));
             hidden.and_then(hosts::template::whole).is_some()
         };
         words
@@ -156,10 +116,7 @@ impl Words {
     /// The program, unless it depends on a node.
     pub(crate) fn program(&self) -> Option<String> {
         let program = hosts::variables::fill(self.written_program()?);
-        NodePlaceholder::all_in(&program)
-            .next()
-            .is_none()
-            .then(|| program.clone())
+        NodePlaceholder::all_in(&program).next().is_none().then(|| program.clone())
     }
 
     fn check(words: &Spanned<Words>, found: &mut Vec<Problem>) {
@@ -181,16 +138,10 @@ impl Words {
             let is_wrong_variable =
                 |name: &&str| name.starts_with("env.") && hosts::variables::named_by(name).is_none();
             for wrong in hosts::template::names(word).filter(is_wrong_variable) {
-                refuse(
-                    &format!("`{{{wrong}}}` is no variable"),
-                    "write {env.NAME} or {env.NAME.url}",
-                );
+                refuse(&format!("`{{{wrong}}}` is no variable"), "write {env.NAME} or {env.NAME.url}");
             }
             for unknown in NodePlaceholder::all_in(word).filter_map(std::result::Result::err) {
-                refuse(
-                    &format!("`{{{unknown}}}` is not a placeholder"),
-                    NodePlaceholder::ALLOWED,
-                );
+                refuse(&format!("`{{{unknown}}}` is not a placeholder"), NodePlaceholder::ALLOWED);
             }
         }
     }
@@ -270,22 +221,14 @@ impl FaultKind for Command {
     }
 
     fn check(&self, context: Context, found: &mut Vec<Problem>) {
-        [&self.run]
-            .into_iter()
-            .chain(&self.heal)
-            .for_each(|words| Words::check(words, found));
+        [&self.run].into_iter().chain(&self.heal).for_each(|words| Words::check(words, found));
         if let Some(heal) = self.heal.as_ref().filter(|_| context.length.is_zero()) {
             found.push(
                 Problem::error(heal.location(), "nothing says when `heal` runs")
                     .note("add `for`, for example `for: 10s`"),
             );
         }
-        for limit in self
-            .timeout
-            .iter()
-            .chain(&self.within)
-            .filter(|limit| limit.0.is_zero())
-        {
+        for limit in self.timeout.iter().chain(&self.within).filter(|limit| limit.0.is_zero()) {
             found.push(
                 Problem::error(limit.location(), "a time limit of no length").note("write for example 30s"),
             );
@@ -322,10 +265,7 @@ mod tests {
             ("A=WORD B_2=a/WORD /bin/psql", "/bin/psql ***", "command psql"),
         ] {
             let run = Words(line.split(' ').map(str::to_owned).collect()).into();
-            let command = Command {
-                run,
-                ..Command::default()
-            };
+            let command = Command { run, ..Command::default() };
             assert_eq!(command.describe(""), label);
             let mut fault = Fault::Command(command);
             fault.hide_arguments();

@@ -65,10 +65,7 @@ impl Deadline {
             return Deadline::new(failovers, Basis::FailoverTime);
         }
         let step = TimedStep::Start;
-        Deadline::new(
-            limit,
-            start.map_or(Basis::RunningCluster, |took| Basis::Slowest { step, took }),
-        )
+        Deadline::new(limit, start.map_or(Basis::RunningCluster, |took| Basis::Slowest { step, took }))
     }
 
     /// Whether a step after the first fault has raised this deadline of a stored run.
@@ -104,16 +101,11 @@ mod tests {
 
     #[test]
     fn a_measured_deadline_follows_the_start_and_the_failover_time() {
-        for (start, failover_time, limit) in [
-            (1, None, 60),
-            (21, None, 84),
-            (21, Some(1), 84),
-            (21, Some(5), 100),
-        ] {
-            let deadline = Deadline::measured(
-                Some(Duration::from_secs(start)),
-                failover_time.map(Duration::from_secs),
-            );
+        for (start, failover_time, limit) in
+            [(1, None, 60), (21, None, 84), (21, Some(1), 84), (21, Some(5), 100)]
+        {
+            let deadline =
+                Deadline::measured(Some(Duration::from_secs(start)), failover_time.map(Duration::from_secs));
             assert_eq!(deadline.limit.as_secs(), limit, "{deadline}");
             assert!(!deadline.was_raised());
         }

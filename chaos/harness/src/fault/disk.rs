@@ -121,9 +121,7 @@ impl Disk {
         let own = self.settings();
         let action = match self.effect.value {
             Effect::IoError => Action::IoError { seed: 0 },
-            Effect::Full => Action::Full {
-                always: self.operations.is_some(),
-            },
+            Effect::Full => Action::Full { always: self.operations.is_some() },
             Effect::ShortWrite => Action::ShortWrite,
             Effect::Stall => Action::Stall,
             _ => Action::Slow {
@@ -167,10 +165,7 @@ impl Disk {
             ))
         } else {
             let operation = operations.iter().find(is_impossible)?;
-            Some((
-                format!("`effect: {effect}` cannot hit `{operation}`"),
-                "leave that operation out",
-            ))
+            Some((format!("`effect: {effect}` cannot hit `{operation}`"), "leave that operation out"))
         }
     }
 
@@ -213,24 +208,15 @@ impl FaultKind for Disk {
             },
             data: if corrupts { Data::Damaged } else { Data::Kept },
             needs_fault_injection: true,
-            watch: if corrupts {
-                Watch::default()
-            } else {
-                watch_files(self.operations())
-            },
-            fails_calls: matches!(
-                self.effect.value,
-                Effect::IoError | Effect::Full | Effect::ShortWrite
-            ),
+            watch: if corrupts { Watch::default() } else { watch_files(self.operations()) },
+            fails_calls: matches!(self.effect.value, Effect::IoError | Effect::Full | Effect::ShortWrite),
             fails_syncs: self.fails_syncs(),
             ..NodeEffects::default()
         }
     }
 
     fn delay(&self) -> Option<Duration> {
-        self.delay
-            .filter(|_| self.rate.is_none() && self.operations.is_none())
-            .map(|delay| delay.fixed())
+        self.delay.filter(|_| self.rate.is_none() && self.operations.is_none()).map(|delay| delay.fixed())
     }
 
     fn describe(&self, target: &str) -> String {
@@ -238,9 +224,7 @@ impl FaultKind for Disk {
         details.extend(self.delay.map(|delay| delay.to_string()));
         details.extend(self.rate.map(|rate| rate.to_string()));
         details.extend(
-            self.operations
-                .iter()
-                .flat_map(|operations| operations.iter().map(Operation::to_string)),
+            self.operations.iter().flat_map(|operations| operations.iter().map(Operation::to_string)),
         );
         details.extend(self.files.as_ref().map(|files| files.0.clone()));
         details.extend(self.count.map(|count| reports::count(count.get(), "time")));
@@ -309,9 +293,7 @@ impl FaultKind for Disk {
         ];
         let candidates = &effects[..if params.nodes < 3 { 4 } else { effects.len() }];
         let effect = *candidates.choose(params.rng).expect("there is a choice");
-        let target = effect
-            .corruption()
-            .map_or(params.target, |_| Target::Node(1).into());
+        let target = effect.corruption().map_or(params.target, |_| Target::Node(1).into());
         let mut delay = || Time::Fixed(Duration::from_millis(params.rng.random_range(2..100)));
         let delay = (effect == Effect::Slow).then(|| delay().into());
         params.target = target;

@@ -146,9 +146,7 @@ impl Fault {
             Data::Restored => OnData::Restored,
         };
         let mut effect = FaultEffect::on_node(process, data);
-        let carries_load = self
-            .throughput()
-            .is_some_and(|limit| limit / UNBLOCKED_HEADROOM >= load);
+        let carries_load = self.throughput().is_some_and(|limit| limit / UNBLOCKED_HEADROOM >= load);
         if self.impact() != Impact::None
             && !carries_load
             && self.delay().is_none_or(|delay| delay > UNBLOCKED_DELAY_MAX)

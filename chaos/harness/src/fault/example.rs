@@ -29,10 +29,7 @@ impl FaultKind for CrashLoop {
     const NEEDS: &'static [Capability] = &[Capability::Kill, Capability::Restart];
 
     fn node_effects(&self) -> NodeEffects {
-        NodeEffects {
-            process: Process::Ends,
-            ..NodeEffects::default()
-        }
+        NodeEffects { process: Process::Ends, ..NodeEffects::default() }
     }
 
     fn describe(&self, target: &str) -> String {
@@ -51,9 +48,7 @@ impl FaultKind for CrashLoop {
     /// How `faults: { random: [crash-loop] }` draws the fault.
     fn random(params: &mut RandomParams<'_>) -> CrashLoop {
         let crashes: u32 = params.rng.random_range(2..=5);
-        CrashLoop {
-            crashes: crashes.into(),
-        }
+        CrashLoop { crashes: crashes.into() }
     }
 
     /// Injects the fault. The testbed adds the evidence that each process has ended. `for` begins after the last crash, and other faults
@@ -89,12 +84,7 @@ mod tests {
     use crate::testbed::fake::Fake;
 
     fn problems(fault: &CrashLoop) -> Vec<Problem> {
-        let cluster = Context {
-            nodes: 3,
-            place: None,
-            target: None,
-            length: Duration::ZERO,
-        };
+        let cluster = Context { nodes: 3, place: None, target: None, length: Duration::ZERO };
         let mut found = Vec::new();
         fault.check(cluster, &mut found);
         found
@@ -110,10 +100,7 @@ mod tests {
         assert_eq!(testbed.running(), [true, false, true]);
         fault.heal(&mut testbed, &mut injection).await.unwrap();
         assert_eq!(testbed.running(), [true; 3]);
-        let ended = injection
-            .evidence
-            .iter()
-            .filter(|evidence| evidence.what == "n2 is down");
+        let ended = injection.evidence.iter().filter(|evidence| evidence.what == "n2 is down");
         assert_eq!(ended.count(), 3);
     }
 

@@ -69,10 +69,7 @@ pub(crate) fn availability(
             removes: fault.node_effects().removes_member,
             is_erratic: impact != Impact::None && !takes_away(fault),
             is_delay: fault.delay().is_some(),
-            harmless_delay: fault
-                .delay()
-                .filter(|_| impact == Impact::None)
-                .unwrap_or_default(),
+            harmless_delay: fault.delay().filter(|_| impact == Impact::None).unwrap_or_default(),
             joins: injected.joins(),
         });
         all.extend(injected.silences(samples));
@@ -105,26 +102,19 @@ impl<'a> InjectedFault<'a> {
         };
         let is_altered = self.fault.node_effects().data != Data::Kept;
         let altered = self.window.targets.iter().filter(|_| is_altered);
-        altered.fold(healed, |ends, node| {
-            restored(node).unwrap_or(Nanos::MAX).max(ends)
-        })
+        altered.fold(healed, |ends, node| restored(node).unwrap_or(Nanos::MAX).max(ends))
     }
 
     /// A command may take a node away for as long as it likes. So a node that has stopped answering while one was in force need not serve
     /// until it answers again. The cluster has to.
     fn silences(self, samples: &'a [NodeSample]) -> Vec<Impairment<'a>> {
         let (from, healed) = (self.window.injecting, self.window.healed.unwrap_or(Nanos::MAX));
-        let targets = self
-            .window
-            .targets
-            .iter()
-            .filter(|_| matches!(self.fault, Fault::Command(_)));
+        let targets = self.window.targets.iter().filter(|_| matches!(self.fault, Fault::Command(_)));
         let silence = |node: &'a String| {
             let later = &samples[samples.partition_point(|sample| sample.time < from)..];
             let own = later.iter().filter(|sample| sample.node == *node);
-            let meanwhile = own
-                .clone()
-                .take_while(|sample| sample.time <= healed.saturating_add(SAMPLE_AGE_MAX));
+            let meanwhile =
+                own.clone().take_while(|sample| sample.time <= healed.saturating_add(SAMPLE_AGE_MAX));
             let silent = meanwhile.filter(|sample| !sample.is_answer()).last()?.time;
             let mut answers = own.filter(|sample| sample.time > silent && sample.is_answer());
             let ends = answers.next().map_or(Nanos::MAX, |sample| sample.time);
@@ -146,11 +136,7 @@ impl<'a> InjectedFault<'a> {
 
     /// The nodes that it adds to the cluster.
     fn joins(self) -> &'a [String] {
-        if self.fault.node_effects().adds_member {
-            &self.window.targets
-        } else {
-            &[]
-        }
+        if self.fault.node_effects().adds_member { &self.window.targets } else { &[] }
     }
 
     /// The smaller side of a cut between two sides. The other nodes are connected without it.
@@ -176,9 +162,7 @@ impl Tolerance {
     /// The impact of a fault while harmless ones already add this delay. Only the failover time tells what is slow for a store, and only
     /// their timeout what is slow for its clients.
     fn impact(self, fault: &Fault, delayed: Duration) -> Impact {
-        let is_of_clients = fault
-            .on_links()
-            .is_some_and(|links| links.route == Route::All(Links::Clients));
+        let is_of_clients = fault.on_links().is_some_and(|links| links.route == Route::All(Links::Clients));
         let fits = |delay| (delayed + delay) * DELAYS_PER_CONNECTION <= self.timeout;
         let impact = match fault.impact() {
             _ if is_of_clients && fault.delay().is_some_and(fits) => return Impact::None,
@@ -190,11 +174,7 @@ impl Tolerance {
             return impact;
         };
         let harmless = failover_time / DELAYS_PER_FAILOVER;
-        let harmless = if self.survives_delays {
-            harmless
-        } else {
-            harmless.min(HARMLESS_DELAY_MAX)
-        };
+        let harmless = if self.survives_delays { harmless } else { harmless.min(HARMLESS_DELAY_MAX) };
         let keeps_up = self.survives_slow_disks || !matches!(fault, Fault::Disk(_));
         match (fault.delay(), impact) {
             (Some(delay), _) if keeps_up && delayed + delay <= harmless => Impact::None,
@@ -206,9 +186,7 @@ impl Tolerance {
 
 /// Whether a fault ends, suspends or cuts off its nodes, instead of making them slow or unreliable.
 fn takes_away(fault: &Fault) -> bool {
-    let cuts = fault
-        .on_links()
-        .is_some_and(|links| matches!(links.route, Route::Cut(_)));
+    let cuts = fault.on_links().is_some_and(|links| matches!(links.route, Route::Cut(_)));
     cuts || fault.node_effects().is_outage()
 }
 
@@ -246,16 +224,10 @@ fn may_have_led(targets: &BTreeSet<&str>, window: &FaultWindow, samples: &[NodeS
     let (before, later) = samples.split_at(samples.partition_point(|sample| sample.time < from));
     // Only the last sample of each node counts.
     let mut known = BTreeSet::new();
-    let recent = before
-        .iter()
-        .rev()
-        .take_while(|sample| sample.time + SAMPLE_AGE_MAX >= from);
+    let recent = before.iter().rev().take_while(|sample| sample.time + SAMPLE_AGE_MAX >= from);
     let last = recent.filter(|sample| known.insert(sample.node.as_str()));
     let meanwhile = later.iter().take_while(|sample| sample.time <= until);
-    let mut leaders = last
-        .chain(meanwhile)
-        .filter(|sample| sample.role == Role::Leader)
-        .peekable();
+    let mut leaders = last.chain(meanwhile).filter(|sample| sample.role == Role::Leader).peekable();
     leaders.peek().is_none() || leaders.any(|leader| targets.contains(leader.node.as_str()))
 }
 

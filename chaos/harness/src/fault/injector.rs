@@ -108,27 +108,19 @@ impl Injector {
             Some(kind) => {
                 let members =
                     Vec::from_iter((0..running.len()).filter(|node| testbed.kind_of(*node) == Some(kind)));
-                self.target_picker
-                    .pick_among(fault.target, &members, &running, testbed.monitor())
+                self.target_picker.pick_among(fault.target, &members, &running, testbed.monitor())
             }
         };
         let mut via = None;
         if let Some(target) = fault.via() {
             let monitor = testbed.monitor();
-            via = self
-                .target_picker
-                .resolve(target, &testbed.running(), monitor.leader(), monitor)
-                .pop();
+            via = self.target_picker.resolve(target, &testbed.running(), monitor.leader(), monitor).pop();
             if via.is_none() {
                 let why = format!("no node matches `via: {target}`; nothing was done");
                 return Ok(self.give_up(testbed.now(), plan_index, fault, None, why));
             }
         }
-        let aim = Aim {
-            nodes,
-            via,
-            ..Aim::default()
-        };
+        let aim = Aim { nodes, via, ..Aim::default() };
         self.inject_at(testbed, plan_index, fault, aim).await
     }
 
@@ -143,12 +135,7 @@ impl Injector {
         testbed: &mut impl Testbed,
         plan_index: usize,
         fault: &PlannedFault,
-        Aim {
-            mut nodes,
-            route,
-            label,
-            via,
-        }: Aim,
+        Aim { mut nodes, route, label, via }: Aim,
     ) -> Result<String> {
         self.collect_proofs(testbed);
         let injecting = testbed.now();
@@ -186,9 +173,7 @@ impl Injector {
             fault: fault.kind.clone(),
             length: fault.length,
             nodes,
-            links: route
-                .zip(fault.kind.on_links())
-                .map(|(route, links)| LinkFault { route, ..links }),
+            links: route.zip(fault.kind.on_links()).map(|(route, links)| LinkFault { route, ..links }),
             via,
             healing: Healing::Undone,
         };
@@ -210,16 +195,11 @@ impl Injector {
     /// Why a fault cannot hit a node now. A member can be removed while it is down, but not while its data or its address is at stake.
     fn obstacle(&self, fault: &Fault, node: usize, runs: bool) -> Option<&'static str> {
         let others = self.active.iter().filter(|other| other.nodes.contains(&node));
-        let (own, mut others) = (
-            fault.node_effects(),
-            others.map(|other| other.fault.node_effects()),
-        );
+        let (own, mut others) = (fault.node_effects(), others.map(|other| other.fault.node_effects()));
         if !own.allows_removal() && others.clone().any(|other| other.removes_member) {
             Some("was being removed")
         } else if own.removes_member {
-            others
-                .any(|other| !other.allows_removal())
-                .then_some("was being damaged, restored or moved")
+            others.any(|other| !other.allows_removal()).then_some("was being damaged, restored or moved")
         } else {
             (!runs && fault.needs_running_node()).then_some("was not running")
         }
@@ -272,34 +252,21 @@ impl Injector {
         injection.via = active.via;
         let result = match (step, &active.links) {
             (Step::Inject, None) => active.fault.inject(testbed, &mut injection).await.map(|()| true),
-            (Step::Inject, Some(links)) => testbed
-                .inject_link_fault(links, &mut injection)
-                .await
-                .map(|()| true),
+            (Step::Inject, Some(links)) => {
+                testbed.inject_link_fault(links, &mut injection).await.map(|()| true)
+            }
             (Step::Heal, None) => active.fault.heal(testbed, &mut injection).await,
-            (Step::Heal, Some(links)) => testbed
-                .heal_link_fault(links, &mut injection)
-                .await
-                .map(|()| true),
+            (Step::Heal, Some(links)) => testbed.heal_link_fault(links, &mut injection).await.map(|()| true),
             (Step::Abandon, _) => {
                 testbed.discard_copies(&mut injection);
                 Ok(true)
             }
         };
-        let Injection {
-            evidence,
-            deviations,
-            overlooked,
-            took_effect,
-            waited,
-            remark,
-            healing,
-            ..
-        } = injection;
+        let Injection { evidence, deviations, overlooked, took_effect, waited, remark, healing, .. } =
+            injection;
         active.healing = healing;
         self.overlooked.extend(overlooked);
-        self.deviations
-            .extend(deviations.into_iter().map(|one| (active.plan_index, one)));
+        self.deviations.extend(deviations.into_iter().map(|one| (active.plan_index, one)));
         if testbed.is_proving(active.plan_index) {
             self.unproven.insert(active.plan_index);
         }
@@ -336,8 +303,7 @@ impl Injector {
                 continue;
             };
             window.evidence.extend(proof.evidence);
-            self.deviations
-                .extend(proof.deviations.into_iter().map(|one| (proof.number, one)));
+            self.deviations.extend(proof.deviations.into_iter().map(|one| (proof.number, one)));
             // Healing waits for the proof of the injection.
             match (proof.result, window.healing) {
                 _ if is_renewed => {}
@@ -359,9 +325,7 @@ impl Injector {
     pub(super) async fn await_proofs(&mut self, testbed: &mut impl Testbed) -> bool {
         let was_pending = !self.unproven.is_empty();
         while !self.unproven.is_empty()
-            && testbed
-                .wait_until(testbed.now() + HEAL_POLL_INTERVAL.as_nanos() as Nanos)
-                .await
+            && testbed.wait_until(testbed.now() + HEAL_POLL_INTERVAL.as_nanos() as Nanos).await
         {
             self.collect_proofs(testbed);
         }
@@ -399,18 +363,14 @@ impl Injector {
         plan_index: usize,
     ) -> Result<Option<String>> {
         self.collect_proofs(testbed);
-        let at = self
-            .active
-            .iter()
-            .position(|active| active.plan_index == plan_index);
+        let at = self.active.iter().position(|active| active.plan_index == plan_index);
         let Some(at) = at.filter(|_| !self.unproven.contains(&plan_index)) else {
             return Ok(None);
         };
         let mut active = self.active[at].clone();
         let window = active.window;
         self.windows[window].1.healing.get_or_insert(testbed.now());
-        self.restarts
-            .note_healing(plan_index, &active.nodes, testbed.now());
+        self.restarts.note_healing(plan_index, &active.nodes, testbed.now());
         let healed = match (self.step(testbed, &mut active, Step::Heal).await, testbed.now()) {
             (Err(error), now) if self.renew_wait(testbed, plan_index, &error, now) => Ok(true),
             (healed, _) => healed,
@@ -477,14 +437,7 @@ impl Injector {
                 _ => None,
             };
             let fault = &plan[*plan_index].kind;
-            (
-                *plan_index,
-                InjectedFault {
-                    window,
-                    fault,
-                    first_side,
-                },
-            )
+            (*plan_index, InjectedFault { window, fault, first_side })
         })
     }
 
@@ -495,10 +448,7 @@ impl Injector {
 
     /// When a fault that is in force was confirmed.
     pub(crate) fn injected_at(&self, plan_index: usize) -> Option<Nanos> {
-        let active = self
-            .active
-            .iter()
-            .find(|active| active.plan_index == plan_index)?;
+        let active = self.active.iter().find(|active| active.plan_index == plan_index)?;
         self.windows[active.window].1.injected
     }
 
@@ -578,10 +528,7 @@ mod tests {
                     - kill: { target: leader, at: 5s, for: 4s }\n- kill: { target: n2, at: 6s, for: 1s }\n";
         let scenario = Scenario::parse("kills.yaml", text).unwrap_or_else(|error| panic!("{error}"));
         let mut testbed = Fake::new(3);
-        testbed
-            .monitor()
-            .log()
-            .note(1, NodeSample::bare("n2", 0, Role::Leader));
+        testbed.monitor().log().note(1, NodeSample::bare("n2", 0, Role::Leader));
         let mut injector = Injector::new(1);
         for (number, fault) in scenario.expand().iter().enumerate() {
             run_now(injector.inject(&mut testbed, number, fault)).unwrap();

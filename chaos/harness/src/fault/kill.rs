@@ -31,11 +31,7 @@ impl Kill {
     }
 
     pub(super) fn upgrade_mut(&mut self) -> Upgrade<'_> {
-        Upgrade {
-            settings: &mut self.settings,
-            programs: &mut self.programs,
-            release: &mut self.release,
-        }
+        Upgrade { settings: &mut self.settings, programs: &mut self.programs, release: &mut self.release }
     }
 }
 
@@ -48,18 +44,11 @@ impl FaultKind for Kill {
     }
 
     fn node_effects(&self) -> NodeEffects {
-        NodeEffects {
-            process: Process::Ends,
-            ..NodeEffects::default()
-        }
+        NodeEffects { process: Process::Ends, ..NodeEffects::default() }
     }
 
     fn random(_: &mut RandomParams<'_>) -> Kill {
-        Kill {
-            settings: None,
-            programs: None,
-            release: None,
-        }
+        Kill { settings: None, programs: None, release: None }
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

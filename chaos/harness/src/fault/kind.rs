@@ -28,8 +28,7 @@ pub(crate) trait FaultKind: Fields + Sized {
 
     /// The capabilities needed to inject and heal this particular fault. A link fault needs only the links that it affects.
     fn capabilities(&self) -> Vec<Capability> {
-        self.on_links()
-            .map_or_else(|| Self::NEEDS.to_vec(), |fault| fault.route.needs())
+        self.on_links().map_or_else(|| Self::NEEDS.to_vec(), |fault| fault.route.needs())
     }
 
     /// What the fault does to nodes; the linter and the verdict use this.
@@ -125,9 +124,7 @@ pub(crate) trait FaultKind: Fields + Sized {
     /// In a run with episodes, an operation returns before its effect is proven. Call `testbed.defer_proofs(false)` first if a second
     /// operation depends on that effect.
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {
-        let fault = self
-            .on_links()
-            .expect("a fault without `on_links` implements `inject`");
+        let fault = self.on_links().expect("a fault without `on_links` implements `inject`");
         testbed.inject_link_fault(&fault, injection).await
     }
 
@@ -219,10 +216,7 @@ impl Fault {
 
     /// The feature that a store must support for this kind of fault, if any.
     pub fn feature(&self) -> Option<Feature> {
-        self.constants()
-            .needs
-            .iter()
-            .find_map(|capability| capability.feature())
+        self.constants().needs.iter().find_map(|capability| capability.feature())
     }
 
     /// The times among the fields of the kind, such as a delay.

@@ -20,10 +20,7 @@ pub(super) fn label_with_kinds(
     fault: &PlannedFault,
     nodes: &[usize],
 ) -> Option<String> {
-    let mut kinds: Vec<&str> = nodes
-        .iter()
-        .map(|node| testbed.kind_of(*node))
-        .collect::<Option<_>>()?;
+    let mut kinds: Vec<&str> = nodes.iter().map(|node| testbed.kind_of(*node)).collect::<Option<_>>()?;
     kinds.dedup();
     let names = Vec::from_iter(nodes.iter().map(|node| testbed.name(*node)));
     let is_telling = fault.of.is_none() && fault.target != crate::syntax::Target::All && !kinds.is_empty();

@@ -87,10 +87,8 @@ impl FaultKind for Latency {
         }
         let exceeds_delay = |jitter: &&Spanned<Time>| jitter.fixed() + DELAY_MIN > self.delay.fixed();
         if let Some(jitter) = self.jitter.as_ref().filter(exceeds_delay) {
-            let message = format!(
-                "a delay of {} ± {} would be none at times",
-                self.delay.value, jitter.value
-            );
+            let message =
+                format!("a delay of {} ± {} would be none at times", self.delay.value, jitter.value);
             let note = format!("allowed: a jitter that always leaves {} of it", Span(DELAY_MIN));
             found.push(Problem::error(jitter.location(), message).note(note));
         }
@@ -108,18 +106,12 @@ impl FaultKind for Latency {
         // A fault lasts at least 100 ms.
         let delay = Duration::from_millis(params.rng.random_range(2..100));
         let (delay, jitter) = (Time::Fixed(delay).into(), Some(Time::Fixed(delay / 2).into()));
-        Latency {
-            links: params.links,
-            delay,
-            jitter,
-        }
+        Latency { links: params.links, delay, jitter }
     }
 }
 
 impl Latency {
     fn jitter(&self) -> Duration {
-        self.jitter
-            .as_ref()
-            .map_or(Duration::ZERO, |jitter| jitter.fixed())
+        self.jitter.as_ref().map_or(Duration::ZERO, |jitter| jitter.fixed())
     }
 }

@@ -54,9 +54,6 @@ impl FaultKind for LimitData {
 
     fn random(params: &mut RandomParams<'_>) -> LimitData {
         let bytes: u32 = params.rng.random_range(5_000..100_000);
-        LimitData {
-            links: params.links,
-            bytes: bytes.into(),
-        }
+        LimitData { links: params.links, bytes: bytes.into() }
     }
 }

@@ -36,14 +36,7 @@ pub(crate) struct Timing {
 impl Timing {
     /// The timing of a fault that happens once, without conditions.
     pub(super) fn once(at: Spanned<Span>, length: Option<Spanned<Span>>) -> Timing {
-        Timing {
-            at,
-            length,
-            every: None,
-            times: None,
-            when: None,
-            until: None,
-        }
+        Timing { at, length, every: None, times: None, when: None, until: None }
     }
 
     pub(crate) fn length(&self) -> Duration {
@@ -56,23 +49,16 @@ impl Timing {
         let Some(every) = every.filter(|every| !every.is_zero()) else {
             return vec![self.at.0];
         };
-        let count = self
-            .times
-            .map_or(INJECTIONS_MAX, |times| times.value.min(INJECTIONS_MAX));
+        let count = self.times.map_or(INJECTIONS_MAX, |times| times.value.min(INJECTIONS_MAX));
         let fits = |start: &Duration| self.times.is_some() || *start + self.length() <= run;
-        (0..count)
-            .map(|n| self.at.0 + every * n)
-            .take_while(fits)
-            .collect()
+        (0..count).map(|n| self.at.0 + every * n).take_while(fits).collect()
     }
 }
 
 impl ListedFault {
     /// The faults that are injected for this entry in a cluster of `nodes`: a stop of each node for a rolling restart, or else the entry.
     pub fn parts(&self, nodes: u8) -> Vec<ListedFault> {
-        self.kind
-            .parts(&self.timing, nodes)
-            .unwrap_or_else(|| vec![self.clone()])
+        self.kind.parts(&self.timing, nodes).unwrap_or_else(|| vec![self.clone()])
     }
 
     /// The part and the start of each injection, in a cluster of `nodes` and a run of length `run`.
@@ -94,21 +80,19 @@ impl ListedFault {
         nodes: u8,
         run: Duration,
     ) -> impl Iterator<Item = PlannedFault> {
-        (0..)
-            .zip(self.repetitions(nodes, run))
-            .map(move |(repetition, (part, at))| PlannedFault {
-                at,
-                length: part.timing.length(),
-                when: part.timing.when.map(|when| when.value),
-                until: part.timing.until.map(|until| until.value),
-                target: match part.kind.on_links().map(|links| links.route) {
-                    Some(Route::Cut(shape)) if shape.involves_all() => Target::All,
-                    _ => part.target.map_or(Target::All, |target| target.value),
-                },
-                of: part.of.map(|kind| kind.value),
-                kind: part.kind,
-                fault: line,
-                repetition,
-            })
+        (0..).zip(self.repetitions(nodes, run)).map(move |(repetition, (part, at))| PlannedFault {
+            at,
+            length: part.timing.length(),
+            when: part.timing.when.map(|when| when.value),
+            until: part.timing.until.map(|until| until.value),
+            target: match part.kind.on_links().map(|links| links.route) {
+                Some(Route::Cut(shape)) if shape.involves_all() => Target::All,
+                _ => part.target.map_or(Target::All, |target| target.value),
+            },
+            of: part.of.map(|kind| kind.value),
+            kind: part.kind,
+            fault: line,
+            repetition,
+        })
     }
 }

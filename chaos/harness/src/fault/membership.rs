@@ -18,10 +18,7 @@ impl FaultKind for Membership {
     const GROUP: ExclusionGroup = ExclusionGroup::Members;
 
     fn node_effects(&self) -> NodeEffects {
-        NodeEffects {
-            adds_member: true,
-            ..NodeEffects::default()
-        }
+        NodeEffects { adds_member: true, ..NodeEffects::default() }
     }
 
     fn impact(&self) -> Impact {

@@ -32,12 +32,7 @@ type Due = (Nanos, Option<Vec<usize>>);
 
 impl Obligations {
     pub(crate) fn new(deadline: Duration, tolerance: Tolerance, compares_indexes: bool) -> Obligations {
-        Obligations {
-            deadline,
-            tolerance,
-            compares_indexes,
-            due: Mutex::default(),
-        }
+        Obligations { deadline, tolerance, compares_indexes, due: Mutex::default() }
     }
 
     /// How long all nodes have to serve before the store can lose one again.
@@ -107,11 +102,7 @@ impl Obligations {
         faults: impl Iterator<Item = InjectedFault<'a>>,
     ) -> Option<BTreeSet<usize>> {
         let due = self.due_nodes(testbed, faults)?;
-        Some(
-            (0..testbed.running().len())
-                .filter(|node| !due.contains(node))
-                .collect(),
-        )
+        Some((0..testbed.running().len()).filter(|node| !due.contains(node)).collect())
     }
 
     /// The nodes that have to serve once the faults that are being healed are over; `None` if no majority is available.
@@ -127,9 +118,7 @@ impl Obligations {
         let relevant = faults
             .filter(|injected| injected.window.healing.is_none() || damages(injected) || unsettles(injected));
         let relevant: Vec<InjectedFault<'_>> = relevant.collect();
-        let names: Vec<String> = (0..testbed.running().len())
-            .map(|node| testbed.name(node))
-            .collect();
+        let names: Vec<String> = (0..testbed.running().len()).map(|node| testbed.name(node)).collect();
         let log = testbed.monitor().log();
         let availability = |samples: &[NodeSample]| {
             availability(&names, &[], self.tolerance, &relevant, samples, &|_, at| Some(at))
@@ -137,9 +126,7 @@ impl Obligations {
         let availability = if relevant.iter().any(damages) {
             log.with_samples(availability)
         } else {
-            let mut last: Vec<_> = (0..names.len())
-                .filter_map(|node| log.last_sample(node))
-                .collect();
+            let mut last: Vec<_> = (0..names.len()).filter_map(|node| log.last_sample(node)).collect();
             last.sort_by_key(|sample| sample.time);
             availability(&last)
         };
@@ -160,10 +147,7 @@ impl Obligations {
         let deadline = self.deadline.as_nanos() as Nanos;
         faults.all(|injected| {
             matches!(injected.fault, Fault::Transfer(_) | Fault::Snapshot(_))
-                || injected
-                    .window
-                    .healed
-                    .is_some_and(|healed| healed + deadline <= now)
+                || injected.window.healed.is_some_and(|healed| healed + deadline <= now)
         })
     }
 
@@ -194,12 +178,7 @@ impl Obligations {
         let end = self.patience_ends(testbed.now());
         let pause = (self.deadline / ATTEMPTS_PER_DEADLINE).as_nanos() as Nanos;
         while testbed.now() < end {
-            if testbed
-                .request(act, node)
-                .await?
-                .iter()
-                .any(|evidence| evidence.effective)
-            {
+            if testbed.request(act, node).await?.iter().any(|evidence| evidence.effective) {
                 return Ok(true);
             }
             if !testbed.wait_until(testbed.now() + pause).await {

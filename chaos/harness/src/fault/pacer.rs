@@ -138,10 +138,7 @@ impl Pacer {
         let waits = |state: &State| !state.has_recovered() && state.delay < TRAFFIC_PATIENCE;
         while waits(&self.lock()) {
             let now = testbed.now();
-            if !testbed
-                .wait_until(now + SAMPLE_INTERVAL.as_nanos() as Nanos)
-                .await
-            {
+            if !testbed.wait_until(now + SAMPLE_INTERVAL.as_nanos() as Nanos).await {
                 return false;
             }
             self.lock().delay += testbed.now() - now;
@@ -154,10 +151,7 @@ impl Pacer {
         let from = testbed.now();
         let (impaired, needs_recovery) = {
             let state = self.lock();
-            match step
-                .impaired
-                .filter(|_| state.is_adaptive && !state.has_missed_deadline)
-            {
+            match step.impaired.filter(|_| state.is_adaptive && !state.has_missed_deadline) {
                 Some(impaired) => (impaired, from >= state.last_step + RECOVERY_GAP),
                 None => return true,
             }
@@ -184,10 +178,7 @@ impl Pacer {
                 }
             }
             has_waited = true;
-            if !testbed
-                .wait_until(now + SAMPLE_INTERVAL.as_nanos() as Nanos)
-                .await
-            {
+            if !testbed.wait_until(now + SAMPLE_INTERVAL.as_nanos() as Nanos).await {
                 return false;
             }
         }
@@ -214,16 +205,11 @@ impl Pacer {
             let now = testbed.now();
             let (since, is_decided) = {
                 let state = self.lock();
-                (
-                    state.last_step,
-                    state.is_load_over || state.has_missed_deadline || state.is_late(now),
-                )
+                (state.last_step, state.is_load_over || state.has_missed_deadline || state.is_late(now))
             };
             if is_decided
                 || !obligations.owes(testbed, since, &BTreeSet::new())
-                || !testbed
-                    .wait_until(now + SAMPLE_INTERVAL.as_nanos() as Nanos)
-                    .await
+                || !testbed.wait_until(now + SAMPLE_INTERVAL.as_nanos() as Nanos).await
             {
                 return;
             }
@@ -282,10 +268,7 @@ mod tests {
         assert!(pacer.may_end(11 * SECOND, 10 * SECOND, false));
         pacer.after(4 * SECOND, 25 * SECOND);
         pacer.end_faults();
-        assert!(
-            !may_end(25 + 60) && may_end(25 + 63),
-            "a slow restart earns no time"
-        );
+        assert!(!may_end(25 + 60) && may_end(25 + 63), "a slow restart earns no time");
         (0..RECOVERY_WRITES).for_each(|_| write(30));
         assert!(may_end(30));
     }

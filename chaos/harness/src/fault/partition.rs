@@ -52,11 +52,7 @@ impl FaultKind for Partition {
             Mode::Refuse => (CutMode::Refuse, Symptom::Refused),
             Mode::Jam => (CutMode::Jam, Symptom::Held),
         };
-        Some(LinkFault {
-            route: Route::Cut(self.shape().value),
-            toxic: cut.kind(),
-            symptom,
-        })
+        Some(LinkFault { route: Route::Cut(self.shape().value), toxic: cut.kind(), symptom })
     }
 
     fn describe(&self, target: &str) -> String {
@@ -69,10 +65,7 @@ impl FaultKind for Partition {
             return check_whole_cluster(cluster, shape, found);
         }
         if shape.value != Shape::ClientsOnly && cluster.nodes < 2 {
-            let message = format!(
-                "`{}` cuts links between nodes, and there is only one",
-                shape.value
-            );
+            let message = format!("`{}` cuts links between nodes, and there is only one", shape.value);
             return found.push(
                 Problem::error(shape.location(), message).note("add nodes, or use `shape: clients-only`"),
             );
@@ -92,10 +85,8 @@ impl FaultKind for Partition {
     }
 
     fn contribution(&self) -> Option<Contribution> {
-        let cuts_off = matches!(
-            self.shape().value,
-            Shape::Isolate | Shape::Split | Shape::OneWay | Shape::Deaf
-        );
+        let cuts_off =
+            matches!(self.shape().value, Shape::Isolate | Shape::Split | Shape::OneWay | Shape::Deaf);
         cuts_off.then_some(Contribution::Cut)
     }
 
@@ -136,10 +127,7 @@ impl FaultKind for Partition {
         let mode = *modes.choose(params.rng).expect("there is a choice");
         let target = *targets.choose(params.rng).expect("there is a choice");
         params.target = target.into();
-        Partition {
-            shape: Some(shape.into()),
-            mode: mode.into(),
-        }
+        Partition { shape: Some(shape.into()), mode: mode.into() }
     }
 }
 
@@ -152,10 +140,7 @@ fn check_whole_cluster(cluster: Context, shape: &Spanned<Shape>, found: &mut Vec
         found.push(Problem::error(shape.location(), message).note(note));
     }
     // A scenario that was written out by this suite contains the default target, so that one is accepted.
-    let named = cluster
-        .target
-        .as_ref()
-        .filter(|target| target.value != Target::default());
+    let named = cluster.target.as_ref().filter(|target| target.value != Target::default());
     if let Some(place) = named.and_then(Spanned::location) {
         let message = format!("`{}` is laid through all nodes, in a random order", shape.value);
         found.push(Problem::error(Some(place), message).note("leave out `target`"));
@@ -168,10 +153,8 @@ fn check_target(shape: &Spanned<Shape>, target: &Spanned<Target>, found: &mut Ve
     let single = !sides && target.value != Target::All;
     match shape.value {
         Shape::Split if !sides => {
-            let message = format!(
-                "`split` parts a minority from a majority, not {} from the rest",
-                target.value
-            );
+            let message =
+                format!("`split` parts a minority from a majority, not {} from the rest", target.value);
             let note = "allowed: `target: minority`, `target: majority`; for one node use `shape: isolate`";
             found.push(Problem::error(target.location().or(shape.location()), message).note(note));
         }

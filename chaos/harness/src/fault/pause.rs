@@ -18,10 +18,7 @@ impl FaultKind for Pause {
     const NEEDS: &'static [Capability] = &[Capability::Pause];
 
     fn node_effects(&self) -> NodeEffects {
-        NodeEffects {
-            process: Process::Paused,
-            ..NodeEffects::default()
-        }
+        NodeEffects { process: Process::Paused, ..NodeEffects::default() }
     }
 
     fn random(_: &mut RandomParams<'_>) -> Pause {

@@ -42,10 +42,7 @@ impl PlannedFault {
 
     /// The target as it is written, such as `leader` or `random gateway`.
     pub(super) fn aim(&self) -> String {
-        self.of.as_ref().map_or_else(
-            || self.target.to_string(),
-            |kind| format!("{} {kind}", self.target),
-        )
+        self.of.as_ref().map_or_else(|| self.target.to_string(), |kind| format!("{} {kind}", self.target))
     }
 
     /// Whether the nodes of the fault can only be chosen while there is a leader.

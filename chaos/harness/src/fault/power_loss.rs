@@ -81,11 +81,7 @@ impl FaultKind for PowerLoss {
 
     fn random(params: &mut RandomParams<'_>) -> PowerLoss {
         let torn = params.rng.random::<bool>() && params.store.declares(Capability::TornWrites);
-        PowerLoss {
-            torn,
-            model: None,
-            on: None,
-        }
+        PowerLoss { torn, model: None, on: None }
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {
@@ -105,10 +101,8 @@ impl FaultKind for PowerLoss {
                 testbed.cut_power(self.torn, self.model, injection).await?;
             }
             None => {
-                injection.add_evidence(
-                    false,
-                    format!("`{}` did not come in time; nothing was done", event.value),
-                );
+                injection
+                    .add_evidence(false, format!("`{}` did not come in time; nothing was done", event.value));
                 injection.waited = Some(Waited::InVain);
             }
         }

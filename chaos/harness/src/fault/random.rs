@@ -110,24 +110,13 @@ impl<'a> FaultProfile<'a> {
             }
         }
         if weights.iter().all(|(_, weight)| *weight == 0.0) {
-            let fallback = if kinds.contains(&RandomKind::Kill) {
-                RandomKind::Kill
-            } else {
-                kinds[0]
-            };
+            let fallback = if kinds.contains(&RandomKind::Kill) { RandomKind::Kill } else { kinds[0] };
             weights = vec![(fallback, 1.0)];
         }
         // Log-uniform, so that short times are as likely as long ones.
         let gap = Duration::from_millis(500).mul_f64(8f64.powf(rng.random()));
         let length = Duration::from_millis(400).mul_f64(20f64.powf(rng.random()));
-        FaultProfile {
-            nodes,
-            store,
-            rng,
-            weights,
-            gap,
-            length,
-        }
+        FaultProfile { nodes, store, rng, weights, gap, length }
     }
 
     /// Random faults until `end`, and at most `count_max`. A fault starts only after all earlier faults of its group have ended.
@@ -192,13 +181,7 @@ impl<'a> FaultProfile<'a> {
     fn links(&mut self) -> Links {
         let candidates = match self.nodes {
             1 => &[Links::Clients][..],
-            _ => &[
-                Links::Peers,
-                Links::Peers,
-                Links::Peers,
-                Links::Clients,
-                Links::All,
-            ],
+            _ => &[Links::Peers, Links::Peers, Links::Peers, Links::Clients, Links::All],
         };
         *candidates.choose(&mut self.rng).expect("the list is not empty")
     }

@@ -60,10 +60,8 @@ impl FaultKind for Remove {
     }
 
     fn check_group(&self, group: &Spanned<Nodes>, size: usize, found: &mut Vec<Problem>) {
-        let message = format!(
-            "a removal is about one node and goes to one, but `{}` may be {size}",
-            group.value
-        );
+        let message =
+            format!("a removal is about one node and goes to one, but `{}` may be {size}", group.value);
         found.push(Problem::error(group.location(), message).note("write a `remove` for each node"));
     }
 

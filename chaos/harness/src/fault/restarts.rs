@@ -29,9 +29,7 @@ impl Restarts {
     /// The healing of a fault begins. From now on it excuses no other start, even if the healing fails or is repeated.
     pub(super) fn note_healing(&mut self, number: usize, nodes: &[usize], now: Nanos) {
         self.waits.insert(number, (now, nodes.to_vec()));
-        self.obstacles
-            .entry(number)
-            .and_modify(|period| period.end = period.end.min(now));
+        self.obstacles.entry(number).and_modify(|period| period.end = period.end.min(now));
     }
 
     /// Begins a new wait if another fault was in force during the one that has expired, and returns its nodes.
@@ -39,9 +37,7 @@ impl Restarts {
         let (since, nodes) = self.waits.get_mut(&number)?;
         let since = std::mem::replace(since, now);
         let mut periods = self.obstacles.values();
-        periods
-            .any(|period| period.start < expired && period.end > since)
-            .then_some(nodes)
+        periods.any(|period| period.start < expired && period.end > since).then_some(nodes)
     }
 }
 

@@ -96,10 +96,7 @@ impl FaultKind for RollingRestart {
             kind: Fault::Stop(self.each.clone()),
             target: Some(Target::Node(node).into()),
             of: None,
-            timing: Timing::once(
-                Span(timing.at.0 + interval * u32::from(node - 1)).into(),
-                timing.length,
-            ),
+            timing: Timing::once(Span(timing.at.0 + interval * u32::from(node - 1)).into(), timing.length),
         };
         Some((1..=nodes).map(stop).collect())
     }

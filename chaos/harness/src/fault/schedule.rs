@@ -63,9 +63,7 @@ impl<'a> Schedule<'a> {
         Schedule {
             plan,
             length,
-            steps: faults
-                .map(|(number, fault)| (fault.at, StepKind::Inject, number))
-                .collect(),
+            steps: faults.map(|(number, fault)| (fault.at, StepKind::Inject, number)).collect(),
             without_target_since: BTreeMap::new(),
         }
     }
@@ -118,24 +116,19 @@ impl<'a> Schedule<'a> {
         let since = *self.without_target_since.entry(number).or_insert(now);
         let waits = now < since + TARGET_TIMEOUT;
         if waits {
-            self.steps
-                .insert((now + SAMPLE_INTERVAL, StepKind::Inject, number));
+            self.steps.insert((now + SAMPLE_INTERVAL, StepKind::Inject, number));
         }
         waits
     }
 
     /// Checks again soon whether a fault has healed.
     pub(crate) fn retry_heal(&mut self, number: usize, now: Duration) {
-        self.steps
-            .insert((now + SAMPLE_INTERVAL, StepKind::RetryHeal, number));
+        self.steps.insert((now + SAMPLE_INTERVAL, StepKind::RetryHeal, number));
     }
 
     /// Faults that are still waiting for a condition.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = usize> {
-        let waiting = self
-            .steps
-            .iter()
-            .filter(|(_, kind, _)| *kind == StepKind::ConditionTimeout);
+        let waiting = self.steps.iter().filter(|(_, kind, _)| *kind == StepKind::ConditionTimeout);
         waiting.map(|(_, _, number)| *number)
     }
 
@@ -160,9 +153,7 @@ mod tests {
 
     fn plan(faults: &str) -> Vec<PlannedFault> {
         let text = format!("name: test\nduration: 30s\nfaults:\n{faults}");
-        Scenario::parse("test.yaml", &text)
-            .unwrap_or_else(|error| panic!("{error}"))
-            .expand()
+        Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}")).expand()
     }
 
     /// All actions with the second at which they are due, if conditions hold from second `from` on.
@@ -216,10 +207,7 @@ mod tests {
     fn a_fault_waits_for_its_condition_while_it_fits_into_the_run() {
         let plan = plan("- kill: { target: n1, at: 3s, for: 4s, when: leader == n1 }\n");
         assert_eq!(timeline(&plan, 1), [(3, FaultAction::Inject, 0), (7, ON_TIME, 0)]);
-        assert_eq!(
-            timeline(&plan, 10),
-            [(10, FaultAction::Inject, 0), (14, ON_TIME, 0)]
-        );
+        assert_eq!(timeline(&plan, 10), [(10, FaultAction::Inject, 0), (14, ON_TIME, 0)]);
         assert_eq!(timeline(&plan, 27), [(26, FaultAction::GiveUp, 0)]);
         let mut schedule = Schedule::new(&plan, Duration::from_secs(30));
         assert_eq!(schedule.waiting().count(), 0);
@@ -234,21 +222,12 @@ mod tests {
         );
         let mut schedule = Schedule::new(&plan, Duration::from_secs(30));
         let at = Duration::from_millis;
-        assert_eq!(
-            schedule.next(at(1000), |_| true),
-            Next::Do(FaultAction::Inject, 0)
-        );
+        assert_eq!(schedule.next(at(1000), |_| true), Next::Do(FaultAction::Inject, 0));
         schedule.schedule_heal(0, at(1000));
-        assert_eq!(
-            schedule.next(at(1500), |_| true),
-            Next::Do(FaultAction::Inject, 1)
-        );
+        assert_eq!(schedule.next(at(1500), |_| true), Next::Do(FaultAction::Inject, 1));
         assert!(schedule.retry_targeting(1, at(1500)));
         assert_eq!(schedule.next(at(1500), |_| true), Next::Wait(at(1550)));
-        assert_eq!(
-            schedule.next(at(2000), |_| true),
-            Next::Do(FaultAction::Inject, 1)
-        );
+        assert_eq!(schedule.next(at(2000), |_| true), Next::Do(FaultAction::Inject, 1));
         assert!(schedule.retry_targeting(1, at(2000)));
         assert_eq!(schedule.next(at(2000), |_| true), Next::Do(ON_TIME, 0));
         assert!(!schedule.retry_targeting(1, at(4500)), "three seconds are enough");
@@ -258,9 +237,6 @@ mod tests {
     fn a_condition_ends_a_fault_early() {
         let plan = plan("- pause: { target: n1, at: 3s, for: 9s, until: follower_lag > 10 }\n");
         assert_eq!(timeline(&plan, 5), [(3, FaultAction::Inject, 0), (5, EARLY, 0)]);
-        assert_eq!(
-            timeline(&plan, 20),
-            [(3, FaultAction::Inject, 0), (12, ON_TIME, 0)]
-        );
+        assert_eq!(timeline(&plan, 20), [(3, FaultAction::Inject, 0), (12, ON_TIME, 0)]);
     }
 }

@@ -76,11 +76,7 @@ impl FaultKind for Slice {
     fn check(&self, _: Context, found: &mut Vec<Problem>) {
         if !SLICE_BYTES_RANGE.contains(&self.size.value) {
             let message = format!("pieces of {} bytes", self.size.value);
-            let note = format!(
-                "allowed: {} to {}",
-                SLICE_BYTES_RANGE.start(),
-                SLICE_BYTES_RANGE.end()
-            );
+            let note = format!("allowed: {} to {}", SLICE_BYTES_RANGE.start(), SLICE_BYTES_RANGE.end());
             found.push(Problem::error(self.size.location(), message).note(note));
         }
         check_min(&self.pause, PAUSE_MIN, "a pause", found);
@@ -89,10 +85,6 @@ impl FaultKind for Slice {
     fn random(params: &mut RandomParams<'_>) -> Slice {
         let pause = Time::Fixed(Duration::from_millis(params.rng.random_range(1..4))).into();
         let size: u32 = params.rng.random_range(20..200);
-        Slice {
-            links: params.links,
-            size: size.into(),
-            pause,
-        }
+        Slice { links: params.links, size: size.into(), pause }
     }
 }

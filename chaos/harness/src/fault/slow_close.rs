@@ -40,9 +40,7 @@ impl FaultKind for SlowClose {
     fn on_links(&self) -> Option<LinkFault> {
         Some(LinkFault {
             route: Route::All(self.links.value),
-            toxic: Some(ToxicKind::SlowClose {
-                delay_ms: self.delay.fixed().as_millis() as u64,
-            }),
+            toxic: Some(ToxicKind::SlowClose { delay_ms: self.delay.fixed().as_millis() as u64 }),
             symptom: Symptom::ClosesLate(self.delay.fixed()),
         })
     }
@@ -58,9 +56,6 @@ impl FaultKind for SlowClose {
 
     fn random(params: &mut RandomParams<'_>) -> SlowClose {
         let delay = Time::Fixed(Duration::from_millis(params.rng.random_range(10..3000)));
-        SlowClose {
-            links: params.links,
-            delay: delay.into(),
-        }
+        SlowClose { links: params.links, delay: delay.into() }
     }
 }

@@ -31,11 +31,7 @@ impl Stop {
         programs: Option<Spanned<String>>,
         release: Option<Spanned<Release>>,
     ) -> Stop {
-        Stop {
-            settings,
-            programs,
-            release,
-        }
+        Stop { settings, programs, release }
     }
 
     pub(super) fn relaunch(&self) -> Option<Relaunch> {
@@ -43,11 +39,7 @@ impl Stop {
     }
 
     pub(super) fn upgrade_mut(&mut self) -> Upgrade<'_> {
-        Upgrade {
-            settings: &mut self.settings,
-            programs: &mut self.programs,
-            release: &mut self.release,
-        }
+        Upgrade { settings: &mut self.settings, programs: &mut self.programs, release: &mut self.release }
     }
 }
 
@@ -60,19 +52,11 @@ impl FaultKind for Stop {
     }
 
     fn node_effects(&self) -> NodeEffects {
-        NodeEffects {
-            process: Process::Ends,
-            is_graceful: true,
-            ..NodeEffects::default()
-        }
+        NodeEffects { process: Process::Ends, is_graceful: true, ..NodeEffects::default() }
     }
 
     fn random(_: &mut RandomParams<'_>) -> Stop {
-        Stop {
-            settings: None,
-            programs: None,
-            release: None,
-        }
+        Stop { settings: None, programs: None, release: None }
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

@@ -34,12 +34,7 @@ impl TargetPicker {
         if fault.kind.node_effects().adds_member {
             Vec::new()
         } else {
-            self.resolve(
-                fault.kind.effective_target(fault.target),
-                runs,
-                monitor.leader(),
-                monitor,
-            )
+            self.resolve(fault.kind.effective_target(fault.target), runs, monitor.leader(), monitor)
         }
     }
 
@@ -69,11 +64,7 @@ impl TargetPicker {
     ) -> Vec<usize> {
         // A node without keys follows nobody.
         let may_be_hit = |node: usize| !needs_leader(target) || monitor.stores_keys(node);
-        let runs = Vec::from_iter(
-            runs.iter()
-                .enumerate()
-                .map(|(node, runs)| *runs && may_be_hit(node)),
-        );
+        let runs = Vec::from_iter(runs.iter().enumerate().map(|(node, runs)| *runs && may_be_hit(node)));
         self.resolve_among(target, &runs, leader, monitor)
     }
 
@@ -138,8 +129,5 @@ impl TargetPicker {
 
 /// Whether a target can only be resolved while there is a leader.
 pub(crate) fn needs_leader(target: Target) -> bool {
-    matches!(
-        target,
-        Target::Leader | Target::Follower | Target::MostBehind | Target::MostUpToDate
-    )
+    matches!(target, Target::Leader | Target::Follower | Target::MostBehind | Target::MostUpToDate)
 }

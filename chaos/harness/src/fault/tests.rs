@@ -46,11 +46,7 @@ fn a_fault_declares_what_it_uses_and_a_kind_what_its_faults_use() {
     }
     for kind in RandomKind::ALL {
         let declared = kind.needs().iter().chain(kind.default_mix_needs());
-        assert_eq!(
-            declared.copied().collect::<BTreeSet<_>>(),
-            by_kind[kind.name()],
-            "{kind:?}"
-        );
+        assert_eq!(declared.copied().collect::<BTreeSet<_>>(), by_kind[kind.name()], "{kind:?}");
     }
 }
 
@@ -58,11 +54,7 @@ fn a_fault_declares_what_it_uses_and_a_kind_what_its_faults_use() {
 fn every_kind_has_a_sample() {
     let schema = schemars::schema_for!(ListedFault).to_value();
     let names: BTreeSet<&str> = samples().iter().map(|fault| fault.kind.name()).collect();
-    assert_eq!(
-        schema["oneOf"].as_array().map(Vec::len),
-        Some(names.len()),
-        "{names:?}"
-    );
+    assert_eq!(schema["oneOf"].as_array().map(Vec::len), Some(names.len()), "{names:?}");
 }
 
 #[test]
@@ -84,10 +76,7 @@ fn a_kind_has_the_same_fields_in_a_list_and_in_a_step() {
 
 #[test]
 fn a_list_takes_neither_roles_nor_multiples_of_the_failover_time() {
-    for fields in [
-        "latency: { target: n1, delay: 0.1T",
-        "remove: { target: n1, via: old",
-    ] {
+    for fields in ["latency: { target: n1, delay: 0.1T", "remove: { target: n1, via: old"] {
         assert!(serde_saphyr::from_str::<Step>(&format!("{fields}, for: 1s }}")).is_ok());
         assert!(serde_saphyr::from_str::<ListedFault>(&format!("{fields}, at: 1s, for: 1s }}")).is_err());
     }

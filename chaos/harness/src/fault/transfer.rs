@@ -42,10 +42,8 @@ impl FaultKind for Transfer {
     }
 
     fn check_group(&self, group: &Spanned<Nodes>, size: usize, found: &mut Vec<Problem>) {
-        let message = format!(
-            "leadership cannot be transferred to `{}`, which may be {size} nodes",
-            group.value
-        );
+        let message =
+            format!("leadership cannot be transferred to `{}`, which may be {size} nodes", group.value);
         found.push(
             Problem::error(group.location(), message).note("allowed: a role or a target that is one node"),
         );

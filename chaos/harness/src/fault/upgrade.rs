@@ -36,13 +36,10 @@ pub(crate) struct Upgrade<'a> {
 
 impl Serialize for Changes {
     fn serialize<S: Serializer>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error> {
-        let shown = self
-            .0
-            .iter()
-            .map(|(name, value)| match hosts::template::whole(value) {
-                Some(_) => (name, value.clone()),
-                None => (name, edges::secrets::mask_setting(name, value)),
-            });
+        let shown = self.0.iter().map(|(name, value)| match hosts::template::whole(value) {
+            Some(_) => (name, value.clone()),
+            None => (name, edges::secrets::mask_setting(name, value)),
+        });
         serializer.collect_map(shown)
     }
 }
@@ -77,11 +74,7 @@ pub(super) fn relaunch(
 
 /// What a fault with these usual needs takes if its nodes come back in this way.
 pub(super) fn capabilities(usual: &[Capability], relaunch: Option<Relaunch>) -> Vec<Capability> {
-    usual
-        .iter()
-        .copied()
-        .chain(relaunch.map(|_| Capability::Upgrades))
-        .collect()
+    usual.iter().copied().chain(relaunch.map(|_| Capability::Upgrades)).collect()
 }
 
 /// Starts the targets again.

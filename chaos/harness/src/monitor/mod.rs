@@ -134,9 +134,7 @@ impl Monitor {
 
     /// Polls real nodes by the pace of their store: some stores spend more on polls than on their clients.
     pub(crate) fn poll_slowly(&self, failover_time: Duration) -> SlowPolling {
-        let intervals = slow_interval(failover_time)
-            .div_duration_f64(SAMPLE_INTERVAL)
-            .round() as u64;
+        let intervals = slow_interval(failover_time).div_duration_f64(SAMPLE_INTERVAL).round() as u64;
         self.skipped_polls.store(intervals - 1, Ordering::Relaxed);
         SlowPolling(Arc::clone(&self.skipped_polls))
     }
@@ -225,11 +223,7 @@ impl Monitor {
                 let wanted = node.map(|number| usize::from(number) - 1);
                 return (self.leader() == wanted) == is;
             }
-            Condition::Number {
-                quantity,
-                comparison,
-                value,
-            } => (quantity, comparison, value),
+            Condition::Number { quantity, comparison, value } => (quantity, comparison, value),
         };
         let number = match quantity {
             Quantity::Term => self.log.term(),
@@ -271,9 +265,7 @@ impl Monitor {
     }
 
     fn new_observers(&self) -> MutexGuard<'_, Observers> {
-        self.new_observers
-            .lock()
-            .expect("no thread panics while it holds the lock")
+        self.new_observers.lock().expect("no thread panics while it holds the lock")
     }
 }
 
@@ -352,10 +344,7 @@ mod tests {
         // The node applies one entry a second.
         let compared = |second| {
             let now = to_nanos(Duration::from_secs(second));
-            let sample = NodeSample {
-                applied: second,
-                ..NodeSample::bare("n1", now, Role::Leader)
-            };
+            let sample = NodeSample { applied: second, ..NodeSample::bare("n1", now, Role::Leader) };
             monitor.log.note(0, sample);
             monitor.comparison(now)
         };

@@ -88,11 +88,8 @@ impl Signs {
         }
         (state.answers[node], state.is_silent[node]) = (Some((at, sample.role)), false);
         if let Some((answered, _)) = before.filter(|_| sample.term > state.term && state.term > 0) {
-            let what = if sample.role == Role::Leader {
-                "began to lead"
-            } else {
-                "reported a change of leader"
-            };
+            let what =
+                if sample.role == Role::Leader { "began to lead" } else { "reported a change of leader" };
             state.add(Kind::NewTerm(sample.term), answered, at, || {
                 format!("{name} {what} at {}", seconds(at))
             });
@@ -102,9 +99,7 @@ impl Signs {
             !state.is_silent[*node] && state.answers[*node].is_some_and(|(_, role)| role == Role::Leader)
         };
         if !has_shards && (0..state.names.len()).filter(leads).count() > 1 {
-            state.add(Kind::SeveralLeaders, at, at, || {
-                format!("several nodes led from {} on", seconds(at))
-            });
+            state.add(Kind::SeveralLeaders, at, at, || format!("several nodes led from {} on", seconds(at)));
         }
     }
 
@@ -112,9 +107,8 @@ impl Signs {
     pub(crate) fn follow(&self, event: &Event) {
         if event.kind == EventKind::Info || (event.kind == EventKind::Fail && event.f != Function::Cas) {
             let (at, error) = (event.time, event.error.as_deref().unwrap_or("no answer"));
-            self.lock().add(Kind::Errors, at, at, || {
-                format!("operations failed from {} on: {error}", seconds(at))
-            });
+            self.lock()
+                .add(Kind::Errors, at, at, || format!("operations failed from {} on: {error}", seconds(at)));
         }
     }
 
@@ -140,9 +134,7 @@ impl Signs {
     /// The nodes that have answered before, and do not now.
     pub(crate) fn silent_nodes(&self) -> Vec<usize> {
         let state = self.lock();
-        (0..state.names.len())
-            .filter(|node| state.is_silent[*node])
-            .collect()
+        (0..state.names.len()).filter(|node| state.is_silent[*node]).collect()
     }
 
     /// All signs, grouped by the faults that they show.
@@ -158,18 +150,14 @@ impl Signs {
             } else {
                 period.until
             };
-            match all
-                .last_mut()
-                .filter(|last| period.from < last.period.until + FAULT_GAP_MIN)
-            {
+            match all.last_mut().filter(|last| period.from < last.period.until + FAULT_GAP_MIN) {
                 Some(last) => {
                     last.period.until = last.period.until.max(until);
                     last.signs.push(what.clone());
                 }
-                None => all.push(Disturbance {
-                    period: Period { until, ..*period },
-                    signs: vec![what.clone()],
-                }),
+                None => {
+                    all.push(Disturbance { period: Period { until, ..*period }, signs: vec![what.clone()] })
+                }
             }
         }
         all
@@ -185,11 +173,7 @@ impl State {
         let last = self.signs.iter_mut().rfind(|sign| sign.kind == kind);
         match last.filter(|last| from < last.period.until + GAP_MIN) {
             Some(last) => last.period.until = last.period.until.max(until),
-            None => self.signs.push(Sign {
-                kind,
-                period: Period { from, until },
-                what: what(),
-            }),
+            None => self.signs.push(Sign { kind, period: Period { from, until }, what: what() }),
         }
     }
 }
@@ -211,13 +195,7 @@ mod tests {
                     _ => Role::Unreachable,
                 };
                 let sample = NodeSample::bare(&format!("n{}", node + 1), poll as Nanos * SECOND / 2, role);
-                signs.sampled(
-                    &NodeSample {
-                        term: terms[node],
-                        ..sample
-                    },
-                    false,
-                );
+                signs.sampled(&NodeSample { term: terms[node], ..sample }, false);
             }
         }
         signs
@@ -238,31 +216,19 @@ mod tests {
 
     #[test]
     fn all_nodes_have_fallen_silent_only_if_none_has_answered_throughout() {
-        let period = Period {
-            from: SECOND,
-            until: 5 * SECOND,
-        };
+        let period = Period { from: SECOND, until: 5 * SECOND };
         assert!(signs_of(["llll--llll", "ffff---fff"]).all_fell_silent(period));
         assert!(!signs_of(["llll--llll", "ffffffffff"]).all_fell_silent(period));
-        assert!(!signs_of(["llll--llll", "f---------"]).all_fell_silent(Period {
-            from: 2 * SECOND,
-            ..period
-        }));
+        assert!(
+            !signs_of(["llll--llll", "f---------"]).all_fell_silent(Period { from: 2 * SECOND, ..period })
+        );
     }
 
     #[test]
     fn a_failover_lasts_until_the_old_leader_follows() {
         let signs = signs_of(["llllllllllllllllFfff", "ffLlllllllllllllllll"]);
-        let [failover] = &signs.disturbances()[..] else {
-            panic!("not one fault")
-        };
-        assert_eq!(
-            (failover.period.from, failover.period.until),
-            (SECOND / 2, 15 * SECOND / 2)
-        );
-        assert!(
-            failover.signs[0].starts_with("n2 began to lead at 1"),
-            "{failover:?}"
-        );
+        let [failover] = &signs.disturbances()[..] else { panic!("not one fault") };
+        assert_eq!((failover.period.from, failover.period.until), (SECOND / 2, 15 * SECOND / 2));
+        assert!(failover.signs[0].starts_with("n2 began to lead at 1"), "{failover:?}");
     }
 }

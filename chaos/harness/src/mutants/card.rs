@@ -142,8 +142,7 @@ fn entries() -> Vec<(Card, CardFlags)> {
         Ok((serde_yaml::from_value(fields.into())?, marks))
     };
     let all = serde_yaml::from_str::<Vec<Mapping>>(include_str!("../../../mutants/cards.yaml"));
-    all.and_then(|all| all.into_iter().map(read).collect())
-        .expect("a test parses the same file")
+    all.and_then(|all| all.into_iter().map(read).collect()).expect("a test parses the same file")
 }
 
 #[cfg(test)]

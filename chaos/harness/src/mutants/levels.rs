@@ -116,12 +116,7 @@ pub(crate) struct LevelBench {
 
 impl LevelBench {
     pub(crate) fn new(scenario: Scenario, cards: &[Card], limits: Limits) -> LevelBench {
-        let subject = |mutant, set, runs_max| Subject {
-            mutant,
-            set,
-            runs_max,
-            shown: Mutex::default(),
-        };
+        let subject = |mutant, set, runs_max| Subject { mutant, set, runs_max, shown: Mutex::default() };
         let mut subjects = vec![subject(None, None, limits.controls)];
         // A rare bug needs a fault that is never drawn.
         subjects.extend(
@@ -169,36 +164,23 @@ impl LevelBench {
     pub(crate) fn run(&self, task: u64) {
         let (subject, run, evidence) = self.tasks[task as usize];
         let subject = &self.subjects[subject];
-        let last = subject.last_needed(Limits {
-            evidence,
-            ..self.limits
-        });
+        let last = subject.last_needed(Limits { evidence, ..self.limits });
         if last.is_some_and(|last| last < run) || subject.shown().contains_key(&run) {
             return;
         }
         let seed = self.limits.first_seed.wrapping_add(run);
         let draw = || as_simulated(&self.scenario, seed);
-        let scenario = self
-            .drawn
-            .get(run as usize)
-            .map_or_else(draw, |drawn| drawn.get_or_init(draw).clone());
+        let scenario =
+            self.drawn.get(run as usize).map_or_else(draw, |drawn| drawn.get_or_init(draw).clone());
         Bug::plant_here(subject.mutant.as_slice());
         let (service, all) = symptoms_by_evidence(&scenario, seed);
         Bug::plant_here(&[]);
         let is_inconclusive = service.outcome != Outcome::Pass && !service.is_violation();
-        let [service, all] = [service, all].map(|found| {
-            if found.is_violation() {
-                found.checks
-            } else {
-                Vec::new()
-            }
-        });
+        let [service, all] =
+            [service, all].map(|found| if found.is_violation() { found.checks } else { Vec::new() });
         let mut history = service.clone();
         history.retain(|check| EvidenceLevel::of_check(check) == EvidenceLevel::History);
-        let shown = RunResult {
-            is_inconclusive,
-            failed: [history, service, all],
-        };
+        let shown = RunResult { is_inconclusive, failed: [history, service, all] };
         subject.shown().insert(run, shown);
     }
 
@@ -237,9 +219,7 @@ impl Subject {
             return None;
         }
         let shown = self.shown();
-        let mut finds = shown
-            .iter()
-            .filter(|(_, shown)| !shown.failed[limits.evidence as usize].is_empty());
+        let mut finds = shown.iter().filter(|(_, shown)| !shown.failed[limits.evidence as usize].is_empty());
         finds.next().map(|(run, _)| *run)
     }
 
@@ -247,9 +227,7 @@ impl Subject {
         let last = self.last_needed(limits).unwrap_or(u64::MAX);
         let shown = self.shown();
         let found = |level: EvidenceLevel| {
-            let failed = shown
-                .range(..=last)
-                .map(|(run, shown)| (*run, &shown.failed[level as usize]));
+            let failed = shown.range(..=last).map(|(run, shown)| (*run, &shown.failed[level as usize]));
             let mut finds = failed.filter(|(_, checks)| !checks.is_empty());
             let (run, checks) = finds.next()?;
             let found = Found {
@@ -270,19 +248,13 @@ impl Subject {
     }
 
     fn add_controls(&self, score: &mut LevelScore) {
-        let store = self
-            .mutant
-            .map_or_else(|| "the correct store".to_owned(), Bug::id);
+        let store = self.mutant.map_or_else(|| "the correct store".to_owned(), Bug::id);
         for (run, shown) in self.shown().iter() {
             let seed = score.limits.first_seed.wrapping_add(*run);
             score.controls += 1;
             score.inconclusive.extend(shown.is_inconclusive.then_some(seed));
             if let Some(checks) = shown.failed[1..].iter().find(|checks| !checks.is_empty()) {
-                let alarm = format!(
-                    "{} on {store}, seed {seed}: {}",
-                    score.subject(),
-                    checks.join(", ")
-                );
+                let alarm = format!("{} on {store}, seed {seed}: {}", score.subject(), checks.join(", "));
                 score.alarms.push(alarm);
             }
         }

@@ -39,27 +39,15 @@ pub(crate) struct ProcessRuns {
 impl Results {
     /// The scores in a few lines, with the headline first.
     pub(crate) fn summary(&self) -> String {
-        let mut text = self
-            .episodes
-            .as_ref()
-            .map(LevelScore::summary)
-            .unwrap_or_default();
+        let mut text = self.episodes.as_ref().map(LevelScore::summary).unwrap_or_default();
         if !self.processes.is_empty() {
             let told = |bug: &ProcessRuns| {
                 let what = if bug.checks.is_empty() { "not " } else { "" };
-                format!(
-                    "{} {what}in {} ({} s)",
-                    bug.id,
-                    count(bug.runs, "run"),
-                    bug.seconds
-                )
+                format!("{} {what}in {} ({} s)", bug.id, count(bug.runs, "run"), bug.seconds)
             };
             let bugs: Vec<String> = self.processes.iter().map(told).collect();
-            let _ = writeln!(
-                text,
-                "Found by episodes on real processes, evidence service: {}.",
-                bugs.join(", ")
-            );
+            let _ =
+                writeln!(text, "Found by episodes on real processes, evidence service: {}.", bugs.join(", "));
         }
         if !self.scenarios.mutants.is_empty() || self.scenarios.controls > 0 {
             text += &super::table::summary(&self.scenarios);
@@ -81,10 +69,7 @@ impl LevelScore {
             for level in limits.levels().filter(|_| !bugs.is_empty()) {
                 let within = |runs| {
                     let finds = bugs.iter().filter_map(|bug| bug.found.get(level.as_str()));
-                    told_share(
-                        finds.filter(|found| found.run <= runs).count() as u64,
-                        bugs.len() as u64,
-                    )
+                    told_share(finds.filter(|found| found.run <= runs).count() as u64, bugs.len() as u64)
                 };
                 let later = format!(", {} in up to {}", within(limits.runs), limits.runs);
                 let _ = writeln!(
@@ -93,18 +78,12 @@ impl LevelScore {
                     self.subject(),
                     within(limits.first_runs),
                     count(limits.first_runs, "run"),
-                    if limits.runs > limits.first_runs {
-                        later.as_str()
-                    } else {
-                        ""
-                    },
+                    if limits.runs > limits.first_runs { later.as_str() } else { "" },
                 );
             }
         }
-        let short: Vec<String> = self
-            .cut_short_of(limits.runs)
-            .map(|bug| format!("{} ({})", bug.id, bug.runs))
-            .collect();
+        let short: Vec<String> =
+            self.cut_short_of(limits.runs).map(|bug| format!("{} ({})", bug.id, bug.runs)).collect();
         if !short.is_empty() {
             let _ = writeln!(text, "Fewer runs, because time ran out: {}.", short.join(", "));
         }
@@ -127,13 +106,7 @@ impl LevelScore {
         let cell = |level: EvidenceLevel| match bug.found.get(level.as_str()) {
             None => format!("not in {}", bug.runs),
             Some(found) if self.limits.keeps_going => {
-                format!(
-                    "run {}, {} of {}: {}",
-                    found.run,
-                    found.times,
-                    bug.runs,
-                    found.checks.join(", ")
-                )
+                format!("run {}, {} of {}: {}", found.run, found.times, bug.runs, found.checks.join(", "))
             }
             Some(found) => format!("run {}: {}", found.run, found.checks.join(", ")),
         };
@@ -145,10 +118,7 @@ impl LevelScore {
         let (mut text, limits) = (String::new(), self.limits);
         let level = limits.evidence.max(EvidenceLevel::Service);
         for bug in &self.bugs {
-            let is_early = bug
-                .found
-                .get(level.as_str())
-                .is_some_and(|found| found.run <= limits.first_runs);
+            let is_early = bug.found.get(level.as_str()).is_some_and(|found| found.run <= limits.first_runs);
             if limits.keeps_going || !is_early {
                 let cells = limits.levels().zip(self.row(bug));
                 let cells: Vec<String> = cells.map(|(level, cell)| format!("{level}: {cell}")).collect();

@@ -76,11 +76,7 @@ impl Bench {
             });
             all.collect()
         };
-        let mut subjects = vec![Subject {
-            card: None,
-            mutant: None,
-            trials: trials(None),
-        }];
+        let mut subjects = vec![Subject { card: None, mutant: None, trials: trials(None) }];
         subjects.extend(cards.iter().filter_map(|card| {
             Some(Subject {
                 mutant: Some(card.mutant()?),
@@ -134,12 +130,7 @@ impl Bench {
             checks.retain(|check| *check != CheckName::Online && *check != inside);
             checks.push(inside);
         }
-        Ended {
-            task,
-            found: is_caught.then_some(checks),
-            operations: run.acknowledged,
-            time: run.length,
-        }
+        Ended { task, found: is_caught.then_some(checks), operations: run.acknowledged, time: run.length }
     }
 
     /// Adds the result of a run. Returns a description if it was a false alarm.
@@ -159,14 +150,8 @@ impl Bench {
         trials.result.seed = Some(trials.result.seed.unwrap_or(seed).min(seed));
         trials.operations.push(ended.operations);
         trials.times.push(ended.time);
-        let store = subject
-            .mutant
-            .map_or_else(|| "the correct store".to_owned(), Mutant::id);
-        let alarm = format!(
-            "{} on {store}, seed {seed}: {}",
-            trials.result.scenario,
-            checks.join(", ")
-        );
+        let store = subject.mutant.map_or_else(|| "the correct store".to_owned(), Mutant::id);
+        let alarm = format!("{} on {store}, seed {seed}: {}", trials.result.scenario, checks.join(", "));
         for check in checks {
             *trials.result.checks.entry(check).or_default() += 1;
         }
@@ -177,9 +162,8 @@ impl Bench {
     pub fn controls(&self) -> (u64, u64) {
         let controls = self.subjects.iter().filter(|subject| !subject.is_bug());
         let trials = controls.flat_map(|subject| &subject.trials);
-        trials.fold((0, 0), |(runs, alarms), trials| {
-            (runs + trials.result.runs, alarms + trials.result.caught)
-        })
+        trials
+            .fold((0, 0), |(runs, alarms), trials| (runs + trials.result.runs, alarms + trials.result.caught))
     }
 
     /// The results for each bug.
@@ -210,11 +194,7 @@ impl Trials {
         Trials {
             scenario,
             scheduled: 0,
-            result: MutantTrials {
-                scenario: name.to_owned(),
-                aim,
-                ..MutantTrials::default()
-            },
+            result: MutantTrials { scenario: name.to_owned(), aim, ..MutantTrials::default() },
             operations: Vec::new(),
             times: Vec::new(),
         }

@@ -30,11 +30,7 @@ const SCENARIOS: &str = "The random mix and the scenario designed for a bug run 
 
 /// The complete page for a score and the cards of its bugs.
 pub fn table(score: &MutantScore, cards: &[Card]) -> String {
-    let results = Results {
-        scenarios: score.clone(),
-        episodes: None,
-        processes: Vec::new(),
-    };
+    let results = Results { scenarios: score.clone(), episodes: None, processes: Vec::new() };
     page(&results, cards)
 }
 
@@ -42,10 +38,8 @@ pub fn table(score: &MutantScore, cards: &[Card]) -> String {
 pub(crate) fn page(results: &Results, cards: &[Card]) -> String {
     let score = &results.scenarios;
     let command = score.command.iter().skip(1).map(String::as_str);
-    let command: Vec<&str> = ["cargo run --release -p chaos --features mutants --"]
-        .into_iter()
-        .chain(command)
-        .collect();
+    let command: Vec<&str> =
+        ["cargo run --release -p chaos --features mutants --"].into_iter().chain(command).collect();
     let mut text = format!(
         "{HEAD}\nRecorded {} on commit {} by `{}`.\n\n{}",
         score.started_at,
@@ -70,10 +64,7 @@ fn by_level(score: &LevelScore) -> String {
             "WHITEWATER_MUTANT={} cargo run --release -p chaos --features mutants -- {arguments}",
             bug.id
         );
-        Some(format!(
-            "\nThis repeats the run that found {}: `{command}`.\n",
-            bug.id
-        ))
+        Some(format!("\nThis repeats the run that found {}: `{command}`.\n", bug.id))
     });
     let mut text = format!(
         "{}\n| bug | description | {} |\n|---|---|{}\n",
@@ -86,13 +77,7 @@ fn by_level(score: &LevelScore) -> String {
             Set::Known | Set::Studied => "",
             Set::HeldOut => " (held out)",
         };
-        let _ = writeln!(
-            text,
-            "| {}{note} | {} | {} |",
-            bug.id,
-            bug.bug,
-            score.row(bug).join(" | ")
-        );
+        let _ = writeln!(text, "| {}{note} | {} | {} |", bug.id, bug.bug, score.row(bug).join(" | "));
     }
     text
 }
@@ -111,9 +96,7 @@ fn by_scenario(score: &MutantScore, cards: &[Card]) -> String {
             runs.id,
             runs.bug,
             generic.map_or_else(|| "not tried".to_owned(), chance),
-            runs.trials(Aim::Outside)
-                .next()
-                .map_or_else(|| "not tried".to_owned(), chance),
+            runs.trials(Aim::Outside).next().map_or_else(|| "not tried".to_owned(), chance),
             aimed(runs),
             operations.map_or_else(|| "–".to_owned(), record::format::grouped),
         );
@@ -172,12 +155,7 @@ fn on_processes(cards: &[Card]) -> String {
     for card in cards.iter().filter(|card| card.on_processes) {
         let bug = card.mutant().map(Mutant::bug).unwrap_or_default();
         let scenario = card.scenario.as_deref().unwrap_or_default();
-        let _ = writeln!(
-            text,
-            "| {} | {bug} | {scenario} | {} |",
-            card.id,
-            card.checks.join(", ")
-        );
+        let _ = writeln!(text, "| {} | {bug} | {scenario} | {} |", card.id, card.checks.join(", "));
     }
     text
 }
@@ -204,11 +182,7 @@ fn performance(cards: &[Card]) -> String {
         .to_owned();
     for card in cards.iter().filter(|card| !card.is_for_checks()) {
         let bug = card.mutant().map(Mutant::bug).unwrap_or_default();
-        let _ = writeln!(
-            text,
-            "| {} | {bug} | `{}` | {} |",
-            card.id, card.load, card.measured
-        );
+        let _ = writeln!(text, "| {} | {bug} | `{}` | {} |", card.id, card.load, card.measured);
     }
     text
 }
@@ -236,9 +210,7 @@ pub(super) fn summary(score: &MutantScore) -> String {
 }
 
 fn aimed(runs: &MutantRuns) -> String {
-    let scenarios = runs
-        .trials(Aim::Aimed)
-        .map(|trials| format!("{}: {}", trials.scenario, chance(trials)));
+    let scenarios = runs.trials(Aim::Aimed).map(|trials| format!("{}: {}", trials.scenario, chance(trials)));
     scenarios.collect::<Vec<_>>().join("<br>")
 }
 
@@ -247,9 +219,7 @@ fn chance(trials: &MutantTrials) -> String {
     let time = trials.time.map_or_else(String::new, |time| {
         format!(", after {:.1} s", Duration::from_nanos(time).as_secs_f64())
     });
-    let seed = trials
-        .seed
-        .map_or_else(String::new, |seed| format!(", seed {seed}"));
+    let seed = trials.seed.map_or_else(String::new, |seed| format!(", seed {seed}"));
     told_share(trials.caught, trials.runs) + &time + &seed
 }
 
@@ -266,25 +236,15 @@ mod tests {
         let end = page.find("\n## ").expect("sections after the score");
         let score = &page[start..end];
         for line in score.lines().filter(|line| !line.is_empty()) {
-            let starts = [
-                "Recorded ",
-                "Found by ",
-                "This repeats ",
-                "Fewer runs",
-                "False alarms: ",
-                "|",
-                SCENARIOS,
-            ];
+            let starts =
+                ["Recorded ", "Found by ", "This repeats ", "Fewer runs", "False alarms: ", "|", SCENARIOS];
             assert!(starts.iter().any(|start| line.starts_with(start)), "{line}");
         }
         let expected = format!("{HEAD}{score}{}", unmeasured(&super::super::card::cards()));
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
             std::fs::write(path, &expected).expect("the page can be written");
         } else {
-            assert!(
-                page == expected,
-                "{path} differs; if that is meant, run with UPDATE_GOLDEN=1"
-            );
+            assert!(page == expected, "{path} differs; if that is meant, run with UPDATE_GOLDEN=1");
         }
     }
 }

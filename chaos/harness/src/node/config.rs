@@ -66,9 +66,7 @@ impl NodeConfig {
 
     /// Whether nodes know each other by their real addresses. Each host has a network of its own, so they can lead to proxies there.
     pub(crate) fn has_real_addresses(&self) -> bool {
-        self.store
-            .file()
-            .is_some_and(|file| !file.node.advertises_on_hosts)
+        self.store.file().is_some_and(|file| !file.node.advertises_on_hosts)
             || self.store.info().wants_namespaces
     }
 
@@ -83,10 +81,6 @@ impl NodeConfig {
             proxies: node.proxies.clone(),
             ..NodeSpec::new(folder, node.name.clone(), &node.ports)
         });
-        Plan {
-            token: self.token.clone(),
-            folder: folder.to_owned(),
-            seats: nodes.collect(),
-        }
+        Plan { token: self.token.clone(), folder: folder.to_owned(), seats: nodes.collect() }
     }
 }

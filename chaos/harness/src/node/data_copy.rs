@@ -31,26 +31,17 @@ pub(crate) struct FolderCopy {
 impl FolderCopy {
     /// Copies the directory or file `data` to `name` in the same directory. The data must not change meanwhile.
     pub(super) async fn take(data: &Path, name: &str) -> Result<FolderCopy, NodeError> {
-        let copy = FolderCopy {
-            path: data.with_file_name(name),
-            data: data.to_owned(),
-        };
+        let copy = FolderCopy { path: data.with_file_name(name), data: data.to_owned() };
         let result = spawn_blocking(move || copy_all(&copy.data, &copy.path).map(|()| copy)).await;
         result
             .unwrap_or_else(|panic| Err(io::Error::other(panic)))
-            .map_err(|source| NodeError::Folder {
-                path: data.to_owned(),
-                source,
-            })
+            .map_err(|source| NodeError::Folder { path: data.to_owned(), source })
     }
 
     /// Replaces the data with the copy. The node must not be running.
     pub(crate) fn restore(self) -> Result<(), NodeError> {
         let result = remove(&self.data).and_then(|()| fs::rename(&self.path, &self.data));
-        result.map_err(|source| NodeError::Folder {
-            path: self.data.clone(),
-            source,
-        })
+        result.map_err(|source| NodeError::Folder { path: self.data.clone(), source })
     }
 }
 
@@ -91,20 +82,12 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
 /// Gives a copy the owner of the original: nodes may run as another user than this process.
 fn keep_owner(from: &Path, to: &Path) -> io::Result<()> {
     let (original, copy) = (fs::metadata(from)?, fs::metadata(to)?);
-    if original.uid() == copy.uid() {
-        Ok(())
-    } else {
-        chown(to, Some(original.uid()), Some(original.gid()))
-    }
+    if original.uid() == copy.uid() { Ok(()) } else { chown(to, Some(original.uid()), Some(original.gid())) }
 }
 
 /// Removes a directory or file if it exists.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
-    let result = if path.is_dir() {
-        fs::remove_dir_all(path)
-    } else {
-        fs::remove_file(path)
-    };
+    let result = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         result => result,
@@ -123,19 +106,13 @@ mod tests {
         let data = node.path().join("data");
         fs::create_dir_all(data.join("log")).unwrap();
         fs::write(data.join("log/1"), "old").unwrap();
-        let (kept, dropped) = (
-            FolderCopy::take(&data, "a").await,
-            FolderCopy::take(&data, "b").await,
-        );
+        let (kept, dropped) = (FolderCopy::take(&data, "a").await, FolderCopy::take(&data, "b").await);
         fs::write(data.join("log/1"), "new").unwrap();
         fs::write(data.join("log/2"), "new").unwrap();
         drop(dropped.unwrap());
         kept.unwrap().restore().unwrap();
         assert_eq!(fs::read_to_string(data.join("log/1")).unwrap(), "old");
-        assert!(
-            !data.join("log/2").exists(),
-            "files created after the copy are gone"
-        );
+        assert!(!data.join("log/2").exists(), "files created after the copy are gone");
         assert_eq!(fs::read_dir(node.path()).unwrap().count(), 1);
     }
 

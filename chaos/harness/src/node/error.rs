@@ -26,11 +26,7 @@ impl LateStart {
     /// The error of this node, which runs `program`.
     pub(crate) fn of(self, node: String, program: String) -> NodeError {
         let source = io::Error::new(io::ErrorKind::TimedOut, self);
-        NodeError::Spawn {
-            node,
-            program,
-            source,
-        }
+        NodeError::Spawn { node, program, source }
     }
 
     /// The late start, if that is the source of a failed start.
@@ -39,10 +35,7 @@ impl LateStart {
     }
 
     pub(crate) fn what(&self) -> String {
-        format!(
-            "was not ready within {:?} (`node.starts_within`): {}",
-            self.limit, self.missing
-        )
+        format!("was not ready within {:?} (`node.starts_within`): {}", self.limit, self.missing)
     }
 }
 
@@ -62,33 +55,13 @@ pub(crate) enum NodeError {
     #[error(transparent)]
     Local(LocalError),
     #[error("{}", failed_start(node, program, source))]
-    Spawn {
-        node: String,
-        program: String,
-        source: io::Error,
-    },
+    Spawn { node: String, program: String, source: io::Error },
     #[error("node {node} ended before it was ready ({exit}); from {}: {tail}", log.display())]
-    EndedEarly {
-        node: String,
-        exit: Exit,
-        log: PathBuf,
-        tail: String,
-    },
+    EndedEarly { node: String, exit: Exit, log: PathBuf, tail: String },
     #[error("node {node} did not respond on port {port} within {waited:?}; see {}", log.display())]
-    NotReady {
-        node: String,
-        port: u16,
-        waited: Duration,
-        log: PathBuf,
-    },
+    NotReady { node: String, port: u16, waited: Duration, log: PathBuf },
     #[error("node {node} {what}; from {}: {tail}", log.display())]
-    Crashed {
-        surroundings: bool,
-        node: String,
-        what: String,
-        log: PathBuf,
-        tail: String,
-    },
+    Crashed { surroundings: bool, node: String, what: String, log: PathBuf, tail: String },
     /// A crash by SIGSEGV, which is not how a program gives up after an error.
     #[error(transparent)]
     Segfault(Box<NodeError>),
@@ -109,11 +82,7 @@ pub(crate) enum NodeError {
     #[error(transparent)]
     Agent(#[from] AgentError),
     #[error("on {host}: {what}")]
-    OnHost {
-        host: String,
-        what: String,
-        is_crash: bool,
-    },
+    OnHost { host: String, what: String, is_crash: bool },
 }
 
 impl From<LocalError> for NodeError {
@@ -128,17 +97,11 @@ impl From<LocalError> for NodeError {
 
 impl NodeError {
     pub(crate) fn process(node: &str, what: impl Into<String>) -> NodeError {
-        NodeError::Process {
-            node: node.to_owned(),
-            what: what.into(),
-        }
+        NodeError::Process { node: node.to_owned(), what: what.into() }
     }
 
     pub(super) fn unsupported(node: &str, operation: &'static str) -> NodeError {
-        NodeError::Unsupported {
-            node: node.to_owned(),
-            operation,
-        }
+        NodeError::Unsupported { node: node.to_owned(), operation }
     }
 
     pub(crate) fn wrong_response(node: &str) -> NodeError {

@@ -69,9 +69,7 @@ impl Excuse {
 
     /// Takes back the excuse of a failure whose cause did not occur.
     pub(crate) fn retract(&self, failure: &str) {
-        self.lock()
-            .all_failures
-            .pop_if(|last| last.error.to_string() == failure);
+        self.lock().all_failures.pop_if(|last| last.error.to_string() == failure);
     }
 
     /// The node gets a new process.
@@ -116,11 +114,7 @@ impl Excuse {
                 ))
         {
             state.failure = Some(error.to_string());
-            state.all_failures.push(ExcusedFailure {
-                cause,
-                noticed: Instant::now(),
-                error,
-            });
+            state.all_failures.push(ExcusedFailure { cause, noticed: Instant::now(), error });
             return Ok(());
         }
         Err(error)

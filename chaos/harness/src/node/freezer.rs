@@ -35,25 +35,17 @@ const NO_PROCESS: i32 = 0;
 impl SharedPid {
     /// Creates the PID of a node that consists of several processes.
     pub(super) fn with_children() -> SharedPid {
-        SharedPid {
-            has_children: true,
-            ..SharedPid::default()
-        }
+        SharedPid { has_children: true, ..SharedPid::default() }
     }
 
     /// Creates the PID of a node on the remote `host`.
     pub(crate) fn on_host(host: Box<dyn FreezeHost>) -> SharedPid {
-        SharedPid {
-            elsewhere: Some(host.into()),
-            ..SharedPid::default()
-        }
+        SharedPid { elsewhere: Some(host.into()), ..SharedPid::default() }
     }
 
     /// The id of the process on its host. It identifies the process, but only [`SharedPid`] may signal it.
     pub(crate) fn get(&self) -> Option<Pid> {
-        Some(self.pid.load(Ordering::SeqCst))
-            .filter(|pid| *pid != NO_PROCESS)
-            .map(Pid::from_raw)
+        Some(self.pid.load(Ordering::SeqCst)).filter(|pid| *pid != NO_PROCESS).map(Pid::from_raw)
     }
 
     pub(crate) fn set(&self, pid: Option<Pid>) {
@@ -62,8 +54,7 @@ impl SharedPid {
             self.elsewhere.is_some() || pid.is_none_or(|pid| pid.as_raw() > 0),
             "{pid:?} is not the PID of a process"
         );
-        self.pid
-            .store(pid.map_or(NO_PROCESS, Pid::as_raw), Ordering::SeqCst);
+        self.pid.store(pid.map_or(NO_PROCESS, Pid::as_raw), Ordering::SeqCst);
     }
 
     /// Records what the node or its agent reports.

@@ -53,26 +53,15 @@ impl LogWatch {
                 thread::sleep(watched.interval);
             }
         };
-        thread::Builder::new()
-            .name("log-watch".to_owned())
-            .spawn(poll)
-            .ok()?;
+        thread::Builder::new().name("log-watch".to_owned()).spawn(poll).ok()?;
         Some(LogWatch(watched))
     }
 
     /// The growth of the logs until now.
     pub(crate) fn read(&self) -> WatchedLogs {
         self.0.poll();
-        let times = self
-            .0
-            .times
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
-        WatchedLogs {
-            now: self.0.now(),
-            times,
-        }
+        let times = self.0.times.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        WatchedLogs { now: self.0.now(), times }
     }
 }
 
@@ -85,9 +74,7 @@ impl Watched {
         let mut times = self.times.lock().unwrap_or_else(PoisonError::into_inner);
         let nodes = fs::read_dir(&self.nodes).into_iter().flatten().flatten();
         let lengths = nodes.filter_map(|node| {
-            let log = fs::metadata(node.path().join(LOG_FILE))
-                .ok()
-                .filter(fs::Metadata::is_file)?;
+            let log = fs::metadata(node.path().join(LOG_FILE)).ok().filter(fs::Metadata::is_file)?;
             Some((node.file_name().into_string().ok()?, log.len()))
         });
         let (lengths, now) = (Vec::from_iter(lengths), self.now());
@@ -109,9 +96,8 @@ fn note(growth: &mut LogGrowth, length: u64, now: Nanos) {
         growth.lengths.push((length, now));
     }
     while growth.lengths.len() > LENGTHS_MAX {
-        let slots = growth
-            .lengths
-            .chunk_by(|one, next| one.1 / growth.resolution == next.1 / growth.resolution);
+        let slots =
+            growth.lengths.chunk_by(|one, next| one.1 / growth.resolution == next.1 / growth.resolution);
         growth.lengths = slots.filter_map(<[_]>::last).copied().collect();
         if growth.lengths.len() > LENGTHS_MAX * 3 / 4 {
             growth.resolution *= 2;
@@ -122,12 +108,7 @@ fn note(growth: &mut LogGrowth, length: u64, now: Nanos) {
 impl WatchedLogs {
     /// The growth on the clock of a run, which showed `read_at` when the watch was read.
     pub(crate) fn on_run_clock(mut self, read_at: Nanos) -> BTreeMap<String, LogGrowth> {
-        for (_, time) in self
-            .times
-            .nodes
-            .values_mut()
-            .flat_map(|growth| &mut growth.lengths)
-        {
+        for (_, time) in self.times.nodes.values_mut().flat_map(|growth| &mut growth.lengths) {
             *time = read_at.saturating_sub(self.now.saturating_sub(*time));
         }
         self.times.nodes
@@ -145,9 +126,7 @@ mod tests {
         (0..200_000).for_each(|byte| note(&mut growth, byte + 1, byte * step));
         assert!(growth.lengths.len() <= LENGTHS_MAX && growth.resolution <= 16 * step);
         for byte in [0, 77_777, 199_999] {
-            let late = growth
-                .time_of(byte)
-                .and_then(|time| time.checked_sub(byte * step));
+            let late = growth.time_of(byte).and_then(|time| time.checked_sub(byte * step));
             assert!(late.is_some_and(|late| late <= growth.resolution), "{late:?}");
         }
     }
@@ -158,12 +137,7 @@ mod tests {
         for (length, now) in [(50, 1), (5, 10), (5, 20), (9, 90)] {
             note(&mut growth, length, now);
         }
-        let times = LogTimes {
-            nodes: [("n1".to_owned(), growth)].into(),
-        };
-        assert_eq!(
-            WatchedLogs { now: 100, times }.on_run_clock(30)["n1"].lengths,
-            [(5, 0), (9, 20)]
-        );
+        let times = LogTimes { nodes: [("n1".to_owned(), growth)].into() };
+        assert_eq!(WatchedLogs { now: 100, times }.on_run_clock(30)["n1"].lengths, [(5, 0), (9, 20)]);
     }
 }

@@ -225,10 +225,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_reaches_its_method_and_keeps_its_types_as_json() {
-        let request = NodeRequest::read_byte {
-            file: "log".into(),
-            offset: 7,
-        };
+        let request = NodeRequest::read_byte { file: "log".into(), offset: 7 };
         let request: NodeRequest = serde_json::from_str(&serde_json::to_string(&request).unwrap()).unwrap();
         let response = request.dispatch(&mut Reader).await.unwrap();
         let response: NodeResponse =

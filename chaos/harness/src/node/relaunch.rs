@@ -29,10 +29,8 @@ impl fmt::Display for Relaunch {
     /// Without secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let settings = edges::secrets::mask_settings(self.settings.clone()).into_iter();
-        let programs = self
-            .programs
-            .iter()
-            .map(|directory| format!("the programs in {}", directory.display()));
+        let programs =
+            self.programs.iter().map(|directory| format!("the programs in {}", directory.display()));
         match Vec::from_iter(programs.chain(settings.map(|(name, value)| format!("{name}={value}"))))
             .join(", ")
         {

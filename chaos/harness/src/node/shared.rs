@@ -65,9 +65,7 @@ impl SharedNode {
         async move {
             let _watcher = watcher;
             loop {
-                shared
-                    .until(|state| state.operations == 0 && !state.is_paused)
-                    .await;
+                shared.until(|state| state.operations == 0 && !state.is_paused).await;
                 let mut node = shared.node.lock().await;
                 // An exit that no caller has caused or seen counts as a failed start.
                 if node.pid() != pid && shared.state.borrow().changes != changes {
@@ -93,8 +91,7 @@ impl SharedNode {
     }
 
     fn note_change(&self, is_paused: bool) {
-        self.state
-            .send_modify(|state| (state.changes, state.is_paused) = (state.changes + 1, is_paused));
+        self.state.send_modify(|state| (state.changes, state.is_paused) = (state.changes + 1, is_paused));
     }
 
     fn unless_busy(&self) -> Result<MutexGuard<'_, Box<dyn Node>>, NodeError> {
@@ -155,8 +152,7 @@ impl Node for SharedNode {
 
     async fn forward(&mut self, request: NodeRequest) -> Result<NodeResponse, NodeError> {
         if needs_started_process(&request) {
-            self.until(|state| state.start_watchers == 0 || state.is_paused)
-                .await;
+            self.until(|state| state.start_watchers == 0 || state.is_paused).await;
         }
         let (mut node, _operation) = self.take_turn().await;
         let response = request.dispatch(node.as_mut()).await;

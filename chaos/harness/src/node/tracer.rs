@@ -30,18 +30,10 @@ pub(crate) struct LocalTracer {
 /// Whether this user can trace the nodes of a store on this machine. It is tried once for disks, and once with clocks.
 pub(crate) fn check(executable: &Path, file: Option<&StoreFile>, clocks: bool) -> Result<(), TracerError> {
     static CHECKED: Mutex<BTreeMap<bool, Result<(), TracerError>>> = Mutex::new(BTreeMap::new());
-    file.and_then(|file| file.node.user.as_deref())
-        .map_or(Ok(()), tracer::check_user)?;
-    let watch = Watch {
-        disks: true,
-        clocks,
-        ..Watch::default()
-    };
+    file.and_then(|file| file.node.user.as_deref()).map_or(Ok(()), tracer::check_user)?;
+    let watch = Watch { disks: true, clocks, ..Watch::default() };
     let mut checked = CHECKED.lock().unwrap_or_else(PoisonError::into_inner);
-    checked
-        .entry(clocks)
-        .or_insert_with(|| tracer::check(executable, watch))
-        .clone()
+    checked.entry(clocks).or_insert_with(|| tracer::check(executable, watch)).clone()
 }
 
 impl LocalTracer {
@@ -55,17 +47,12 @@ impl LocalTracer {
         // Admission has checked only the machine on which the run was started.
         let tracer = check(executable, file, watch.clocks).and_then(|()| {
             let tracer = Tracer::start(executable, watch, data)?;
-            tracer.ask(&Request::Ignore(
-                file.map(|file| file.node.no_data.clone()).unwrap_or_default(),
-            ))?;
+            tracer.ask(&Request::Ignore(file.map(|file| file.node.no_data.clone()).unwrap_or_default()))?;
             Ok(tracer)
         });
         let tracer =
             tracer.map_err(|error| NodeError::process(node, format!("{error}; {}", error.remedy())))?;
-        Ok(LocalTracer {
-            node: node.to_owned(),
-            tracer: Arc::new(tracer),
-        })
+        Ok(LocalTracer { node: node.to_owned(), tracer: Arc::new(tracer) })
     }
 
     pub(super) fn enclose(&self, command: &Command) -> Command {
@@ -74,12 +61,7 @@ impl LocalTracer {
 
     /// What the tracer has refused the node, for the error of its exit.
     pub(super) fn refusal(&self) -> Option<String> {
-        let program = self
-            .tracer
-            .ask(&Request::Status)
-            .ok()?
-            .refused_io_uring
-            .pop_first()?;
+        let program = self.tracer.ask(&Request::Status).ok()?.refused_io_uring.pop_first()?;
         Some(format!(
             "the tracer has refused io_uring to {program} with ENOSYS, so the store has to do without it in this run"
         ))
@@ -90,10 +72,7 @@ impl LocalTracer {
         let deadline = Instant::now() + SUSPEND_TIMEOUT;
         while !self.ask(Request::Status).await?.is_suspended {
             if Instant::now() > deadline {
-                return Err(NodeError::process(
-                    &self.node,
-                    "a thread did not react to SIGSTOP",
-                ));
+                return Err(NodeError::process(&self.node, "a thread did not react to SIGSTOP"));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -31,10 +31,7 @@ type Attempt<T = ()> = Result<T, Failed>;
 
 impl Failed {
     fn because(why: impl Into<String>) -> Failed {
-        Failed {
-            why: why.into(),
-            is_wrong: false,
-        }
+        Failed { why: why.into(), is_wrong: false }
     }
 
     fn wrong(why: String) -> Failed {
@@ -43,10 +40,7 @@ impl Failed {
 
     /// Names the part of an attempt that has failed.
     fn at(part: &'static str) -> impl Fn(Failed) -> Failed {
-        move |failed| Failed {
-            why: format!("{part}: {}", failed.why),
-            ..failed
-        }
+        move |failed| Failed { why: format!("{part}: {}", failed.why), ..failed }
     }
 }
 
@@ -79,9 +73,7 @@ impl<C> Prober<C> {
             (Read, node) => self.read(testbed, node, None).await,
             (Session, node) => {
                 self.write_in_session(testbed, node).await?;
-                self.read(testbed, node, None)
-                    .await
-                    .map_err(Failed::at("the read after it"))
+                self.read(testbed, node, None).await.map_err(Failed::at("the read after it"))
             }
             (Snapshot, node) => ask(testbed, Act::Snapshot, node).await,
             (Leading, node) => self.lead(testbed, node, is_repeated).await,
@@ -98,13 +90,9 @@ impl<C> Prober<C> {
         if has_handed_over || testbed.monitor().leader() != Some(node) {
             ask(testbed, Act::Transfer, node).await?;
         }
-        self.write(testbed, node, None)
-            .await
-            .map_err(Failed::at("a write"))?;
+        self.write(testbed, node, None).await.map_err(Failed::at("a write"))?;
         if self.plan.has(NodeService::Session) {
-            self.write_in_session(testbed, node)
-                .await
-                .map_err(Failed::at("a session"))?;
+            self.write_in_session(testbed, node).await.map_err(Failed::at("a session"))?;
         }
         self.read(testbed, node, None).await.map_err(Failed::at("a read"))
     }
@@ -114,10 +102,7 @@ impl<C> Prober<C> {
     where
         C: ProbeClients<T>,
     {
-        let (running, first) = (
-            testbed.running(),
-            testbed.monitor().leader().unwrap_or(self.written.node),
-        );
+        let (running, first) = (testbed.running(), testbed.monitor().leader().unwrap_or(self.written.node));
         let Err(failed) = self.write(testbed, first, None).await else {
             return Ok(());
         };
@@ -139,15 +124,9 @@ impl<C> Prober<C> {
             other => return Err(Failed::because(format!("{other:?} opens no session"))),
         };
         if !self.sessions.insert(session_id) && !self.plan.may_lose_writes {
-            return Err(Failed::wrong(format!(
-                "a new session got the id {session_id} of an earlier one"
-            )));
+            return Err(Failed::wrong(format!("a new session got the id {session_id} of an earlier one")));
         }
-        let stamp = Stamp {
-            session_id,
-            sequence: 1,
-            acknowledged: 0,
-        };
+        let stamp = Stamp { session_id, sequence: 1, acknowledged: 0 };
         self.write(testbed, node, Some(stamp)).await
     }
 
@@ -162,10 +141,7 @@ impl<C> Prober<C> {
             let (key, value) = (self.key.to_string(), value.clone());
             Request::Put(PutRequest { key, value, session })
         });
-        let call = Call::Put {
-            key: self.key.clone(),
-            value: value.clone(),
-        };
+        let call = Call::Put { key: self.key.clone(), value: value.clone() };
         let index = self.execute(testbed, node, &call, request).await?.index();
         let before = std::mem::replace(&mut self.written, Written { value, index, node });
         if self.plan.is_recorded {
@@ -193,9 +169,7 @@ impl<C> Prober<C> {
     where
         C: ProbeClients<T>,
     {
-        let call = Call::Get {
-            key: self.key.clone(),
-        };
+        let call = Call::Get { key: self.key.clone() };
         let value = match self.execute(testbed, node, &call, request).await? {
             Answer::Read { value, .. } => value,
             _ => None,
@@ -203,13 +177,8 @@ impl<C> Prober<C> {
         if !self.plan.must_catch_up || value.as_ref().is_some_and(|value| self.recent.contains(value)) {
             return Ok(());
         }
-        let (found, written) = (
-            self.name_of(value.as_deref()),
-            self.name_of(Some(&self.written.value)),
-        );
-        Err(Failed::because(format!(
-            "it returned {found}, but {written} was written"
-        )))
+        let (found, written) = (self.name_of(value.as_deref()), self.name_of(Some(&self.written.value)));
+        Err(Failed::because(format!("it returned {found}, but {written} was written")))
     }
 
     /// A watch from the last write on has to begin with that write.
@@ -217,10 +186,8 @@ impl<C> Prober<C> {
     where
         C: ProbeClients<T>,
     {
-        let watch = Request::Watch(WatchRequest {
-            prefix: self.key.to_string(),
-            start_index: self.written.index,
-        });
+        let watch =
+            Request::Watch(WatchRequest { prefix: self.key.to_string(), start_index: self.written.index });
         let first = match self.request(testbed, node, watch).await? {
             Response::Changes(message) => message.events.into_iter().next(),
             _ => None,
@@ -229,10 +196,7 @@ impl<C> Prober<C> {
         if first.key == *self.key && first.value.as_ref() == Some(&self.written.value) {
             return Ok(());
         }
-        let (sent, written) = (
-            self.name_of(first.value.as_deref()),
-            self.name_of(Some(&self.written.value)),
-        );
+        let (sent, written) = (self.name_of(first.value.as_deref()), self.name_of(Some(&self.written.value)));
         Err(Failed {
             why: format!(
                 "a watch from the write of {} = {written} on began with {:.40} = {sent}",
@@ -278,10 +242,7 @@ impl<C> Prober<C> {
             Some(request) => {
                 let response = self.clients.request(testbed, node, request, timeout).await;
                 wrong = self.wrong_keys(&response);
-                Reply::of(
-                    call,
-                    wrong.as_ref().map_or(response, |why| Err(Status::unknown(why))),
-                )
+                Reply::of(call, wrong.as_ref().map_or(response, |why| Err(Status::unknown(why))))
             }
             None => self.clients.execute(testbed, node, call, timeout).await,
         };
@@ -312,10 +273,7 @@ impl<C> Prober<C> {
         };
         let mut entries = scan.entries.iter().enumerate();
         let (_, entry) = entries.find(|(place, entry)| *place > 0 || entry.key != *self.key)?;
-        Some(format!(
-            "a scan of the single key {} also returned {:.40}",
-            self.key, entry.key
-        ))
+        Some(format!("a scan of the single key {} also returned {:.40}", self.key, entry.key))
     }
 
     /// A value in a message.

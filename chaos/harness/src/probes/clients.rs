@@ -23,11 +23,9 @@ pub(crate) trait ProbeClients<T> {
     /// Reads or writes a key.
     async fn execute(&mut self, testbed: &mut T, node: usize, call: &Call, timeout: Duration) -> Reply {
         let request = match call {
-            Call::Put { key, value } => Request::Put(PutRequest {
-                key: key.to_string(),
-                value: value.clone(),
-                session: None,
-            }),
+            Call::Put { key, value } => {
+                Request::Put(PutRequest { key: key.to_string(), value: value.clone(), session: None })
+            }
             Call::Get { key } => Request::Get(GetRequest {
                 key: key.to_string(),
                 consistency: Consistency::Linearizable.into(),
@@ -75,11 +73,7 @@ impl Reply {
             Err(status) => status.message().to_owned(),
         };
         let failure = Failure::new(OutcomeKind::Unlabelled, why);
-        let outcome = if call.is_write() {
-            Outcome::Unknown(failure)
-        } else {
-            Outcome::Failed(failure)
-        };
+        let outcome = if call.is_write() { Outcome::Unknown(failure) } else { Outcome::Failed(failure) };
         Reply { outcome, term: None }
     }
 }

@@ -116,10 +116,7 @@ impl ProbePlan {
 
 impl<C> Prober<C> {
     pub(crate) fn new(clients: C, plan: ProbePlan, key: &str) -> Prober<C> {
-        let values = WorkloadConfig {
-            tag: "probe".to_owned(),
-            ..WorkloadConfig::default()
-        };
+        let values = WorkloadConfig { tag: "probe".to_owned(), ..WorkloadConfig::default() };
         Prober {
             clients,
             report: ProbeReport::of(&plan),
@@ -171,11 +168,7 @@ impl<C> Prober<C> {
         if self.plan.services.is_empty() || nodes.is_empty() {
             return Ok(Shown::default());
         }
-        let mut shown = Shown {
-            nodes: nodes.len(),
-            is_whole,
-            ..Shown::default()
-        };
+        let mut shown = Shown { nodes: nodes.len(), is_whole, ..Shown::default() };
         (self.deadline, self.recent) = (deadline, Vec::new());
         self.show(testbed, Write, None).await?;
         for service in self.plan.services.clone() {

@@ -91,11 +91,7 @@ impl ProbeReport {
     pub(super) fn of(plan: &ProbePlan) -> ProbeReport {
         ProbeReport {
             services: plan.services.clone(),
-            left_out: plan
-                .left_out
-                .iter()
-                .map(|&(service, why)| (service, why.to_owned()))
-                .collect(),
+            left_out: plan.left_out.iter().map(|&(service, why)| (service, why.to_owned())).collect(),
             ..ProbeReport::default()
         }
     }
@@ -116,11 +112,8 @@ impl ProbeReport {
     pub(crate) fn statements(&self) -> Vec<String> {
         let mut statements = Vec::new();
         if let Some(shown) = self.last_round.as_ref().filter(|shown| shown.nodes > 0) {
-            let nodes = if shown.is_whole {
-                count_all(shown.nodes, "node")
-            } else {
-                count(shown.nodes, "node")
-            };
+            let nodes =
+                if shown.is_whole { count_all(shown.nodes, "node") } else { count(shown.nodes, "node") };
             statements.push(format!("{nodes} showed {}", names(shown.by_each.iter())));
             if shown.has_one_session {
                 statements.push("one node served a new session".to_owned());
@@ -128,9 +121,8 @@ impl ProbeReport {
         }
         if self.earlier_rounds > 0 {
             let episodes = count(self.earlier_rounds, "episode");
-            statements.push(format!(
-                "before {episodes}, the nodes to be restarted showed their services too"
-            ));
+            statements
+                .push(format!("before {episodes}, the nodes to be restarted showed their services too"));
         }
         for same in self.left_out.chunk_by(|one, next| one.1 == next.1) {
             let services = names(same.iter().map(|(service, _)| service));
@@ -163,10 +155,7 @@ mod tests {
     fn a_round_without_a_node_has_shown_nothing() {
         let report = |services: &[NodeService], nodes| ProbeReport {
             services: services.to_vec(),
-            last_round: Some(Shown {
-                nodes,
-                ..Shown::default()
-            }),
+            last_round: Some(Shown { nodes, ..Shown::default() }),
             ..ProbeReport::default()
         };
         assert!(report(&[NodeService::Read], 0).has_skipped_all());

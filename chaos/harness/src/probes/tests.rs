@@ -38,10 +38,7 @@ impl ProbeClients<Fake> for Register {
         Ok(match request {
             Request::Put(put) => {
                 (self.value, self.index) = (put.value, self.index + 1);
-                Response::Put(PutResponse {
-                    index: self.index,
-                    ..PutResponse::default()
-                })
+                Response::Put(PutResponse { index: self.index, ..PutResponse::default() })
             }
             Request::Get(_) => Response::Get(GetResponse {
                 found: true,
@@ -59,10 +56,7 @@ impl ProbeClients<Fake> for Register {
                     value: Some(if is_lost { "another" } else { &self.value }.to_owned()),
                     ..Default::default()
                 };
-                Response::Changes(WatchResponse {
-                    events: vec![event],
-                    ..WatchResponse::default()
-                })
+                Response::Changes(WatchResponse { events: vec![event], ..WatchResponse::default() })
             }
             other => panic!("{other:?} is not in the plan"),
         })
@@ -94,10 +88,7 @@ fn wrong_answer(mut prober: Prober<Register>) -> Option<String> {
 
 #[test]
 fn a_watch_without_the_last_write_is_wrong_unless_the_store_may_lose_writes() {
-    let store = || Register {
-        has_lost_a_write: true,
-        ..Register::default()
-    };
+    let store = || Register { has_lost_a_write: true, ..Register::default() };
     let why = wrong_answer(prober(store(), &[Watch], false)).unwrap();
     assert!(why.ends_with("on began with key = another"), "{why}");
     assert_eq!(wrong_answer(prober(store(), &[Watch], true)), None);
@@ -106,10 +97,7 @@ fn a_watch_without_the_last_write_is_wrong_unless_the_store_may_lose_writes() {
 
 #[test]
 fn a_repeated_session_id_is_wrong_unless_the_store_may_lose_writes() {
-    let store = || Register {
-        repeats_sessions: true,
-        ..Register::default()
-    };
+    let store = || Register { repeats_sessions: true, ..Register::default() };
     let why = wrong_answer(prober(store(), &[Session], false)).unwrap();
     assert_eq!(why, "a new session got the id 1 of an earlier one");
     assert_eq!(wrong_answer(prober(store(), &[Session], true)), None);
@@ -118,10 +106,9 @@ fn a_repeated_session_id_is_wrong_unless_the_store_may_lose_writes() {
 
 #[test]
 fn the_statements_are_those_of_the_last_round() {
-    for (is_down_at_the_end, expected) in [
-        (false, "all 3 nodes showed reads"),
-        (true, "2 nodes showed reads"),
-    ] {
+    for (is_down_at_the_end, expected) in
+        [(false, "all 3 nodes showed reads"), (true, "2 nodes showed reads")]
+    {
         let mut testbed = Fake::new(3);
         let mut prober = prober(Register::default(), &[Read, Session], false);
         testbed.running[2] = false;

@@ -67,10 +67,7 @@ impl ApiTask {
 
     pub(super) async fn stop(mut self) {
         drop(self.stop);
-        if tokio::time::timeout(SHUTDOWN_TIMEOUT, self.task.join_next())
-            .await
-            .is_err()
-        {
+        if tokio::time::timeout(SHUTDOWN_TIMEOUT, self.task.join_next()).await.is_err() {
             tracing::warn!("the proxy's HTTP API shut down with a request still open");
         }
     }
@@ -84,18 +81,12 @@ fn router(registry: Arc<Registry>) -> Router {
         .route("/proxies", get(proxy_list).post(proxy_create))
         .route(
             "/proxies/{proxy}",
-            get(proxy_show)
-                .post(proxy_update)
-                .patch(proxy_update)
-                .delete(proxy_delete),
+            get(proxy_show).post(proxy_update).patch(proxy_update).delete(proxy_delete),
         )
         .route("/proxies/{proxy}/toxics", get(toxic_list).post(toxic_create))
         .route(
             "/proxies/{proxy}/toxics/{toxic}",
-            get(toxic_show)
-                .post(toxic_update)
-                .patch(toxic_update)
-                .delete(toxic_delete),
+            get(toxic_show).post(toxic_update).patch(toxic_update).delete(toxic_delete),
         )
         .fallback(|| async { plain_text(StatusCode::NOT_FOUND, "404 page not found\n".to_owned()) })
         .layer(from_fn(reject_browsers))
@@ -119,11 +110,7 @@ async fn note_changes(State(changes): State<Arc<ManualChanges>>, request: Reques
     let noted = tokio::spawn(async move { changes.note(next.run(request)).await }).await;
     noted.ok().flatten().unwrap_or_else(|| {
         let message = "the proxies of a run take changes only during its load".to_owned();
-        ApiError {
-            status: StatusCode::CONFLICT,
-            message,
-        }
-        .into_response()
+        ApiError { status: StatusCode::CONFLICT, message }.into_response()
     })
 }
 
@@ -131,11 +118,7 @@ type ApiResult = Result<Response, ApiError>;
 type RegistryState = State<Arc<Registry>>;
 
 async fn version() -> Response {
-    (
-        [(header::CONTENT_TYPE, "application/json;charset=utf-8")],
-        VERSION_BODY,
-    )
-        .into_response()
+    ([(header::CONTENT_TYPE, "application/json;charset=utf-8")], VERSION_BODY).into_response()
 }
 
 async fn reset(State(registry): RegistryState) -> ApiResult {
@@ -145,10 +128,8 @@ async fn reset(State(registry): RegistryState) -> ApiResult {
 
 async fn proxy_list(State(registry): RegistryState) -> ApiResult {
     let proxies = registry.proxies().await?;
-    let by_name: BTreeMap<_, _> = proxies
-        .iter()
-        .map(|info| (info.name.clone(), ProxyBody::of(info)))
-        .collect();
+    let by_name: BTreeMap<_, _> =
+        proxies.iter().map(|info| (info.name.clone(), ProxyBody::of(info))).collect();
     json(StatusCode::OK, &by_name)
 }
 
@@ -157,14 +138,9 @@ async fn proxy_create(State(registry): RegistryState, body: Bytes) -> ApiResult 
     if input.name.is_empty() {
         return Err(ApiError::missing("name"));
     }
-    let upstream = input
-        .upstream
-        .filter(|text| !text.is_empty())
-        .ok_or(ApiError::missing("upstream"))?;
+    let upstream = input.upstream.filter(|text| !text.is_empty()).ok_or(ApiError::missing("upstream"))?;
     let listen = input.listen.unwrap_or_default();
-    let info = registry
-        .create(&input.name, &listen, &upstream, input.enabled.unwrap_or(true))
-        .await?;
+    let info = registry.create(&input.name, &listen, &upstream, input.enabled.unwrap_or(true)).await?;
     json(StatusCode::CREATED, &ProxyBody::of(&info))
 }
 
@@ -174,22 +150,8 @@ async fn proxy_show(State(registry): RegistryState, Path(name): Path<String>) ->
 
 async fn proxy_update(State(registry): RegistryState, Path(name): Path<String>, body: Bytes) -> ApiResult {
     registry.proxy(&name).await?;
-    let ProxyInput {
-        listen,
-        upstream,
-        enabled,
-        ..
-    } = parse(&body)?;
-    let info = registry
-        .change(
-            &name,
-            ProxyChange {
-                listen,
-                upstream,
-                enabled,
-            },
-        )
-        .await?;
+    let ProxyInput { listen, upstream, enabled, .. } = parse(&body)?;
+    let info = registry.change(&name, ProxyChange { listen, upstream, enabled }).await?;
     json(StatusCode::OK, &ProxyBody::of(&info))
 }
 
@@ -204,11 +166,8 @@ async fn populate(State(registry): RegistryState, body: Bytes) -> ApiResult {
     let inputs = match parse_populate(&body) {
         Ok(inputs) => inputs,
         Err(ApiError { status, message }) => {
-            let rejected = PopulateBody {
-                error: Some(message),
-                status: Some(status.as_u16()),
-                proxies: None,
-            };
+            let rejected =
+                PopulateBody { error: Some(message), status: Some(status.as_u16()), proxies: None };
             return json(status, &rejected);
         }
     };
@@ -216,21 +175,12 @@ async fn populate(State(registry): RegistryState, body: Bytes) -> ApiResult {
     let mut response = PopulateBody::default();
     let mut status = StatusCode::CREATED;
     for input in inputs {
-        let (listen, upstream) = (
-            input.listen.unwrap_or_default(),
-            input.upstream.unwrap_or_default(),
-        );
+        let (listen, upstream) = (input.listen.unwrap_or_default(), input.upstream.unwrap_or_default());
         let enabled = input.enabled.unwrap_or(true);
-        match registry
-            .create_or_replace(&input.name, &listen, &upstream, enabled)
-            .await
-        {
+        match registry.create_or_replace(&input.name, &listen, &upstream, enabled).await {
             Ok(info) => proxies.push(ProxyBody::of(&info)),
             Err(error) => {
-                let ApiError {
-                    status: failed_status,
-                    message,
-                } = ApiError::from(error);
+                let ApiError { status: failed_status, message } = ApiError::from(error);
                 status = failed_status;
                 (response.error, response.status) = (Some(message), Some(failed_status.as_u16()));
                 break;
@@ -265,35 +215,20 @@ async fn toxic_show(
     State(registry): RegistryState,
     Path((proxy, toxic)): Path<(String, String)>,
 ) -> ApiResult {
-    json(
-        StatusCode::OK,
-        &ToxicBody::of(&find(&registry, &proxy, &toxic).await?),
-    )
+    json(StatusCode::OK, &ToxicBody::of(&find(&registry, &proxy, &toxic).await?))
 }
 
 async fn toxic_create(State(registry): RegistryState, Path(proxy): Path<String>, body: Bytes) -> ApiResult {
     registry.proxy(&proxy).await?;
     let input: ToxicInput = parse(&body)?;
-    let stream: Stream = input
-        .stream
-        .as_deref()
-        .unwrap_or(Stream::Downstream.as_str())
-        .parse()?;
+    let stream: Stream = input.stream.as_deref().unwrap_or(Stream::Downstream.as_str()).parse()?;
     let type_name = input.type_name.unwrap_or_default();
     let mut kind = ToxicKind::with_zero_attributes(&type_name)
         .ok_or(ProxyError::UnknownToxicType { given: type_name })?;
     set_attributes(&mut kind, input.attributes)?;
-    let name = input
-        .name
-        .filter(|name| !name.is_empty())
-        .unwrap_or_else(|| default_name(kind.type_name(), stream));
-    let toxic = Toxic {
-        name,
-        stream,
-        toxicity: input.toxicity.unwrap_or(1.0),
-        kind,
-        budget: None,
-    };
+    let name =
+        input.name.filter(|name| !name.is_empty()).unwrap_or_else(|| default_name(kind.type_name(), stream));
+    let toxic = Toxic { name, stream, toxicity: input.toxicity.unwrap_or(1.0), kind, budget: None };
     registry.add_toxic(&proxy, toxic.clone()).await?;
     json(StatusCode::OK, &ToxicBody::of(&toxic))
 }
@@ -308,9 +243,7 @@ async fn toxic_update(
     let input: ToxicInput = parse(&body)?;
     set_attributes(&mut existing.kind, input.attributes)?;
     existing.toxicity = input.toxicity.unwrap_or(existing.toxicity);
-    registry
-        .update_toxic(&proxy, &toxic, existing.toxicity, existing.kind)
-        .await?;
+    registry.update_toxic(&proxy, &toxic, existing.toxicity, existing.kind).await?;
     json(StatusCode::OK, &ToxicBody::of(&existing))
 }
 
@@ -325,10 +258,7 @@ async fn toxic_delete(
 async fn find(registry: &Registry, proxy: &str, toxic: &str) -> Result<Toxic, ProxyError> {
     let info = registry.proxy(proxy).await?;
     let found = info.toxics.into_iter().find(|existing| existing.name == toxic);
-    found.ok_or_else(|| ProxyError::ToxicNotFound {
-        proxy: proxy.to_owned(),
-        toxic: toxic.to_owned(),
-    })
+    found.ok_or_else(|| ProxyError::ToxicNotFound { proxy: proxy.to_owned(), toxic: toxic.to_owned() })
 }
 
 /// Ignores unknown attributes, as Toxiproxy does: newer clients may send attributes that older servers do not know.
@@ -461,10 +391,8 @@ fn json<T: Serialize>(status: StatusCode, body: &T) -> ApiResult {
 }
 
 fn plain_text(status: StatusCode, text: String) -> Response {
-    let headers: [(HeaderName, &str); 2] = [
-        (header::CONTENT_TYPE, "text/plain; charset=utf-8"),
-        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    ];
+    let headers: [(HeaderName, &str); 2] =
+        [(header::CONTENT_TYPE, "text/plain; charset=utf-8"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
     (status, headers, text).into_response()
 }
 
@@ -475,17 +403,11 @@ struct ApiError {
 
 impl ApiError {
     fn missing(field: &str) -> Self {
-        Self {
-            status: StatusCode::BAD_REQUEST,
-            message: format!("missing required field: {field}"),
-        }
+        Self { status: StatusCode::BAD_REQUEST, message: format!("missing required field: {field}") }
     }
 
     fn invalid_body(why: String) -> Self {
-        Self {
-            status: StatusCode::BAD_REQUEST,
-            message: format!("bad request body: {why}"),
-        }
+        Self { status: StatusCode::BAD_REQUEST, message: format!("bad request body: {why}") }
     }
 }
 
@@ -501,10 +423,9 @@ impl From<ProxyError> for ApiError {
                 StatusCode::BAD_REQUEST,
                 "stream was invalid, can be either upstream or downstream".to_owned(),
             ),
-            ProxyError::Listen { listen, source, .. } => (
-                StatusCode::INTERNAL_SERVER_ERROR,
-                format!("listen tcp {listen}: {source}"),
-            ),
+            ProxyError::Listen { listen, source, .. } => {
+                (StatusCode::INTERNAL_SERVER_ERROR, format!("listen tcp {listen}: {source}"))
+            }
             _ => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
         };
         Self { status, message }
@@ -518,10 +439,7 @@ impl IntoResponse for ApiError {
             error: String,
             status: u16,
         }
-        let body = Body {
-            error: self.message,
-            status: self.status.as_u16(),
-        };
+        let body = Body { error: self.message, status: self.status.as_u16() };
         let text = serde_json::to_string(&body).unwrap_or_default();
         plain_text(self.status, text + "\n")
     }

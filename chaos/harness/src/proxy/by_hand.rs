@@ -39,11 +39,7 @@ struct State {
 /// Something that holds for the proxy with a name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Fact {
-    Forwards {
-        proxy: String,
-        listen: String,
-        upstream: String,
-    },
+    Forwards { proxy: String, listen: String, upstream: String },
     IsDisabled(String),
     HasToxic(String, String),
 }
@@ -85,18 +81,12 @@ impl ManualChanges {
         let State { changed, faults, .. } = &mut *state;
         for fact in before.symmetric_difference(&after) {
             if faults.last().is_none_or(|last| last.until.is_some()) {
-                faults.push(ManualFault {
-                    from,
-                    until: None,
-                    changes: Vec::new(),
-                });
+                faults.push(ManualFault { from, until: None, changes: Vec::new() });
             }
             if changed.remove(fact).is_none() {
                 changed.insert(fact.clone(), after.contains(fact));
                 let named = faults.last_mut().filter(|fault| fault.changes.len() < NAMED_MAX);
-                named
-                    .into_iter()
-                    .for_each(|fault| fault.changes.push(fact.sentence(after.contains(fact))));
+                named.into_iter().for_each(|fault| fault.changes.push(fact.sentence(after.contains(fact))));
             }
         }
         if let Some(last) = faults.last_mut().filter(|_| changed.is_empty()) {
@@ -110,20 +100,9 @@ impl ManualChanges {
     pub(crate) async fn close(&self) -> Vec<ManualFault> {
         let state = std::mem::take(&mut *self.state.lock().await);
         for (fact, holds) in state.changed {
-            if let (
-                Fact::Forwards {
-                    proxy,
-                    listen,
-                    upstream,
-                },
-                false,
-            ) = (fact, holds)
-            {
+            if let (Fact::Forwards { proxy, listen, upstream }, false) = (fact, holds) {
                 // If this fails, so does that reset, which is reported.
-                let _ = self
-                    .registry
-                    .create_or_replace(&proxy, &listen, &upstream, true)
-                    .await;
+                let _ = self.registry.create_or_replace(&proxy, &listen, &upstream, true).await;
             }
         }
         state.faults
@@ -135,21 +114,11 @@ impl ManualChanges {
             facts.extend((!info.enabled).then(|| Fact::IsDisabled(info.name.clone())));
             for toxic in info.toxics {
                 let mut words = format!("{} ({}, {}", toxic.name, toxic.kind.type_name(), toxic.stream);
-                words.extend(
-                    toxic
-                        .kind
-                        .attributes()
-                        .iter()
-                        .map(|(name, value)| format!(", {name} {value}")),
-                );
+                words.extend(toxic.kind.attributes().iter().map(|(name, value)| format!(", {name} {value}")));
                 let words = format!("{words}, toxicity {})", toxic.toxicity);
                 facts.insert(Fact::HasToxic(info.name.clone(), words));
             }
-            facts.insert(Fact::Forwards {
-                proxy: info.name,
-                listen: info.listen,
-                upstream: info.upstream,
-            });
+            facts.insert(Fact::Forwards { proxy: info.name, listen: info.listen, upstream: info.upstream });
         }
         facts
     }
@@ -166,10 +135,7 @@ mod tests {
     #[tokio::test]
     async fn a_fault_lasts_until_all_its_changes_are_undone() {
         let registry = Arc::new(Registry::new(hosts::sockets::Callers::default(), 1));
-        let link = registry
-            .create("a", "127.0.0.1:0", "127.0.0.1:1", true)
-            .await
-            .unwrap();
+        let link = registry.create("a", "127.0.0.1:0", "127.0.0.1:1", true).await.unwrap();
         let changes = ManualChanges::new(Arc::clone(&registry));
         assert!(changes.note(registry.delete("a")).await.is_none());
 
@@ -177,31 +143,17 @@ mod tests {
         changes.note(registry.reset(None)).await.unwrap().unwrap();
         for name in ["one", "two"] {
             let toxic = Toxic::new(Stream::Upstream, ToxicKind::Timeout { timeout_ms: 0 }).named(name);
-            changes
-                .note(registry.add_toxic("a", toxic))
-                .await
-                .unwrap()
-                .unwrap();
+            changes.note(registry.add_toxic("a", toxic)).await.unwrap().unwrap();
         }
-        changes
-            .note(registry.remove_toxic("a", "one"))
-            .await
-            .unwrap()
-            .unwrap();
+        changes.note(registry.remove_toxic("a", "one")).await.unwrap().unwrap();
         let before_reset = Instant::now();
         changes.note(registry.reset(None)).await.unwrap().unwrap();
         changes.note(registry.delete("a")).await.unwrap().unwrap();
 
         let [toxics, deletion] = <[_; 2]>::try_from(changes.close().await).unwrap();
-        assert!(
-            toxics.until >= Some(before_reset) && toxics.changes.len() == 2,
-            "{toxics:?}"
-        );
+        assert!(toxics.until >= Some(before_reset) && toxics.changes.len() == 2, "{toxics:?}");
         assert_eq!(deletion.until, None);
-        assert_eq!(
-            deletion.changes,
-            ["through --proxy-api, a no longer forwards to 127.0.0.1:1"]
-        );
+        assert_eq!(deletion.changes, ["through --proxy-api, a no longer forwards to 127.0.0.1:1"]);
         assert_eq!(registry.proxy("a").await.unwrap(), link);
         assert!(changes.note(registry.delete("a")).await.is_none());
     }

@@ -34,12 +34,7 @@ impl ClientCrate {
     pub(super) fn new(server: SocketAddr, timeout: Duration, needs_token: bool) -> Self {
         let environment = check_environment(server.ip(), |name| std::env::var(name).ok());
         let environment = environment.inspect_err(|why| tracing::debug!("toxiproxy_rust is not used: {why}"));
-        Self {
-            server,
-            timeout,
-            is_usable: environment.is_ok() && !needs_token,
-            client: Cell::new(None),
-        }
+        Self { server, timeout, is_usable: environment.is_ok() && !needs_token, client: Cell::new(None) }
     }
 
     /// Returns the response to a read as JSON, and an empty text for a change, even if the server has refused it. `None` if the crate
@@ -66,10 +61,9 @@ impl ClientCrate {
                 action: action.to_owned(),
                 why: panic_message(&*panic),
             }),
-            Err(_) => Err(ProxyError::Unreachable {
-                server,
-                why: format!("no response within {:?}", self.timeout),
-            }),
+            Err(_) => {
+                Err(ProxyError::Unreachable { server, why: format!("no response within {:?}", self.timeout) })
+            }
         }
     }
 }
@@ -87,11 +81,7 @@ fn job(call: Call<'_>) -> Option<Job> {
             let name = name.to_owned();
             Box::new(move |client| serde_json::to_string(&client.find_proxy(&name).ok()?.proxy_pack).ok())
         }
-        Call::Create {
-            name,
-            listen,
-            upstream,
-        } => {
+        Call::Create { name, listen, upstream } => {
             let proxy = ProxyPack::new(name.to_owned(), listen.to_owned(), upstream.to_owned());
             Box::new(|client| {
                 // The crate may fail to parse a response although the proxy exists. Reading back decides.
@@ -125,17 +115,9 @@ fn change(name: &str, send: impl FnOnce(&Proxy) -> bool + Send + 'static) -> Job
 }
 
 fn add_to(proxy: &Proxy, toxic: &Toxic) -> bool {
-    let Toxic {
-        stream,
-        toxicity,
-        kind,
-        ..
-    } = toxic;
-    let values: Option<Vec<u32>> = kind
-        .attributes()
-        .into_iter()
-        .map(|(_, value)| u32::try_from(value).ok())
-        .collect();
+    let Toxic { stream, toxicity, kind, .. } = toxic;
+    let values: Option<Vec<u32>> =
+        kind.attributes().into_iter().map(|(_, value)| u32::try_from(value).ok()).collect();
     let (Some(values), stream, toxicity) = (values, stream.to_string(), *toxicity) else {
         return false;
     };
@@ -157,8 +139,7 @@ fn add_to(proxy: &Proxy, toxic: &Toxic) -> bool {
 
 fn panic_message(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-    text.or_else(|| panic.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "no panic message".to_owned())
+    text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "no panic message".to_owned())
 }
 
 /// Fails if the environment would send the client's calls to an HTTP proxy.
@@ -168,10 +149,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 /// only with addresses and networks in `NO_PROXY`, never with host names or `*`.
 fn check_environment(ip: IpAddr, var: impl Fn(&str) -> Option<String>) -> Result<(), ProxyError> {
     let set = |name: &&&str| var(name).is_some_and(|value| !value.trim().is_empty());
-    let Some(variable) = ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"]
-        .iter()
-        .find(set)
-    else {
+    let Some(variable) = ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"].iter().find(set) else {
         return Ok(());
     };
     // The lower-case variable counts only if the upper-case one does not exist.
@@ -179,10 +157,7 @@ fn check_environment(ip: IpAddr, var: impl Fn(&str) -> Option<String>) -> Result
     if exempt.split(',').any(|entry| no_proxy_matches(entry.trim(), ip)) {
         return Ok(());
     }
-    Err(ProxyError::EnvironmentProxy {
-        variable: (*variable).to_owned(),
-        ip: ip.to_string(),
-    })
+    Err(ProxyError::EnvironmentProxy { variable: (*variable).to_owned(), ip: ip.to_string() })
 }
 
 fn no_proxy_matches(entry: &str, ip: IpAddr) -> bool {
@@ -194,16 +169,10 @@ fn no_proxy_matches(entry: &str, ip: IpAddr) -> bool {
     };
     match (net, ip) {
         (IpAddr::V4(net), IpAddr::V4(ip)) if prefix <= 32 => {
-            (net.to_bits() ^ ip.to_bits())
-                .checked_shr(32 - prefix)
-                .unwrap_or(0)
-                == 0
+            (net.to_bits() ^ ip.to_bits()).checked_shr(32 - prefix).unwrap_or(0) == 0
         }
         (IpAddr::V6(net), IpAddr::V6(ip)) if prefix <= 128 => {
-            (net.to_bits() ^ ip.to_bits())
-                .checked_shr(128 - prefix)
-                .unwrap_or(0)
-                == 0
+            (net.to_bits() ^ ip.to_bits()).checked_shr(128 - prefix).unwrap_or(0) == 0
         }
         _ => false,
     }
@@ -218,26 +187,17 @@ mod tests {
     #[test]
     fn an_http_proxy_is_noticed_unless_no_proxy_exempts_the_address() {
         let check = |pairs: &[(&str, &str)]| {
-            let pairs: Vec<_> = pairs
-                .iter()
-                .map(|(name, value)| (name.to_string(), value.to_string()))
-                .collect();
-            let var = |name: &str| {
-                pairs
-                    .iter()
-                    .find(|(there, _)| there == name)
-                    .map(|(_, value)| value.clone())
-            };
+            let pairs: Vec<_> =
+                pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+            let var =
+                |name: &str| pairs.iter().find(|(there, _)| there == name).map(|(_, value)| value.clone());
             check_environment("127.0.0.1".parse().unwrap(), var)
         };
         check(&[]).unwrap();
         check(&[("http_proxy", "")]).unwrap();
         check(&[("https_proxy", "http://p:1")]).unwrap();
         let message = check(&[("http_proxy", "http://p:1")]).unwrap_err().to_string();
-        assert!(
-            message.contains("http_proxy") && message.contains("NO_PROXY"),
-            "{message}"
-        );
+        assert!(message.contains("http_proxy") && message.contains("NO_PROXY"), "{message}");
         check(&[("ALL_PROXY", "http://p:1")]).unwrap_err();
         // Host names have no effect: the client connects to the address.
         for (exempt, ok) in [
@@ -253,11 +213,6 @@ mod tests {
             assert_eq!(result.is_ok(), ok, "{exempt}");
         }
         // The upper-case variable takes precedence.
-        check(&[
-            ("http_proxy", "http://p:1"),
-            ("NO_PROXY", ""),
-            ("no_proxy", "127.0.0.1"),
-        ])
-        .unwrap_err();
+        check(&[("http_proxy", "http://p:1"), ("NO_PROXY", ""), ("no_proxy", "127.0.0.1")]).unwrap_err();
     }
 }

@@ -33,10 +33,7 @@ impl CutMode {
     pub fn kind(self) -> Option<ToxicKind> {
         match self {
             Self::Drop => Some(ToxicKind::Timeout { timeout_ms: 0 }),
-            Self::Jam => Some(ToxicKind::Latency {
-                latency_ms: JAM_MS,
-                jitter_ms: 0,
-            }),
+            Self::Jam => Some(ToxicKind::Latency { latency_ms: JAM_MS, jitter_ms: 0 }),
             Self::Refuse => None,
         }
     }
@@ -90,10 +87,6 @@ impl FaultProxy {
                 self.remove_toxic(proxy, &name).await?;
             }
         }
-        if info.enabled {
-            Ok(())
-        } else {
-            self.set_enabled(proxy, true).await
-        }
+        if info.enabled { Ok(()) } else { self.set_enabled(proxy, true).await }
     }
 }

@@ -55,22 +55,14 @@ impl Embedded {
         upstream: &str,
     ) -> Result<SocketAddr, ProxyError> {
         check_name("proxy", name)?;
-        self.registry
-            .create(name, listen, upstream, true)
-            .await?
-            .listen
-            .parse()
-            .map_err(|error| ProxyError::Invalid {
-                what: format!("proxy `{name}` has an invalid address: {error}"),
-            })
+        self.registry.create(name, listen, upstream, true).await?.listen.parse().map_err(|error| {
+            ProxyError::Invalid { what: format!("proxy `{name}` has an invalid address: {error}") }
+        })
     }
 
     /// Opens or closes the listener; closing also cuts all connections.
     pub async fn set_enabled(&self, proxy: &str, enabled: bool) -> Result<(), ProxyError> {
-        let change = ProxyChange {
-            enabled: Some(enabled),
-            ..ProxyChange::default()
-        };
+        let change = ProxyChange { enabled: Some(enabled), ..ProxyChange::default() };
         self.registry.change(proxy, change).await.map(drop)
     }
 
@@ -98,9 +90,7 @@ impl Embedded {
     /// Changes the attributes or toxicity of the toxic with that name. Type and stream cannot change.
     pub async fn update_toxic(&self, proxy: &str, toxic: &Toxic) -> Result<(), ProxyError> {
         toxic.check()?;
-        self.registry
-            .update_toxic(proxy, &toxic.name, toxic.toxicity, toxic.kind)
-            .await
+        self.registry.update_toxic(proxy, &toxic.name, toxic.toxicity, toxic.kind).await
     }
 
     /// Removes a toxic; bytes it held are delivered at once.
@@ -153,10 +143,7 @@ impl Embedded {
     pub fn serve_api(&self, listener: TcpListener) -> std::io::Result<SocketAddr> {
         let addr = listener.local_addr()?;
         let task = ApiTask::start(listener, Arc::clone(&self.registry), self.manual_changes());
-        self.apis
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(task);
+        self.apis.lock().unwrap_or_else(PoisonError::into_inner).push(task);
         Ok(addr)
     }
 

@@ -93,10 +93,7 @@ impl FaultProxy {
 
     /// Opens the listener, or closes it and all connections. A disabled proxy refuses new connections.
     pub async fn set_enabled(&self, proxy: &str, enabled: bool) -> Result<(), ProxyError> {
-        delegate!(
-            self.set_enabled(proxy, enabled),
-            ProxyRequest::SetEnabled(proxy.to_owned(), enabled)
-        )
+        delegate!(self.set_enabled(proxy, enabled), ProxyRequest::SetEnabled(proxy.to_owned(), enabled))
     }
 
     /// Changes the upstream of a proxy, and its listen address if one is given, which needs a fixed port. Closes the
@@ -115,18 +112,12 @@ impl FaultProxy {
 
     /// Adds a toxic after the existing ones, on live connections too.
     pub async fn add_toxic(&self, proxy: &str, toxic: Toxic) -> Result<(), ProxyError> {
-        delegate!(
-            self.add_toxic(proxy, toxic),
-            ProxyRequest::AddToxic(proxy.to_owned(), toxic)
-        )
+        delegate!(self.add_toxic(proxy, toxic), ProxyRequest::AddToxic(proxy.to_owned(), toxic))
     }
 
     /// Changes the attributes or toxicity of the toxic with that name. Type and stream cannot change.
     pub async fn update_toxic(&self, proxy: &str, toxic: &Toxic) -> Result<(), ProxyError> {
-        delegate!(
-            self.update_toxic(proxy, toxic),
-            ProxyRequest::UpdateToxic(proxy.to_owned(), toxic.clone())
-        )
+        delegate!(self.update_toxic(proxy, toxic), ProxyRequest::UpdateToxic(proxy.to_owned(), toxic.clone()))
     }
 
     /// Removes a toxic. Bytes it held are delivered at once; connections on which it dropped bytes (`timeout`) are
@@ -173,10 +164,7 @@ impl FaultProxy {
     pub async fn counters(&self, proxy: &str) -> Result<Option<Counters>, ProxyError> {
         match self {
             Self::Embedded(embedded) => embedded.counters(proxy).await.map(Some),
-            Self::OnHosts(hosts) => hosts
-                .call(ProxyRequest::Counters(proxy.to_owned()))
-                .await
-                .map(Some),
+            Self::OnHosts(hosts) => hosts.call(ProxyRequest::Counters(proxy.to_owned())).await.map(Some),
             Self::Remote(remote) => remote.proxy(proxy).await.map(|_| None),
         }
     }

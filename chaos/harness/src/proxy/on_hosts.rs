@@ -24,10 +24,7 @@ pub struct OnHosts {
 
 impl OnHosts {
     pub(super) fn new(seed: u64, agents: Vec<Agent>) -> Self {
-        Self {
-            here: Embedded::admitting(Callers::restricted(), seed),
-            agents,
-        }
+        Self { here: Embedded::admitting(Callers::restricted(), seed), agents }
     }
 
     /// Sends the request to the host of its proxy, or to all hosts if it is for all proxies.
@@ -94,9 +91,7 @@ fn calling_node(proxy: &str) -> Option<usize> {
 
 fn proxy_error(proxy: &str, error: AgentError) -> ProxyError {
     match error {
-        AgentError::Refused { is_missing: true, .. } => ProxyError::ProxyNotFound {
-            proxy: proxy.to_owned(),
-        },
+        AgentError::Refused { is_missing: true, .. } => ProxyError::ProxyNotFound { proxy: proxy.to_owned() },
         error => ProxyError::Agent(error),
     }
 }
@@ -132,10 +127,7 @@ mod tests {
             is_missing,
         };
         let error = proxy_error("n2-n1", refused(true));
-        assert!(
-            matches!(&error, ProxyError::ProxyNotFound { proxy } if proxy == "n2-n1"),
-            "{error}"
-        );
+        assert!(matches!(&error, ProxyError::ProxyNotFound { proxy } if proxy == "n2-n1"), "{error}");
         let error = proxy_error("n2-n1", refused(false));
         assert!(matches!(error, ProxyError::Agent(_)), "{error}");
     }
@@ -150,13 +142,8 @@ mod tests {
     #[tokio::test]
     async fn clients_have_their_proxies_on_this_machine() {
         let (proxies, name) = (FaultProxy::on_hosts(1, Vec::new()), "client-n2");
-        let address = proxies
-            .create_at(name, "127.0.0.1:0", "127.0.0.1:0")
-            .await
-            .unwrap();
-        let FaultProxy::OnHosts(hosts) = &proxies else {
-            unreachable!()
-        };
+        let address = proxies.create_at(name, "127.0.0.1:0", "127.0.0.1:0").await.unwrap();
+        let FaultProxy::OnHosts(hosts) = &proxies else { unreachable!() };
         let shown = hosts.here.proxy(name).await.unwrap();
         assert_eq!(shown.listen, address.to_string());
         assert_eq!(proxies.proxy(name).await.unwrap(), shown);

@@ -49,13 +49,8 @@ impl Remote {
             .map_err(|error| ProxyError::Invalid {
                 what: format!("cannot start a thread for the toxiproxy client: {error}"),
             })?;
-        let remote = Self {
-            server,
-            thread: Mutex::new(Some(Thread { jobs, handle })),
-        };
-        remote
-            .call("report its version", |worker| worker.version())
-            .await?;
+        let remote = Self { server, thread: Mutex::new(Some(Thread { jobs, handle })) };
+        remote.call("report its version", |worker| worker.version()).await?;
         Ok(remote)
     }
 
@@ -73,20 +68,15 @@ impl Remote {
     ) -> Result<SocketAddr, ProxyError> {
         check_name("proxy", name)?;
         let (name, listen, upstream) = (name.to_owned(), listen.to_owned(), upstream.to_owned());
-        self.call(format!("create proxy `{name}`"), move |worker| {
-            worker.create(&name, &listen, &upstream)
-        })
-        .await
+        self.call(format!("create proxy `{name}`"), move |worker| worker.create(&name, &listen, &upstream))
+            .await
     }
 
     /// Opens or closes the listener; closing also cuts all connections.
     pub async fn set_enabled(&self, proxy: &str, enabled: bool) -> Result<(), ProxyError> {
         let proxy = proxy.to_owned();
         let verb = if enabled { "enable" } else { "disable" };
-        self.call(format!("{verb} proxy `{proxy}`"), move |worker| {
-            worker.set_enabled(&proxy, enabled)
-        })
-        .await
+        self.call(format!("{verb} proxy `{proxy}`"), move |worker| worker.set_enabled(&proxy, enabled)).await
     }
 
     /// Changes the upstream of a proxy, and its listen address if one is given.
@@ -108,8 +98,7 @@ impl Remote {
         toxic.check()?;
         let proxy = proxy.to_owned();
         let action = format!("add toxic `{}` to proxy `{proxy}`", toxic.name);
-        self.call(action, move |worker| worker.add_toxic(&proxy, &toxic))
-            .await
+        self.call(action, move |worker| worker.add_toxic(&proxy, &toxic)).await
     }
 
     /// Changes the attributes or toxicity of the toxic with that name.
@@ -117,8 +106,7 @@ impl Remote {
         toxic.check()?;
         let (proxy, toxic) = (proxy.to_owned(), toxic.clone());
         let action = format!("update toxic `{}` of proxy `{proxy}`", toxic.name);
-        self.call(action, move |worker| worker.update_toxic(&proxy, &toxic))
-            .await
+        self.call(action, move |worker| worker.update_toxic(&proxy, &toxic)).await
     }
 
     /// Removes a toxic.
@@ -126,15 +114,13 @@ impl Remote {
         check_name("toxic", toxic)?;
         let (proxy, toxic) = (proxy.to_owned(), toxic.to_owned());
         let action = format!("remove toxic `{toxic}` from proxy `{proxy}`");
-        self.call(action, move |worker| worker.remove_toxic(&proxy, &toxic))
-            .await
+        self.call(action, move |worker| worker.remove_toxic(&proxy, &toxic)).await
     }
 
     /// The current state of one proxy.
     pub async fn proxy(&self, name: &str) -> Result<ProxyInfo, ProxyError> {
         let name = name.to_owned();
-        self.call(format!("show proxy `{name}`"), move |worker| worker.proxy(&name))
-            .await
+        self.call(format!("show proxy `{name}`"), move |worker| worker.proxy(&name)).await
     }
 
     /// The current state of all proxies of the server, ordered by name.
@@ -145,10 +131,7 @@ impl Remote {
     /// Removes all toxics from one proxy and enables it.
     pub async fn reset(&self, proxy: &str) -> Result<(), ProxyError> {
         let proxy = proxy.to_owned();
-        self.call(format!("reset proxy `{proxy}`"), move |worker| {
-            worker.reset(&proxy)
-        })
-        .await
+        self.call(format!("reset proxy `{proxy}`"), move |worker| worker.reset(&proxy)).await
     }
 
     /// Removes all toxics from all proxies of the server and enables them.
@@ -159,18 +142,12 @@ impl Remote {
     /// Deletes a proxy and closes its connections.
     pub async fn delete(&self, proxy: &str) -> Result<(), ProxyError> {
         let proxy = proxy.to_owned();
-        self.call(format!("delete proxy `{proxy}`"), move |worker| {
-            worker.delete(&proxy)
-        })
-        .await
+        self.call(format!("delete proxy `{proxy}`"), move |worker| worker.delete(&proxy)).await
     }
 
     /// Deletes the proxies created through this value.
     pub async fn delete_all(&self) -> Result<(), ProxyError> {
-        self.call("delete the proxies created here", |worker| {
-            worker.delete_created()
-        })
-        .await
+        self.call("delete the proxies created here", |worker| worker.delete_created()).await
     }
 
     /// Deletes the proxies created through this value and waits for the thread to end.

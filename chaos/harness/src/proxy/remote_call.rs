@@ -10,17 +10,8 @@ pub(super) enum Call<'a> {
     Version,
     List,
     Get(&'a str),
-    Create {
-        name: &'a str,
-        listen: &'a str,
-        upstream: &'a str,
-    },
-    Redirect {
-        name: &'a str,
-        listen: &'a str,
-        upstream: &'a str,
-        enabled: bool,
-    },
+    Create { name: &'a str, listen: &'a str, upstream: &'a str },
+    Redirect { name: &'a str, listen: &'a str, upstream: &'a str, enabled: bool },
     SetEnabled(&'a str, bool),
     Delete(&'a str),
     AddToxic(&'a str, &'a Toxic),
@@ -36,28 +27,17 @@ impl Call<'_> {
             Call::Version => ("GET", "version".to_owned(), None),
             Call::List => ("GET", "proxies".to_owned(), None),
             Call::Get(name) => ("GET", format!("proxies/{name}"), None),
-            Call::Create {
-                name,
-                listen,
-                upstream,
-            } => {
+            Call::Create { name, listen, upstream } => {
                 let body = json!({ "name": name, "listen": listen, "upstream": upstream, "enabled": true });
                 ("POST", "proxies".to_owned(), Some(body))
             }
-            Call::Redirect {
-                name,
-                listen,
-                upstream,
-                enabled,
-            } => {
+            Call::Redirect { name, listen, upstream, enabled } => {
                 let body = json!({ "listen": listen, "upstream": upstream, "enabled": enabled });
                 ("POST", format!("proxies/{name}"), Some(body))
             }
-            Call::SetEnabled(name, enabled) => (
-                "POST",
-                format!("proxies/{name}"),
-                Some(json!({ "enabled": enabled })),
-            ),
+            Call::SetEnabled(name, enabled) => {
+                ("POST", format!("proxies/{name}"), Some(json!({ "enabled": enabled })))
+            }
             Call::Delete(name) => ("DELETE", format!("proxies/{name}"), None),
             Call::AddToxic(proxy, toxic) => {
                 let body = json!({
@@ -71,11 +51,7 @@ impl Call<'_> {
             }
             Call::UpdateToxic(proxy, toxic) => {
                 let body = json!({ "toxicity": toxic.toxicity, "attributes": attributes(&toxic.kind) });
-                (
-                    "POST",
-                    format!("proxies/{proxy}/toxics/{}", toxic.name),
-                    Some(body),
-                )
+                ("POST", format!("proxies/{proxy}/toxics/{}", toxic.name), Some(body))
             }
             Call::RemoveToxic(proxy, toxic) => ("DELETE", format!("proxies/{proxy}/toxics/{toxic}"), None),
             Call::ResetAll => ("POST", "reset".to_owned(), None),
@@ -85,9 +61,5 @@ impl Call<'_> {
 
 fn attributes(kind: &ToxicKind) -> Value {
     let pairs = kind.attributes().into_iter();
-    Value::Object(
-        pairs
-            .map(|(name, value)| (name.to_owned(), Value::from(value)))
-            .collect::<Map<_, _>>(),
-    )
+    Value::Object(pairs.map(|(name, value)| (name.to_owned(), Value::from(value))).collect::<Map<_, _>>())
 }

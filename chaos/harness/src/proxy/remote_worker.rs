@@ -58,9 +58,7 @@ pub(super) struct Worker {
 
 impl Worker {
     pub(super) fn new(server: SocketAddr) -> Self {
-        let token = std::env::var(TOKEN_VARIABLE)
-            .ok()
-            .filter(|token| !token.is_empty());
+        let token = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
         token.iter().for_each(|token| edges::secrets::remember(token));
         Self::with(server, token, CALL_TIMEOUT)
     }
@@ -100,28 +98,14 @@ impl Worker {
         upstream: &str,
     ) -> Result<SocketAddr, ProxyError> {
         if self.find_proxy(name)?.is_some() {
-            return Err(ProxyError::ProxyExists {
-                proxy: name.to_owned(),
-            });
+            return Err(ProxyError::ProxyExists { proxy: name.to_owned() });
         }
         // From here on the proxy may exist, whatever the response.
         self.created.insert(name.to_owned());
-        let created = self.change(
-            Call::Create {
-                name,
-                listen,
-                upstream,
-            },
-            |worker| {
-                worker
-                    .find_proxy(name)?
-                    .ok_or_else(|| worker.not_in_force("no such proxy".to_owned()))
-            },
-        );
-        if matches!(
-            created,
-            Err(ProxyError::Refused { .. } | ProxyError::NotInForce { .. })
-        ) {
+        let created = self.change(Call::Create { name, listen, upstream }, |worker| {
+            worker.find_proxy(name)?.ok_or_else(|| worker.not_in_force("no such proxy".to_owned()))
+        });
+        if matches!(created, Err(ProxyError::Refused { .. } | ProxyError::NotInForce { .. })) {
             self.created.remove(name);
         }
         let found = created?;
@@ -149,37 +133,19 @@ impl Worker {
     ) -> Result<(), ProxyError> {
         let before = self.require_proxy(name)?;
         let listen = listen.unwrap_or(&before.listen);
-        self.change(
-            Call::Redirect {
-                name,
-                listen,
-                upstream,
-                enabled: before.enabled,
-            },
-            |worker| {
-                let found = worker.require_proxy(name)?;
-                let is_there =
-                    (&*found.listen, &*found.upstream, found.enabled) == (listen, upstream, before.enabled);
-                worker.confirm(is_there, || format!("{found:?}"))
-            },
-        )
+        self.change(Call::Redirect { name, listen, upstream, enabled: before.enabled }, |worker| {
+            let found = worker.require_proxy(name)?;
+            let is_there =
+                (&*found.listen, &*found.upstream, found.enabled) == (listen, upstream, before.enabled);
+            worker.confirm(is_there, || format!("{found:?}"))
+        })
     }
 
     pub(super) fn add_toxic(&mut self, proxy: &str, toxic: &Toxic) -> Result<(), ProxyError> {
-        if self
-            .require_proxy(proxy)?
-            .toxics
-            .iter()
-            .any(|existing| existing.name == toxic.name)
-        {
-            return Err(ProxyError::ToxicExists {
-                proxy: proxy.to_owned(),
-                toxic: toxic.name.clone(),
-            });
+        if self.require_proxy(proxy)?.toxics.iter().any(|existing| existing.name == toxic.name) {
+            return Err(ProxyError::ToxicExists { proxy: proxy.to_owned(), toxic: toxic.name.clone() });
         }
-        self.change(Call::AddToxic(proxy, toxic), |worker| {
-            worker.confirm_toxic(proxy, toxic)
-        })
+        self.change(Call::AddToxic(proxy, toxic), |worker| worker.confirm_toxic(proxy, toxic))
     }
 
     pub(super) fn update_toxic(&mut self, proxy: &str, toxic: &Toxic) -> Result<(), ProxyError> {
@@ -193,18 +159,14 @@ impl Worker {
                 ),
             });
         }
-        self.change(Call::UpdateToxic(proxy, toxic), |worker| {
-            worker.confirm_toxic(proxy, toxic)
-        })
+        self.change(Call::UpdateToxic(proxy, toxic), |worker| worker.confirm_toxic(proxy, toxic))
     }
 
     pub(super) fn remove_toxic(&mut self, proxy: &str, toxic: &str) -> Result<(), ProxyError> {
         self.require_toxic(proxy, toxic)?;
         self.change(Call::RemoveToxic(proxy, toxic), |worker| {
             let left = worker.require_proxy(proxy)?.toxics;
-            worker.confirm(left.iter().all(|existing| existing.name != toxic), || {
-                format!("{left:?}")
-            })
+            worker.confirm(left.iter().all(|existing| existing.name != toxic), || format!("{left:?}"))
         })
     }
 
@@ -217,18 +179,11 @@ impl Worker {
     /// Leaves out toxics of unknown types, which other clients may have added.
     pub(super) fn proxies(&mut self) -> Result<Vec<ProxyInfo>, ProxyError> {
         let known = |found: &ProxyResponse| {
-            found
-                .toxics
-                .iter()
-                .filter_map(|toxic| self.parse_toxic(toxic).ok())
-                .collect()
+            found.toxics.iter().filter_map(|toxic| self.parse_toxic(toxic).ok()).collect()
         };
         let all_proxies = self.all_proxies()?;
         // Ordered by name, because the map is.
-        Ok(all_proxies
-            .values()
-            .map(|found| found.info(known(found)))
-            .collect())
+        Ok(all_proxies.values().map(|found| found.info(known(found))).collect())
     }
 
     pub(super) fn reset(&mut self, name: &str) -> Result<(), ProxyError> {
@@ -243,9 +198,7 @@ impl Worker {
     pub(super) fn reset_all(&mut self) -> Result<(), ProxyError> {
         self.change(Call::ResetAll, |worker| {
             let found = worker.all_proxies()?;
-            worker.confirm(found.values().all(ProxyResponse::is_clean), || {
-                format!("{found:?}")
-            })
+            worker.confirm(found.values().all(ProxyResponse::is_clean), || format!("{found:?}"))
         })
     }
 
@@ -322,26 +275,18 @@ impl Worker {
     }
 
     fn require_proxy(&self, name: &str) -> Result<ProxyResponse, ProxyError> {
-        self.find_proxy(name)?.ok_or_else(|| ProxyError::ProxyNotFound {
-            proxy: name.to_owned(),
-        })
+        self.find_proxy(name)?.ok_or_else(|| ProxyError::ProxyNotFound { proxy: name.to_owned() })
     }
 
     fn require_toxic(&self, proxy: &str, toxic: &str) -> Result<ToxicResponse, ProxyError> {
         let mut toxics = self.require_proxy(proxy)?.toxics.into_iter();
         let found = toxics.find(|existing| existing.name == toxic);
-        found.ok_or_else(|| ProxyError::ToxicNotFound {
-            proxy: proxy.to_owned(),
-            toxic: toxic.to_owned(),
-        })
+        found.ok_or_else(|| ProxyError::ToxicNotFound { proxy: proxy.to_owned(), toxic: toxic.to_owned() })
     }
 
     fn parse_toxic(&self, response: &ToxicResponse) -> Result<Toxic, ProxyError> {
-        let mut kind = ToxicKind::with_zero_attributes(&response.type_name).ok_or_else(|| {
-            ProxyError::UnknownToxicType {
-                given: response.type_name.clone(),
-            }
-        })?;
+        let mut kind = ToxicKind::with_zero_attributes(&response.type_name)
+            .ok_or_else(|| ProxyError::UnknownToxicType { given: response.type_name.clone() })?;
         for (name, attribute) in kind.attributes_mut() {
             let Some(value) = response.attributes.get(name) else {
                 continue;
@@ -370,27 +315,15 @@ impl Worker {
     }
 
     fn confirm(&self, is_in_force: bool, found: impl FnOnce() -> String) -> Result<(), ProxyError> {
-        if is_in_force {
-            Ok(())
-        } else {
-            Err(self.not_in_force(found()))
-        }
+        if is_in_force { Ok(()) } else { Err(self.not_in_force(found())) }
     }
 
     fn not_in_force(&self, found: String) -> ProxyError {
-        ProxyError::NotInForce {
-            server: self.server.to_string(),
-            action: self.action.clone(),
-            found,
-        }
+        ProxyError::NotInForce { server: self.server.to_string(), action: self.action.clone(), found }
     }
 
     fn invalid_response(&self, what: String) -> ProxyError {
-        ProxyError::Garbled {
-            server: self.server.to_string(),
-            action: self.action.clone(),
-            what,
-        }
+        ProxyError::Garbled { server: self.server.to_string(), action: self.action.clone(), what }
     }
 
     fn http(&self, call: Call<'_>) -> Result<String, ProxyError> {
@@ -495,10 +428,7 @@ mod tests {
         let mut worker = Worker::with(server.local_addr().unwrap(), None, Duration::from_millis(100));
         worker.created = BTreeSet::from(["n1-n2", "n2-n1"].map(str::to_owned));
         let deleted = worker.delete_created();
-        assert!(
-            matches!(deleted, Err(ProxyError::Unreachable { .. })),
-            "{deleted:?}"
-        );
+        assert!(matches!(deleted, Err(ProxyError::Unreachable { .. })), "{deleted:?}");
         server.set_nonblocking(true).unwrap();
         assert!(server.accept().is_ok());
         assert_eq!(server.accept().unwrap_err().kind(), ErrorKind::WouldBlock);

@@ -152,8 +152,7 @@ mod tests {
             let call = self.direct.add_toxic(proxy, toxic.clone());
             self.expect_same(request, call).await;
             let request = ProxyRequest::SetEnabled(proxy.to_owned(), false);
-            self.expect_same(request, self.direct.set_enabled(proxy, false))
-                .await;
+            self.expect_same(request, self.direct.set_enabled(proxy, false)).await;
         }
     }
 
@@ -172,10 +171,7 @@ mod tests {
     }
 
     fn latency() -> Toxic {
-        let kind = ToxicKind::Latency {
-            latency_ms: 5,
-            jitter_ms: 1,
-        };
+        let kind = ToxicKind::Latency { latency_ms: 5, jitter_ms: 1 };
         Toxic::new(Stream::Upstream, kind).with_toxicity(0.3)
     }
 
@@ -219,9 +215,7 @@ mod tests {
         twins.expect_same(request, requested.counters(LINK)).await;
         let request = ProxyRequest::Proxy(LINK.to_owned());
         twins.expect_same(request, requested.proxy(LINK)).await;
-        twins
-            .expect_same(ProxyRequest::Proxies, requested.proxies())
-            .await;
+        twins.expect_same(ProxyRequest::Proxies, requested.proxies()).await;
     }
 
     #[tokio::test]
@@ -233,9 +227,7 @@ mod tests {
         let (direct, link) = (&twins.direct, LINK.to_owned());
         let request = ProxyRequest::Reset(link.clone());
         twins.expect_same(request, direct.reset(LINK)).await;
-        twins
-            .expect_same(ProxyRequest::ResetAll, direct.reset_all())
-            .await;
+        twins.expect_same(ProxyRequest::ResetAll, direct.reset_all()).await;
         let request = ProxyRequest::Delete(link);
         twins.expect_same(request, direct.delete(LINK)).await;
         let request = ProxyRequest::DeleteAll;

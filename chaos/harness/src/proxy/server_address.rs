@@ -10,12 +10,10 @@ const DEFAULT_PORT: u16 = 8474;
 /// Resolves `http://host:port`, `host:port` or `host`.
 pub(super) fn resolve(url: &str) -> Result<SocketAddr, ProxyError> {
     let host_port = host_port(url)?;
-    let found = host_port
-        .to_socket_addrs()
-        .map_err(|error| ProxyError::Unreachable {
-            server: host_port.clone(),
-            why: format!("cannot resolve the name: {error}"),
-        })?;
+    let found = host_port.to_socket_addrs().map_err(|error| ProxyError::Unreachable {
+        server: host_port.clone(),
+        why: format!("cannot resolve the name: {error}"),
+    })?;
     // Prefer IPv4: by default the server listens on nothing else.
     let mut addrs: Vec<_> = found.collect();
     addrs.sort_by_key(SocketAddr::is_ipv6);

@@ -11,10 +11,7 @@ const FILE: &str = "aborted.txt";
 
 /// Makes an abort, and members that are left down, errors of the run, and writes them into its directory. Returns them, one per line.
 pub(super) fn record(folder: &RunFolder, errors: &mut RunErrors) -> Option<String> {
-    let abort = errors
-        .abort
-        .reason()
-        .map(|why| format!("the run was aborted: {why}"));
+    let abort = errors.abort.reason().map(|why| format!("the run was aborted: {why}"));
     let lines: Vec<String> = abort.into_iter().chain(errors.repairs.drain(..)).collect();
     if lines.is_empty() {
         return None;

@@ -11,11 +11,7 @@ use crate::testbed::Processes;
 /// Checks the answers of the client before the load, unless its store file assumes `correct-adapter`.
 pub(super) async fn guard(run: &Run<'_>, testbed: &Processes) -> Result<(), Failure> {
     let (scenario, options) = (run.scenario, run.options);
-    let Some(file) = scenario
-        .cluster
-        .target
-        .file()
-        .filter(|file| !file.assumes(Assumption::CorrectAdapter))
+    let Some(file) = scenario.cluster.target.file().filter(|file| !file.assumes(Assumption::CorrectAdapter))
     else {
         return Ok(());
     };
@@ -29,15 +25,10 @@ pub(super) async fn guard(run: &Run<'_>, testbed: &Processes) -> Result<(), Fail
     for kind in Vec::from_iter(scenario.workload.beside().kinds()) {
         // The trial of a workload leaves its keys behind.
         if checked.is_ok() && !cluster.is_external() {
-            checked = doctor::check_workload(kind, file, cluster, timeout, false)
-                .await
-                .map(drop);
+            checked = doctor::check_workload(kind, file, cluster, timeout, false).await.map(drop);
         }
     }
-    checked.map_err(|finding| Failure::Adapter {
-        file: file.cite(None),
-        finding: Box::new(finding),
-    })
+    checked.map_err(|finding| Failure::Adapter { file: file.cite(None), finding: Box::new(finding) })
 }
 
 /// Adds hints to a failure before the load, if the store comes from a user's store file.
@@ -51,17 +42,10 @@ pub(super) fn explain(run: &Run<'_>, failure: Failure, ports: &PortWatch) -> Fai
         Failure::Adapter { .. } | Failure::ClientProgram(_) => Vec::new(),
         _ => ports.hints(),
     };
-    let mut command = vec![
-        "chaos".to_owned(),
-        "doctor".to_owned(),
-        file.path.display().to_string(),
-    ];
+    let mut command = vec!["chaos".to_owned(), "doctor".to_owned(), file.path.display().to_string()];
     for (name, value) in cluster.shown_settings() {
         command.extend(["--with".to_owned(), format!("{name}={value}")]);
     }
-    let advice = format!(
-        "`{}` tries the file step by step",
-        reports::shell_command(&command)
-    );
+    let advice = format!("`{}` tries the file step by step", reports::shell_command(&command));
     failure.with_others(hints.iter().map(ToString::to_string).chain([advice]).collect())
 }

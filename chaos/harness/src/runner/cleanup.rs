@@ -12,9 +12,7 @@ use crate::cluster;
 pub(super) async fn clean_up(folder: &RunFolder) -> Vec<String> {
     let mut problems = Vec::new();
     match leftovers::remove_own(folder.path()).await {
-        Ok(Healed {
-            processes, proxies, ..
-        }) => {
+        Ok(Healed { processes, proxies, .. }) => {
             if !processes.is_empty() {
                 problems.push(outlived(&processes));
             }

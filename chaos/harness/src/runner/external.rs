@@ -33,18 +33,11 @@ pub(super) async fn survey(
     mut interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Result<Option<Surveyed>, Failure> {
-    let Some(access) = scenario
-        .cluster
-        .access()
-        .transpose()
-        .map_err(Failure::Untouched)?
-    else {
+    let Some(access) = scenario.cluster.access().transpose().map_err(Failure::Untouched)? else {
         return Ok(None);
     };
     for what in access.url.warnings(&access.security) {
-        on_event(RunEvent::Host {
-            what: format!("warning: {what}"),
-        });
+        on_event(RunEvent::Host { what: format!("warning: {what}") });
     }
     let beside = scenario.workload.beside();
     let visitor = Visitor {
@@ -86,9 +79,8 @@ pub(super) async fn take_over(
             return Err(Failure::Untouched(why.to_owned()));
         }
         let volume = WriteVolume::of(run.scenario);
-        let quota = QuotaGuard::start(cluster.quota_gauges(), volume, &abort)
-            .await
-            .map_err(Failure::Untouched)?;
+        let quota =
+            QuotaGuard::start(cluster.quota_gauges(), volume, &abort).await.map_err(Failure::Untouched)?;
         let tell = |what| (run.on_event)(RunEvent::Host { what });
         tell(quota.as_ref().map_or_else(
             || "the cluster reports no limit of its size, so its room has not been checked".to_owned(),
@@ -99,9 +91,7 @@ pub(super) async fn take_over(
         } else {
             "stay: the store file has no `delete`"
         };
-        tell(format!(
-            "writing {volume}, only to keys that begin with `{prefix}`, which {fate}"
-        ));
+        tell(format!("writing {volume}, only to keys that begin with `{prefix}`, which {fate}"));
         try_operations(run, cluster, &service, keys).await?;
         Ok(quota)
     };
@@ -119,9 +109,8 @@ pub(super) async fn take_over(
 pub(super) fn removing(cluster: &Cluster, service: &Service) -> Service {
     let ((name, value), mut service) = (stores::store::REMOVING, service.clone());
     if service.target.client_settings().contains(&name) {
-        service.target = cluster
-            .target_with([(name.to_owned(), value.to_owned())].into())
-            .unwrap_or(service.target);
+        service.target =
+            cluster.target_with([(name.to_owned(), value.to_owned())].into()).unwrap_or(service.target);
     }
     service
 }
@@ -134,11 +123,7 @@ async fn try_operations(
     keys: &Keys,
 ) -> Result<(), Failure> {
     let (scenario, workload) = (run.scenario, &run.scenario.workload);
-    service
-        .target
-        .start_client(workload.timeout.0)
-        .await
-        .map_err(Failure::ClientProgram)?;
+    service.target.start_client(workload.timeout.0).await.map_err(Failure::ClientProgram)?;
     let client = connect(scenario, service, Reads::Linearizable)?;
     let (reader, remover) = (
         connect(scenario, service, workload.reads)?,
@@ -150,31 +135,14 @@ async fn try_operations(
         && (workload.mix.cas > 0 || workload.groups.iter().any(|group| group.mix.cas > 0));
     let calls = [
         (deletes, "delete", &remover, Call::Delete { key: key() }),
-        (
-            true,
-            "write",
-            &client,
-            Call::Put {
-                key: key(),
-                value: value(),
-            },
-        ),
+        (true, "write", &client, Call::Put { key: key(), value: value() }),
         (true, "read", &client, Call::Get { key: key() }),
-        (
-            workload.reads != Reads::Linearizable,
-            "serializable read",
-            &reader,
-            Call::Get { key: key() },
-        ),
+        (workload.reads != Reads::Linearizable, "serializable read", &reader, Call::Get { key: key() }),
         (
             swaps,
             "compare-and-swap",
             &client,
-            Call::Cas {
-                key: key(),
-                expected: Some(value()),
-                value: "swapped".to_owned(),
-            },
+            Call::Cas { key: key(), expected: Some(value()), value: "swapped".to_owned() },
         ),
         (deletes, "delete", &remover, Call::Delete { key: key() }),
     ];
@@ -186,20 +154,12 @@ async fn try_operations(
     for (number, (_, name, client, call)) in calls.iter().filter(|(is_used, ..)| *is_used).enumerate() {
         if let Err(why) = patiently(client, call).await {
             let why = format!("it accepts no {name}: {why}\n{advice}");
-            return Err(if number == 0 {
-                Failure::Untouched(why)
-            } else {
-                Failure::Unfit(why)
-            });
+            return Err(if number == 0 { Failure::Untouched(why) } else { Failure::Unfit(why) });
         }
     }
     let (plan, beside) = (scenario.workloads(), workload.beside());
     for kind in beside.kinds() {
-        let rehearsal = Rehearsal {
-            plan: &plan,
-            service,
-            keys: keys.of_workloads(),
-        };
+        let rehearsal = Rehearsal { plan: &plan, service, keys: keys.of_workloads() };
         let tried = kind.rehearse(rehearsal).await;
         tried.map_err(|why| {
             Failure::Unfit(format!(
@@ -215,11 +175,7 @@ async fn try_operations(
 async fn patiently(client: &Client, call: &Call) -> Result<(), String> {
     let deadline = Instant::now() + TRIAL_TIMEOUT;
     loop {
-        match client
-            .execute(call, (Instant::now() + client.timeout()).into())
-            .await
-            .outcome
-        {
+        match client.execute(call, (Instant::now() + client.timeout()).into()).await.outcome {
             Outcome::Ok(_) => return Ok(()),
             Outcome::Failed(failure) | Outcome::Unknown(failure)
                 if failure.kind == OutcomeKind::Rejected || Instant::now() > deadline =>

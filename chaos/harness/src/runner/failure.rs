@@ -51,11 +51,7 @@ pub(crate) enum Failure {
         "the store reports `{name}: {in_force}`, but the scenario says `{given}`\n\
          correct the value, or leave out the --node-arg that overrides it"
     )]
-    NotInForce {
-        name: String,
-        given: String,
-        in_force: String,
-    },
+    NotInForce { name: String, given: String, in_force: String },
     #[error(
         "cannot measure the failover time T: {0}; write it into the scenario, for example `failover_time: 1s`"
     )]
@@ -78,10 +74,7 @@ impl Failure {
         if others.is_empty() {
             self
         } else {
-            Failure::WithOthers {
-                first: Box::new(self),
-                others: others.join("\nalso: "),
-            }
+            Failure::WithOthers { first: Box::new(self), others: others.join("\nalso: ") }
         }
     }
 

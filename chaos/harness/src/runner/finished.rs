@@ -42,10 +42,7 @@ impl Finished {
     ) -> Result<Finished, RecordError> {
         let (folder, had_company) = (run.folder, run.had_company());
         let (mut company, mut costs) = (Company::new(had_company), Vec::new());
-        let mut results = record::Run {
-            folder: folder.name(),
-            ..record::Run::default()
-        };
+        let mut results = record::Run { folder: folder.name(), ..record::Run::default() };
         let (judgement, record) = match ended {
             Ok(mut record) => {
                 (run.on_event)(RunEvent::Judging);
@@ -58,12 +55,7 @@ impl Finished {
                 });
                 let judgement = judged.unwrap_or_else(|panic| {
                     let (interrupted, error) = (false, panic.to_string());
-                    Unfinished {
-                        interrupted,
-                        has_panicked: true,
-                        error,
-                    }
-                    .judgement()
+                    Unfinished { interrupted, has_panicked: true, error }.judgement()
                 });
                 if let Some(timeline) = unless_found(run, &judgement, written)? {
                     costs =
@@ -82,10 +74,7 @@ impl Finished {
         let explore = |record| Exploration::of(run.scenario, &manifest.nodes, record, &verdict);
         let exploration = record.as_ref().map(explore).unwrap_or_default();
         (results.manifest, results.verdict) = (Some(manifest), Some(verdict));
-        let episodes = record
-            .as_ref()
-            .map(|record| record.episodes.clone())
-            .unwrap_or_default();
+        let episodes = record.as_ref().map(|record| record.episodes.clone()).unwrap_or_default();
         let detail = add_observed(&mut results, folder, record);
         let mut finished = Finished {
             folder: folder.clone(),
@@ -170,11 +159,7 @@ pub(super) async fn save_early(
         }
     };
     let scenario = run.with_measured_time().scenario.clone();
-    let mut record = RunRecord {
-        errors,
-        panic: panics::first(),
-        ..std::mem::take(kept)
-    };
+    let mut record = RunRecord { errors, panic: panics::first(), ..std::mem::take(kept) };
     complete(&mut record, run, &manifest);
     // On another thread, because the agents on other hosts leave if this one falls silent.
     let saved = tokio::task::spawn_blocking(move || {

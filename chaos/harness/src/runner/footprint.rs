@@ -30,9 +30,7 @@ impl WriteVolume {
             Pace::Closed => (vec![(workload.mix.value, 1.0)], true),
         };
         let per_second = |weight: fn(&Mix) -> u32| -> f64 {
-            let shares = loads
-                .iter()
-                .map(|(mix, rate)| rate * f64::from(weight(mix)) / mix.total() as f64);
+            let shares = loads.iter().map(|(mix, rate)| rate * f64::from(weight(mix)) / mix.total() as f64);
             shares.sum()
         };
         let with_value = per_second(|mix| mix.put) + per_second(|mix| mix.cas);
@@ -76,10 +74,7 @@ impl fmt::Display for WriteVolume {
 /// then stay down, and with these faults, that could cost the majority. The faults have to be drawn.
 pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
     // The steps of an episode may overlap in any way.
-    if scenario
-        .steps()
-        .any(|step| step.kind.node_effects().process == Process::Ends)
-    {
+    if scenario.steps().any(|step| step.kind.node_effects().process == Process::Ends) {
         return true;
     }
     let nodes = scenario.cluster.nodes.value as usize;
@@ -89,15 +84,12 @@ pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
     let may_last_at =
         |fault: &PlannedFault, time| fault.at <= time && (fault.when.is_some() || time < fault.end());
     let down_at_start_of = |fault: &PlannedFault| -> usize {
-        let in_force = plan
-            .iter()
-            .filter(|other| *other == fault || may_last_at(other, fault.at));
+        let in_force = plan.iter().filter(|other| *other == fault || may_last_at(other, fault.at));
         in_force.map(|other| other.target.count(nodes)).sum()
     };
     // A trial restart itself takes one node down.
     let tolerated = (nodes.saturating_sub(1) / 2).max(1);
-    plan.iter()
-        .any(|fault| down_at_start_of(fault).min(nodes) > tolerated)
+    plan.iter().any(|fault| down_at_start_of(fault).min(nodes) > tolerated)
 }
 
 #[cfg(test)]
@@ -118,10 +110,7 @@ mod tests {
         let groups = "{ groups: [{ mix: { put: 1, get: 1 }, rate: 20/s }, { at: leader, mix: { put: 1 }, rate: 10/s }] }";
         assert!(volume(groups).ends_with("in 1,200 writes"));
         let closed = "{ mix: { put: 1, delete: 1 }, closed: true, value_size: 200 }";
-        assert_eq!(
-            volume(closed),
-            "about 200 B per write, as fast as the cluster responds"
-        );
+        assert_eq!(volume(closed), "about 200 B per write, as fast as the cluster responds");
     }
 
     #[test]
@@ -132,38 +121,14 @@ mod tests {
             (3, "{ kill: { target: all, at: 2s, for: 1s } }".to_owned(), true),
             (1, "{ kill: { target: all, at: 2s, for: 1s } }".to_owned(), false),
             (3, "{ pause: { target: all, at: 2s, for: 1s } }".to_owned(), false),
-            (
-                5,
-                "{ stop: { target: minority, at: 2s, for: 1s } }".to_owned(),
-                false,
-            ),
-            (
-                5,
-                "{ stop: { target: majority, at: 2s, for: 1s } }".to_owned(),
-                true,
-            ),
-            (
-                3,
-                "{ rolling-restart: { at: 2s, for: 1s, between: 1s } }".to_owned(),
-                false,
-            ),
-            (
-                3,
-                format!("{first}, {{ stop: {{ target: n2, at: 4s, for: 3s }} }}"),
-                true,
-            ),
-            (
-                3,
-                format!("{first}, {{ stop: {{ target: n2, at: 6s, for: 3s }} }}"),
-                false,
-            ),
+            (5, "{ stop: { target: minority, at: 2s, for: 1s } }".to_owned(), false),
+            (5, "{ stop: { target: majority, at: 2s, for: 1s } }".to_owned(), true),
+            (3, "{ rolling-restart: { at: 2s, for: 1s, between: 1s } }".to_owned(), false),
+            (3, format!("{first}, {{ stop: {{ target: n2, at: 4s, for: 3s }} }}"), true),
+            (3, format!("{first}, {{ stop: {{ target: n2, at: 6s, for: 3s }} }}"), false),
         ] {
             let scenario = scenario(&format!("cluster: {{ nodes: {nodes} }}\nfaults: [{faults}]"));
-            assert_eq!(
-                needs_trial_restarts(&scenario),
-                expected,
-                "{nodes} nodes: {faults}"
-            );
+            assert_eq!(needs_trial_restarts(&scenario), expected, "{nodes} nodes: {faults}");
         }
     }
 }

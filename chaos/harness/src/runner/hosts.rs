@@ -15,12 +15,8 @@ use crate::node::ExternalStore;
 use crate::testbed::wait_for_interrupt;
 
 /// This program as the agent of a host.
-const AGENT: AgentProgram = AgentProgram {
-    name: "chaos",
-    arguments: &["agent"],
-    takes_folder: true,
-    consent: Some("--allowed"),
-};
+const AGENT: AgentProgram =
+    AgentProgram { name: "chaos", arguments: &["agent"], takes_folder: true, consent: Some("--allowed") };
 
 /// Starts an agent on the host of each node, and reports the round-trip times to the hosts and between them.
 pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>, Failure> {
@@ -41,11 +37,7 @@ pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>,
         let pipes = place.prepare(AGENT, nodes, &tell).await?;
         let hosts = Hosts::open(pipes, place.port(), run.options.seed).await?;
         Ok::<Hosts, Failure>(match external_store(run, place) {
-            Some(store) => {
-                hosts
-                    .find_stores(store, place.tls().cloned(), place.login().cloned())
-                    .await?
-            }
+            Some(store) => hosts.find_stores(store, place.tls().cloned(), place.login().cloned()).await?,
             None => hosts,
         })
     };
@@ -56,9 +48,7 @@ pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>,
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     };
     for port in hosts.unused_ports() {
-        tell(format!(
-            "no member listens on port {port} now; if that is not as usual, correct `ports`"
-        ));
+        tell(format!("no member listens on port {port} now; if that is not as usual, correct `ports`"));
     }
     hosts.timings().iter().map(describe).for_each(tell);
     describe_distances(hosts.distances()).into_iter().for_each(tell);
@@ -97,9 +87,7 @@ pub(super) async fn end_nodes(hosts: &Hosts) -> Vec<String> {
 pub(super) async fn copy_files(run: &Run<'_>, hosts: &Hosts, logs_only: bool) -> Vec<String> {
     let missing = hosts.fetch(&run.folder.path().join(NODES), logs_only).await;
     let notes = missing.iter();
-    notes
-        .map(|error| format!("not all files of the nodes were copied: {error}"))
-        .collect()
+    notes.map(|error| format!("not all files of the nodes were copied: {error}")).collect()
 }
 
 /// The hosts for the record, in the order of the nodes.
@@ -136,11 +124,7 @@ fn describe_distances(distances: &[PeerRoundTrip]) -> Option<String> {
     };
     let nearest = distances.iter().min_by_key(|distance| distance.round_trip)?;
     let farthest = distances.iter().max_by_key(|distance| distance.round_trip)?;
-    Some(format!(
-        "round trips between the hosts: from {} to {}",
-        describe(nearest),
-        describe(farthest)
-    ))
+    Some(format!("round trips between the hosts: from {} to {}", describe(nearest), describe(farthest)))
 }
 
 #[cfg(test)]
@@ -179,11 +163,7 @@ mod tests {
     #[tokio::test]
     async fn the_nearest_and_the_farthest_hosts_are_named() {
         let mut pipes = Vec::new();
-        for (name, micros) in [
-            ("db1", [900, 31_000]),
-            ("db2", [400, 30_000]),
-            ("db3", [29_000, 32_500]),
-        ] {
+        for (name, micros) in [("db1", [900, 31_000]), ("db2", [400, 30_000]), ("db3", [29_000, 32_500])] {
             let round_trips = micros.map(|micros| Ok::<_, String>(Duration::from_micros(micros)));
             let host = fake_host(name, move |order| {
                 std::future::ready(match order {

@@ -73,9 +73,7 @@ impl Keys {
         self.name(&mut load);
         let names = KeyNames::new(&load.key_prefix, self.size, 0);
         let numbers = (0..probes).map(|probe| probe * self.shared.max(probes) / probes);
-        numbers
-            .map(|number| format!("{}-probe", names.name(number)))
-            .collect()
+        numbers.map(|number| format!("{}-probe", names.name(number))).collect()
     }
 
     fn new(shared: u32, sessions: u32, own_prefix: Option<String>) -> Keys {
@@ -151,8 +149,7 @@ impl Keys {
         on_event: &(dyn Fn(RunEvent) + Send + Sync),
     ) -> Option<String> {
         let lists = self.of_workloads.used();
-        self.delete_with(client, &lists, || delete_lists(service, &lists), on_event)
-            .await
+        self.delete_with(client, &lists, || delete_lists(service, &lists), on_event).await
     }
 
     async fn delete_with<F: Future<Output = bool>>(
@@ -164,15 +161,10 @@ impl Keys {
     ) -> Option<String> {
         let prefix = self.own_prefix()?;
         if !client.target().supports(record::Operation::Delete) {
-            return Some(format!(
-                "the client cannot delete keys; delete those that begin with `{prefix}`"
-            ));
+            return Some(format!("the client cannot delete keys; delete those that begin with `{prefix}`"));
         }
         let names = KeyNames::new(prefix, self.size, 0);
-        let load = self
-            .written()
-            .into_iter()
-            .map(|number| names.name(number).to_string());
+        let load = self.written().into_iter().map(|number| names.name(number).to_string());
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
         let mut keys: Vec<String> = load
             .chain(sessions)
@@ -266,10 +258,7 @@ mod tests {
 
     /// The names of the keys of the load.
     fn names(keys: &Keys) -> Vec<String> {
-        let mut config = WorkloadConfig {
-            keys: keys.shared,
-            ..WorkloadConfig::default()
-        };
+        let mut config = WorkloadConfig { keys: keys.shared, ..WorkloadConfig::default() };
         keys.name(&mut config);
         let workload = Workload::new(config, 1).unwrap();
         workload.keys().map(|key| key.to_string()).collect()
@@ -334,13 +323,8 @@ mod tests {
         on_event: &(dyn Fn(RunEvent) + Send + Sync),
     ) -> Option<String> {
         let none: [&str; 0] = [];
-        let client = Client::of(
-            Arc::clone(store) as Arc<dyn Target>,
-            &none,
-            ClientOptions::default(),
-        );
-        keys.delete_with(&client.unwrap(), &[], || async { true }, on_event)
-            .await
+        let client = Client::of(Arc::clone(store) as Arc<dyn Target>, &none, ClientOptions::default());
+        keys.delete_with(&client.unwrap(), &[], || async { true }, on_event).await
     }
 
     #[tokio::test]
@@ -363,12 +347,9 @@ mod tests {
     #[test]
     fn only_keys_that_got_a_write_count() {
         let keys = Keys::new(u32::MAX, 0, None);
-        for (f, number) in [
-            (Function::Write, 5_000_000_000),
-            (Function::Read, 7),
-            (Function::Cas, 3),
-            (Function::Write, 3),
-        ] {
+        for (f, number) in
+            [(Function::Write, 5_000_000_000), (Function::Read, 7), (Function::Cas, 3), (Function::Write, 3)]
+        {
             send(&keys, f, number);
         }
         assert_eq!(keys.written(), [3, 5_000_000_000]);
@@ -378,10 +359,7 @@ mod tests {
     async fn deleting_reports_and_ends_soon_if_nothing_succeeds_however_many_keys_there_are() {
         let keys = keys(Some(PREFIX));
         (20..500).for_each(|number| send(&keys, Function::Write, number));
-        let store = Arc::new(Store {
-            refuses: true,
-            ..Store::default()
-        });
+        let store = Arc::new(Store { refuses: true, ..Store::default() });
         let (began, told) = (Instant::now(), Mutex::new(Vec::new()));
         let tell = |_| told.lock().unwrap().push(began.elapsed());
         assert_eq!(delete_telling(&keys, &store, &tell).await, Some(given_up(PREFIX)));
@@ -393,10 +371,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn keys_that_are_left_are_named() {
         let keys = keys(Some(PREFIX));
-        let store = Arc::new(Store {
-            comes_back: Some(keys.probe().to_owned()),
-            ..Store::default()
-        });
+        let store = Arc::new(Store { comes_back: Some(keys.probe().to_owned()), ..Store::default() });
         let note = delete(&keys, &store).await.unwrap();
         assert!(note.contains(&format!("begin with `{PREFIX}`")), "{note}");
     }
@@ -406,10 +381,8 @@ mod tests {
     async fn keys_keep_their_names_in_a_managed_cluster() {
         let keys = keys(None);
         assert_eq!((names(&keys)[1].as_str(), keys.probe()), ("k1", PROBE_KEY));
-        let store = Arc::new(Store {
-            keys: Mutex::new(names(&keys).into_iter().collect()),
-            ..Store::default()
-        });
+        let store =
+            Arc::new(Store { keys: Mutex::new(names(&keys).into_iter().collect()), ..Store::default() });
         assert_eq!(delete(&keys, &store).await, None);
         assert_eq!(store.keys.lock().unwrap().len(), 20);
     }
@@ -423,9 +396,7 @@ mod tests {
             for range in names.chunks(names.len() / 4) {
                 let range = &range[0]..range.last().unwrap();
                 assert!(
-                    probes
-                        .iter()
-                        .any(|probe| range.contains(&probe) && !names.contains(probe)),
+                    probes.iter().any(|probe| range.contains(&probe) && !names.contains(probe)),
                     "{range:?}"
                 );
             }

@@ -144,20 +144,13 @@ impl Leftovers {
     /// See [`Healed::left`].
     fn left(&self) -> Vec<String> {
         let commands = self.commands.iter().rev().map(|command| match &command.heal {
-            Some(heal) => format!(
-                "{}; heal it with: {}",
-                in_force(command),
-                reports::shell_command(heal)
-            ),
+            Some(heal) => format!("{}; heal it with: {}", in_force(command), reports::shell_command(heal)),
             None => format!("{}: {NO_HEAL}", in_force(command)),
         });
         let keys = self.keys.iter().map(|OwnKeys { prefix, cluster }| {
             format!("keys of the run may be left in {cluster}; delete those that begin with `{prefix}`")
         });
-        commands
-            .chain(keys)
-            .map(|line| reports::printable(&line))
-            .collect()
+        commands.chain(keys).map(|line| reports::printable(&line)).collect()
     }
 
     /// Reads the list of a run; empty if there is none.
@@ -166,10 +159,9 @@ impl Leftovers {
         match edges::input::read_document(&path) {
             // The run was killed while it created the list.
             Ok(text) if text.is_empty() => Ok(Leftovers::default()),
-            Ok(text) => serde_json::from_slice(&text).map_err(|error| HealError::File {
-                path,
-                source: error.into(),
-            }),
+            Ok(text) => {
+                serde_json::from_slice(&text).map_err(|error| HealError::File { path, source: error.into() })
+            }
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Leftovers::default()),
             Err(source) => Err(HealError::File { path, source }),
         }
@@ -218,8 +210,7 @@ impl CommandLog for RunFolder {
 /// Whether a proxy has a name that a run would give it on a toxiproxy-server, such as `0000002a-client-n1`.
 fn is_of_a_run(proxy: &str) -> bool {
     let is_node = |name: &str| {
-        name.strip_prefix('n')
-            .is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
+        name.strip_prefix('n').is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
     };
     match proxy.splitn(3, '-').collect::<Vec<_>>()[..] {
         [run, from, to] => {
@@ -344,9 +335,6 @@ mod tests {
         touch("suite/leader-kill/2/leftovers.json");
         std::os::unix::fs::symlink("killed", runs.path().join("latest")).unwrap();
         let found = unhealed(runs.path());
-        assert_eq!(
-            found,
-            ["killed", "suite/leader-kill/2"].map(|run| runs.path().join(run))
-        );
+        assert_eq!(found, ["killed", "suite/leader-kill/2"].map(|run| runs.path().join(run)));
     }
 }

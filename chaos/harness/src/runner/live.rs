@@ -39,12 +39,7 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
         manifest.set_external();
     }
     let logs = (hosts.is_none() && !run.is_external())
-        .then(|| {
-            LogWatch::start(
-                &run.folder.file(NODES),
-                run.scenario.failover_time.map(|time| time.0),
-            )
-        })
+        .then(|| LogWatch::start(&run.folder.file(NODES), run.scenario.failover_time.map(|time| time.0)))
         .flatten();
     let mut result = catch_async(start_and_drive(run, hosts.clone(), manifest)).await;
     if let Some(clock) = result.as_ref().ok().and_then(|record| record.errors.clock) {
@@ -148,21 +143,16 @@ async fn start_and_drive(
         // Deleting may take long, and the user may not wait for it.
         let mut errors = testbed.errors_so_far();
         abort::record(run.folder, &mut errors);
-        errors.notes.push(format!(
-            "the run ended before it had deleted its keys, which begin with `{prefix}`"
-        ));
+        errors
+            .notes
+            .push(format!("the run ended before it had deleted its keys, which begin with `{prefix}`"));
         finished::save_early(run, manifest, &mut result, errors).await;
-        tell(format!(
-            "the run is recorded; deleting the keys that begin with `{prefix}`"
-        ));
+        tell(format!("the run is recorded; deleting the keys that begin with `{prefix}`"));
         left = delete_keys(run, &keys, &service, testbed.cluster()).await;
     }
     if left.is_none() && keys.own_prefix().is_some() {
         let error = Leftovers::set_keys(run.folder, None).err();
-        testbed
-            .errors()
-            .notes
-            .extend(error.map(|error| reports::with_causes(&error)));
+        testbed.errors().notes.extend(error.map(|error| reports::with_causes(&error)));
     }
     quota.iter().filter_map(QuotaGuard::describe_end).for_each(tell);
     let alarm = quota.as_ref().and_then(QuotaGuard::late_alarm);
@@ -175,15 +165,11 @@ async fn start_and_drive(
     if !first_sights.is_empty() {
         let scenario = run.with_measured_time().scenario.with_crash_points(&first_sights);
         let stored = super::store_scenario(run.folder, &scenario, options);
-        errors
-            .tool_errors
-            .extend(stored.err().map(|error| reports::with_causes(&error)));
+        errors.tool_errors.extend(stored.err().map(|error| reports::with_causes(&error)));
     }
     errors.notes.extend(left);
     if let Some(notice) = abort::record(run.folder, &mut errors) {
-        run.abort_notice
-            .set(notice)
-            .expect("a run shuts its cluster down once");
+        run.abort_notice.set(notice).expect("a run shuts its cluster down once");
     }
     match result {
         Ok(record) => Ok(RunRecord {

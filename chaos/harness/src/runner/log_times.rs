@@ -18,10 +18,7 @@ pub(super) async fn write(
     if let Some(watch) = here {
         times.nodes = watch.read().on_run_clock(clock.now());
     }
-    for (agent, timing) in hosts
-        .into_iter()
-        .flat_map(|hosts| hosts.agents().iter().zip(hosts.timings()))
-    {
+    for (agent, timing) in hosts.into_iter().flat_map(|hosts| hosts.agents().iter().zip(hosts.timings())) {
         // The request is small, but its response may take long.
         let read_at = clock.now() + timing.round_trip.as_nanos() as u64 / 2;
         if let Ok(Some(watched)) = agent.execute::<Option<WatchedLogs>>(Request::ReadLogTimes).await {

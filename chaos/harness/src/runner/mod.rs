@@ -191,16 +191,11 @@ impl Run<'_> {
             (failed, None) => failed,
         };
         let result = Finished::judge(&self.with_measured_time(), manifest, ended);
-        let has_passed = result
-            .as_ref()
-            .is_ok_and(|finished| finished.verdict().outcome == Outcome::Pass);
+        let has_passed = result.as_ref().is_ok_and(|finished| finished.verdict().outcome == Outcome::Pass);
         if has_passed && !self.options.keep_data {
             cleanup::remove_data(self.folder);
         }
-        Executed {
-            result: result.map_err(RunError::from),
-            abort_notice: self.abort_notice.into_inner(),
-        }
+        Executed { result: result.map_err(RunError::from), abort_notice: self.abort_notice.into_inner() }
     }
 }
 
@@ -208,11 +203,7 @@ impl Run<'_> {
 fn effective_options(place: Option<&Inventory>, options: &RunOptions) -> RunOptions {
     match place {
         None => options.clone(),
-        Some(_) => RunOptions {
-            toxiproxy: None,
-            proxy_api: None,
-            ..options.clone()
-        },
+        Some(_) => RunOptions { toxiproxy: None, proxy_api: None, ..options.clone() },
     }
 }
 
@@ -225,10 +216,8 @@ impl RunOptions {
 
 /// The first reason not to start a run. The command line checks this earlier, but other callers may not.
 fn refusal(place: Option<&Inventory>, scenario: &Scenario, options: &RunOptions) -> Option<Refusal> {
-    let given = [
-        place.map(|_| RunOption::On),
-        options.node_arguments.first().map(|_| RunOption::NodeArguments),
-    ];
+    let given =
+        [place.map(|_| RunOption::On), options.node_arguments.first().map(|_| RunOption::NodeArguments)];
     let given: Vec<RunOption> = given.into_iter().flatten().collect();
     let refusals = admit_options(&given, place, options.engine).into_iter();
     refusals
@@ -244,10 +233,7 @@ pub(crate) fn as_drawn(
     executable: &std::path::Path,
     seed: u64,
 ) -> Scenario {
-    scenario
-        .clone()
-        .within_network(place, executable)
-        .for_run(place, seed)
+    scenario.clone().within_network(place, executable).for_run(place, seed)
 }
 
 /// Runs `scenario`, with real nodes in `place` if one is given. When `interrupt` turns true, the load stops, all faults are healed, and
@@ -259,15 +245,7 @@ pub async fn run(
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Executed {
-    steered(
-        place,
-        scenario,
-        options,
-        interrupt,
-        &Steering::default(),
-        on_event,
-    )
-    .await
+    steered(place, scenario, options, interrupt, &Steering::default(), on_event).await
 }
 
 /// Like [`run`], for a run that is interrupted when `stop` completes.
@@ -314,10 +292,7 @@ async fn steered(
     let (folder, mut manifest) = match begin_record(place, scenario, options) {
         Ok(begun) => begun,
         Err(error) => {
-            return Executed {
-                result: Err(error.into()),
-                abort_notice: None,
-            };
+            return Executed { result: Err(error.into()), abort_notice: None };
         }
     };
 
@@ -364,10 +339,7 @@ fn begin_record(
 /// Writes the scenario into the run folder, and seals it.
 fn store_scenario(folder: &RunFolder, scenario: &Scenario, options: &RunOptions) -> Result<(), RecordError> {
     scenario.write_to(folder)?;
-    origin::seal(
-        folder,
-        &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()),
-    )
+    origin::seal(folder, &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()))
 }
 
 #[cfg(test)]
@@ -397,10 +369,7 @@ mod tests {
 
     async fn simulated(folder: PathBuf, rest: &str) -> Finished {
         let scenario = Scenario::parse("a.yaml", &format!("name: a\nduration: 3s\n{rest}\n")).unwrap();
-        let options = RunOptions {
-            engine: Engine::Sim,
-            ..RunOptions::in_folder(folder)
-        };
+        let options = RunOptions { engine: Engine::Sim, ..RunOptions::in_folder(folder) };
         let (_sender, interrupt) = watch::channel(false);
         let executed = run(None, &scenario, &options, interrupt, &|_| {}).await;
         executed.result.unwrap()
@@ -411,10 +380,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let finished = simulated(folder.path().join("run"), "cluster: { target: etcd }").await;
         let verdict = finished.verdict();
-        assert!(
-            verdict.outcome == Outcome::Error && verdict.reason.contains("targets etcd"),
-            "{verdict:?}"
-        );
+        assert!(verdict.outcome == Outcome::Error && verdict.reason.contains("targets etcd"), "{verdict:?}");
         assert!(!finished.folder.path().join(NODES).exists());
     }
 

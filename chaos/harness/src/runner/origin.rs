@@ -18,9 +18,8 @@ use crate::scenario::Scenario;
 
 const SEAL_FILE: &str = "seal";
 /// Settings with such a word in their name take a program, which may be a single word too.
-const PROGRAM_WORDS: [&str; 10] = [
-    "command", "cmd", "script", "exec", "module", "librar", "plugin", "provider", "method", "include",
-];
+const PROGRAM_WORDS: [&str; 10] =
+    ["command", "cmd", "script", "exec", "module", "librar", "plugin", "provider", "method", "include"];
 
 /// The inputs of a run that can start a program, name a file or reach another machine, one phrase for each.
 pub(crate) fn hazards(
@@ -41,24 +40,9 @@ pub(crate) fn hazards(
     let server = toxiproxy.map(|url| format!("create proxies on the server at {url}"));
     command
         .into_iter()
-        .chain(
-            scenario
-                .cluster
-                .target
-                .user_file()
-                .into_iter()
-                .flat_map(hazards_of_file),
-        )
-        .chain(
-            scenario
-                .commands()
-                .map(|words| format!("run the command `{words}`")),
-        )
-        .chain(
-            scenario
-                .relaunches()
-                .map(|(relaunch, _)| format!("restart nodes with {relaunch}")),
-        )
+        .chain(scenario.cluster.target.user_file().into_iter().flat_map(hazards_of_file))
+        .chain(scenario.commands().map(|words| format!("run the command `{words}`")))
+        .chain(scenario.relaunches().map(|(relaunch, _)| format!("restart nodes with {relaunch}")))
         .chain(settings)
         .chain(arguments)
         .chain(server)
@@ -67,17 +51,11 @@ pub(crate) fn hazards(
 
 /// The commands of a store file, and what else decides which programs they start.
 fn hazards_of_file(file: &'static StoreFile) -> Vec<String> {
-    let commands = file
-        .version
-        .iter()
-        .chain(file.node_commands())
-        .chain(file.ready_commands());
+    let commands = file.version.iter().chain(file.node_commands()).chain(file.ready_commands());
     let commands = commands.map(|command| command.as_slice());
     let setup = file.setup.as_ref().and_then(|setup| setup.command());
     let others = [&file.leader, &file.client.command].into_iter().flatten();
-    let commands = commands
-        .chain(setup)
-        .chain(others.map(|command| command.as_slice()));
+    let commands = commands.chain(setup).chain(others.map(|command| command.as_slice()));
     let here = |name: &str| (name == "here").then(|| file.here().display().to_string());
     let fill = |text: &Text| template::fill(text, &here);
     let programs = commands.map(|command| {
@@ -96,8 +74,7 @@ fn hazards_of_file(file: &'static StoreFile) -> Vec<String> {
 /// Whether a setting is only a switch, numbers, or the choice of a word.
 fn is_plain(name: &str, value: &str) -> bool {
     let consists_of = |text: &str, is_usual: fn(&char) -> bool, others: &str| {
-        text.chars()
-            .all(|letter| is_usual(&letter) || others.contains(letter))
+        text.chars().all(|letter| is_usual(&letter) || others.contains(letter))
     };
     let is_word = consists_of(value, char::is_ascii_alphanumeric, "_-");
     let is_numbers = consists_of(value, char::is_ascii_digit, ". ") && value.matches('.').count() <= 1;
@@ -138,13 +115,9 @@ mod tests {
 
     #[test]
     fn only_switches_numbers_and_words_are_plain() {
-        for (name, value) in [
-            ("appendonly", "yes"),
-            ("save", "900 1"),
-            ("save", ""),
-            ("--mutant", "M45"),
-            ("ratio", "0.5"),
-        ] {
+        for (name, value) in
+            [("appendonly", "yes"), ("save", "900 1"), ("save", ""), ("--mutant", "M45"), ("ratio", "0.5")]
+        {
             assert!(is_plain(name, value), "{name}: {value}");
         }
         for (name, value) in [

@@ -85,16 +85,8 @@ impl QuotaGuard {
             return Ok(None);
         };
         if room(usage) <= volume.bytes().unwrap_or(volume.bytes_each) {
-            let history = if usage.keeps_history {
-                ", and deleting its keys frees nothing"
-            } else {
-                ""
-            };
-            let shrink = if room(usage) > 0 {
-                "lower the duration or the rate, or, "
-            } else {
-                ""
-            };
+            let history = if usage.keeps_history { ", and deleting its keys frees nothing" } else { "" };
+            let shrink = if room(usage) > 0 { "lower the duration or the rate, or, " } else { "" };
             return Err(format!(
                 "the load would write {volume}, but there is room for only {}: {}, of which a run may fill {QUOTA_PERCENT_MAX} %{history}; \
                  {shrink}{}",
@@ -112,10 +104,7 @@ impl QuotaGuard {
             is_armed: true,
             alarm: None,
         };
-        let meter = QuotaMeter {
-            state: Arc::new(Mutex::new(state)),
-            abort: abort.clone(),
-        };
+        let meter = QuotaMeter { state: Arc::new(Mutex::new(state)), abort: abort.clone() };
         let mut polls = JoinSet::new();
         for (_, usage, gauge) in members {
             polls.spawn(meter.clone().poll(gauge, usage.size));
@@ -200,10 +189,7 @@ impl QuotaMeter {
     /// Aborts the run unless there is room for all writes so far. Returns whether there is.
     fn check(&self, state: &State) -> bool {
         let (name, usage) = &state.tightest;
-        debug_assert!(
-            state.writes.1 <= state.writes.0,
-            "more writes are included than have begun"
-        );
+        debug_assert!(state.writes.1 <= state.writes.0, "more writes are included than have begun");
         let latest = (state.writes.0 - state.writes.1).saturating_mul(state.bytes_each * AMPLIFICATION);
         let has_room = state.growth.saturating_add(latest) < room(usage);
         if !has_room && state.is_armed {
@@ -247,12 +233,8 @@ fn describe(name: &str, usage: &QuotaUsage) -> String {
 
 fn describe_alarms(usage: &QuotaUsage) -> Option<String> {
     let alarms = reports::printable(&usage.alarms.join(", "));
-    (!alarms.is_empty()).then(|| {
-        format!(
-            "the cluster refuses writes, because it has an alarm ({alarms}); {}",
-            usage.remedy
-        )
-    })
+    (!alarms.is_empty())
+        .then(|| format!("the cluster refuses writes, because it has an alarm ({alarms}); {}", usage.remedy))
 }
 
 #[cfg(test)]
@@ -299,13 +281,8 @@ mod tests {
             let gauge: Box<dyn QuotaGauge> = Box::new(member.clone());
             (format!("n{}", node + 1), gauge)
         });
-        let volume = WriteVolume {
-            writes,
-            bytes_each: 10_000,
-        };
-        QuotaGuard::start(gauges.collect(), volume, abort)
-            .await
-            .map(Option::unwrap)
+        let volume = WriteVolume { writes, bytes_each: 10_000 };
+        QuotaGuard::start(gauges.collect(), volume, abort).await.map(Option::unwrap)
     }
 
     fn invocation(function: Function) -> Event {
@@ -323,12 +300,7 @@ mod tests {
         assert_eq!(refusal(None).await, None);
 
         members[0].change(|usage| usage.alarms.push("alarm:NOSPACE".to_owned()));
-        assert!(
-            refusal(Some(1))
-                .await
-                .unwrap()
-                .ends_with("(alarm:NOSPACE); compact")
-        );
+        assert!(refusal(Some(1)).await.unwrap().ends_with("(alarm:NOSPACE); compact"));
         *members[0].0.lock().unwrap() = None;
         assert!(refusal(Some(1)).await.unwrap().starts_with("n1 does not report"));
     }
@@ -367,10 +339,7 @@ mod tests {
         let grow: fn(&mut QuotaUsage) = |usage| usage.size = 9 * MB;
         let alarm: fn(&mut QuotaUsage) = |usage| usage.alarms.push("alarm:NOSPACE".to_owned());
         for (change, expected) in [(grow, "the database of n2 was about to"), (alarm, "NOSPACE")] {
-            let (members, abort) = (
-                [Member::new(0, 100 * MB), Member::new(0, 10 * MB)],
-                Abort::default(),
-            );
+            let (members, abort) = ([Member::new(0, 100 * MB), Member::new(0, 10 * MB)], Abort::default());
             let guard = start(&members, Some(1), &abort).await.unwrap();
             sleep(2 * POLL_INTERVAL).await;
             assert_eq!(abort.reason(), None);

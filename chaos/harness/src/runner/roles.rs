@@ -20,10 +20,7 @@ impl RoleTracker {
     pub(super) fn changes(&mut self, monitor: &Monitor) -> Vec<RunEvent> {
         let samples = monitor.since(self.samples_seen);
         self.samples_seen += samples.len();
-        samples
-            .into_iter()
-            .filter_map(|sample| self.change(sample))
-            .collect()
+        samples.into_iter().filter_map(|sample| self.change(sample)).collect()
     }
 
     fn change(&mut self, sample: NodeSample) -> Option<RunEvent> {
@@ -37,12 +34,7 @@ impl RoleTracker {
             return None;
         }
         self.nodes.insert(sample.node.clone(), (sample.role, term));
-        Some(RunEvent::Role {
-            at: sample.time,
-            node: sample.node,
-            role: sample.role,
-            term,
-        })
+        Some(RunEvent::Role { at: sample.time, node: sample.node, role: sample.role, term })
     }
 }
 
@@ -64,10 +56,7 @@ mod tests {
         let changes: Vec<(u64, Role, u64)> = (0..)
             .zip(samples)
             .filter_map(|(time, (role, term))| {
-                let sample = NodeSample {
-                    term,
-                    ..NodeSample::bare("n1", time, role)
-                };
+                let sample = NodeSample { term, ..NodeSample::bare("n1", time, role) };
                 match roles.change(sample)? {
                     RunEvent::Role { at, role, term, .. } => Some((at, role, term)),
                     _ => None,
@@ -76,12 +65,7 @@ mod tests {
             .collect();
         assert_eq!(
             changes,
-            [
-                (0, Role::Follower, 1),
-                (2, Role::Leader, 2),
-                (3, Role::Down, 2),
-                (5, Role::Follower, 3)
-            ]
+            [(0, Role::Follower, 1), (2, Role::Leader, 2), (3, Role::Down, 2), (5, Role::Follower, 3)]
         );
     }
 }

@@ -17,9 +17,7 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
     let (scenario, folder, interrupt) = (run.scenario.clone(), run.folder.clone(), run.interrupt.clone());
     let simulated =
         spawn_blocking(move || sim::simulate_and_record(&scenario, seed, stops, &folder, interrupt));
-    let record = simulated
-        .await
-        .unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;
+    let record = simulated.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;
     if let Some(Answer::Limits(limits)) = record.answers.first() {
         manifest.configuration["cluster"]["store"]["limits"] = serde_json::json!(limits);
     }
@@ -40,10 +38,7 @@ mod tests {
     #[tokio::test]
     async fn a_recorded_simulation_can_be_interrupted() {
         let folder = tempfile::tempdir().unwrap();
-        let options = RunOptions {
-            engine: Engine::Sim,
-            ..RunOptions::in_folder(folder.path().join("run"))
-        };
+        let options = RunOptions { engine: Engine::Sim, ..RunOptions::in_folder(folder.path().join("run")) };
         let text = "name: long\nduration: 10m\nworkload: { rate: 1/s }\n";
         let scenario = Scenario::parse("long.yaml", text).unwrap_or_else(|error| panic!("{error}"));
         let (sender, interrupt) = watch::channel(false);

@@ -51,10 +51,7 @@ pub(super) fn add_settings(
     // The store file has not started the nodes of an external cluster.
     let mut settings = match scenario.cluster.target.file().filter(|_| !is_external) {
         Some(file) => file.non_default_settings(&given),
-        None => given
-            .iter()
-            .map(|(name, value)| format!("{name}={value}"))
-            .collect(),
+        None => given.iter().map(|(name, value)| format!("{name}={value}")).collect(),
     };
     settings.extend((!arguments.is_empty()).then(|| edges::secrets::mask_options(arguments).join(" ")));
     manifest.configuration["cluster"]["store"]["settings"] = json!(settings);
@@ -76,11 +73,7 @@ pub(super) async fn install(
     let versions = async {
         match hosts {
             Some(hosts) => hosts.install(&store, &settings).await,
-            None => Ok(Vec::from_iter(
-                spawn_blocking(move || store.declared_version(&settings))
-                    .await
-                    .ok(),
-            )),
+            None => Ok(Vec::from_iter(spawn_blocking(move || store.declared_version(&settings)).await.ok())),
         }
     };
     let mut interrupt = run.interrupt.clone();
@@ -101,11 +94,7 @@ pub(super) async fn install(
 
 /// Records the versions in what the nodes of a running cluster call their software, such as `etcd 3.5.16`.
 pub(super) fn add_software(software: &[String], manifest: &mut Manifest) {
-    let versions = Vec::from_iter(
-        software
-            .iter()
-            .filter_map(|name| stores::declared::version_number(name)),
-    );
+    let versions = Vec::from_iter(software.iter().filter_map(|name| stores::declared::version_number(name)));
     if !versions.is_empty() {
         manifest.configuration["cluster"]["store"]["version"] = json!(versions.join(" and "));
     }
@@ -114,11 +103,7 @@ pub(super) fn add_software(software: &[String], manifest: &mut Manifest) {
 /// Adds the versions with which nodes have come back to the one with which they have started.
 pub(super) fn add_upgrades(later: &[String], manifest: &mut Manifest) {
     let store = &mut manifest.configuration["cluster"]["store"];
-    let first = store
-        .get("version")
-        .and_then(|version| version.as_str())
-        .unwrap_or_default()
-        .to_owned();
+    let first = store.get("version").and_then(|version| version.as_str()).unwrap_or_default().to_owned();
     let others = Vec::from_iter(later.iter().map(String::as_str).filter(|other| *other != first));
     if !others.is_empty() {
         store["version"] = json!(format!("{first} and {}", others.join(" and ")));

@@ -32,9 +32,7 @@ impl Scenario {
     pub(crate) fn total_clients(&self) -> u32 {
         let pools = self.workload.groups.iter();
         let clients = pools.map(|group| group.clients.value * group.pools(self.cluster.nodes.value));
-        clients
-            .reduce(|sum, more| sum + more)
-            .unwrap_or(self.workload.clients.value)
+        clients.reduce(|sum, more| sum + more).unwrap_or(self.workload.clients.value)
     }
 
     pub(crate) fn with_timeout(&self, timeout: Duration) -> Scenario {
@@ -56,39 +54,26 @@ impl Scenario {
         if self.workload.groups.is_empty() {
             fewer(&mut self.workload.clients.value);
         }
-        self.workload
-            .groups
-            .iter_mut()
-            .for_each(|group| fewer(&mut group.clients.value));
+        self.workload.groups.iter_mut().for_each(|group| fewer(&mut group.clients.value));
 
         // Each client beside the load has a request in the queue as well.
         let (beside, _) = self.load_of_workloads();
         let round = f64::from(self.total_clients() + beside) / capacity.throughput;
         let timeout = Duration::from_millis(100 * (TIMEOUT_FACTOR * round * 10.0).ceil() as u64);
         self.workload.timeout.value = Span(self.workload.timeout.0.max(timeout));
-        for own in self
-            .workload
-            .groups
-            .iter_mut()
-            .filter_map(|group| group.timeout.as_mut())
-        {
+        for own in self.workload.groups.iter_mut().filter_map(|group| group.timeout.as_mut()) {
             own.value = Time::Fixed(own.at(failover_time).max(timeout));
         }
 
         let rate = UTILISATION * capacity.throughput;
-        let rate = if rate < 1.0 {
-            (100.0 * rate).ceil() / 100.0
-        } else {
-            rate.ceil()
-        };
+        let rate = if rate < 1.0 { (100.0 * rate).ceil() / 100.0 } else { rate.ceil() };
         if rate_before.is_none_or(|before| rate < before) {
             self.set_rate(Rate(rate));
             // Faults and refusals leave a part of the operations.
             let reachable = (rate * self.duration.0.as_secs_f64() / 4.0).max(1.0) as u64;
             let scaled = |least: u64| {
-                rate_before.map_or(least.min(reachable), |before| {
-                    (least as f64 * rate / before).ceil() as u64
-                })
+                rate_before
+                    .map_or(least.min(reachable), |before| (least as f64 * rate / before).ceil() as u64)
             };
             self.checks.min_acknowledged = self
                 .checks
@@ -104,15 +89,10 @@ impl Scenario {
     }
 
     fn describe_load(&self) -> String {
-        let rate = self.total_rate().map_or_else(
-            || "closed loop".to_owned(),
-            |rate| format!("{}/s", (100.0 * rate).round() / 100.0),
-        );
-        format!(
-            "{} ({rate}, timeout {})",
-            count(self.total_clients(), "client"),
-            self.workload.timeout.value
-        )
+        let rate = self
+            .total_rate()
+            .map_or_else(|| "closed loop".to_owned(), |rate| format!("{}/s", (100.0 * rate).round() / 100.0));
+        format!("{} ({rate}, timeout {})", count(self.total_clients(), "client"), self.workload.timeout.value)
     }
 }
 
@@ -126,10 +106,7 @@ mod tests {
         for included in INCLUDED {
             let mut scenario = included.load(None).expect("it is valid").drawn(1);
             let (clients, least) = (scenario.total_clients(), scenario.checks.min_acknowledged);
-            let note = scenario.fit_to(Capacity {
-                clients: 8,
-                throughput: 20.0,
-            });
+            let note = scenario.fit_to(Capacity { clients: 8, throughput: 20.0 });
             assert!(scenario.total_rate().is_some_and(|rate| rate < 10.1), "{note}");
             assert!(
                 scenario.total_clients() <= clients
@@ -139,10 +116,7 @@ mod tests {
             let round = Duration::from_millis(50) * scenario.total_clients();
             assert!(scenario.workload.timeout.0 >= 4 * round, "{note}");
             assert!(
-                scenario
-                    .client_groups()
-                    .iter()
-                    .all(|group| group.clients > 0 && group.timeout >= 4 * round),
+                scenario.client_groups().iter().all(|group| group.clients > 0 && group.timeout >= 4 * round),
                 "{note}"
             );
         }

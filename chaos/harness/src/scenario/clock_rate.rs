@@ -48,14 +48,10 @@ pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Problem>) {
             "the reference store has no fast clock".to_owned(),
             "shorten its timeouts under `cluster.with`, or use `--engine sim`".to_owned(),
         )
-    } else if let Some((kind, why)) = beside
-        .kinds()
-        .find_map(|kind| Some((kind, kind.info().needs_real_clock?)))
+    } else if let Some((kind, why)) =
+        beside.kinds().find_map(|kind| Some((kind, kind.info().needs_real_clock?)))
     {
-        (
-            format!("on a fast clock, {why}"),
-            format!("leave out `clock_rate` or `workload.{}`", kind.name()),
-        )
+        (format!("on a fast clock, {why}"), format!("leave out `clock_rate` or `workload.{}`", kind.name()))
     } else {
         return;
     };
@@ -104,9 +100,6 @@ mod tests {
         assert!(fast.needs_tracer() && fast.watch().drift);
         let real = fast.on_real_clock();
         assert!(real.lacks_failover_time() && !real.needs_tracer() && real.duration.0 == seconds(120));
-        assert_eq!(
-            real.with_failover_time(seconds(7)).checks.converges.deadline(),
-            Some(seconds(140))
-        );
+        assert_eq!(real.with_failover_time(seconds(7)).checks.converges.deadline(), Some(seconds(140)));
     }
 }

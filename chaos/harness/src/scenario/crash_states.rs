@@ -53,13 +53,8 @@ impl Scenario {
     pub(crate) fn try_only(&mut self, kept: PathBuf) {
         (self.faults, self.background, self.episodes) = (Faults::default(), Vec::new(), Vec::new());
         self.duration = Span(LOAD_BEFORE_KEPT_STATE).into();
-        self.crash_states = Some(
-            CrashStates {
-                asked_by: AskedBy::Replay(kept),
-                ..CrashStates::default()
-            }
-            .into(),
-        );
+        self.crash_states =
+            Some(CrashStates { asked_by: AskedBy::Replay(kept), ..CrashStates::default() }.into());
     }
 
     /// The scenario for a cluster of one node, if hunts of the store may have that size.
@@ -73,10 +68,7 @@ impl Scenario {
     /// The scenario in which steps wait for the crash points that they have reached. Each has the ID of its breakpoint, and its `skip`.
     pub(crate) fn with_crash_points(&self, reached: &[(usize, CrashPoint, u64)]) -> Scenario {
         let (mut scenario, first) = (self.clone(), self.faults.iter().count() + self.background.len());
-        let steps = scenario
-            .episodes
-            .iter_mut()
-            .flat_map(|episode| &mut episode.steps);
+        let steps = scenario.episodes.iter_mut().flat_map(|episode| &mut episode.steps);
         for (id, step) in (first..).zip(steps) {
             if let Some((_, point, skip)) = reached.iter().find(|(reached, ..)| *reached == id) {
                 step.value.wait_for(FileEvent::at(point, *skip));

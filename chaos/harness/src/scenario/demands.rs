@@ -34,19 +34,14 @@ pub struct Demands {
 impl Demands {
     /// The checks that the text of a scenario names and turns on. None, if it is not a scenario.
     pub fn named_in(text: &str) -> Demands {
-        let named = Written::parse(text)
-            .map(|written| written.checks)
-            .unwrap_or_default();
+        let named = Written::parse(text).map(|written| written.checks).unwrap_or_default();
         let is_on = [
             named.linearizable == Some(true),
             named.lost_writes == Some(LostWrites::None),
             named.one_leader_per_term == Some(true),
         ];
         let checks = CHECKS.iter().zip(is_on).filter(|(_, is_on)| *is_on);
-        Demands {
-            checks: checks.map(|((name, _), _)| *name).collect(),
-            ..Demands::default()
-        }
+        Demands { checks: checks.map(|((name, _), _)| *name).collect(), ..Demands::default() }
     }
 
     /// With `is_strict`, all checks are demanded.
@@ -90,22 +85,14 @@ impl Demands {
         let evidence = manifest.configuration["checks"]["evidence"].as_str();
         Demands {
             evidence: evidence.and_then(EvidenceLevel::parse).unwrap_or_default(),
-            checks: CHECKS
-                .map(|(name, _)| name)
-                .into_iter()
-                .filter(|name| has(name.as_str()))
-                .collect(),
+            checks: CHECKS.map(|(name, _)| name).into_iter().filter(|name| has(name.as_str())).collect(),
             is_strict: has(ALL),
         }
     }
 
     pub(crate) fn record(&self, manifest: &mut Manifest) {
-        let names: Vec<&str> = self
-            .checks
-            .iter()
-            .map(|name| name.as_str())
-            .chain(self.is_strict.then_some(ALL))
-            .collect();
+        let names: Vec<&str> =
+            self.checks.iter().map(|name| name.as_str()).chain(self.is_strict.then_some(ALL)).collect();
         manifest.configuration["checks"]["demanded"] = json!(names);
         manifest.configuration["checks"]["evidence"] = json!(self.evidence.as_str());
     }
@@ -117,9 +104,7 @@ impl Demands {
             (CheckName::LostWrites, checks.lost_writes == LostWrites::None),
             (CheckName::OneLeaderPerTerm, checks.one_leader_per_term),
         ];
-        let implied = all
-            .into_iter()
-            .filter(|(check, is_on)| *is_on && !self.names(*check));
+        let implied = all.into_iter().filter(|(check, is_on)| *is_on && !self.names(*check));
         implied.map(|(check, _)| check).collect()
     }
 
@@ -154,9 +139,7 @@ impl Scenario {
 
 impl Demanded for Demands {
     fn source(&self, check: CheckName) -> Option<String> {
-        let line = CHECKS
-            .iter()
-            .find(|(name, _)| *name == check && self.names(check));
+        let line = CHECKS.iter().find(|(name, _)| *name == check && self.names(check));
         let line = line.map(|(_, line)| format!("`{line}` in the scenario"));
         line.or_else(|| self.is_strict.then(|| "`--strict`".to_owned()))
     }
@@ -173,10 +156,7 @@ mod tests {
     fn only_checks_that_are_named_and_on_are_demands_also_after_they_were_written() {
         for (checks, expected) in [
             ("", &[][..]),
-            (
-                "checks: { converges: 5s, linearizable: false, lost_writes: allow }",
-                &[],
-            ),
+            ("checks: { converges: 5s, linearizable: false, lost_writes: allow }", &[]),
             ("checks: { lost_writes: none }", &[CheckName::LostWrites]),
             (
                 "checks:\n  linearizable: yes\n  lost_writes: none",
@@ -184,10 +164,7 @@ mod tests {
             ),
         ] {
             let text = format!("name: a\nduration: 5s\n{checks}\n");
-            let (scenario, demands) = (
-                Scenario::parse("a.yaml", &text).unwrap(),
-                Demands::named_in(&text),
-            );
+            let (scenario, demands) = (Scenario::parse("a.yaml", &text).unwrap(), Demands::named_in(&text));
             assert_eq!(Vec::from_iter(demands.checks.clone()), expected, "{checks}");
             let written = scenario.to_yaml();
             assert_eq!(Demands::named_in(&written), demands, "{written}");
@@ -216,12 +193,7 @@ mod tests {
     #[test]
     fn built_in_scenarios_demand_nothing() {
         for included in INCLUDED {
-            assert_eq!(
-                Demands::named_in(included.text),
-                Demands::default(),
-                "{}",
-                included.name
-            );
+            assert_eq!(Demands::named_in(included.text), Demands::default(), "{}", included.name);
         }
     }
 }

@@ -54,11 +54,7 @@ impl Scenario {
 
     /// The kinds of the nodes; none if all are alike, or only their addresses are known.
     pub(crate) fn kinds(&self) -> &'static [Kind] {
-        if self.is_drill() {
-            &[]
-        } else {
-            self.cluster.target.kinds()
-        }
+        if self.is_drill() { &[] } else { self.cluster.target.kinds() }
     }
 
     /// Whether clients connect to this node, which is counted from 0.
@@ -68,25 +64,17 @@ impl Scenario {
 
     /// Those of the nodes with these names that keep keys.
     pub(crate) fn with_keys(&self, nodes: &[String]) -> Vec<String> {
-        if self.is_drill() {
-            nodes.to_vec()
-        } else {
-            self.cluster.target.with_keys(nodes)
-        }
+        if self.is_drill() { nodes.to_vec() } else { self.cluster.target.with_keys(nodes) }
     }
 
     /// Which faults the store has to withstand.
     pub(crate) fn tolerance(&self) -> Tolerance {
         let store = &self.cluster.target.value;
-        let episodes = store
-            .file()
-            .map(|file| (file.episodes.survives_delays, file.settle_time()));
+        let episodes = store.file().map(|file| (file.episodes.survives_delays, file.settle_time()));
         let (survives_delays, settle_time) = episodes.unwrap_or((true, None));
         Tolerance {
             fails_over: store.file().is_none_or(|file| file.fails_over()),
-            shard_failures: store
-                .file()
-                .and_then(|file| Some(file.shards?.tolerated_failures)),
+            shard_failures: store.file().and_then(|file| Some(file.shards?.tolerated_failures)),
             kinds: self.kinds(),
             is_reference: *store == Store::Raft,
             failover_time: self.failover_time.map(|time| time.0),
@@ -102,18 +90,13 @@ impl Scenario {
 
     /// The deadline if none is written, for a cluster that has taken `start` until its first write.
     pub(crate) fn measured_deadline(&self, start: Duration) -> Deadline {
-        Deadline::measured(
-            (!self.is_drill()).then_some(start),
-            self.failover_time.map(|time| time.0),
-        )
+        Deadline::measured((!self.is_drill()).then_some(start), self.failover_time.map(|time| time.0))
     }
 
     /// What a run waits for from the store; `None` if the scenario has neither episodes nor a deadline for recoveries.
     pub(crate) fn obligations(&self) -> Option<Obligations> {
-        let (recovers, converges) = (
-            self.checks.recovers_within.deadline(),
-            self.checks.converges.deadline(),
-        );
+        let (recovers, converges) =
+            (self.checks.recovers_within.deadline(), self.checks.converges.deadline());
         let deadline = recovers.max(converges).unwrap_or_else(|| self.usual_deadline());
         // Not all nodes of a store with a fixed number of replicas hold data.
         let has_replicas = self.guarantees(&self.given_settings(&[])).replicas.is_some();

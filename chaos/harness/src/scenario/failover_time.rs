@@ -16,10 +16,7 @@ const OTHER_STORE_DEADLINE_MIN: Duration = Duration::from_secs(20);
 impl Scenario {
     /// The scenario for a store with this failover time.
     pub(crate) fn with_failover_time(&self, failover_time: Duration) -> Scenario {
-        let timed = Scenario {
-            failover_time: Some(Span(failover_time).into()),
-            ..self.clone()
-        };
+        let timed = Scenario { failover_time: Some(Span(failover_time).into()), ..self.clone() };
         timed.with_deadlines()
     }
 
@@ -51,11 +48,8 @@ impl Scenario {
 
     /// The time that the store gets to recover, if nothing else says so.
     pub(crate) fn usual_deadline(&self) -> Duration {
-        let least = if self.cluster.target.value == Store::Raft {
-            DEADLINE_MIN
-        } else {
-            OTHER_STORE_DEADLINE_MIN
-        };
+        let least =
+            if self.cluster.target.value == Store::Raft { DEADLINE_MIN } else { OTHER_STORE_DEADLINE_MIN };
         (self.failover_time_or_nominal() * FAILOVERS_PER_DEADLINE).max(least)
     }
 }
@@ -74,12 +68,8 @@ mod tests {
     fn times(scenario: &Scenario) -> [Option<u128>; 3] {
         let checks = &scenario.checks;
         let failover_time = scenario.failover_time.map(|time| time.0);
-        [
-            failover_time,
-            checks.recovers_within.deadline(),
-            checks.converges.deadline(),
-        ]
-        .map(|time| time.map(|time| time.as_millis()))
+        [failover_time, checks.recovers_within.deadline(), checks.converges.deadline()]
+            .map(|time| time.map(|time| time.as_millis()))
     }
 
     #[test]
@@ -88,10 +78,7 @@ mod tests {
             |rest, millis| times(&scenario(rest).with_failover_time(Duration::from_millis(millis)));
         assert_eq!(measured("", 400), [400, 8_000, 8_000].map(Some));
         assert_eq!(measured("", 100), [100, 5_000, 5_000].map(Some));
-        assert_eq!(
-            measured("cluster: { target: etcd }", 400),
-            [400, 20_000, 20_000].map(Some)
-        );
+        assert_eq!(measured("cluster: { target: etcd }", 400), [400, 20_000, 20_000].map(Some));
         let written = "checks: { recovers_within: 10s, converges: false }";
         assert_eq!(measured(written, 400), [Some(400), Some(10_000), None]);
         let given = scenario("failover_time: 1s").timed_for(Engine::Process);

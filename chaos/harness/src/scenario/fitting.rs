@@ -22,10 +22,7 @@ impl Scenario {
         ];
         let clients = self.workload.auxiliary_clients();
         let clients = clients.map(|(name, capability, _)| (name, store.offers(capability)));
-        let lacks = operations
-            .into_iter()
-            .chain(clients)
-            .filter(|(_, is_offered)| !is_offered);
+        let lacks = operations.into_iter().chain(clients).filter(|(_, is_offered)| !is_offered);
         lacks.map(|(name, _)| name).collect()
     }
 
@@ -35,12 +32,7 @@ impl Scenario {
         if workload.groups.is_empty() {
             return self.offered(workload.mix.value).total() == 0 && workload.mix.total() > 0;
         }
-        let groups = || {
-            workload
-                .groups
-                .iter()
-                .filter(|group| group.is_anywhere(self.cluster.nodes.value))
-        };
+        let groups = || workload.groups.iter().filter(|group| group.is_anywhere(self.cluster.nodes.value));
         groups().any(|group| group.mix.has_values())
             && !groups().any(|group| self.offered(group.mix.value).has_values())
     }
@@ -70,13 +62,8 @@ impl Scenario {
     /// What a user has to know if faults that aim at a role are going to hit a random node.
     pub(crate) fn note_on_roles(&self) -> Option<String> {
         let listed = self.faults.iter().filter_map(|fault| Some(fault.target?.value));
-        let roles = self
-            .episodes
-            .iter()
-            .flat_map(|episode| episode.roles.values().map(|nodes| &nodes.value));
-        let names = roles
-            .chain(self.steps().flat_map(|step| step.sides()))
-            .flat_map(|nodes| &nodes.0);
+        let roles = self.episodes.iter().flat_map(|episode| episode.roles.values().map(|nodes| &nodes.value));
+        let names = roles.chain(self.steps().flat_map(|step| step.sides())).flat_map(|nodes| &nodes.0);
         let in_episodes = names.filter_map(|who| match who {
             NodeSelector::Target(target) => Some(*target),
             _ => None,
@@ -93,9 +80,7 @@ impl Scenario {
     /// The scenario with keys that are written once, if it overwrites all its keys and its store may answer with stale reads. Otherwise no
     /// read could show a loss.
     pub(crate) fn showing_losses(mut self) -> Scenario {
-        let may_be_stale = self
-            .guarantees(&self.given_settings(&[]))
-            .allows(Allows::StaleReads);
+        let may_be_stale = self.guarantees(&self.given_settings(&[])).allows(Allows::StaleReads);
         if may_be_stale && self.workload.groups.is_empty() && !matches!(self.faults, Faults::Episodes(_)) {
             self.workload.fresh_keys.get_or_insert(Share(50).into());
         }
@@ -121,9 +106,7 @@ impl Scenario {
         if self.ignores_roles()
             && let Faults::Listed(faults) = &mut self.faults
         {
-            let targets = faults
-                .iter_mut()
-                .filter_map(|fault| Some(&mut fault.value.target.as_mut()?.value));
+            let targets = faults.iter_mut().filter_map(|fault| Some(&mut fault.value.target.as_mut()?.value));
             for target in targets.filter(|target| needs_leader(**target)) {
                 *target = Target::Random;
             }
@@ -174,9 +157,8 @@ mod tests {
 
     #[test]
     fn a_store_that_only_reads_and_writes_runs_the_scenarios_that_redis_runs() {
-        let by_redis = INCLUDED
-            .iter()
-            .filter(|one| one.load(Some(&Store::built_in("redis").unwrap())).is_err());
+        let by_redis =
+            INCLUDED.iter().filter(|one| one.load(Some(&Store::built_in("redis").unwrap())).is_err());
         let mut expected: Vec<&str> = by_redis.map(|one| one.name).collect();
         // Redis takes snapshots on request.
         expected.push("lagging-follower");
@@ -203,10 +185,7 @@ mod tests {
         let scenario = Scenario::parse_for("a", text, Some(&bare("{data}"))).unwrap();
         for seed in 0..100 {
             let plan = scenario.drawn(seed).expand();
-            assert!(
-                !plan.iter().any(|fault| needs_leader(fault.target)),
-                "seed {seed}"
-            );
+            assert!(!plan.iter().any(|fault| needs_leader(fault.target)), "seed {seed}");
         }
     }
 
@@ -218,26 +197,15 @@ mod tests {
             load("workload: { watches: 2 }\nfaults: [kill: { target: leader, at: 1s, for: 1s }]").unwrap();
         let lacks = ["cas", "create", "delete", "watches", "scans", "sessions"];
         assert_eq!(scenario.lacks_of_load(), lacks);
-        assert!(
-            scenario
-                .note_on_roles()
-                .unwrap()
-                .starts_with("bare reports no roles")
-        );
+        assert!(scenario.note_on_roles().unwrap().starts_with("bare reports no roles"));
         assert!(scenario.fitted().about.contains("random nodes stand in"));
         for (rest, why) in [
-            (
-                "workload: { mix: { cas: 1 } }",
-                "bare has none of the operations in the mix",
-            ),
+            ("workload: { mix: { cas: 1 } }", "bare has none of the operations in the mix"),
             (
                 "workload: { groups: [{ mix: { cas: 1 } }, { mix: { get: 1 } }] }",
                 "bare has none of the operations in the mix",
             ),
-            (
-                "faults: [kill: { target: n1, at: 1s, for: 1s, when: leader == n1 }]",
-                "`when` needs a leader",
-            ),
+            ("faults: [kill: { target: n1, at: 1s, for: 1s, when: leader == n1 }]", "`when` needs a leader"),
         ] {
             let error = load(rest).unwrap_err();
             assert!(error.lack().is_some_and(|lack| lack.contains(why)), "{error}");

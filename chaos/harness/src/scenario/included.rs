@@ -68,26 +68,14 @@ pub(crate) const INCLUDED: &[Included] = included! {
 /// The scenarios of the gallery that are for any store with their workload. The reference store has neither, so they are not among
 /// [`INCLUDED`].
 pub(crate) const OF_WORKLOADS: &[Included] = &[
-    Included {
-        name: "transactions",
-        text: include_str!("../../../gallery/transactions.yaml"),
-    },
-    Included {
-        name: "locks",
-        text: include_str!("../../../gallery/locks.yaml"),
-    },
+    Included { name: "transactions", text: include_str!("../../../gallery/transactions.yaml") },
+    Included { name: "locks", text: include_str!("../../../gallery/locks.yaml") },
 ];
 
 /// Scenarios for any store that are no controls: one needs flags, and the other a cluster of one node.
 pub(crate) const ON_REQUEST: &[Included] = &[
-    Included {
-        name: "upgrade",
-        text: include_str!("../../../gallery/upgrade.yaml"),
-    },
-    Included {
-        name: "crash-states",
-        text: include_str!("../../../gallery/crash-states.yaml"),
-    },
+    Included { name: "upgrade", text: include_str!("../../../gallery/upgrade.yaml") },
+    Included { name: "crash-states", text: include_str!("../../../gallery/crash-states.yaml") },
 ];
 
 impl Included {
@@ -103,14 +91,7 @@ impl Included {
 
     /// Parses the scenario; `store` replaces the store that it names.
     pub(crate) fn load(&self, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
-        Scenario::parse_with(
-            self.name.as_ref(),
-            self.text,
-            Overrides {
-                store,
-                ..Overrides::without_run()
-            },
-        )
+        Scenario::parse_with(self.name.as_ref(), self.text, Overrides { store, ..Overrides::without_run() })
     }
 }
 
@@ -126,9 +107,8 @@ mod tests {
     fn every_file_of_the_folder_is_built_in() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
         let files = std::fs::read_dir(folder).unwrap();
-        let mut files: Vec<String> = files
-            .map(|file| file.unwrap().file_name().into_string().unwrap())
-            .collect();
+        let mut files: Vec<String> =
+            files.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
         files.sort();
         let included: Vec<String> = INCLUDED.iter().map(|one| format!("{}.yaml", one.name)).collect();
         assert_eq!(included, files, "the list in this file, and the folder");

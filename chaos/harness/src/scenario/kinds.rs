@@ -18,18 +18,12 @@ impl Scenario {
                     None => vec![who],
                 }
             };
-            nodes.0 = std::mem::take(&mut nodes.0)
-                .into_iter()
-                .flat_map(members)
-                .collect();
+            nodes.0 = std::mem::take(&mut nodes.0).into_iter().flat_map(members).collect();
         };
         let mut steps = Vec::from_iter(self.background.iter_mut().map(|step| (step, Vec::new())));
         for episode in &mut self.episodes {
             let roles = Vec::from_iter(episode.roles.keys().cloned());
-            episode
-                .roles
-                .values_mut()
-                .for_each(|nodes| resolve(&mut nodes.value, &roles));
+            episode.roles.values_mut().for_each(|nodes| resolve(&mut nodes.value, &roles));
             steps.extend(episode.steps.iter_mut().map(|step| (step, roles.clone())));
         }
         for (step, roles) in steps {
@@ -58,10 +52,7 @@ pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Problem>) {
             } else {
                 format!("allowed: {}", names.join(", "))
             };
-            refuse(
-                format!("{} has no kind of node `{}`", *scenario.cluster.target, **of),
-                note,
-            );
+            refuse(format!("{} has no kind of node `{}`", *scenario.cluster.target, **of), note);
             continue;
         };
         match fault.target.map(|target| target.value) {

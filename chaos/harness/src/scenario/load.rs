@@ -17,10 +17,7 @@ const LATENESS_LIMIT: Duration = Duration::from_millis(20);
 impl Scenario {
     /// What the operator does on its own during a load whose shape changes through `shape`.
     pub(crate) fn operator_routine(&self, engine: Engine, shape: &ShapeControl) -> Option<Routine> {
-        let is_busy = self
-            .workload
-            .operator
-            .map_or(engine == Engine::Sim, |operator| operator.value);
+        let is_busy = self.workload.operator.map_or(engine == Engine::Sim, |operator| operator.value);
         is_busy.then(|| Routine {
             shape: shape.clone(),
             transfers: self.workload.arguments == Some(Arguments::Varied),
@@ -36,9 +33,7 @@ impl Scenario {
                 At::Leader => groups::At::Leader,
                 At::Any => groups::At::Any,
                 At::Node(number) => groups::At::Node(
-                    (0..usize::from(number) - 1)
-                        .filter(|node| self.takes_clients(*node))
-                        .count(),
+                    (0..usize::from(number) - 1).filter(|node| self.takes_clients(*node)).count(),
                 ),
             },
             mix: mix_of([group.mix.value]),
@@ -48,9 +43,7 @@ impl Scenario {
             },
             clients: group.clients.value as usize,
             rate: group.rate.0,
-            timeout: group
-                .timeout
-                .map_or(self.workload.timeout.0, |time| time.at(failover_time)),
+            timeout: group.timeout.map_or(self.workload.timeout.0, |time| time.at(failover_time)),
             retries: group.retries,
         });
         resolved.collect()
@@ -62,10 +55,7 @@ impl Scenario {
         let (workload, groups) = (&self.workload, &self.workload.groups);
         let (mix, clients, pace) = if groups.is_empty() {
             (
-                with_inserts(
-                    mix_of([workload.mix.value]),
-                    workload.fresh_keys.map(|share| share.value),
-                ),
+                with_inserts(mix_of([workload.mix.value]), workload.fresh_keys.map(|share| share.value)),
                 workload.clients.value,
                 workload.pace(),
             )
@@ -73,20 +63,12 @@ impl Scenario {
             let nodes = (0..self.cluster.nodes.value)
                 .filter(|node| self.takes_clients(*node as usize))
                 .count() as u32;
-            let clients = groups
-                .iter()
-                .map(|group| group.clients.value * group.pools(nodes));
-            (
-                mix_of(groups.iter().map(|group| group.mix.value)),
-                clients.sum(),
-                Pace::Closed,
-            )
+            let clients = groups.iter().map(|group| group.clients.value * group.pools(nodes));
+            (mix_of(groups.iter().map(|group| group.mix.value)), clients.sum(), Pace::Closed)
         };
         let clients = clients as usize;
         let arrivals = match pace {
-            Pace::Open(rate) => Arrivals::Poisson {
-                rate: Rate::per_1000_seconds((rate * 1000.0) as u64),
-            },
+            Pace::Open(rate) => Arrivals::Poisson { rate: Rate::per_1000_seconds((rate * 1000.0) as u64) },
             Pace::Closed => Arrivals::Closed { clients },
         };
         let mut config = WorkloadConfig {
@@ -123,11 +105,7 @@ fn with_inserts(mix: Mix, share: Option<Share>) -> Mix {
     let total: u64 = mix.weights().values().copied().map(u64::from).sum();
     let weights = mix.weights().iter().flat_map(|(&operation, &weight)| {
         let weight = (u64::from(weight) * TOTAL).div_ceil(total) as u32;
-        let inserts = if operation == Operation::Put {
-            weight * u32::from(percent) / 100
-        } else {
-            0
-        };
+        let inserts = if operation == Operation::Put { weight * u32::from(percent) / 100 } else { 0 };
         [(operation, weight - inserts), (Operation::Insert, inserts)]
     });
     Mix::new(weights).expect("the weights are only divided")

@@ -191,13 +191,8 @@ impl Scenario {
         let writing = |mix: &Mix| 1.0 - share(mix, mix.get.into());
         let workload = &self.workload;
         if workload.groups.is_empty() {
-            let fresh = workload
-                .fresh_keys
-                .map_or(0.0, |share| f64::from(share.0) / 100.0);
-            return (
-                writing(&workload.mix),
-                fresh * share(&workload.mix, workload.mix.put.into()),
-            );
+            let fresh = workload.fresh_keys.map_or(0.0, |share| f64::from(share.0) / 100.0);
+            return (writing(&workload.mix), fresh * share(&workload.mix, workload.mix.put.into()));
         }
         let rate = |group: &Group| group.rate.0 * f64::from(group.pools(self.cluster.nodes.value));
         let total: f64 = workload.groups.iter().map(rate).sum();

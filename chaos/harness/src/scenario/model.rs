@@ -101,10 +101,7 @@ pub struct Cluster {
 
 /// The value of a setting. The store gets it as it is written in the file: `no` and `0600` are strings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(
-    untagged,
-    expecting = "a setting has a single value; put a list or an empty text in quotes"
-)]
+#[serde(untagged, expecting = "a setting has a single value; put a list or an empty text in quotes")]
 pub enum Setting {
     /// `true` or `false`.
     Switch(bool),
@@ -277,24 +274,11 @@ impl Scenario {
     /// What the store guarantees with the settings in force.
     pub(crate) fn guarantees(&self, settings: &Settings) -> Guarantees {
         let (store, reads) = (&self.cluster.target, self.workload.reads);
-        let of = |nodes| {
-            store.guarantees(&Setup {
-                settings,
-                nodes,
-                reads,
-            })
-        };
+        let of = |nodes| store.guarantees(&Setup { settings, nodes, reads });
         let mut guarantees = of(self.members());
         // Which settings a node has at which time is not followed, so the weakest count.
         for settings in &self.later_settings(settings) {
-            for allowance in store
-                .guarantees(&Setup {
-                    settings,
-                    nodes: self.members(),
-                    reads,
-                })
-                .allowances
-            {
+            for allowance in store.guarantees(&Setup { settings, nodes: self.members(), reads }).allowances {
                 if !guarantees.allowances.contains(&allowance) {
                     guarantees.allowances.push(allowance);
                 }
@@ -316,9 +300,7 @@ impl Scenario {
 
     /// The settings under their usual names, with those among these additional arguments of the nodes.
     pub(crate) fn given_settings(&self, arguments: &[String]) -> Settings {
-        self.cluster
-            .target
-            .given_settings(&self.cluster.settings(), arguments)
+        self.cluster.target.given_settings(&self.cluster.settings(), arguments)
     }
 
     /// Whether nodes lose what they have not synced.
@@ -376,9 +358,7 @@ impl Workload {
             seed,
             arguments: match self.arguments.unwrap_or_default() {
                 Arguments::Fixed => auxiliary::Arguments::Fixed,
-                Arguments::Varied => auxiliary::Arguments::Varied {
-                    value_bytes_max: self.value_size.value,
-                },
+                Arguments::Varied => auxiliary::Arguments::Varied { value_bytes_max: self.value_size.value },
             },
         }
     }
@@ -408,9 +388,7 @@ impl Workload {
     /// Whether the scenario's file asks for no watches, no scans or no sessions.
     pub(super) fn turns_clients_off(&self) -> bool {
         let counts = [&self.watches, &self.scans, &self.sessions];
-        counts
-            .iter()
-            .any(|count| count.value == 0 && count.location().is_some())
+        counts.iter().any(|count| count.value == 0 && count.location().is_some())
     }
 
     /// Whether the load is an open or a closed loop.
@@ -426,10 +404,7 @@ impl Workload {
 impl Mix {
     /// Sum of the weights.
     pub fn total(&self) -> u64 {
-        [self.put, self.get, self.cas, self.delete]
-            .into_iter()
-            .map(u64::from)
-            .sum()
+        [self.put, self.get, self.cas, self.delete].into_iter().map(u64::from).sum()
     }
 }
 
@@ -449,17 +424,13 @@ impl Cluster {
     /// The settings of the store as texts, with their variables replaced.
     pub fn settings(&self) -> BTreeMap<String, String> {
         let settings = self.with.iter();
-        settings
-            .map(|(name, value)| (name.clone(), variables::fill(&value.value.to_string())))
-            .collect()
+        settings.map(|(name, value)| (name.clone(), variables::fill(&value.value.to_string()))).collect()
     }
 
     /// The settings for outputs and records: without passwords and tokens.
     pub(crate) fn shown_settings(&self) -> BTreeMap<String, String> {
         let shown = edges::secrets::mask_settings(self.settings()).into_iter();
-        shown
-            .map(|(name, value)| (name, edges::secrets::mask_known(&value)))
-            .collect()
+        shown.map(|(name, value)| (name, edges::secrets::mask_known(&value))).collect()
     }
 }
 
@@ -474,10 +445,7 @@ impl Setting {
                 .filter(|number: &f64| number.is_finite() && number.fract() != 0.0)
                 .map(Setting::Fraction),
         ];
-        let same = typed
-            .into_iter()
-            .flatten()
-            .find(|value| value.to_string() == text);
+        let same = typed.into_iter().flatten().find(|value| value.to_string() == text);
         same.unwrap_or(Setting::Text(text))
     }
 }

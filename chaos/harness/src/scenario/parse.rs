@@ -48,13 +48,7 @@ impl Scenario {
 
     /// Like [`Scenario::load`], but replaces the store if one is given.
     pub fn load_for(path: &Path, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
-        Self::load_with(
-            path,
-            Overrides {
-                store,
-                ..Overrides::default()
-            },
-        )
+        Self::load_with(path, Overrides { store, ..Overrides::default() })
     }
 
     pub(crate) fn load_with(path: &Path, overrides: Overrides<'_>) -> Result<Scenario, ScenarioError> {
@@ -72,14 +66,7 @@ impl Scenario {
 
     /// Like [`Scenario::parse`], but replaces the store if one is given.
     pub fn parse_for(file: &str, text: &str, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
-        Self::parse_with(
-            Path::new(file),
-            text,
-            Overrides {
-                store,
-                ..Overrides::default()
-            },
-        )
+        Self::parse_with(Path::new(file), text, Overrides { store, ..Overrides::default() })
     }
 
     pub(crate) fn parse_with(
@@ -103,18 +90,14 @@ impl Scenario {
         cluster.follow_url().map_err(|problem| invalid(vec![problem]))?;
         cluster.target.value = resolved_store(&cluster.target, path, text)?;
         for (name, value) in overrides.settings {
-            cluster
-                .with
-                .insert(name.clone(), Setting::written(value.clone()).into());
+            cluster.with.insert(name.clone(), Setting::written(value.clone()).into());
         }
         // A size that was written for this very store is not replaced, but checked.
         if cluster.url.is_none() && (overrides.store.is_some() || cluster.nodes.location().is_none()) {
             cluster.nodes.value = cluster.target.nearest_size(cluster.nodes.value);
         }
         scenario.resolve_kinds();
-        scenario
-            .resolve_releases(path, overrides.upgrade)
-            .map_err(|problem| invalid(vec![problem]))?;
+        scenario.resolve_releases(path, overrides.upgrade).map_err(|problem| invalid(vec![problem]))?;
         let written = scenario;
         let mut scenario = overrides.scale.applied_to(&written);
         if scenario.is_drill() && scenario.cluster.nodes != written.cluster.nodes {
@@ -137,9 +120,7 @@ impl Scenario {
             workload.rate = Some(Spanned::from(Workload::DEFAULT_RATE));
         }
         let store = &scenario.cluster.target;
-        scenario
-            .workload
-            .retain_clients(&|capability| store.offers(capability));
+        scenario.workload.retain_clients(&|capability| store.offers(capability));
         Ok(scenario)
     }
 
@@ -147,17 +128,12 @@ impl Scenario {
     /// machine, and the release that has recorded it may have accepted what is refused now.
     pub(crate) fn of_run(folder: &RunFolder) -> Result<(Scenario, NamedChecks), ScenarioError> {
         let path = &folder.file(SCENARIO_FILE);
-        let text = &reports::text_file::read(path).map_err(|source| ScenarioError::Unreadable {
-            file: path.display().to_string(),
-            source,
-        })?;
+        let text = &reports::text_file::read(path)
+            .map_err(|source| ScenarioError::Unreadable { file: path.display().to_string(), source })?;
         let mut scenario = Scenario::unchecked(text).map_err(|problem| wrong(path, text, vec![problem]))?;
         let store = &scenario.cluster.target;
         if folder.is_temporary() && store.needs_other_file_than(STORE_FILE) {
-            let problem = Problem::error(
-                store.location(),
-                "a packed run may not name a file outside itself",
-            );
+            let problem = Problem::error(store.location(), "a packed run may not name a file outside itself");
             return Err(wrong(path, text, vec![problem]));
         }
         scenario.cluster.target.value = resolved_store(store, path, text)?;
@@ -180,9 +156,7 @@ impl Scenario {
     /// The JSON Schema of scenario files, for completion and checks in editors. It is derived from the types. Rules
     /// that involve the whole scenario, such as a fault that ends after the run, are not part of it.
     pub fn schema() -> Value {
-        let schema = SchemaSettings::draft07()
-            .into_generator()
-            .into_root_schema_for::<Scenario>();
+        let schema = SchemaSettings::draft07().into_generator().into_root_schema_for::<Scenario>();
         let mut schema = schema.to_value();
         hosts::yaml::allow_extensions(&mut schema);
         schema
@@ -190,10 +164,7 @@ impl Scenario {
 
     /// The warnings about this scenario; show them with [`Problem::render`].
     pub fn warnings(&self) -> Vec<Problem> {
-        lint::problems(self)
-            .into_iter()
-            .filter(|problem| problem.severity == Severity::Warning)
-            .collect()
+        lint::problems(self).into_iter().filter(|problem| problem.severity == Severity::Warning).collect()
     }
 
     /// The scenario for a record: without the passwords and tokens in its settings and its URL. Variables stay as they are.
@@ -202,9 +173,7 @@ impl Scenario {
         let shown = self.cluster.shown_settings().into_values();
         for (setting, text) in scenario.cluster.with.values_mut().zip(shown) {
             let written = setting.value.to_string();
-            let is_variable = hosts::template::whole(&written)
-                .and_then(hosts::variables::named_by)
-                .is_some();
+            let is_variable = hosts::template::whole(&written).and_then(hosts::variables::named_by).is_some();
             if text != hosts::variables::fill(&written) && !is_variable {
                 setting.value = Setting::Text(text);
             }
@@ -218,9 +187,7 @@ impl Scenario {
     /// The scenario with only the programs of its commands.
     pub(crate) fn without_arguments(mut self) -> Scenario {
         if let super::Faults::Listed(faults) = &mut self.faults {
-            faults
-                .iter_mut()
-                .for_each(|fault| fault.value.kind.hide_arguments());
+            faults.iter_mut().for_each(|fault| fault.value.kind.hide_arguments());
         }
         self
     }
@@ -247,9 +214,7 @@ impl Scenario {
         let mut document =
             serde_yaml::with::singleton_map_recursive::serialize(self, serde_yaml::value::Serializer)
                 .expect("all keys are strings");
-        let checks = document["checks"]
-            .as_mapping_mut()
-            .expect("the checks are a struct");
+        let checks = document["checks"].as_mapping_mut().expect("the checks are a struct");
         for check in self.demands.implied_in(&self.checks) {
             checks.shift_remove(check.as_str());
         }
@@ -276,11 +241,7 @@ fn variables_in(path: &[&str], overrides: Overrides<'_>) -> Variables {
 }
 
 fn wrong(path: &Path, text: &str, problems: Vec<Problem>) -> ScenarioError {
-    ScenarioError::Wrong {
-        file: path.display().to_string(),
-        text: text.to_owned(),
-        problems,
-    }
+    ScenarioError::Wrong { file: path.display().to_string(), text: text.to_owned(), problems }
 }
 
 /// The store of the scenario with this path and text, after its store file has been read.
@@ -288,16 +249,10 @@ fn resolved_store(store: &Spanned<Store>, path: &Path, text: &str) -> Result<Sto
     let place = store.location();
     Ok(match store.resolved(path.parent().unwrap_or(path)) {
         Ok(store) => store,
-        Err(FileError::Invalid {
-            path: file,
-            text,
-            mut problems,
-        }) => {
+        Err(FileError::Invalid { path: file, text, mut problems }) => {
             let line = place.map_or_else(String::new, |place| format!(":{}", place.line));
             let note = format!("this is the store file that {}{line} names", path.display());
-            problems
-                .iter_mut()
-                .for_each(|problem| problem.notes.push(note.clone()));
+            problems.iter_mut().for_each(|problem| problem.notes.push(note.clone()));
             let file = file.display().to_string();
             return Err(ScenarioError::Wrong { file, text, problems });
         }
@@ -348,11 +303,7 @@ impl Checks {
     fn leave_to_the_run(&mut self, text: &str) {
         let named = Written::parse(text).unwrap_or_default().checks;
         let is_built_in = INCLUDED.iter().any(|included| is_copy(text, included));
-        let recovery = if is_built_in {
-            Within::ADAPTIVE
-        } else {
-            Within::MEASURED
-        };
+        let recovery = if is_built_in { Within::ADAPTIVE } else { Within::MEASURED };
         for (within, named, measured) in [
             (&mut self.converges, named.converges, Within::MEASURED),
             (&mut self.recovers_within, named.recovers_within, recovery),

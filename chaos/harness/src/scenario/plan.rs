@@ -6,9 +6,8 @@ impl Scenario {
     /// Every injection, ordered by time and then by position in the file.
     pub fn expand(&self) -> Vec<PlannedFault> {
         let lines = self.faults.iter().enumerate();
-        let mut planned: Vec<PlannedFault> = lines
-            .flat_map(|(line, fault)| fault.injections(line, self.size(), self.duration.0))
-            .collect();
+        let mut planned: Vec<PlannedFault> =
+            lines.flat_map(|(line, fault)| fault.injections(line, self.size(), self.duration.0)).collect();
         planned.sort_by_key(|fault| (fault.at, fault.fault, fault.repetition));
         planned
     }

@@ -36,10 +36,7 @@ impl Scenario {
             Faults::RandomOf(kinds) => Some(kinds.iter().map(|kind| kind.value).collect()),
         };
         let end = self.duration.0.saturating_sub(self.quiet_phase());
-        scenario
-            .checks
-            .effective_faults
-            .get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
+        scenario.checks.effective_faults.get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
         let cluster = &self.cluster;
         let profile = FaultProfile::draw(cluster.nodes.value, &cluster.target, named.as_deref(), seed);
         scenario.faults = Faults::Listed(profile.faults(end, faults_max));
@@ -81,19 +78,13 @@ mod tests {
     #[test]
     fn a_measured_deadline_does_not_change_the_faults_of_a_seed() {
         let built_in = Included::find("random-mix").unwrap();
-        let built_in = built_in
-            .load(Some(&crate::store::Store::built_in("etcd").unwrap()))
-            .unwrap();
+        let built_in = built_in.load(Some(&crate::store::Store::built_in("etcd").unwrap())).unwrap();
         for (measured, seconds) in [(built_in, 3), (random(3, "etcd"), 10)] {
             assert!(measured.checks.recovers_within.is_measured());
             let mut written = measured.clone();
             written.checks.recovers_within = Within::By(crate::syntax::Span(Duration::from_secs(seconds)));
             for seed in 0..20 {
-                assert_eq!(
-                    measured.drawn(seed).faults,
-                    written.drawn(seed).faults,
-                    "seed {seed}"
-                );
+                assert_eq!(measured.drawn(seed).faults, written.drawn(seed).faults, "seed {seed}");
             }
         }
     }
@@ -103,10 +94,8 @@ mod tests {
         let (mut seen, mut empty_plans) = (BTreeSet::new(), 0);
         for seed in 0..testkit::rounds(140) {
             // If an unsupported fault were drawn, parsing would fail.
-            let scenario = random(
-                seed as u32 % 7 + 1,
-                ["raft", "etcd", "zookeeper", "galera"][seed as usize % 4],
-            );
+            let scenario =
+                random(seed as u32 % 7 + 1, ["raft", "etcd", "zookeeper", "galera"][seed as usize % 4]);
             let drawn = scenario.drawn(seed);
             let text = drawn.to_yaml();
             let reparsed =
@@ -114,10 +103,7 @@ mod tests {
             assert_eq!(reparsed, drawn, "seed {seed}");
             assert_eq!(drawn, scenario.drawn(seed), "seed {seed}");
             let plan = drawn.expand();
-            assert!(
-                plan.iter().all(|fault| fault.end() <= Duration::from_secs(30)),
-                "seed {seed}:\n{text}"
-            );
+            assert!(plan.iter().all(|fault| fault.end() <= Duration::from_secs(30)), "seed {seed}:\n{text}");
             empty_plans += u32::from(plan.is_empty());
             seen.extend(plan.iter().map(|fault| fault.kind.name()));
         }
@@ -174,10 +160,7 @@ mod tests {
             Scenario::parse("mix.yaml", &format!("{head}faults: {{ random: [{kinds}] }}\n"))
         };
         let scenario = read("raft", "move, backup-restore").unwrap();
-        assert_eq!(
-            Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(),
-            scenario
-        );
+        assert_eq!(Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(), scenario);
         let mut seen = BTreeSet::new();
         for seed in 0..50 {
             let drawn = scenario.drawn(seed);
@@ -219,10 +202,7 @@ mod tests {
     #[test]
     fn a_run_too_short_for_random_faults_is_rejected() {
         let text = "name: mix\nduration: 12s\nfaults: random\n";
-        let error = Scenario::parse("mix.yaml", text)
-            .map(drop)
-            .unwrap_err()
-            .to_string();
+        let error = Scenario::parse("mix.yaml", text).map(drop).unwrap_err().to_string();
         assert!(error.contains("18s"), "{error}");
     }
 }

@@ -22,43 +22,21 @@ impl Scale {
     /// Each flag that is given, with its value, and the scale without it.
     fn flags(self) -> impl Iterator<Item = ([String; 2], Scale)> {
         let all = [
-            (
-                "--duration",
-                self.duration.map(|span| span.to_string()),
-                Scale {
-                    duration: None,
-                    ..self
-                },
-            ),
-            (
-                "--nodes",
-                self.nodes.map(|nodes| nodes.to_string()),
-                Scale { nodes: None, ..self },
-            ),
-            (
-                "--rate",
-                self.rate.map(|rate| rate.to_string()),
-                Scale { rate: None, ..self },
-            ),
+            ("--duration", self.duration.map(|span| span.to_string()), Scale { duration: None, ..self }),
+            ("--nodes", self.nodes.map(|nodes| nodes.to_string()), Scale { nodes: None, ..self }),
+            ("--rate", self.rate.map(|rate| rate.to_string()), Scale { rate: None, ..self }),
             (
                 "--generator",
                 self.generator.map(|version| version.to_string()),
-                Scale {
-                    generator: None,
-                    ..self
-                },
+                Scale { generator: None, ..self },
             ),
             (
                 "--max-memory",
                 self.max_memory.map(edges::units::bytes_text),
-                Scale {
-                    max_memory: None,
-                    ..self
-                },
+                Scale { max_memory: None, ..self },
             ),
         ];
-        all.into_iter()
-            .filter_map(|(flag, value, others)| Some(([flag.to_owned(), value?], others)))
+        all.into_iter().filter_map(|(flag, value, others)| Some(([flag.to_owned(), value?], others)))
     }
 
     /// The flags of a command line.
@@ -91,11 +69,7 @@ impl Scale {
             }
         }
         // The scenario has asked for a share of its own operations, which a smaller run cannot reach.
-        let rates = self
-            .rate
-            .map(|rate| rate.0)
-            .or(scenario.total_rate())
-            .zip(written.total_rate());
+        let rates = self.rate.map(|rate| rate.0).or(scenario.total_rate()).zip(written.total_rate());
         let share = scenario.duration.0.div_duration_f64(written.duration.0)
             * rates.map_or(1.0, |(rate, before)| rate / before);
         if let Some(least) = scenario.checks.min_acknowledged.as_mut().filter(|_| share < 1.0) {
@@ -111,9 +85,7 @@ impl Scale {
             for problem in problems.iter_mut() {
                 // Both lists are sorted by place.
                 let first = without.partition_point(|other| other.place < problem.place);
-                let mut there = without[first..]
-                    .iter()
-                    .take_while(|other| other.place == problem.place);
+                let mut there = without[first..].iter().take_while(|other| other.place == problem.place);
                 if !there.any(|other| other.message == problem.message) {
                     let note = format!("this follows from `{flag} {value}`; change it, or leave it out");
                     problem.notes.push(note);
@@ -152,22 +124,14 @@ impl Scenario {
                 Pace::Closed => None,
             };
         }
-        let rates = workload
-            .groups
-            .iter()
-            .map(|group| group.rate.0 * f64::from(group.pools(nodes)));
+        let rates = workload.groups.iter().map(|group| group.rate.0 * f64::from(group.pools(nodes)));
         Some(rates.sum())
     }
 
     /// Groups keep their shares of the rate. A closed loop becomes an open one.
     pub(super) fn set_rate(&mut self, rate: Rate) {
         let factor = self.total_rate().map_or(1.0, |before| rate.0 / before);
-        let Workload {
-            groups,
-            rate: single,
-            closed,
-            ..
-        } = &mut self.workload;
+        let Workload { groups, rate: single, closed, .. } = &mut self.workload;
         if groups.is_empty() {
             (*single, *closed) = (Some(Spanned::from_command_line(rate)), false.into());
         }
@@ -191,24 +155,11 @@ mod tests {
 
     fn scale(duration: &str, nodes: Option<u32>, rate: &str) -> Scale {
         let (duration, rate) = (duration.parse().ok(), rate.parse().ok());
-        Scale {
-            duration,
-            nodes,
-            rate,
-            generator: None,
-            max_memory: None,
-        }
+        Scale { duration, nodes, rate, generator: None, max_memory: None }
     }
 
     fn parse(text: &str, scale: Scale) -> Result<Scenario, ScenarioError> {
-        Scenario::parse_with(
-            Path::new("a.yaml"),
-            text,
-            Overrides {
-                scale,
-                ..Overrides::default()
-            },
-        )
+        Scenario::parse_with(Path::new("a.yaml"), text, Overrides { scale, ..Overrides::default() })
     }
 
     /// The run of this seed has the scale, also when it is read from its folder.
@@ -217,10 +168,7 @@ mod tests {
         let name = format!("{}, seed {seed}", *run.name);
         assert_eq!(Scenario::parse("a.yaml", &run.to_yaml()).unwrap(), run, "{name}");
         assert!(scale.duration.is_none_or(|span| span == *run.duration), "{name}");
-        assert!(
-            scale.nodes.is_none_or(|nodes| nodes == *run.cluster.nodes),
-            "{name}"
-        );
+        assert!(scale.nodes.is_none_or(|nodes| nodes == *run.cluster.nodes), "{name}");
         let total = run.total_rate().unwrap();
         assert!((total - scale.rate.unwrap().0).abs() < 0.1, "{name}: {total}");
         run
@@ -247,12 +195,7 @@ mod tests {
         let groups = "name: a\nduration: 9s\nworkload: { groups: [{ mix: { get: 1 }, rate: 10/s }, \
                       { at: leader, mix: { put: 1 }, rate: 50/s }] }";
         let scenario = parse(groups, scale("", Some(5), "300/s")).unwrap();
-        let rates: Vec<f64> = scenario
-            .workload
-            .groups
-            .iter()
-            .map(|group| group.rate.0)
-            .collect();
+        let rates: Vec<f64> = scenario.workload.groups.iter().map(|group| group.rate.0).collect();
         assert_eq!(rates, [30.0, 150.0]);
         let closed = "name: a\nduration: 9s\nworkload: { closed: true }";
         let scenario = parse(closed, scale("", None, "7/s")).unwrap();
@@ -267,11 +210,7 @@ mod tests {
         for seed in 0..20 {
             let run = check_run(&parse(text, usual).unwrap(), seed, usual);
             assert!(!run.workload.groups.is_empty(), "seed {seed}");
-            sizes.insert(
-                *check_run(&parse(text, only_rate).unwrap(), seed, only_rate)
-                    .cluster
-                    .nodes,
-            );
+            sizes.insert(*check_run(&parse(text, only_rate).unwrap(), seed, only_rate).cluster.nodes);
         }
         assert!(sizes.len() > 1, "{sizes:?}");
         let too_many_keys = scale("", None, "1000000/s");
@@ -282,12 +221,9 @@ mod tests {
     #[test]
     fn a_smaller_run_needs_fewer_acknowledged_operations() {
         let text = "name: a\nduration: 20s\nchecks: { min_acknowledged: 4000 }";
-        for (duration, rate, least) in [
-            ("", "", 4000),
-            ("10s", "", 2000),
-            ("10s", "100/s", 500),
-            ("1m", "", 4000),
-        ] {
+        for (duration, rate, least) in
+            [("", "", 4000), ("10s", "", 2000), ("10s", "100/s", 500), ("1m", "", 4000)]
+        {
             let checks = parse(text, scale(duration, None, rate)).unwrap().checks;
             assert_eq!(checks.min_acknowledged, Some(least), "{duration} {rate}");
         }
@@ -298,40 +234,13 @@ mod tests {
         let kill = "faults: [kill: { target: n3, at: 5s, for: 2s }]";
         let fresh = "workload: { groups: [{ mix: { put: 1, get: 1 }, keys: fresh }] }";
         for (rest, scale, error, flags) in [
-            (
-                kill,
-                scale("6s", Some(5), "9/s"),
-                "the run lasts 6s",
-                &["--duration 6s"][..],
-            ),
-            (
-                kill,
-                scale("1m", Some(2), "9/s"),
-                "there is no n3",
-                &["--nodes 2"],
-            ),
-            (
-                "faults: random",
-                scale("3s", None, ""),
-                "as the command line changes it",
-                &["--duration 3s"],
-            ),
-            (
-                fresh,
-                scale("1h", None, "1000/s"),
-                "fresh keys",
-                &["--duration 3600s", "--rate 1000/s"],
-            ),
-            (
-                "workload: { keys: 0 }",
-                scale("6s", Some(5), "9/s"),
-                "no keys",
-                &[],
-            ),
+            (kill, scale("6s", Some(5), "9/s"), "the run lasts 6s", &["--duration 6s"][..]),
+            (kill, scale("1m", Some(2), "9/s"), "there is no n3", &["--nodes 2"]),
+            ("faults: random", scale("3s", None, ""), "as the command line changes it", &["--duration 3s"]),
+            (fresh, scale("1h", None, "1000/s"), "fresh keys", &["--duration 3600s", "--rate 1000/s"]),
+            ("workload: { keys: 0 }", scale("6s", Some(5), "9/s"), "no keys", &[]),
         ] {
-            let printed = parse(&format!("name: a\nduration: 30s\n{rest}"), scale)
-                .unwrap_err()
-                .to_string();
+            let printed = parse(&format!("name: a\nduration: 30s\n{rest}"), scale).unwrap_err().to_string();
             assert!(printed.contains(error), "{printed}");
             let named = printed.split("this follows from `").skip(1);
             let named: Vec<&str> = named.filter_map(|rest| rest.split('`').next()).collect();

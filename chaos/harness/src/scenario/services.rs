@@ -36,11 +36,7 @@ pub(crate) struct AtEachNode {
 
 impl AtEachNode {
     /// The followers of the reference store serve linearizable reads, and refuse writes.
-    pub(crate) const REFERENCE: AtEachNode = AtEachNode {
-        reads: true,
-        usual_reads: true,
-        writes: false,
-    };
+    pub(crate) const REFERENCE: AtEachNode = AtEachNode { reads: true, usual_reads: true, writes: false };
 }
 
 impl Scenario {
@@ -82,10 +78,7 @@ impl Scenario {
             is_recorded,
             may_lose_writes: guarantees.may_fork(),
         };
-        for service in [Write, Watch, Scan, Read, Session, Snapshot, Leading]
-            .into_iter()
-            .filter(has)
-        {
+        for service in [Write, Watch, Scan, Read, Session, Snapshot, Leading].into_iter().filter(has) {
             match self.obstacle_to(service, self.site(place), guarantees, at_each_node) {
                 Some(why) => plan.left_out.push((service, why)),
                 None => plan.services.push(service),

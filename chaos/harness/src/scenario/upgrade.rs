@@ -19,17 +19,12 @@ impl Scenario {
     /// Replaces `release` with what it stands for. Directories become absolute: they start at the scenario, which is at `path`.
     pub(super) fn resolve_releases(&mut self, path: &Path, new: NewRelease<'_>) -> Result<(), Problem> {
         let absolute = |directory: &Path| {
-            std::path::absolute(directory)
-                .unwrap_or_else(|_| directory.to_owned())
-                .display()
-                .to_string()
+            std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned()).display().to_string()
         };
         let (is_named, mut is_used) = (new.programs.is_some() || !new.settings.is_empty(), false);
         for upgrade in self.faults_mut().filter_map(Fault::upgrade_mut) {
-            if let Some(programs) = upgrade
-                .programs
-                .as_mut()
-                .filter(|programs| !programs.starts_with("{env."))
+            if let Some(programs) =
+                upgrade.programs.as_mut().filter(|programs| !programs.starts_with("{env."))
             {
                 programs.value = absolute(&path.with_file_name(&programs.value));
             }
@@ -54,16 +49,11 @@ impl Scenario {
                 }
                 is_used = true;
                 *upgrade.settings = Some(release.with_value(Changes(new.settings.iter().cloned().collect())));
-                *upgrade.programs = new
-                    .programs
-                    .map(|directory| release.with_value(absolute(directory)));
+                *upgrade.programs = new.programs.map(|directory| release.with_value(absolute(directory)));
             }
         }
         if is_named && !is_used {
-            let to = new
-                .programs
-                .map(|directory| format!(" to {}", directory.display()))
-                .unwrap_or_default();
+            let to = new.programs.map(|directory| format!(" to {}", directory.display())).unwrap_or_default();
             let problem = Problem::error(
                 None,
                 format!("no fault has `release: new`, so nothing would be upgraded{to}"),
@@ -80,14 +70,9 @@ impl Scenario {
             Faults::Listed(faults) => &mut faults[..],
             _ => &mut [],
         };
-        let steps = self
-            .background
-            .iter_mut()
-            .chain(self.episodes.iter_mut().flat_map(|episode| &mut episode.steps));
-        listed
-            .iter_mut()
-            .map(|fault| &mut fault.value.kind)
-            .chain(steps.map(|step| &mut step.value.kind))
+        let steps =
+            self.background.iter_mut().chain(self.episodes.iter_mut().flat_map(|episode| &mut episode.steps));
+        listed.iter_mut().map(|fault| &mut fault.value.kind).chain(steps.map(|step| &mut step.value.kind))
     }
 
     /// How the nodes of each fault come back, if not as they were, with the place of that fault.
@@ -115,11 +100,7 @@ impl Scenario {
 pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let (store, first) = (&scenario.cluster.target, scenario.cluster.settings());
     for (relaunch, place) in scenario.relaunches().filter(|_| store.own_command().is_none()) {
-        if relaunch
-            .settings
-            .values()
-            .any(|value| value.contains(edges::secrets::MASK))
-        {
+        if relaunch.settings.values().any(|value| value.contains(edges::secrets::MASK)) {
             problems.push(
                 Problem::error(place, "a password or token in `settings` was not recorded")
                     .note("write `{env.NAME}` in the place of ***"),

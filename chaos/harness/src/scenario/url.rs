@@ -26,16 +26,10 @@ pub(crate) fn names_nodes(target: &str) -> bool {
 /// A URL for records and messages. A variable hides its value already.
 pub(crate) fn masked_url(url: &str) -> String {
     let masked = stores::endpoints::mask(url);
-    let hidden = url
-        .chars()
-        .zip(masked.chars())
-        .take_while(|(one, other)| one == other)
-        .count();
+    let hidden = url.chars().zip(masked.chars()).take_while(|(one, other)| one == other).count();
     let rest: String = url.chars().skip(hidden).collect();
     let is_variable = rest.split_inclusive('}').next().is_some_and(|first| {
-        hosts::template::whole(first)
-            .and_then(variables::named_by)
-            .is_some()
+        hosts::template::whole(first).and_then(variables::named_by).is_some()
             && masked.ends_with(&rest[first.len()..])
     });
     if is_variable { url.to_owned() } else { masked }
@@ -44,21 +38,13 @@ pub(crate) fn masked_url(url: &str) -> String {
 impl Cluster {
     fn endpoints(&self) -> Option<Result<Endpoints, String>> {
         let text = variables::fill(self.url.as_ref()?);
-        edges::secrets::secrets_of_setting("url", &text)
-            .into_iter()
-            .for_each(edges::secrets::remember);
-        Some(
-            text.parse()
-                .map_err(|error: stores::endpoints::InvalidEndpoints| error.to_string()),
-        )
+        edges::secrets::secrets_of_setting("url", &text).into_iter().for_each(edges::secrets::remember);
+        Some(text.parse().map_err(|error: stores::endpoints::InvalidEndpoints| error.to_string()))
     }
 
     /// The addresses in the URL.
     pub(crate) fn addresses(&self) -> Vec<String> {
-        self.endpoints()
-            .and_then(Result::ok)
-            .map(|url| url.addresses().to_vec())
-            .unwrap_or_default()
+        self.endpoints().and_then(Result::ok).map(|url| url.addresses().to_vec()).unwrap_or_default()
     }
 
     /// Takes the store, the number of nodes and the settings of the client from the URL, if there is one.
@@ -80,11 +66,8 @@ impl Cluster {
         let endpoints = endpoints.map_err(refuse)?;
         let addresses = endpoints.addresses().len();
         if !(1..=ADDRESSES_MAX).contains(&addresses) {
-            return Err(
-                refuse(format!("{endpoints} has {addresses} addresses")).note(format!(
-                    "allowed: 1 to {ADDRESSES_MAX}; one address may stand for all nodes"
-                )),
-            );
+            return Err(refuse(format!("{endpoints} has {addresses} addresses"))
+                .note(format!("allowed: 1 to {ADDRESSES_MAX}; one address may stand for all nodes")));
         }
         self.target = match split_file(&variables::fill(&url)) {
             Some((path, _)) => Store::read(Path::new(path)).map_err(|error| refuse(error.to_string()))?,
@@ -94,22 +77,15 @@ impl Cluster {
         .into();
         self.nodes = (addresses as u32).into();
         let info = self.target.info();
-        for (name, value) in settings_of(&endpoints)
-            .iter()
-            .filter(|(name, _)| info.takes_if_external(name))
-        {
-            self.with
-                .entry(name.clone())
-                .or_insert_with(|| Setting::written(value.clone()).into());
+        for (name, value) in settings_of(&endpoints).iter().filter(|(name, _)| info.takes_if_external(name)) {
+            self.with.entry(name.clone()).or_insert_with(|| Setting::written(value.clone()).into());
         }
         Ok(())
     }
 
     /// An error if the URL has `***` in the place of a password that nothing else supplies.
     pub(crate) fn masked_login(&self) -> Option<Result<(), String>> {
-        self.url
-            .as_ref()
-            .filter(|url| url.contains(edges::secrets::MASK) && !url.contains("prefer"))?;
+        self.url.as_ref().filter(|url| url.contains(edges::secrets::MASK) && !url.contains("prefer"))?;
         self.access().map(|access| access.map(drop))
     }
 
@@ -120,12 +96,7 @@ impl Cluster {
             if let Some(login) = stores::store::as_client(&security).credential() {
                 edges::secrets::remember(login.split_once(':').map_or(login, |(_, password)| password));
             }
-            Ok(Access {
-                url,
-                security,
-                settings: self.settings(),
-                variant: None,
-            })
+            Ok(Access { url, security, settings: self.settings(), variant: None })
         }))
     }
 }
@@ -158,10 +129,7 @@ impl Scenario {
 
     /// The number of members of the cluster. One address of a URL may stand for several.
     pub(super) fn members(&self) -> u32 {
-        self.cluster
-            .nodes
-            .value
-            .max(if self.is_drill() { MEMBERS_MIN } else { 1 })
+        self.cluster.nodes.value.max(if self.is_drill() { MEMBERS_MIN } else { 1 })
     }
 }
 
@@ -171,31 +139,17 @@ mod tests {
 
     #[test]
     fn a_target_names_a_store_or_its_nodes() {
-        for store in [
-            "etcd",
-            "redis://",
-            "redis://?wait=1",
-            "my-store.yaml",
-            "stores/a@b/c.yaml",
-        ] {
+        for store in ["etcd", "redis://", "redis://?wait=1", "my-store.yaml", "stores/a@b/c.yaml"] {
             assert!(!names_nodes(store), "{store}");
         }
-        for url in [
-            "rediss://cache",
-            "postgres://?host=db",
-            "my-store.yaml@db:1",
-            "{env.DATABASE_URL}",
-        ] {
+        for url in ["rediss://cache", "postgres://?host=db", "my-store.yaml@db:1", "{env.DATABASE_URL}"] {
             assert!(names_nodes(url), "{url}");
         }
     }
 
     #[test]
     fn a_record_keeps_a_variable_and_no_password() {
-        assert_eq!(
-            masked_url("redis://:{env.PW.url}@a,b"),
-            "redis://:{env.PW.url}@a,b"
-        );
+        assert_eq!(masked_url("redis://:{env.PW.url}@a,b"), "redis://:{env.PW.url}@a,b");
         assert_eq!(masked_url("redis://:{env.PW}-secret@a"), "redis://:***@a");
         assert_eq!(masked_url("postgres://me:secret@a/db"), "postgres://me:***@a/db");
     }

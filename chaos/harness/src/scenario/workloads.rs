@@ -52,41 +52,26 @@ impl Scenario {
     /// Like [`workloads`](Scenario::workloads), perhaps with a model from `--isolation`.
     pub(crate) fn workloads_held_to(&self, given: Option<Isolation>) -> Plan<'_> {
         let (checks, name) = (&self.checks, CheckName::Isolation);
-        let named = checks.isolation.map(|named| {
-            (
-                named.0,
-                format!("`{name}: {}` in the scenario", named.0),
-                named.location(),
-            )
-        });
-        let strict = self
-            .demands
-            .source(name)
-            .map(|flag| (Isolation::StrictSerializable, flag, None));
+        let named = checks
+            .isolation
+            .map(|named| (named.0, format!("`{name}: {}` in the scenario", named.0), named.location()));
+        let strict = self.demands.source(name).map(|flag| (Isolation::StrictSerializable, flag, None));
         let given = given.map(|model| (model, format!("`--isolation {model}`"), None));
         let models = Vec::from_iter([given, strict, named].into_iter().flatten());
         let isolation = models.first().map(|(model, ..)| *model);
-        let models = models
-            .into_iter()
-            .map(|(_, demand, location)| (name, Some(demand), location));
+        let models = models.into_iter().map(|(_, demand, location)| (name, Some(demand), location));
         let written = [
             (CheckName::MutualExclusion, checks.mutual_exclusion),
             (CheckName::FencingTokens, checks.fencing_tokens),
             (CheckName::LockExpiry, checks.lock_expiry),
-            (
-                CheckName::LostAppends,
-                (checks.lost_writes == LostWrites::Allow).then(|| false.into()),
-            ),
+            (CheckName::LostAppends, (checks.lost_writes == LostWrites::Allow).then(|| false.into())),
         ];
         let written = written.into_iter().filter_map(|(check, is_on)| {
             let demand = is_on?.then(|| format!("`{check}: true` in the scenario"));
             Some((check, demand, is_on?.location()))
         });
-        let switches = models.chain(written).map(|(check, demand, location)| Switch {
-            check,
-            demand,
-            location,
-        });
+        let switches =
+            models.chain(written).map(|(check, demand, location)| Switch { check, demand, location });
         Plan {
             chosen: self.workload.beside(),
             store: &self.cluster.target,
@@ -116,9 +101,6 @@ impl Scenario {
 impl super::Workload {
     /// Where the clients of each group and of each workload connect.
     pub(super) fn places_of_clients(&self) -> impl Iterator<Item = super::Spanned<super::At>> {
-        self.groups
-            .iter()
-            .map(|group| group.at)
-            .chain(self.transactions.iter().map(|all| all.at))
+        self.groups.iter().map(|group| group.at).chain(self.transactions.iter().map(|all| all.at))
     }
 }

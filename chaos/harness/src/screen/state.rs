@@ -65,10 +65,7 @@ pub(super) struct Fault {
 impl State {
     /// The initial state of the run with this name.
     pub fn new(title: String) -> State {
-        State {
-            title,
-            ..State::default()
-        }
+        State { title, ..State::default() }
     }
 
     /// Updates the state with an event.
@@ -84,23 +81,13 @@ impl State {
                     );
                 }
             }
-            RunEvent::Progress {
-                elapsed,
-                total,
-                counts,
-                ok_per_second,
-            } => {
+            RunEvent::Progress { elapsed, total, counts, ok_per_second } => {
                 (self.elapsed, self.total) = (elapsed.as_nanos() as Nanos, total.as_nanos() as Nanos);
                 (self.counts, self.ok_per_second) = (*counts, *ok_per_second);
                 self.add_point((self.elapsed, counts.ok));
             }
             RunEvent::Role { at, node, role, term } => self.update_role(*at, node, *role, *term),
-            RunEvent::Fault {
-                at,
-                number,
-                step,
-                what,
-            } => {
+            RunEvent::Fault { at, number, step, what } => {
                 self.add_event_line(*at, &step.describe(what));
                 self.update_fault(*at, *number, *step, what);
             }
@@ -129,13 +116,7 @@ impl State {
         let index = self.nodes.binary_search_by(|node| node.name.as_str().cmp(name));
         let index = index.unwrap_or_else(|index| {
             let name = name.to_owned();
-            self.nodes.insert(
-                index,
-                Node {
-                    name,
-                    role_changes: Vec::new(),
-                },
-            );
+            self.nodes.insert(index, Node { name, role_changes: Vec::new() });
             index
         });
         self.nodes[index].role_changes.push((at, role, term));
@@ -163,7 +144,6 @@ impl State {
         if self.event_lines.len() == EVENT_LINES_MAX {
             self.event_lines.pop_front();
         }
-        self.event_lines
-            .push_back(format!("{:7.2} s  {what}", at as f64 / 1e9));
+        self.event_lines.push_back(format!("{:7.2} s  {what}", at as f64 / 1e9));
     }
 }

@@ -36,10 +36,7 @@ impl Injection {
 impl Plan {
     /// The same plan with other faults.
     pub(super) fn with(&self, faults: Vec<Injection>) -> Plan {
-        Plan {
-            faults,
-            duration: self.duration,
-        }
+        Plan { faults, duration: self.duration }
     }
 
     /// The plan up to `moment`, extended to the end of faults that are active then.
@@ -47,10 +44,7 @@ impl Plan {
         let faults = self.faults.iter().filter(|fault| fault.at < moment);
         let faults: Vec<Injection> = faults.copied().collect();
         let end = faults.iter().map(Injection::end).max().unwrap_or(moment);
-        Plan {
-            faults,
-            duration: round_up(end.max(moment) + MARGIN).min(self.duration),
-        }
+        Plan { faults, duration: round_up(end.max(moment) + MARGIN).min(self.duration) }
     }
 
     /// Number of times that [`halved`](Plan::halved) can halve.
@@ -100,29 +94,17 @@ mod tests {
     }
 
     fn plan(faults: &[(u64, u64)], duration: u64) -> Plan {
-        let injection = |(what, (at, length)): (usize, &(u64, u64))| Injection {
-            what,
-            at: ms(*at),
-            length: ms(*length),
-        };
-        Plan {
-            faults: faults.iter().enumerate().map(injection).collect(),
-            duration: ms(duration),
-        }
+        let injection =
+            |(what, (at, length)): (usize, &(u64, u64))| Injection { what, at: ms(*at), length: ms(*length) };
+        Plan { faults: faults.iter().enumerate().map(injection).collect(), duration: ms(duration) }
     }
 
     #[test]
     fn halving_keeps_the_order_and_the_margins() {
         let whole = plan(&[(5000, 2000), (6000, 500), (12_000, 4000)], 30_000);
-        assert_eq!(
-            whole.halved(None),
-            plan(&[(2500, 1000), (3000, 300), (6000, 2000)], 15_000)
-        );
+        assert_eq!(whole.halved(None), plan(&[(2500, 1000), (3000, 300), (6000, 2000)], 15_000));
         // Halving the delay of the second fault moves everything after it forward.
-        assert_eq!(
-            whole.halved(Some(2)),
-            plan(&[(5000, 2000), (5500, 500), (11_500, 4000)], 29_500)
-        );
+        assert_eq!(whole.halved(Some(2)), plan(&[(5000, 2000), (5500, 500), (11_500, 4000)], 29_500));
         assert_eq!(whole.halved(Some(6)).duration, ms(23_000));
         let smallest = plan(&[(500, 100)], 1100);
         assert_eq!(smallest.halved(None), smallest);

@@ -17,10 +17,7 @@ pub struct Rule {
 impl Rule {
     /// Derives the rule from runs of the recorded scenario. Returns nothing if none of them reproduced the failure.
     pub fn from(recorded: Rate) -> Option<Rule> {
-        (recorded.shown > 0).then(|| Rule {
-            runs_max: recorded.runs,
-            needed: recorded.shown.div_ceil(2),
-        })
+        (recorded.shown > 0).then(|| Rule { runs_max: recorded.runs, needed: recorded.shown.div_ceil(2) })
     }
 
     /// Whether to accept the scenario, as soon as the runs so far decide it.
@@ -50,11 +47,7 @@ mod tests {
         assert_eq!(always.decide(rate(1, 1)), None);
         assert_eq!(always.decide(rate(2, 2)), Some(true));
         assert_eq!(always.decide(rate(0, 1)), None);
-        assert_eq!(
-            always.decide(rate(0, 2)),
-            Some(false),
-            "one more run cannot reach two"
-        );
+        assert_eq!(always.decide(rate(0, 2)), Some(false), "one more run cannot reach two");
         let flaky = Rule::from(rate(1, 3)).unwrap();
         assert_eq!(flaky.decide(rate(0, 2)), None);
         assert_eq!(flaky.decide(rate(0, 3)), Some(false));

@@ -23,20 +23,14 @@ impl Schedule {
     pub fn of(scenario: &Scenario) -> (Schedule, Plan) {
         let written = serde_json::to_value(scenario).expect("a scenario can be serialized as JSON");
         let planned = scenario.expand();
-        let injection = |(what, fault): (usize, &PlannedFault)| Injection {
-            what,
-            at: fault.at,
-            length: fault.length,
-        };
+        let injection =
+            |(what, fault): (usize, &PlannedFault)| Injection { what, at: fault.at, length: fault.length };
         let plan = Plan {
             faults: planned.iter().enumerate().map(injection).collect(),
             duration: scenario.duration.0,
         };
         let schedule = Schedule {
-            faults: planned
-                .iter()
-                .map(|fault| single(&scenario.source_of(fault)))
-                .collect(),
+            faults: planned.iter().map(|fault| single(&scenario.source_of(fault))).collect(),
             scenario: written,
             demands: scenario.demands.clone(),
         };
@@ -98,9 +92,7 @@ mod tests {
     fn shipped() -> Vec<Scenario> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
         let files = std::fs::read_dir(folder).unwrap();
-        files
-            .map(|file| Scenario::load(&file.unwrap().path()).unwrap().drawn(7))
-            .collect()
+        files.map(|file| Scenario::load(&file.unwrap().path()).unwrap().drawn(7)).collect()
     }
 
     #[test]
@@ -114,19 +106,10 @@ mod tests {
                 scenario.expand().iter().map(ToString::to_string).collect()
             };
             assert_eq!(lines(&again), lines(&scenario));
-            assert_eq!(
-                again.faults.len(),
-                plan.faults.len(),
-                "one fault for each injection"
-            );
+            assert_eq!(again.faults.len(), plan.faults.len(), "one fault for each injection");
             assert_eq!(
                 (&again.workload, &again.cluster, &again.checks, again.duration),
-                (
-                    &scenario.workload,
-                    &scenario.cluster,
-                    &scenario.checks,
-                    scenario.duration
-                )
+                (&scenario.workload, &scenario.cluster, &scenario.checks, scenario.duration)
             );
         }
     }
@@ -140,10 +123,7 @@ mod tests {
         plan.duration = Duration::from_secs(6);
         let smaller = schedule.scenario(&plan, "smaller").unwrap();
         assert_eq!(smaller.expand()[1].to_string(), "kill n1 at 3s for 2s");
-        assert_eq!(
-            (smaller.about.as_str(), smaller.duration.0),
-            ("smaller", plan.duration)
-        );
+        assert_eq!((smaller.about.as_str(), smaller.duration.0), ("smaller", plan.duration));
         plan.faults[1].at = Duration::from_secs(2);
         assert!(schedule.scenario(&plan, "").is_none(), "n1 is already down");
     }

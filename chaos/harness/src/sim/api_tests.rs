@@ -15,11 +15,7 @@ use super::*;
 use crate::scenario::Generator;
 
 const SEEDS_MAX: u64 = 200;
-const SERVICES: [&str; 3] = [
-    "raft.KeyValueService",
-    "raft.AdminService",
-    "raft.MembershipService",
-];
+const SERVICES: [&str; 3] = ["raft.KeyValueService", "raft.AdminService", "raft.MembershipService"];
 /// It reports on the connections of a node, which are not simulated.
 const MISSING_CALL: &str = "GetClusterStatus";
 /// What never occurs, by the reason.
@@ -90,10 +86,7 @@ fn add_names(message: &MessageDescriptor, names: &mut BTreeSet<String>) {
 
 impl Unseen {
     fn all() -> Unseen {
-        let (pool, mut names) = (
-            DescriptorPool::decode(proto::DESCRIPTORS).unwrap(),
-            BTreeSet::new(),
-        );
+        let (pool, mut names) = (DescriptorPool::decode(proto::DESCRIPTORS).unwrap(), BTreeSet::new());
         for service in SERVICES.map(|name| pool.get_service_by_name(name).unwrap()) {
             for method in service.methods().filter(|method| method.name() != MISSING_CALL) {
                 add_names(&method.input(), &mut names);
@@ -111,21 +104,17 @@ impl Unseen {
         let descriptor = message.descriptor();
         self.names.remove(descriptor.name());
         for field in descriptor.fields() {
-            let (name, value) = (
-                format!("{}.{}", descriptor.name(), field.name()),
-                message.get_field(&field),
-            );
+            let (name, value) =
+                (format!("{}.{}", descriptor.name(), field.name()), message.get_field(&field));
             let is_set = message.has_field(&field);
             match (field.kind(), &*value) {
                 (Kind::Enum(values), Value::EnumNumber(number)) => {
-                    self.names
-                        .remove(&format!("{name} = {}", values.get_value(*number).unwrap().name()));
+                    self.names.remove(&format!("{name} = {}", values.get_value(*number).unwrap().name()));
                 }
                 (_, Value::Message(inner)) if is_set => self.see_fields(inner),
-                (_, Value::List(items)) => items
-                    .iter()
-                    .filter_map(Value::as_message)
-                    .for_each(|inner| self.see_fields(inner)),
+                (_, Value::List(items)) => {
+                    items.iter().filter_map(Value::as_message).for_each(|inner| self.see_fields(inner))
+                }
                 _ => {}
             }
             if is_set {
@@ -139,9 +128,7 @@ impl Unseen {
         // Reflection is slow, and most messages soon have nothing new. Some of these have other messages in them.
         let is_open = |unseen: &String| {
             unseen.starts_with(name)
-                || INNER
-                    .iter()
-                    .any(|(outer, inner)| *outer == name && unseen.starts_with(inner))
+                || INNER.iter().any(|(outer, inner)| *outer == name && unseen.starts_with(inner))
         };
         if self.names.iter().any(is_open) {
             let descriptor = self.pool.get_message_by_name(&format!("raft.{name}")).unwrap();
@@ -185,9 +172,9 @@ impl Unseen {
                 C::TransferLeadership,
                 C::TakeSnapshot
             ),
-            Traffic::Request(Request::Batch(operation)) => self.see_message(&BatchRequest {
-                operations: vec![operation.clone()],
-            }),
+            Traffic::Request(Request::Batch(operation)) => {
+                self.see_message(&BatchRequest { operations: vec![operation.clone()] })
+            }
             Traffic::Reply(Ok(Response::Client(reply))) => see_one_of!(
                 reply,
                 B::Changes,
@@ -203,9 +190,9 @@ impl Unseen {
                 see_one_of!(reply, D::Membership, D::Changed, D::Transferred, D::Snapshot)
             }
             Traffic::Reply(Ok(Response::Batch(batch))) => self.see_message(batch),
-            Traffic::Reply(Err(error)) => self
-                .names
-                .retain(|words| !error.message().contains(words.as_str())),
+            Traffic::Reply(Err(error)) => {
+                self.names.retain(|words| !error.message().contains(words.as_str()))
+            }
         }
     }
 }
@@ -225,19 +212,14 @@ const INNER: [(&str, &str); 7] = [
 #[test]
 #[ignore = "takes minutes"]
 fn long_proof_every_field_and_every_kind_of_response_occurs_in_200_seeds() {
-    let text = format!(
-        "name: a\nduration: 25s\nfaults: {{ episodes: {} }}",
-        Generator::newest_version()
-    );
+    let text = format!("name: a\nduration: 25s\nfaults: {{ episodes: {} }}", Generator::newest_version());
     let scenario = Scenario::parse("a.yaml", &text).unwrap();
     let unseen = Rc::new(RefCell::new(Unseen::all()));
     for seed in 1..=SEEDS_MAX {
         let drawn = as_simulated(&scenario, seed);
         let mut run = Run::prepare(&drawn, seed, StopConditions::of(&drawn.demands, false), None);
         let shared = Rc::clone(&unseen);
-        run.testbed
-            .simulation
-            .tap(Box::new(move |traffic| shared.borrow_mut().see(traffic)));
+        run.testbed.simulation.tap(Box::new(move |traffic| shared.borrow_mut().see(traffic)));
         run.execute(&drawn);
         if unseen.borrow().names.is_empty() {
             println!("all have occurred by seed {seed}");

@@ -47,21 +47,10 @@ fn a_store_that_nobody_writes_to_is_not_accused_and_gets_its_writes_back() {
     let seed = testkit::seed_or(1);
     let verdict = simulated(&scenario, seed).verdict;
     assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
-    let (record, _) = Run::new(
-        &scenario,
-        seed,
-        StopConditions::of(&Demands::default(), true),
-        None,
-    )
-    .finish();
+    let (record, _) = Run::new(&scenario, seed, StopConditions::of(&Demands::default(), true), None).finish();
     let changes: Vec<_> = record.episodes.runs.iter().flat_map(|run| &run.load).collect();
-    let [idle, large] = changes[..] else {
-        panic!("{changes:#?}")
-    };
-    assert!(
-        idle.writes == 0 && idle.reads > 100 && large.large_values == 2,
-        "{changes:#?}"
-    );
+    let [idle, large] = changes[..] else { panic!("{changes:#?}") };
+    assert!(idle.writes == 0 && idle.reads > 100 && large.large_values == 2, "{changes:#?}");
     let writes = record
         .events
         .iter()
@@ -79,19 +68,14 @@ fn the_correct_store_passes_with_the_longest_keys_and_varied_arguments() {
     assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
     let stop = StopConditions::of(&Demands::default(), true);
     let (record, _) = Run::new(&scenario, seed, stop, None).finish();
-    assert_eq!(
-        record.events.iter().map(|event| event.key.len()).max(),
-        Some(4096)
-    );
+    assert_eq!(record.events.iter().map(|event| event.key.len()).max(), Some(4096));
 }
 
 #[test]
 fn a_leader_that_reads_without_a_majority_is_found_from_outside() {
     plant_here(&[Mutant::M37]);
     let scenario = scenario("- { name: cut, times: 8, steps: [partition: { target: leader, for: 3T }] }\n");
-    let mut runs = (testkit::seed_or(1)..)
-        .take(5)
-        .map(|seed| simulated(&scenario, seed));
+    let mut runs = (testkit::seed_or(1)..).take(5).map(|seed| simulated(&scenario, seed));
     assert!(runs.any(|run| run.verdict.outcome == Outcome::Violation));
 }
 
@@ -106,10 +90,7 @@ fn a_node_that_panics_at_its_start_has_crashed() {
     let verdict = simulated(&scenario, 1).verdict;
     assert_eq!(verdict.outcome, Outcome::Liveness, "{verdict:#?}");
     let mut checks = verdict.checks.iter();
-    assert!(
-        checks.any(|check| check.detail.starts_with("n1 panicked: ")),
-        "{verdict:#?}"
-    );
+    assert!(checks.any(|check| check.detail.starts_with("n1 panicked: ")), "{verdict:#?}");
 }
 
 #[test]
@@ -138,10 +119,7 @@ fn a_step_with_a_request_interrupts_it_and_one_after_it_waits_for_it() {
             panic!("{:#?}", record.windows);
         };
         assert!(with.injecting.abs_diff(ask.injecting) < 100, "{with:#?}");
-        assert!(
-            ask.injected >= with.healed && Some(after.injecting) >= ask.injected,
-            "{ask:#?}"
-        );
+        assert!(ask.injected >= with.healed && Some(after.injecting) >= ask.injected, "{ask:#?}");
     }
 }
 
@@ -161,26 +139,15 @@ fn a_step_begins_in_the_instant_of_its_event_and_a_stop_delays_no_other_step() {
         |event: &&record::Event| event.kind == record::EventKind::Ok && event.f != record::Function::Read;
     let mut writes = record.events.iter().filter(is_write);
     // The history keeps simultaneous events a nanosecond apart.
-    assert!(
-        writes.any(|write| write.time.abs_diff(stop.injecting) < 100),
-        "{stop:#?}"
-    );
+    assert!(writes.any(|write| write.time.abs_diff(stop.injecting) < 100), "{stop:#?}");
     assert!(pause.injecting.abs_diff(stop.injecting) < 100, "{pause:#?}");
-    assert!(
-        stop.injected > pause.healed && stop.healing >= stop.injected,
-        "{stop:#?}"
-    );
+    assert!(stop.injected > pause.healed && stop.healing >= stop.injected, "{stop:#?}");
     assert_eq!(stop.doubt(), None);
 }
 
 /// The nodes of a role in each episode that has it.
 fn nodes_in_role(record: &RunRecord, role: &str) -> Vec<String> {
-    record
-        .episodes
-        .runs
-        .iter()
-        .filter_map(|run| Some(run.roles.get(role)?.join("+")))
-        .collect()
+    record.episodes.runs.iter().filter_map(|run| Some(run.roles.get(role)?.join("+"))).collect()
 }
 
 #[test]
@@ -188,13 +155,8 @@ fn an_episode_inherits_the_node_that_was_hit_last_and_the_roles_by_name() {
     let pair = "- { name: first, roles: { x: random, z: random }, steps: [pause: { target: x, for: 1T }, kill: { target: z, for: 2T }] }\n\
          - { name: next, wait: false, roles: { hit: previous.target, same: previous.x, old: leader }, steps: [pause: { target: old, for: 1T }] }\n";
     let scenario = scenario(&pair.repeat(4));
-    let (record, _) = Run::new(
-        &scenario,
-        testkit::seed(),
-        StopConditions::of(&Demands::default(), false),
-        None,
-    )
-    .finish();
+    let (record, _) =
+        Run::new(&scenario, testkit::seed(), StopConditions::of(&Demands::default(), false), None).finish();
     let [x, z, hit, same, old] = ["x", "z", "hit", "same", "old"].map(|role| nodes_in_role(&record, role));
     assert_eq!((x.len(), &hit, &same), (4, &z, &x));
     assert!(

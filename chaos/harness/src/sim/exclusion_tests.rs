@@ -13,43 +13,28 @@ fn assert_fails(cluster: &str, episode: &str, words: &str) {
     );
     let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
     let mut reasons = (1..=40).map(|seed| simulate(&scenario, seed, false).verdict.reason);
-    assert!(
-        reasons.any(|reason| reason.contains(words)),
-        "no seed fails with `{words}`"
-    );
+    assert!(reasons.any(|reason| reason.contains(words)), "no seed fails with `{words}`");
 }
 
 #[test]
 fn a_lease_does_not_survive_a_large_drift() {
     let steps =
         "clock: { target: old, drift: -80%, for: 4T }, partition: { target: old, offset: 0.5T, for: 3T }";
-    assert_fails(
-        LEASES,
-        &format!("times: 4, roles: {{ old: leader }}, steps: [{steps}]"),
-        "fresh_reads",
-    );
+    assert_fails(LEASES, &format!("times: 4, roles: {{ old: leader }}, steps: [{steps}]"), "fresh_reads");
 }
 
 #[test]
 fn a_lease_does_not_survive_two_small_drifts() {
     let steps = "clock: { target: old, drift: -9%, for: 2T }, clock: { target: rest, drift: 9%, for: 2T }, \
                  partition: { target: old, offset: 0.5T, for: 1.5T }";
-    assert_fails(
-        LEASES,
-        &format!("times: 8, roles: {{ old: leader }}, steps: [{steps}]"),
-        "fresh_reads",
-    );
+    assert_fails(LEASES, &format!("times: 8, roles: {{ old: leader }}, steps: [{steps}]"), "fresh_reads");
 }
 
 #[test]
 fn a_lease_does_not_survive_a_clock_that_is_set_back_during_a_pause() {
     let steps = "clock: { target: old, jump: 600ms, for: 3T }, partition: { target: old, offset: 0.5T, for: 4T }, \
                  pause: { target: old, offset: 0.5T, for: 2.6T }";
-    assert_fails(
-        LEASES,
-        &format!("times: 4, roles: {{ old: leader }}, steps: [{steps}]"),
-        "fresh_reads",
-    );
+    assert_fails(LEASES, &format!("times: 4, roles: {{ old: leader }}, steps: [{steps}]"), "fresh_reads");
 }
 
 #[test]

@@ -19,9 +19,7 @@ fn episode(steps: &str) -> Verdict {
     let workload =
         "workload: { operator: false, groups: [{ mix: { put: 1, get: 1 }, rate: 100/s, timeout: 2T }] }";
     let roles = "roles: { old: leader, a: follower }";
-    verdict(&format!(
-        "{workload}\nepisodes: [{{ name: one, {roles}, steps: [{steps}] }}]"
-    ))
+    verdict(&format!("{workload}\nepisodes: [{{ name: one, {roles}, steps: [{steps}] }}]"))
 }
 
 /// Some majority is always connected, but another one every 430 ms. That used to fail `recovers_within`.
@@ -58,12 +56,9 @@ fn a_load_that_hardly_ever_writes_accuses_no_store() {
     let listed = "faults: [snapshot: { target: leader, at: 4s }, kill: { target: leader, at: 6s, for: 1s }]";
     let episodes =
         "episodes: [{ name: one, times: 3, steps: [kill: { target: leader, for: 1T, hold: true }] }]";
-    for (at, faults) in [
-        ("leader", listed),
-        ("leader", episodes),
-        ("each-node", listed),
-        ("each-node", episodes),
-    ] {
+    for (at, faults) in
+        [("leader", listed), ("leader", episodes), ("each-node", listed), ("each-node", episodes)]
+    {
         let text = format!(
             "name: rare\nduration: 20s\nchecks: {{ recovers_within: 3s, converges: 3s }}\n{faults}\nworkload:\n  sessions: 0\n  groups:\n\
              \x20 - {{ mix: {{ get: 1 }}, rate: 10/s, timeout: 1s }}\n\
@@ -71,25 +66,15 @@ fn a_load_that_hardly_ever_writes_accuses_no_store() {
         );
         let scenario = Scenario::parse("rare.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         let verdict = simulate(&scenario, testkit::seed_or(2), true).verdict;
-        assert!(
-            matches!(verdict.outcome, Outcome::Pass | Outcome::Inconclusive),
-            "{verdict:#?}"
-        );
+        assert!(matches!(verdict.outcome, Outcome::Pass | Outcome::Inconclusive), "{verdict:#?}");
         let mut checks = verdict.checks.iter();
-        assert!(
-            !checks.any(|check| check.detail.contains("no further episode began")),
-            "{verdict:#?}"
-        );
+        assert!(!checks.any(|check| check.detail.contains("no further episode began")), "{verdict:#?}");
     }
 }
 
 #[test]
 fn a_short_fault_that_is_held_shows_an_outage_that_its_healing_would_end() {
-    let deaf = |hold| {
-        episode(&format!(
-            "partition: {{ shape: deaf, target: old, for: 1T, hold: {hold} }}"
-        ))
-    };
+    let deaf = |hold| episode(&format!("partition: {{ shape: deaf, target: old, for: 1T, hold: {hold} }}"));
     assert_eq!(deaf(true).outcome, Outcome::Pass);
     plant_here(&[Mutant::M28]);
     assert_eq!(deaf(false).outcome, Outcome::Pass);
@@ -107,14 +92,8 @@ fn a_transfer_or_snapshot_that_has_failed_is_repeated_after_its_episode() {
 
 fn is_repeated(steps: &str) {
     let verdict = episode(steps);
-    let requests = verdict
-        .checks
-        .iter()
-        .find(|check| check.name == CheckName::RequestsFinish);
-    assert!(
-        requests.unwrap().detail.starts_with("1 of 1 request finished"),
-        "{verdict:#?}"
-    );
+    let requests = verdict.checks.iter().find(|check| check.name == CheckName::RequestsFinish);
+    assert!(requests.unwrap().detail.starts_with("1 of 1 request finished"), "{verdict:#?}");
 }
 
 #[test]
@@ -123,10 +102,7 @@ fn a_bridge_leaves_a_majority_that_has_to_serve() {
     assert_eq!(bridge().outcome, Outcome::Pass);
     let detail = |verdict: Verdict| {
         let mut checks = verdict.checks.into_iter();
-        checks
-            .find(|check| check.name == CheckName::RecoversWithin)
-            .unwrap()
-            .detail
+        checks.find(|check| check.name == CheckName::RecoversWithin).unwrap().detail
     };
     let detail = detail(bridge());
     assert!(detail.contains("no progress was required for 0.00 s"), "{detail}");

@@ -83,19 +83,13 @@ pub(crate) struct StopConditions {
 impl StopConditions {
     pub(crate) fn of(demands: &Demands, keep_going: bool) -> StopConditions {
         let sees_all = demands.evidence() == EvidenceLevel::All;
-        StopConditions {
-            oracle: sees_all && !keep_going,
-            indexes: sees_all,
-        }
+        StopConditions { oracle: sees_all && !keep_going, indexes: sees_all }
     }
 }
 
 /// Why the simulator cannot run this scenario, one sentence for each reason.
 pub fn refusals(scenario: &Scenario) -> Vec<String> {
-    admit(scenario, None, Engine::Sim)
-        .iter()
-        .map(Refusal::why)
-        .collect()
+    admit(scenario, None, Engine::Sim).iter().map(Refusal::why).collect()
 }
 
 /// Simulates a scenario with one seed. The run ends at the first broken invariant. With `keep_going` it ignores them, and is judged only
@@ -103,11 +97,7 @@ pub fn refusals(scenario: &Scenario) -> Vec<String> {
 pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
     if let Some(refusal) = admit(scenario, None, Engine::Sim).first() {
         return Simulated {
-            verdict: Verdict {
-                outcome: Outcome::Error,
-                reason: refusal.to_string(),
-                checks: Vec::new(),
-            },
+            verdict: Verdict { outcome: Outcome::Error, reason: refusal.to_string(), checks: Vec::new() },
             inside: None,
             coverage: Coverage::default(),
             trace: 0,
@@ -129,10 +119,7 @@ pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
 
 /// The scenario as the simulator runs it with this seed.
 pub(crate) fn as_simulated(scenario: &Scenario, seed: u64) -> Scenario {
-    scenario
-        .for_run(None, seed)
-        .with_clients_of(Engine::Sim)
-        .timed_for(Engine::Sim)
+    scenario.for_run(None, seed).with_clients_of(Engine::Sim).timed_for(Engine::Sim)
 }
 
 /// What runs with `--evidence service` and with `--evidence all` find, from a single run of a scenario [`as_simulated`]. Up to its first
@@ -147,15 +134,10 @@ pub(crate) fn symptoms_by_evidence(scenario: &Scenario, seed: u64) -> (Symptom, 
         let has_failed =
             |check: &&Check| matches!(check.status, CheckStatus::Violation | CheckStatus::Liveness);
         let failed = verdict.checks.iter().filter(has_failed);
-        Symptom {
-            outcome: verdict.outcome,
-            checks: failed.map(|check| check.name.clone()).collect(),
-        }
+        Symptom { outcome: verdict.outcome, checks: failed.map(|check| check.name.clone()).collect() }
     };
-    let inside = summary.ignored.map(|check| Symptom {
-        outcome: Outcome::Violation,
-        checks: vec![check.to_string()],
-    });
+    let inside =
+        summary.ignored.map(|check| Symptom { outcome: Outcome::Violation, checks: vec![check.to_string()] });
     (found(&service), inside.unwrap_or_else(|| found(&all)))
 }
 
@@ -167,9 +149,7 @@ pub(crate) async fn explore(scenario: &Scenario, seed: u64, keep_going: bool) ->
         let exploration = Exploration::of(&scenario, &nodes(&scenario), &record, &verdict);
         (verdict, exploration)
     });
-    explored
-        .await
-        .unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
+    explored.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
 }
 
 /// Simulates and judges a scenario, and also returns it as it ran.
@@ -177,13 +157,8 @@ fn judged(scenario: &Scenario, seed: u64, keep_going: bool) -> (Scenario, RunRec
     crate::panics::planted();
     let ran = as_simulated(scenario, seed);
     let scenario = &ran;
-    let (mut record, summary) = Run::new(
-        scenario,
-        seed,
-        StopConditions::of(&scenario.demands, keep_going),
-        None,
-    )
-    .finish();
+    let (mut record, summary) =
+        Run::new(scenario, seed, StopConditions::of(&scenario.demands, keep_going), None).finish();
     let verdict = judge(scenario, &mut record, &CheckOptions::default()).verdict;
     (ran, record, summary, verdict)
 }
@@ -202,11 +177,7 @@ pub(crate) fn simulate_and_record(
     let simulation = &run.testbed.simulation;
     for node in 0..simulation.node_count() {
         let data = folder.node_dir(&simulation.name(node)).join("data");
-        or_warn(
-            simulation
-                .copy_disk(node, &data)
-                .map_err(record::io_error("write", &data)),
-        );
+        or_warn(simulation.copy_disk(node, &data).map_err(record::io_error("write", &data)));
     }
     let (record, _) = run.finish();
     if let Some(messages) = &record.messages {
@@ -232,17 +203,12 @@ pub(crate) fn simulate_and_record(
 
 /// The nodes of a simulated run.
 pub(crate) fn nodes(scenario: &Scenario) -> Vec<NodeInfo> {
-    let node = |id| NodeInfo {
-        id,
-        endpoint: NodeInfo::SIMULATED.to_owned(),
-    };
+    let node = |id| NodeInfo { id, endpoint: NodeInfo::SIMULATED.to_owned() };
     names(scenario).into_iter().map(node).collect()
 }
 
 fn names(scenario: &Scenario) -> Vec<String> {
-    (1..=scenario.cluster.nodes.value)
-        .map(|number| format!("n{number}"))
-        .collect()
+    (1..=scenario.cluster.nodes.value).map(|number| format!("n{number}")).collect()
 }
 
 /// A simulation that has run.
@@ -320,10 +286,7 @@ impl Run {
     fn run_phases(&mut self, scenario: &Scenario) {
         let (testbed, length) = (&mut self.testbed, scenario.duration.0);
         if testbed.simulation.start_load() {
-            run_now(
-                self.faults
-                    .run(testbed, &mut self.prober, &self.plan, 0, length, |_| {}),
-            );
+            run_now(self.faults.run(testbed, &mut self.prober, &self.plan, 0, length, |_| {}));
             let end = match &self.faults.episodes {
                 Some(_) => Duration::from_nanos(testbed.simulation.now()),
                 None => length,
@@ -345,16 +308,11 @@ impl Run {
             started: 0,
             ended: observed.ended,
         };
-        let unread = observed
-            .unread
-            .iter()
-            .map(|(node, keys)| (format!("n{}", node + 1), Unread::Unanswered(*keys)));
+        let unread =
+            observed.unread.iter().map(|(node, keys)| (format!("n{}", node + 1), Unread::Unanswered(*keys)));
         let mut record = RunRecord {
             nodes: self.nodes,
-            node_reads: NodeReads {
-                unread: unread.collect(),
-                ..NodeReads::default()
-            },
+            node_reads: NodeReads { unread: unread.collect(), ..NodeReads::default() },
             probes: self.prober.into_report(),
             events: observed.events,
             observations: observed.observations,
@@ -368,13 +326,10 @@ impl Run {
             messages: observed.messages,
             ..RunRecord::after_load(load, self.faults)
         };
-        record
-            .answers
-            .extend(self.testbed.monitor.log().requests().calls().answers());
+        record.answers.extend(self.testbed.monitor.log().requests().calls().answers());
         let crashes = observed.crashes.into_iter();
-        record.errors.failed_nodes = crashes
-            .map(|crash| FailedNode::exit(crash.node, crash.at, crash.message))
-            .collect();
+        record.errors.failed_nodes =
+            crashes.map(|crash| FailedNode::exit(crash.node, crash.at, crash.message)).collect();
         (record, observed.summary)
     }
 }

@@ -15,12 +15,7 @@ fn verdict(services: &str, rest: &str) -> Verdict {
     );
     let text = format!("name: short\n{checks}\n{rest}\n");
     let scenario = Scenario::parse("short.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-    simulate(
-        &scenario.judged_by(EvidenceLevel::Service),
-        testkit::seed_or(1),
-        true,
-    )
-    .verdict
+    simulate(&scenario.judged_by(EvidenceLevel::Service), testkit::seed_or(1), true).verdict
 }
 
 fn plant(id: &str) {
@@ -44,21 +39,9 @@ fn a_pass_names_what_was_shown_and_what_was_not() {
             "duration: 3s\nworkload: { rate: 100/s }",
             "all 3 nodes showed watches, scans, reads, sessions, snapshots, leading",
         ),
-        (
-            "null",
-            FULL_DISK,
-            "not checked at each node: watches, scans, sessions (the workload has none)",
-        ),
-        (
-            "all",
-            FULL_DISK,
-            "all 3 nodes showed watches, scans, reads, sessions, snapshots, leading",
-        ),
-        (
-            "clients",
-            FULL_DISK,
-            "not checked at each node: snapshots, leading (that needs `services: all`)",
-        ),
+        ("null", FULL_DISK, "not checked at each node: watches, scans, sessions (the workload has none)"),
+        ("all", FULL_DISK, "all 3 nodes showed watches, scans, reads, sessions, snapshots, leading"),
+        ("clients", FULL_DISK, "not checked at each node: snapshots, leading (that needs `services: all`)"),
     ] {
         let verdict = verdict(services, rest);
         assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
@@ -71,10 +54,7 @@ fn a_follower_that_stays_behind_is_found_although_no_client_asks_it() {
     plant("H43");
     let found = verdict("clients", FULL_DISK);
     assert_eq!(found.outcome, Outcome::Liveness, "{found:#?}");
-    assert!(
-        serves_again(&found).detail.contains("sent no change to a watch"),
-        "{found:#?}"
-    );
+    assert!(serves_again(&found).detail.contains("sent no change to a watch"), "{found:#?}");
     let unprobed = verdict("none", FULL_DISK);
     assert_ne!(unprobed.outcome, Outcome::Pass, "{unprobed:#?}");
 }
@@ -94,16 +74,10 @@ fn a_node_that_is_stuck_is_found_before_the_restart_that_cures_it() {
                     - { name: restart, steps: [kill: { target: n2, for: 0.5T }] }";
     let sound = verdict("before-restarts", episodes);
     assert_eq!(sound.outcome, Outcome::Pass, "{sound:#?}");
-    assert!(
-        serves_again(&sound).detail.contains("before 1 episode"),
-        "{sound:#?}"
-    );
+    assert!(serves_again(&sound).detail.contains("before 1 episode"), "{sound:#?}");
     plant("H26");
     assert_eq!(verdict("all", episodes).outcome, Outcome::Pass);
     let found = verdict("before-restarts", episodes);
     assert_eq!(found.outcome, Outcome::Liveness, "{found:#?}");
-    assert!(
-        found.reason.starts_with("serves_again: n2 took no snapshot"),
-        "{found:#?}"
-    );
+    assert!(found.reason.starts_with("serves_again: n2 took no snapshot"), "{found:#?}");
 }

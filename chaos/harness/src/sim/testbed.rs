@@ -82,8 +82,7 @@ impl Testbed for SimulatedCluster {
             return self.simulation.run_until(time);
         }
         let (events, awaited) = (self.monitor.events().clone(), awaited.to_vec());
-        self.simulation
-            .run_until_seen(time, Box::new(move || events.has_any(&awaited)))
+        self.simulation.run_until_seen(time, Box::new(move || events.has_any(&awaited)))
     }
 
     fn defer_proofs(&mut self, defers: bool) {
@@ -112,8 +111,7 @@ impl Testbed for SimulatedCluster {
             stays
         };
         let simulation = &mut self.simulation;
-        self.stops
-            .retain(|&number, stopping| stays(number, simulation.end_stop(stopping)));
+        self.stops.retain(|&number, stopping| stays(number, simulation.end_stop(stopping)));
         self.requests.retain(|&number, requested| {
             let evidence = simulation.end_request(requested);
             stays(number, evidence.map(|evidence| (simulation.now(), evidence)))
@@ -174,8 +172,7 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn restart_elsewhere(&mut self, injection: &mut Injection<'_>) -> Result {
-        self.simulation
-            .restart_elsewhere(injection.nodes, &mut injection.evidence);
+        self.simulation.restart_elsewhere(injection.nodes, &mut injection.evidence);
         Ok(())
     }
 
@@ -190,8 +187,7 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn corrupt_logs(&mut self, kind: DamageKind, injection: &mut Injection<'_>) -> Result {
-        self.simulation
-            .corrupt_logs(kind, injection.nodes, &mut injection.evidence);
+        self.simulation.corrupt_logs(kind, injection.nodes, &mut injection.evidence);
         Ok(())
     }
 
@@ -211,46 +207,35 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn inject_disk_fault(&mut self, trouble: DiskTrouble, injection: &mut Injection<'_>) -> Result {
-        let trouble = trouble
-            .own
-            .expect("faults of the tracer are not admitted to the simulator");
-        self.simulation
-            .inject_disk_fault(injection.number, trouble, injection.nodes);
+        let trouble = trouble.own.expect("faults of the tracer are not admitted to the simulator");
+        self.simulation.inject_disk_fault(injection.number, trouble, injection.nodes);
         Ok(())
     }
 
     async fn heal_disk_fault(&mut self, injection: &mut Injection<'_>) -> Result {
-        self.simulation
-            .heal_disk_fault(injection.number, &mut injection.evidence);
+        self.simulation.heal_disk_fault(injection.number, &mut injection.evidence);
         Ok(())
     }
 
     async fn skew_clocks(&mut self, jump: Jump, drift: Drift, injection: &mut Injection<'_>) -> Result {
-        let skew = ClockSkew {
-            jump_ms: jump.ms,
-            drift: drift.0,
-        };
-        self.simulation
-            .skew_clocks(injection.number, skew, injection.nodes);
+        let skew = ClockSkew { jump_ms: jump.ms, drift: drift.0 };
+        self.simulation.skew_clocks(injection.number, skew, injection.nodes);
         Ok(())
     }
 
     async fn correct_clocks(&mut self, injection: &mut Injection<'_>) -> Result {
-        self.simulation
-            .correct_clocks(injection.number, &mut injection.evidence);
+        self.simulation.correct_clocks(injection.number, &mut injection.evidence);
         Ok(())
     }
 
     async fn copy_data(&mut self, injection: &mut Injection<'_>) -> Result {
-        self.simulation
-            .copy_data(injection.nodes, &mut injection.evidence);
+        self.simulation.copy_data(injection.nodes, &mut injection.evidence);
         Ok(())
     }
 
     async fn restore_data(&mut self, injection: &mut Injection<'_>) -> Result {
         injection.took_effect = Some(self.now());
-        self.simulation
-            .restore_data(injection.nodes, &mut injection.evidence);
+        self.simulation.restore_data(injection.nodes, &mut injection.evidence);
         Ok(())
     }
 
@@ -259,19 +244,14 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn inject_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result {
-        let effect = simulator::LinkFault {
-            toxic: fault.toxic,
-            symptom: fault.symptom,
-        };
+        let effect = simulator::LinkFault { toxic: fault.toxic, symptom: fault.symptom };
         let affected = |(from, to)| directions(from, to, fault.route, injection.nodes);
-        self.simulation
-            .inject_link_fault(injection.number, &effect, &affected, &mut injection.evidence);
+        self.simulation.inject_link_fault(injection.number, &effect, &affected, &mut injection.evidence);
         Ok(())
     }
 
     async fn heal_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result {
-        self.simulation
-            .heal_link_fault(injection.number, fault.symptom, &mut injection.evidence);
+        self.simulation.heal_link_fault(injection.number, fault.symptom, &mut injection.evidence);
         Ok(())
     }
 
@@ -291,8 +271,7 @@ impl Testbed for SimulatedCluster {
             let requested = self.simulation.request_snapshots(injection.nodes);
             self.requests.insert(injection.number, requested);
         } else {
-            self.simulation
-                .take_snapshots(injection.nodes, &mut injection.evidence);
+            self.simulation.take_snapshots(injection.nodes, &mut injection.evidence);
         }
         Ok(())
     }
@@ -305,9 +284,7 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn replace_removed(&mut self, injection: &mut Injection<'_>) -> Result<bool> {
-        Ok(self
-            .simulation
-            .replace_removed(injection.number, &mut injection.evidence))
+        Ok(self.simulation.replace_removed(injection.number, &mut injection.evidence))
     }
 
     async fn add_member(&mut self, injection: &mut Injection<'_>) -> Result {
@@ -316,8 +293,6 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn remove_member(&mut self, injection: &mut Injection<'_>) -> Result<bool> {
-        Ok(self
-            .simulation
-            .remove_member(injection.number, &mut injection.evidence))
+        Ok(self.simulation.remove_member(injection.number, &mut injection.evidence))
     }
 }

@@ -24,12 +24,7 @@ fn the_correct_store_passes() {
     for faults in [ISOLATED, POWER_LOSS, kills] {
         for seed in (testkit::seed_or(1)..).take(4) {
             let run = simulate(&scenario(faults), seed, false);
-            assert_eq!(
-                run.verdict.outcome,
-                Outcome::Pass,
-                "seed {seed}: {:#?}",
-                run.verdict
-            );
+            assert_eq!(run.verdict.outcome, Outcome::Pass, "seed {seed}: {:#?}", run.verdict);
             assert!(run.acknowledged > 500, "seed {seed}: {}", run.acknowledged);
         }
     }
@@ -39,22 +34,16 @@ fn the_correct_store_passes() {
 fn first_violation(faults: &str, mutant: Mutant) -> Verdict {
     plant_here(&[mutant]);
     let scenario = scenario(faults);
-    let runs = (testkit::seed_or(1)..)
-        .take(10)
-        .map(|seed| simulate(&scenario, seed, false).verdict);
-    let found = runs
-        .into_iter()
-        .find(|verdict| verdict.outcome == Outcome::Violation);
+    let runs = (testkit::seed_or(1)..).take(10).map(|seed| simulate(&scenario, seed, false).verdict);
+    let found = runs.into_iter().find(|verdict| verdict.outcome == Outcome::Violation);
     found.unwrap_or_else(|| panic!("ten runs did not find the planted bug"))
 }
 
 #[test]
 fn an_isolated_leader_that_commits_without_a_majority_is_found() {
     let verdict = first_violation(ISOLATED, Mutant::M45);
-    let violations = verdict
-        .checks
-        .iter()
-        .filter(|check| check.status == reports::record::CheckStatus::Violation);
+    let violations =
+        verdict.checks.iter().filter(|check| check.status == reports::record::CheckStatus::Violation);
     assert!(violations.count() > 0, "{verdict:#?}");
 }
 
@@ -77,13 +66,9 @@ fn the_same_seed_gives_the_same_run_and_another_seed_another() {
 /// The faults of a run, with their evidence.
 fn windows(faults: &str) -> Vec<FaultWindow> {
     let scenario = scenario(faults).with_clients_of(Engine::Sim);
-    let (record, _) = Run::new(
-        &scenario,
-        testkit::seed_or(1),
-        StopConditions::of(&Demands::default(), false),
-        None,
-    )
-    .finish();
+    let (record, _) =
+        Run::new(&scenario, testkit::seed_or(1), StopConditions::of(&Demands::default(), false), None)
+            .finish();
     record.windows
 }
 
@@ -114,25 +99,13 @@ fn a_fault_without_an_effect_is_not_proven() {
     let dead = "kill: { target: n1, at: 1s, for: 2s }";
     for (before, fault) in [
         // Such a follower has nothing to write, and cannot lead.
-        (
-            cut_off,
-            "disk: { target: most-behind, effect: stall, at: 2s, for: 500ms }",
-        ),
-        (
-            cut_off,
-            "disk: { target: most-behind, effect: slow, delay: 20ms, at: 2s, for: 500ms }",
-        ),
+        (cut_off, "disk: { target: most-behind, effect: stall, at: 2s, for: 500ms }"),
+        (cut_off, "disk: { target: most-behind, effect: slow, delay: 20ms, at: 2s, for: 500ms }"),
         (cut_off, "transfer: { target: most-behind, at: 2s }"),
         (full, "snapshot: { target: all, at: 2s }"),
         // The links of a dead node carry nothing.
-        (
-            dead,
-            "partition: { shape: isolate, mode: refuse, target: n1, at: 2s, for: 500ms }",
-        ),
-        (
-            dead,
-            "slow-close: { target: n1, delay: 100ms, at: 2s, for: 500ms }",
-        ),
+        (dead, "partition: { shape: isolate, mode: refuse, target: n1, at: 2s, for: 500ms }"),
+        (dead, "slow-close: { target: n1, delay: 100ms, at: 2s, for: 500ms }"),
     ] {
         let windows = windows(&format!("- {before}\n- {fault}\n"));
         let doubt = windows[1].doubt();
@@ -150,10 +123,7 @@ fn a_disk_fault_does_not_restart_a_node_that_another_fault_has_killed() {
          - kill: { target: most-behind, at: 2500ms, for: 1500ms }\n",
     );
     let (disk, kill) = (&windows[1], &windows[2]);
-    assert_eq!(
-        (&disk.targets, &kill.targets),
-        (&windows[0].targets, &disk.targets)
-    );
+    assert_eq!((&disk.targets, &kill.targets), (&windows[0].targets, &disk.targets));
     let restarts = |window: &FaultWindow| {
         let mut evidence = window.evidence.iter();
         evidence.any(|evidence| evidence.what.contains("restarted"))
@@ -170,18 +140,13 @@ fn unsupported_scenarios_are_refused_with_the_reason() {
     assert_eq!(reasons("name: a\nduration: 40s\nfaults: random\n"), [""; 0]);
     let refused = reasons("name: a\nduration: 10s\ncluster: { target: etcd }\n");
     assert!(refused[0].contains("etcd"), "{refused:?}");
-    assert_eq!(
-        reasons("name: a\nduration: 10s\nworkload: { scans: 2 }\n"),
-        [""; 0]
-    );
+    assert_eq!(reasons("name: a\nduration: 10s\nworkload: { scans: 2 }\n"), [""; 0]);
     for (setting, expected) in [
         ("max-connections: 20", "`max-connections` is not possible"),
         ("election-timeout: 1ms", "must lie between"),
         ("snapshot-entries: few", "invalid value 'few'"),
     ] {
-        let refused = reasons(&format!(
-            "name: a\nduration: 10s\ncluster: {{ with: {{ {setting} }} }}\n"
-        ));
+        let refused = reasons(&format!("name: a\nduration: 10s\ncluster: {{ with: {{ {setting} }} }}\n"));
         assert!(refused[0].contains(expected), "{refused:?}");
     }
 }
@@ -190,10 +155,7 @@ fn unsupported_scenarios_are_refused_with_the_reason() {
 fn another_store_is_not_simulated_in_silence() {
     let etcd = Scenario::parse("a.yaml", "name: a\nduration: 10s\ncluster: { target: etcd }\n").unwrap();
     let verdict = simulate(&etcd, 1, false).verdict;
-    assert!(
-        verdict.outcome == Outcome::Error && verdict.reason.contains("etcd"),
-        "{verdict:?}"
-    );
+    assert!(verdict.outcome == Outcome::Error && verdict.reason.contains("etcd"), "{verdict:?}");
 }
 
 /// A run of one episode with these steps.
@@ -209,14 +171,8 @@ fn episode(steps: &str, seed: u64) -> Simulated {
 #[test]
 fn removed_members_are_replaced_unless_the_request_is_rolled_back() {
     for (steps, changes) in [
-        (
-            "remove: { target: old, for: 2T }, remove: { target: a, for: 1T }",
-            8,
-        ),
-        (
-            "kill: { target: a, for: 3T }, remove: { target: a, offset: 1T, for: 1T }",
-            4,
-        ),
+        ("remove: { target: old, for: 2T }, remove: { target: a, for: 1T }", 8),
+        ("kill: { target: a, for: 3T }, remove: { target: a, offset: 1T, for: 1T }", 4),
         (
             "partition: { id: cut, target: old, for: 4T }, remove: { target: a, via: old, with: cut, for: 1T }",
             0,

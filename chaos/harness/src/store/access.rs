@@ -23,10 +23,7 @@ pub(crate) struct Access {
 impl Access {
     /// The client, with these settings in the place of those of the scenario.
     pub(crate) fn client(&self, changed: Settings) -> Result<Arc<dyn Target>, String> {
-        let client = client_with(
-            &self.url,
-            &self.settings.clone().into_iter().chain(changed).collect(),
-        )?;
+        let client = client_with(&self.url, &self.settings.clone().into_iter().chain(changed).collect())?;
         Ok(match self.variant {
             Some(file) => stores::declared::with_client(file, Settings::new(), client),
             None => client,
@@ -35,10 +32,6 @@ impl Access {
 
     /// The settings of the URL, and those of the scenario.
     pub(super) fn all_settings(&self) -> Settings {
-        settings_of(&self.url)
-            .clone()
-            .into_iter()
-            .chain(self.settings.clone())
-            .collect()
+        settings_of(&self.url).clone().into_iter().chain(self.settings.clone()).collect()
     }
 }

@@ -28,10 +28,8 @@ mod tests {
         );
         let scenario = Scenario::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         let folder = tempfile::tempdir().unwrap();
-        let options = RunOptions {
-            node_command: vec![launcher],
-            ..RunOptions::in_folder(folder.path().join("run"))
-        };
+        let options =
+            RunOptions { node_command: vec![launcher], ..RunOptions::in_folder(folder.path().join("run")) };
         let (_sender, interrupt) = watch::channel(false);
         let result = runner::run(None, &scenario, &options, interrupt, &|_| {}).await;
         result.verdict().unwrap()
@@ -44,11 +42,7 @@ mod tests {
         };
         let verdict = run(launcher, "{}").await;
         assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
-        for name in [
-            CheckName::Linearizable,
-            CheckName::NoCrashes,
-            CheckName::ServesAgain,
-        ] {
+        for name in [CheckName::Linearizable, CheckName::NoCrashes, CheckName::ServesAgain] {
             let check = verdict.checks.iter().find(|check| check.name == name).unwrap();
             assert_eq!(check.status, CheckStatus::Pass, "{verdict:#?}");
         }

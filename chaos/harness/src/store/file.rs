@@ -65,10 +65,8 @@ impl Store {
         let Some(copy) = copy.as_ref().map(|copy| directory.join(copy)) else {
             return Store::read(&path);
         };
-        let text = reports::text_file::read(&copy).map_err(|source| FileError::Read {
-            path: copy.clone(),
-            source,
-        })?;
+        let text = reports::text_file::read(&copy)
+            .map_err(|source| FileError::Read { path: copy.clone(), source })?;
         // Parse the copy under its own path first, so that errors point to the copy.
         StoreFile::parse(&copy, &text)?;
         StoreFile::parse(&path, &text).map(Store::File)

@@ -47,10 +47,7 @@ pub enum Store {
 /// Whether a store offers this capability if, and only if, its data directory is known.
 pub(crate) fn needs_data(capability: Capability) -> bool {
     use Capability::{Copies, Corruption, Disks, FileOperations, PowerLoss, SlowSyncs, TornWrites};
-    matches!(
-        capability,
-        PowerLoss | TornWrites | Copies | Corruption | Disks | SlowSyncs | FileOperations
-    )
+    matches!(capability, PowerLoss | TornWrites | Copies | Corruption | Disks | SlowSyncs | FileOperations)
 }
 
 impl Store {
@@ -70,9 +67,7 @@ impl Store {
     /// The store with one of the [names](Store::names).
     pub(crate) fn built_in(name: &str) -> Option<Store> {
         let without_file = Store::WITHOUT_FILE.iter().find(|store| store.info().name == name);
-        without_file
-            .cloned()
-            .or_else(|| stores::builtin::file(name).map(Store::File))
+        without_file.cloned().or_else(|| stores::builtin::file(name).map(Store::File))
     }
 
     /// What is known of the store before anything is started.
@@ -179,20 +174,13 @@ impl Store {
 
     /// The settings under their usual names, with those in the `arguments` of the nodes, which take precedence.
     pub(crate) fn given_settings(&self, settings: &Settings, arguments: &[String]) -> Settings {
-        let all = settings
-            .clone()
-            .into_iter()
-            .chain(settings::in_arguments(arguments));
-        all.map(|(name, value)| ((self.info().usual_name)(&name), value))
-            .collect()
+        let all = settings.clone().into_iter().chain(settings::in_arguments(arguments));
+        all.map(|(name, value)| ((self.info().usual_name)(&name), value)).collect()
     }
 
     /// Why the store cannot run with these settings.
     pub(crate) fn settings_error(&self, settings: &Settings) -> Option<String> {
-        if let Some(problem) = settings
-            .iter()
-            .find_map(|(name, value)| settings::malformed(name, value))
-        {
+        if let Some(problem) = settings.iter().find_map(|(name, value)| settings::malformed(name, value)) {
             return Some(problem);
         }
         if self.given_settings(settings, &[]).len() < settings.len() {
@@ -202,10 +190,7 @@ impl Store {
             let problem = "settings of your own program belong into its command";
             return (!settings.is_empty()).then(|| problem.to_owned());
         }
-        let options = NodeOptions {
-            settings: settings.clone(),
-            ..NodeOptions::default()
-        };
+        let options = NodeOptions { settings: settings.clone(), ..NodeOptions::default() };
         match self.kind(options) {
             Err(StoreError::Setting(problem)) => Some(problem),
             _ => None,
@@ -243,10 +228,7 @@ impl Store {
         let arguments = self.own_command()?;
         let has = |placeholder: Placeholder| arguments.iter().any(|argument| placeholder.is_in(argument));
         let problem = |message: &str, note: &str| Some((message.to_owned(), note.to_owned()));
-        if let Some(unknown) = arguments
-            .iter()
-            .find_map(|argument| Placeholder::unknown_in(argument))
-        {
+        if let Some(unknown) = arguments.iter().find_map(|argument| Placeholder::unknown_in(argument)) {
             let allowed: Vec<String> = Placeholder::ALL.iter().map(ToString::to_string).collect();
             let message = format!("`{{{unknown}}}` stands for nothing in a command");
             return Some((message, format!("allowed: {}", allowed.join(", "))));
@@ -294,17 +276,10 @@ mod tests {
     fn each_port_of_an_external_node_has_a_usual_one() {
         for name in stores::builtin::names().into_iter().chain(["raft"]) {
             let store: Store = name.parse().unwrap();
-            let options = NodeOptions {
-                is_elsewhere: true,
-                ..NodeOptions::default()
-            };
+            let options = NodeOptions { is_elsewhere: true, ..NodeOptions::default() };
             let (info, own) = (store.info(), store.kind(options).unwrap().ports());
             let ports = own + usize::from(info.installation().has_status_page);
-            assert_eq!(
-                [info.usual_ports().len(), info.installation().ports],
-                [ports; 2],
-                "{name}"
-            );
+            assert_eq!([info.usual_ports().len(), info.installation().ports], [ports; 2], "{name}");
         }
     }
 

@@ -44,8 +44,6 @@ impl Store {
 
     /// Whether a plain `random` draws link faults.
     pub(crate) fn draws_link_faults(&self) -> bool {
-        self.file()
-            .and_then(|file| file.random_link_faults)
-            .unwrap_or(true)
+        self.file().and_then(|file| file.random_link_faults).unwrap_or(true)
     }
 }

@@ -27,10 +27,7 @@ pub(crate) fn referenced_files(file: &StoreFile, settings: &Settings, fields: &[
         match value {
             Value::Sequence(list) => {
                 // The path of a program starts at the store file even without `{here}`.
-                let program = list
-                    .first()
-                    .and_then(Value::as_str)
-                    .map(|name| template::fill(name, &setting));
+                let program = list.first().and_then(Value::as_str).map(|name| template::fill(name, &setting));
                 let program = program.filter(|name| name.contains('/')).map(PathBuf::from);
                 found.extend(program.filter(|path| path.is_relative() && file.here().join(path).is_file()));
                 values.extend(list);
@@ -55,19 +52,14 @@ fn named_path(here: &Path, rest: &str) -> Option<PathBuf> {
     };
     let rest = rest.trim_start_matches('/').lines().next().unwrap_or_default();
     let is_in_name = |letter: char| letter.is_alphanumeric() || "/._-+@".contains(letter);
-    let ends = rest
-        .match_indices(|letter| !is_in_name(letter))
-        .map(|(end, _)| end);
-    let mut paths = ends
-        .chain([rest.len()])
-        .rev()
-        .map(|end| match rest.split_at(end) {
-            // Any file of its directory may be meant.
-            (before, after) if after.starts_with(['{', '*']) => {
-                before.rsplit_once('/').map_or("", |(directory, _)| directory)
-            }
-            (before, _) => before,
-        });
+    let ends = rest.match_indices(|letter| !is_in_name(letter)).map(|(end, _)| end);
+    let mut paths = ends.chain([rest.len()]).rev().map(|end| match rest.split_at(end) {
+        // Any file of its directory may be meant.
+        (before, after) if after.starts_with(['{', '*']) => {
+            before.rsplit_once('/').map_or("", |(directory, _)| directory)
+        }
+        (before, _) => before,
+    });
     paths.find(|path| here.join(path).exists()).map(PathBuf::from)
 }
 
@@ -96,11 +88,7 @@ mod tests {
             ("/gone.py", None),
             ("/lib/gone.jar", None),
         ] {
-            assert_eq!(
-                named_path(here.path(), rest),
-                expected.map(PathBuf::from),
-                "{rest}"
-            );
+            assert_eq!(named_path(here.path(), rest), expected.map(PathBuf::from), "{rest}");
         }
     }
 }

@@ -81,32 +81,15 @@ pub(crate) async fn survey(
     let mut nodes = Vec::new();
     for address in access.url.addresses() {
         nodes.push(
-            ask(
-                &*kind,
-                Contact { address, ..contact },
-                "correct the URL, or leave that node out of it",
-            )
-            .await?,
+            ask(&*kind, Contact { address, ..contact }, "correct the URL, or leave that node out of it")
+                .await?,
         );
     }
     // Each of them gets keys, or may get them after a failover.
     for announced in nodes[0].shards.clone().into_iter().flat_map(|shard| shard.nodes) {
-        if nodes
-            .iter()
-            .all(|known| known.status.node != announced.id && known.address != announced.address)
-        {
+        if nodes.iter().all(|known| known.status.node != announced.id && known.address != announced.address) {
             let advice = "the cluster announces this address; name all its nodes in the URL, by addresses that can be reached";
-            nodes.push(
-                ask(
-                    &*kind,
-                    Contact {
-                        address: &announced.address,
-                        ..contact
-                    },
-                    advice,
-                )
-                .await?,
-            );
+            nodes.push(ask(&*kind, Contact { address: &announced.address, ..contact }, advice).await?);
         }
     }
 
@@ -114,15 +97,7 @@ pub(crate) async fn survey(
     let store = variant.map_or_else(|| presumed.clone(), Store::File);
     let only_leaders_write = variant.is_some() || store.has_shards() || !kind.serves_anywhere();
     for node in nodes.iter().filter(|_| only_leaders_write) {
-        if leads_elsewhere_too(
-            Contact {
-                address: &node.address,
-                ..contact
-            },
-            &node.status.node,
-        )
-        .await
-        {
+        if leads_elsewhere_too(Contact { address: &node.address, ..contact }, &node.status.node).await {
             return Err(format!(
                 "{}: connections reach several nodes in turn, although not all of them take a write; name each node, or an address that \
                  leads to the leader",
@@ -147,24 +122,15 @@ pub(crate) async fn survey(
         Some(_) => connect(&store, &access, &addresses, visitor).await?.1,
         None => client,
     };
-    let mut software = Vec::from_iter(
-        nodes
-            .iter()
-            .map(|node| node.status.software.clone())
-            .filter(|name| !name.is_empty()),
-    );
+    let mut software =
+        Vec::from_iter(nodes.iter().map(|node| node.status.software.clone()).filter(|name| !name.is_empty()));
     software.sort();
     software.dedup();
-    let leader = nodes
-        .iter()
-        .find(|node| !node.status.node.is_empty() && node.status.node == node.status.leader);
+    let leader =
+        nodes.iter().find(|node| !node.status.node.is_empty() && node.status.node == node.status.leader);
     Ok(Surveyed {
         settings: leader.unwrap_or(&nodes[0]).survey.settings.clone(),
-        connections: if client.codec(None).is_some() {
-            connections as usize
-        } else {
-            0
-        },
+        connections: if client.codec(None).is_some() { connections as usize } else { 0 },
         store,
         access,
         client,
@@ -201,11 +167,8 @@ async fn connect(
 async fn ask(kind: &dyn StoreKind, contact: Contact<'_>, advice: &str) -> Result<Node, String> {
     let address = contact.address;
     let silent = |error: String| {
-        let advice = if error.contains("CertificateRequired") {
-            "add --tls-cert and --tls-key"
-        } else {
-            advice
-        };
+        let advice =
+            if error.contains("CertificateRequired") { "add --tls-cert and --tls-key" } else { advice };
         format!("{address}: no node answers: {error}; {advice}")
     };
     let survey = timeout(FIRST_ANSWER_TIMEOUT, kind.survey(contact)).await;
@@ -216,26 +179,15 @@ async fn ask(kind: &dyn StoreKind, contact: Contact<'_>, advice: &str) -> Result
     if let Some(harm) = &survey.harm {
         return Err(format!("{address}: {harm}"));
     }
-    let answer = contact
-        .connect(FIRST_ANSWER_TIMEOUT)
-        .survey(FIRST_ANSWER_TIMEOUT)
-        .await;
+    let answer = contact.connect(FIRST_ANSWER_TIMEOUT).survey(FIRST_ANSWER_TIMEOUT).await;
     let (status, shards) = answer.map_err(|error| silent(error.to_string()))?;
-    Ok(Node {
-        address: address.to_owned(),
-        survey,
-        status,
-        shards,
-    })
+    Ok(Node { address: address.to_owned(), survey, status, shards })
 }
 
 /// The store file that describes these nodes, if that is not the one of `presumed`.
 fn variant(presumed: &Store, nodes: &[Node]) -> Result<Option<&'static storefile::StoreFile>, String> {
     let topology = |node: &Node| {
-        let has_shards = node
-            .shards
-            .iter()
-            .any(|shard| shard.nodes[0].id != node.shards[0].nodes[0].id);
+        let has_shards = node.shards.iter().any(|shard| shard.nodes[0].id != node.shards[0].nodes[0].id);
         has_shards.then_some(Topology::Shards).or(node.survey.topology)
     };
     let first = &nodes[0];
@@ -246,11 +198,7 @@ fn variant(presumed: &Store, nodes: &[Node]) -> Result<Option<&'static storefile
         ));
     }
     match (topology(first), presumed.user_file()) {
-        (Some(topology), None) => Ok(variants::of(
-            presumed.info().name,
-            topology,
-            &first.status.software,
-        )),
+        (Some(topology), None) => Ok(variants::of(presumed.info().name, topology, &first.status.software)),
         (Some(Topology::Shards), Some(file)) if file.shards.is_none() => Err(format!(
             "{}: the cluster has several shards; add `shards` to {}",
             first.address,
@@ -263,10 +211,7 @@ fn variant(presumed: &Store, nodes: &[Node]) -> Result<Option<&'static storefile
 /// Whether new connections to an address also reach another node than this one.
 async fn leads_elsewhere_too(contact: Contact<'_>, node: &str) -> bool {
     for _ in 0..BALANCER_TRIES {
-        let status = contact
-            .connect(FIRST_ANSWER_TIMEOUT)
-            .status(FIRST_ANSWER_TIMEOUT)
-            .await;
+        let status = contact.connect(FIRST_ANSWER_TIMEOUT).status(FIRST_ANSWER_TIMEOUT).await;
         if status.is_ok_and(|status| status.node != node) {
             return true;
         }
@@ -311,20 +256,11 @@ mod tests {
     fn the_answers_decide_which_store_is_tested() {
         let node = |software: &str, topology, primaries: &[&str]| Node {
             address: "db:1".to_owned(),
-            survey: Survey {
-                topology,
-                ..Survey::default()
-            },
-            status: NodeStatus {
-                software: software.to_owned(),
-                ..NodeStatus::default()
-            },
+            survey: Survey { topology, ..Survey::default() },
+            status: NodeStatus { software: software.to_owned(), ..NodeStatus::default() },
             shards: Vec::from_iter(primaries.iter().map(|id| Shard {
                 slots: 0..=0,
-                nodes: vec![ShardNode {
-                    id: (*id).to_owned(),
-                    address: String::new(),
-                }],
+                nodes: vec![ShardNode { id: (*id).to_owned(), address: String::new() }],
             })),
         };
         let tested = |store: &str, nodes: &[Node]| {
@@ -332,25 +268,12 @@ mod tests {
         };
         let primary = Some(Topology::SinglePrimary);
         assert_eq!(tested("redis", &[node("Redis 7", None, &["a", "a"])]), Ok(None));
-        assert_eq!(
-            tested("redis", &[node("Redis 7", None, &["a", "b"])]),
-            Ok(Some("redis-cluster"))
-        );
+        assert_eq!(tested("redis", &[node("Redis 7", None, &["a", "b"])]), Ok(Some("redis-cluster")));
         assert_eq!(tested("galera", &[node("MariaDB 11", None, &[])]), Ok(None));
-        assert_eq!(
-            tested("galera", &[node("MariaDB 11", primary, &[])]),
-            Ok(Some("mariadb"))
-        );
-        assert_eq!(
-            tested("galera", &[node("MySQL 9", primary, &[])]),
-            Ok(Some("mysql"))
-        );
+        assert_eq!(tested("galera", &[node("MariaDB 11", primary, &[])]), Ok(Some("mariadb")));
+        assert_eq!(tested("galera", &[node("MySQL 9", primary, &[])]), Ok(Some("mysql")));
         assert!(
-            tested(
-                "galera",
-                &[node("MariaDB 11", None, &[]), node("MariaDB 11", primary, &[])]
-            )
-            .is_err()
+            tested("galera", &[node("MariaDB 11", None, &[]), node("MariaDB 11", primary, &[])]).is_err()
         );
     }
 }

@@ -50,14 +50,10 @@ impl Store {
             || lower.ends_with(".yml")
             || (word.contains('/') && !word.contains("://"))
         {
-            return Ok(Store::Unread(Reference {
-                path: word.to_owned(),
-                copy: None,
-            }));
+            return Ok(Store::Unread(Reference { path: word.to_owned(), copy: None }));
         }
-        if let Some((scheme, rest)) = word
-            .split_once("://")
-            .filter(|(scheme, _)| Store::names().contains(scheme))
+        if let Some((scheme, rest)) =
+            word.split_once("://").filter(|(scheme, _)| Store::names().contains(scheme))
         {
             if rest.starts_with('?') {
                 return Err(format!(
@@ -75,9 +71,7 @@ impl Store {
         Err(format!(
             "`{}` is not a known store: {}use {}, or the file of your own store, such as {SOME_FILE}",
             edges::secrets::mask_argument(word),
-            meant.map_or_else(String::new, |meant| format!(
-                "did you mean `{meant}`? Otherwise, "
-            )),
+            meant.map_or_else(String::new, |meant| format!("did you mean `{meant}`? Otherwise, ")),
             Store::names().join(", ")
         ))
     }
@@ -112,14 +106,9 @@ impl Serialize for Store {
                 copy: None,
                 text: Some(file.text.clone()),
             },
-            Store::Unread(Reference {
-                path,
-                copy: Some(copy),
-            }) => Recorded {
-                path: path.to_owned(),
-                copy: Some(copy.to_owned()),
-                text: None,
-            },
+            Store::Unread(Reference { path, copy: Some(copy) }) => {
+                Recorded { path: path.to_owned(), copy: Some(copy.to_owned()), text: None }
+            }
             Store::Command(words) => {
                 return serializer.serialize_newtype_variant("Store", index, COMMAND, words);
             }
@@ -156,16 +145,8 @@ impl<'de> Visitor<'de> for StoreVisitor {
                 Ok(Store::Command(words))
             }
             Word::Recorded => match rest.newtype_variant()? {
-                Recorded {
-                    path,
-                    copy,
-                    text: None,
-                } => Ok(Store::Unread(Reference { path, copy })),
-                Recorded {
-                    path,
-                    copy: None,
-                    text: Some(text),
-                } => {
+                Recorded { path, copy, text: None } => Ok(Store::Unread(Reference { path, copy })),
+                Recorded { path, copy: None, text: Some(text) } => {
                     let file = StoreFile::parse(Path::new(&path), &text);
                     file.map(Store::File).map_err(de::Error::custom)
                 }
@@ -266,14 +247,8 @@ mod tests {
         let store = &scenario.cluster.target.value;
         assert_eq!(file.to_str().unwrap().parse().as_ref(), Ok(store));
         folder.close().unwrap();
-        assert_eq!(
-            (store.to_string().as_str(), &store.file().unwrap().path),
-            ("tiny", &file)
-        );
-        assert_eq!(
-            Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(),
-            scenario
-        );
+        assert_eq!((store.to_string().as_str(), &store.file().unwrap().path), ("tiny", &file));
+        assert_eq!(Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(), scenario);
         let json = serde_json::to_string(store).unwrap();
         assert_eq!(serde_json::from_str::<Store>(&json).unwrap(), *store);
     }
@@ -303,11 +278,7 @@ mod tests {
             error()
         );
         std::fs::write(folder.path().join("tiny.yaml"), TINY.replace("ports:", "prots:")).unwrap();
-        assert!(
-            error().contains("tiny.yaml:5:1") && error().contains("a.yaml:3 names"),
-            "{}",
-            error()
-        );
+        assert!(error().contains("tiny.yaml:5:1") && error().contains("a.yaml:3 names"), "{}", error());
         // A store file is not read if another store replaces it.
         assert!(Scenario::load_for(&path, Some(&Store::built_in("etcd").unwrap())).is_ok());
     }

@@ -58,11 +58,8 @@ pub enum Comparison {
 }
 
 impl Quantity {
-    const NAMES: [(&'static str, Quantity); 3] = [
-        ("term", Quantity::Term),
-        ("commit", Quantity::Commit),
-        ("follower_lag", Quantity::FollowerLag),
-    ];
+    const NAMES: [(&'static str, Quantity); 3] =
+        [("term", Quantity::Term), ("commit", Quantity::Commit), ("follower_lag", Quantity::FollowerLag)];
 }
 
 impl Comparison {
@@ -117,19 +114,11 @@ impl FromStr for Condition {
             };
             return Ok(Condition::Leader { is, node });
         }
-        let quantity = Quantity::NAMES
-            .iter()
-            .find(|(name, _)| *name == left)
-            .ok_or(())?
-            .1;
+        let quantity = Quantity::NAMES.iter().find(|(name, _)| *name == left).ok_or(())?.1;
         if !right.bytes().all(|digit| digit.is_ascii_digit()) {
             return Err(());
         }
-        Ok(Condition::Number {
-            quantity,
-            comparison,
-            value: right.parse().map_err(drop)?,
-        })
+        Ok(Condition::Number { quantity, comparison, value: right.parse().map_err(drop)? })
     }
 }
 
@@ -143,15 +132,9 @@ impl fmt::Display for Condition {
                     None => f.write_str("none"),
                 }
             }
-            Condition::Number {
-                quantity,
-                comparison,
-                value,
-            } => {
+            Condition::Number { quantity, comparison, value } => {
                 let name = Quantity::NAMES.iter().find(|(_, other)| other == quantity);
-                let operator = Comparison::OPERATORS
-                    .iter()
-                    .find(|(_, other)| other == comparison);
+                let operator = Comparison::OPERATORS.iter().find(|(_, other)| other == comparison);
                 let text_of = |found: Option<&'static str>| found.unwrap_or_default();
                 write!(
                     f,
@@ -182,8 +165,7 @@ impl<'de> Deserialize<'de> for Condition {
             }
 
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Condition, E> {
-                text.parse()
-                    .map_err(|()| E::invalid_value(Unexpected::Str(text), &self))
+                text.parse().map_err(|()| E::invalid_value(Unexpected::Str(text), &self))
             }
         }
 
@@ -211,10 +193,7 @@ mod tests {
         ] {
             assert_eq!(text.parse::<Condition>().unwrap().to_string(), text);
         }
-        assert_eq!(
-            " leader==n2 ".parse::<Condition>().unwrap().to_string(),
-            "leader == n2"
-        );
+        assert_eq!(" leader==n2 ".parse::<Condition>().unwrap().to_string(), "leader == n2");
     }
 
     #[test]

@@ -31,14 +31,8 @@ impl ScenarioError {
         let ScenarioError::Wrong { problems, .. } = self else {
             return None;
         };
-        let errors = problems
-            .iter()
-            .filter(|problem| problem.severity == Severity::Error);
+        let errors = problems.iter().filter(|problem| problem.severity == Severity::Error);
         let all_unsupported = errors.clone().all(|problem| problem.is_lack);
-        errors
-            .take(1)
-            .filter(|_| all_unsupported)
-            .map(|problem| &*problem.message)
-            .next()
+        errors.take(1).filter(|_| all_unsupported).map(|problem| &*problem.message).next()
     }
 }

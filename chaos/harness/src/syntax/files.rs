@@ -15,9 +15,7 @@ impl TryFrom<String> for FilePattern {
     type Error = String;
 
     fn try_from(text: String) -> Result<FilePattern, String> {
-        let is_outside = ["/", "./", "../", "{data}"]
-            .iter()
-            .any(|start| text.starts_with(start));
+        let is_outside = ["/", "./", "../", "{data}"].iter().any(|start| text.starts_with(start));
         if text.is_empty() || text.ends_with('/') || is_outside {
             return Err(format!(
                 "`{text}` matches no file: write the path below the data directory, such as `wal/*`"
@@ -62,14 +60,7 @@ struct Written {
 impl TryFrom<Written> for FileEvent {
     type Error = &'static str;
 
-    fn try_from(
-        Written {
-            before,
-            after,
-            files,
-            skip,
-        }: Written,
-    ) -> Result<FileEvent, Self::Error> {
+    fn try_from(Written { before, after, files, skip }: Written) -> Result<FileEvent, Self::Error> {
         let (moment, operation) = match (before, after) {
             (Some(operation), None) => (Moment::Before, operation),
             (None, Some(operation)) => (Moment::After, operation),
@@ -79,34 +70,15 @@ impl TryFrom<Written> for FileEvent {
                 );
             }
         };
-        Ok(FileEvent {
-            moment,
-            operation,
-            files,
-            skip: skip.unwrap_or(0),
-            first_sight: None,
-        })
+        Ok(FileEvent { moment, operation, files, skip: skip.unwrap_or(0), first_sight: None })
     }
 }
 
 impl From<FileEvent> for Written {
-    fn from(
-        FileEvent {
-            moment,
-            operation,
-            files,
-            skip,
-            ..
-        }: FileEvent,
-    ) -> Written {
+    fn from(FileEvent { moment, operation, files, skip, .. }: FileEvent) -> Written {
         let [before, after] =
             [Moment::Before, Moment::After].map(|side| (side == moment).then_some(operation));
-        Written {
-            before,
-            after,
-            files,
-            skip: (skip > 0).then_some(skip),
-        }
+        Written { before, after, files, skip: (skip > 0).then_some(skip) }
     }
 }
 
@@ -132,10 +104,7 @@ impl FileEvent {
         Rule {
             files: self.files.clone().map(|files| files.0),
             skip: self.skip.into(),
-            first_sight: self.first_sight.map(|patience| FirstSight {
-                known: [].into(),
-                patience,
-            }),
+            first_sight: self.first_sight.map(|patience| FirstSight { known: [].into(), patience }),
             ..Rule::new(Action::Break(self.moment), operations)
         }
     }
@@ -150,17 +119,11 @@ impl fmt::Display for FileEvent {
         if self.skip > 0 {
             write!(f, " #{}", u64::from(self.skip) + 1)?;
         }
-        self.files
-            .as_ref()
-            .map_or(Ok(()), |files| write!(f, " of {}", files.0))
+        self.files.as_ref().map_or(Ok(()), |files| write!(f, " of {}", files.0))
     }
 }
 
 /// What the tracer has to watch for a fault of disks that names these operations.
 pub(crate) fn watch_files(operations: &[Operation]) -> Watch {
-    Watch {
-        disks: true,
-        reads: operations.contains(&Operation::Read),
-        ..Watch::default()
-    }
+    Watch { disks: true, reads: operations.contains(&Operation::Read), ..Watch::default() }
 }

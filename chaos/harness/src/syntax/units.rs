@@ -94,9 +94,7 @@ const DRIFT_FORM: &str = "a percentage such as 20% for faster, or -20% for slowe
 /// Splits `1.5T` into `1.5` and `T`.
 pub(super) fn number_and_unit(text: &str) -> Option<(f64, &str)> {
     let text = text.trim();
-    let end = text
-        .find(|c: char| !c.is_ascii_digit() && c != '.')
-        .unwrap_or(text.len());
+    let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let number: f64 = text[..end].parse().ok()?;
     number.is_finite().then(|| (number, text[end..].trim_start()))
 }
@@ -200,9 +198,7 @@ impl FromStr for Jump {
         let (back, length) = split_sign(text);
         let length: Span = length.parse().map_err(|_| not_in_form(text, JUMP_FORM))?;
         let ms = length.0.as_millis() as i64;
-        Ok(Jump {
-            ms: if back { -ms } else { ms },
-        })
+        Ok(Jump { ms: if back { -ms } else { ms } })
     }
 }
 

@@ -70,10 +70,7 @@ impl NodePlaceholder {
             "port" => NodePart::Port,
             _ => return Some(Err(name)),
         };
-        Some(Ok(NodePlaceholder {
-            is_of_leader: role == "leader",
-            part,
-        }))
+        Some(Ok(NodePlaceholder { is_of_leader: role == "leader", part }))
     }
 
     pub(crate) fn all_in(word: &str) -> impl Iterator<Item = Result<NodePlaceholder, &str>> {

@@ -94,8 +94,7 @@ impl RunErrors {
 
     /// The unexplained exits.
     pub(crate) fn crashes(&self) -> impl Iterator<Item = &FailedNode> {
-        self.unexplained()
-            .filter(|failed| failed.kind != FailureKind::LateStart)
+        self.unexplained().filter(|failed| failed.kind != FailureKind::LateStart)
     }
 
     /// Whether this node has had an unexplained exit.
@@ -104,15 +103,13 @@ impl RunErrors {
     }
 
     fn late_starts(&self) -> impl Iterator<Item = &FailedNode> {
-        self.unexplained()
-            .filter(|failed| failed.kind == FailureKind::LateStart)
+        self.unexplained().filter(|failed| failed.kind == FailureKind::LateStart)
     }
 
     /// The period in which the run has waited for each unexplained late start.
     pub(crate) fn waits_for_starts(&self) -> impl Iterator<Item = Range<Nanos>> {
         let limit = self.start_limit.as_nanos() as Nanos;
-        self.late_starts()
-            .map(move |late| late.at.saturating_sub(limit)..late.at)
+        self.late_starts().map(move |late| late.at.saturating_sub(limit)..late.at)
     }
 
     /// The messages of the unexplained failures, exits first.
@@ -153,9 +150,8 @@ impl RunErrors {
     fn check_disk(&mut self, disk: String, free: u64, advice: &str) {
         if free < FREE_BYTES_MIN && !self.full_disks.contains(&disk) {
             let (free, needed) = (format::bytes(free), format::bytes(FREE_BYTES_MIN));
-            self.outage_errors.push(format!(
-                "{disk} is full: {free} are free, and a node needs {needed}; {advice}"
-            ));
+            self.outage_errors
+                .push(format!("{disk} is full: {free} are free, and a node needs {needed}; {advice}"));
             self.full_disks.insert(disk);
         }
     }
@@ -185,9 +181,7 @@ impl RunErrors {
 
     /// Records a failure of this node that a fault may have caused.
     pub(crate) fn add_excused(&mut self, node: &str, failure: ExcusedFailure) {
-        let at = self
-            .now()
-            .saturating_sub(failure.noticed.elapsed().as_nanos() as Nanos);
+        let at = self.now().saturating_sub(failure.noticed.elapsed().as_nanos() as Nanos);
         self.failed_nodes.push(FailedNode {
             node: Some(node.to_owned()),
             after: Some(failure.cause),
@@ -248,17 +242,10 @@ mod tests {
 
     #[test]
     fn a_late_start_of_a_store_file_is_no_crash_but_an_exit_is() {
-        let mut errors = RunErrors {
-            start_limit: Duration::from_nanos(60),
-            ..RunErrors::default()
-        };
+        let mut errors = RunErrors { start_limit: Duration::from_nanos(60), ..RunErrors::default() };
         let late = LateStart::default().of("n2".to_owned(), "store".to_owned());
         // What an exit says decides nothing.
-        let exit = ClusterError::OnHost {
-            host: "db2".to_owned(),
-            what: late.to_string(),
-            is_crash: true,
-        };
+        let exit = ClusterError::OnHost { host: "db2".to_owned(), what: late.to_string(), is_crash: true };
         for error in [late.into(), exit] {
             errors.add_at(100, &error, "");
         }
@@ -266,21 +253,13 @@ mod tests {
             matches!(&errors.failure_messages()[..], [_, late] if late.contains("not ready")),
             "{errors:?}"
         );
-        assert_eq!(
-            (errors.waits_for_starts().next(), errors.crashes().count()),
-            (Some(40..100), 1)
-        );
+        assert_eq!((errors.waits_for_starts().next(), errors.crashes().count()), (Some(40..100), 1));
     }
 
     #[test]
     fn a_store_is_not_blamed_for_a_full_disk_of_a_host() {
         let mut errors = RunErrors::default();
-        errors.add(
-            &ClusterError::OutOfMemory {
-                node: "n2".to_owned(),
-            },
-            "",
-        );
+        errors.add(&ClusterError::OutOfMemory { node: "n2".to_owned() }, "");
         errors.check_free_space_on("db2", u64::MAX);
         assert!(!errors.explain_outage());
         for host in ["db2", "db2", "db3"] {
@@ -290,9 +269,6 @@ mod tests {
         let [first, _] = &errors.outage_errors[..] else {
             panic!("each disk is reported once: {errors:?}");
         };
-        assert!(
-            first.starts_with("the disk of db2 is full: 3.00 MiB are free"),
-            "{first}"
-        );
+        assert!(first.starts_with("the disk of db2 is full: 3.00 MiB are free"), "{first}");
     }
 }

@@ -41,19 +41,10 @@ impl FailedNode {
             ClusterError::Crashed { node, .. } => (Some(node), FailureKind::Exit),
             _ => (None, FailureKind::Exit),
         };
-        FailedNode {
-            kind,
-            ..FailedNode::exit(node.cloned(), at, error.to_string())
-        }
+        FailedNode { kind, ..FailedNode::exit(node.cloned(), at, error.to_string()) }
     }
 
     pub(crate) fn exit(node: Option<String>, at: Nanos, message: String) -> FailedNode {
-        FailedNode {
-            node,
-            at,
-            kind: FailureKind::Exit,
-            after: None,
-            message,
-        }
+        FailedNode { node, at, kind: FailureKind::Exit, after: None, message }
     }
 }

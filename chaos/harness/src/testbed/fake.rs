@@ -104,9 +104,7 @@ impl Testbed for Fake {
     }
 
     fn not_serving(&self, _: Nanos) -> Vec<usize> {
-        (0..self.running.len())
-            .filter(|node| !self.running[*node])
-            .collect()
+        (0..self.running.len()).filter(|node| !self.running[*node]).collect()
     }
 
     fn cluster_serves(&self, _: Nanos) -> bool {
@@ -180,14 +178,9 @@ impl Testbed for Fake {
     }
 
     async fn inject_disk_fault(&mut self, trouble: DiskTrouble, _: &mut Injection<'_>) -> Result {
-        let only_delays = trouble
-            .own
-            .is_some_and(|own| !own.io_errors && !own.full && own.bytes_per_second.is_none());
-        let needed = if only_delays {
-            Capability::SlowSyncs
-        } else {
-            Capability::Disks
-        };
+        let only_delays =
+            trouble.own.is_some_and(|own| !own.io_errors && !own.full && own.bytes_per_second.is_none());
+        let needed = if only_delays { Capability::SlowSyncs } else { Capability::Disks };
         self.attempt("inject_disk_fault", &[needed])
     }
 
@@ -206,12 +199,10 @@ impl Testbed for Fake {
     }
 
     async fn replace_removed(&mut self, _: &mut Injection<'_>) -> Result<bool> {
-        self.attempt("replace_removed", &[Capability::Removal])
-            .map(|()| true)
+        self.attempt("replace_removed", &[Capability::Removal]).map(|()| true)
     }
 
     async fn remove_member(&mut self, _: &mut Injection<'_>) -> Result<bool> {
-        self.attempt("remove_member", &[Capability::Membership])
-            .map(|()| true)
+        self.attempt("remove_member", &[Capability::Membership]).map(|()| true)
     }
 }

@@ -52,11 +52,7 @@ pub(crate) fn directions(from: Option<usize>, to: usize, route: Route, nodes: &[
     let hit = |node: usize| nodes.contains(&node);
     let links = route.links();
     let Some(from) = from else {
-        return if links.has_clients() && hit(to) {
-            BOTH
-        } else {
-            NONE
-        };
+        return if links.has_clients() && hit(to) { BOTH } else { NONE };
     };
     if !links.has_peers() {
         return NONE;
@@ -78,10 +74,7 @@ pub(crate) fn directions(from: Option<usize>, to: usize, route: Route, nodes: &[
         Route::Cut(Shape::OneWay) => &[Stream::Downstream],
         Route::Cut(Shape::Deaf) if hit(from) => &[Stream::Downstream],
         Route::Cut(Shape::Deaf) => &[Stream::Upstream],
-        Route::Between {
-            first,
-            is_one_way: true,
-        } if nodes[..first].contains(&from) => &[Stream::Upstream],
+        Route::Between { first, is_one_way: true } if nodes[..first].contains(&from) => &[Stream::Upstream],
         Route::Between { is_one_way: true, .. } => &[Stream::Downstream],
         _ => BOTH,
     }
@@ -124,21 +117,11 @@ mod tests {
     fn each_node_in_a_ring_reaches_a_different_majority() {
         assert_eq!(
             seen(Shape::Ring, 5),
-            [
-                vec![0, 1, 4],
-                vec![0, 1, 2],
-                vec![1, 2, 3],
-                vec![2, 3, 4],
-                vec![0, 3, 4]
-            ]
+            [vec![0, 1, 4], vec![0, 1, 2], vec![1, 2, 3], vec![2, 3, 4], vec![0, 3, 4]]
         );
         for count in 4..=9 {
             let mut seen = seen(Shape::Ring, count);
-            assert!(
-                seen.iter()
-                    .all(|seen| seen.len() > count / 2 && seen.len() < count),
-                "{seen:?}"
-            );
+            assert!(seen.iter().all(|seen| seen.len() > count / 2 && seen.len() < count), "{seen:?}");
             seen.sort();
             seen.dedup();
             assert_eq!(seen.len(), count);
@@ -150,18 +133,9 @@ mod tests {
         assert_eq!(seen(Shape::Bridge, 3), [vec![0, 1, 2], vec![0, 1], vec![0, 2]]);
         assert_eq!(
             seen(Shape::Bridge, 5),
-            [
-                vec![0, 1, 2, 3, 4],
-                vec![0, 1, 2],
-                vec![0, 1, 2],
-                vec![0, 3, 4],
-                vec![0, 3, 4]
-            ]
+            [vec![0, 1, 2, 3, 4], vec![0, 1, 2], vec![0, 1, 2], vec![0, 3, 4], vec![0, 3, 4]]
         );
-        assert_eq!(
-            seen(Shape::Chain, 4),
-            [vec![0, 1], vec![0, 1, 2], vec![1, 2, 3], vec![2, 3]]
-        );
+        assert_eq!(seen(Shape::Chain, 4), [vec![0, 1], vec![0, 1, 2], vec![1, 2, 3], vec![2, 3]]);
     }
 
     #[test]

@@ -166,10 +166,7 @@ pub(crate) trait Testbed {
 
     /// The leader according to the roles of the nodes or to the writes that they acknowledge, whichever is newer.
     fn leader(&self) -> Option<usize> {
-        self.monitor()
-            .events()
-            .leader()
-            .or_else(|| self.monitor().leader())
+        self.monitor().events().leader().or_else(|| self.monitor().leader())
     }
 
     /// The nodes that do not run, or have not shown after `since` that they serve, although they could have.
@@ -246,9 +243,7 @@ pub(crate) trait Testbed {
 
     /// Gives nodes other settings or programs from their next start on.
     async fn reconfigure(&mut self, _relaunch: &Relaunch, _injection: &mut Injection<'_>) -> Result {
-        Err(ClusterError::Unsupported(
-            "restart nodes with other settings or programs".to_owned(),
-        ))
+        Err(ClusterError::Unsupported("restart nodes with other settings or programs".to_owned()))
     }
 
     /// Like [`restart`](Testbed::restart), but at another address, which the other nodes do not know.

@@ -17,20 +17,10 @@ impl PowerCut {
     pub(crate) fn record_loss(&mut self, who: &str, loss: Loss) -> Evidence {
         // Only its length has changed if a file has lost no bytes.
         self.had_unsynced_data |= loss.files > 0;
-        let Loss {
-            bytes,
-            bytes_survived,
-            names,
-            ..
-        } = loss;
+        let Loss { bytes, bytes_survived, names, .. } = loss;
         self.record_traced_loss(
             who,
-            &tracer::Loss {
-                bytes,
-                bytes_survived,
-                names,
-                ..tracer::Loss::default()
-            },
+            &tracer::Loss { bytes, bytes_survived, names, ..tracer::Loss::default() },
         )
     }
 
@@ -43,16 +33,11 @@ impl PowerCut {
             (loss.bytes_survived, "unsynced byte", "survived"),
             (loss.names, "change", "of file names lost"),
             (loss.resizes, "resize", "lost"),
-            (
-                loss.changes_survived,
-                "unsynced change",
-                "of names or lengths survived",
-            ),
+            (loss.changes_survived, "unsynced change", "of names or lengths survived"),
         ];
         let parts = parts.iter().filter(|(number, ..)| *number > 0);
-        let mut lost: String = parts
-            .map(|(number, what, fate)| format!("; {} {fate}", count(number, what)))
-            .collect();
+        let mut lost: String =
+            parts.map(|(number, what, fate)| format!("; {} {fate}", count(number, what))).collect();
         if !loss.undone.is_empty() {
             lost += &format!("; undone: {}", loss.undone.join(", "));
         }
@@ -64,15 +49,9 @@ impl PowerCut {
         if self.had_unsynced_data {
             return;
         }
-        injection.deviates(
-            Deviation::NothingUnsynced,
-            "no unsynced data was seen at that moment",
-        );
+        injection.deviates(Deviation::NothingUnsynced, "no unsynced data was seen at that moment");
         if let Some(why) = blind {
-            injection.add_evidence(
-                false,
-                format!("{why}, so the power cut had the same effect as a kill"),
-            );
+            injection.add_evidence(false, format!("{why}, so the power cut had the same effect as a kill"));
         }
     }
 }

@@ -40,9 +40,7 @@ impl Service {
 
     /// The position of a node among those [for clients](Service::for_clients).
     pub(crate) fn position_for_clients(&self, node: usize) -> Option<usize> {
-        self.for_clients
-            .iter()
-            .position(|one| self.nodes.get(node).is_some_and(|wanted| wanted.id == one.id))
+        self.for_clients.iter().position(|one| self.nodes.get(node).is_some_and(|wanted| wanted.id == one.id))
     }
 
     /// The security of a client beside the load, with the credential as its protocol takes it.

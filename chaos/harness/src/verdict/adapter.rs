@@ -82,15 +82,9 @@ fn doubt_lone_stop(of_history: &[Check], checks: &mut [Check]) {
 /// Says why the run went on after a violation, if that was a read of an absent key.
 pub(super) fn explain_going_on(scenario: &Scenario, record: &RunRecord, judgement: &mut Judgement) {
     let adapter = scenario.cluster.target.file().and_then(Adapter::of);
-    let violation = judgement
-        .anomalies
-        .first()
-        .filter(|first| !first.allowed && first.demand.is_none());
+    let violation = judgement.anomalies.first().filter(|first| !first.allowed && first.demand.is_none());
     let proof = violation.and_then(|violation| violation.witness.as_ref());
-    let mut ends = proof
-        .into_iter()
-        .flat_map(|proof| &proof.operations)
-        .filter_map(|(_, end)| end.as_ref());
+    let mut ends = proof.into_iter().flat_map(|proof| &proof.operations).filter_map(|(_, end)| end.as_ref());
     let is_absence =
         ends.any(|end| end.f == Function::Read && end.value == Value::Absent && end.time < record.load.ended);
     if is_absence && record.halt.is_none() && adapter.is_some_and(|adapter| !adapter.trusts_errors) {
@@ -113,17 +107,11 @@ pub(super) fn explain(breaks: &[ClientBreak], judgement: &mut Judgement) {
     let Some(first) = breaks.first() else {
         return;
     };
-    let broke = format!(
-        "the client program broke {}; first: {}",
-        count(breaks.len(), "time"),
-        first.what
-    );
+    let broke = format!("the client program broke {}; first: {}", count(breaks.len(), "time"), first.what);
     let verdict = &mut judgement.verdict;
     if shows_too_little && verdict.outcome == Outcome::Inconclusive {
-        (verdict.outcome, verdict.reason) = (
-            Outcome::Error,
-            format!("{broke}\nthis may explain: {}", verdict.reason),
-        );
+        (verdict.outcome, verdict.reason) =
+            (Outcome::Error, format!("{broke}\nthis may explain: {}", verdict.reason));
     } else {
         judgement.state(&format!("note: {broke}"));
     }
@@ -132,10 +120,7 @@ pub(super) fn explain(breaks: &[ClientBreak], judgement: &mut Judgement) {
 /// Why two leaders in one term are more likely a mistake of `status` than of the store.
 fn doubt_of_status(timeline: &Timeline<'_>) -> Option<&'static str> {
     let first_fault = timeline.first_fault().unwrap_or(Nanos::MAX);
-    let calm = timeline
-        .samples
-        .iter()
-        .take_while(|sample| sample.time < first_fault);
+    let calm = timeline.samples.iter().take_while(|sample| sample.time < first_fault);
     let mut invariants = Invariants::of_cluster(1, true);
     let mut broken = calm.filter_map(|sample| invariants.follow(sample).err());
     if broken.any(|broken| broken.check == CheckName::OneLeaderPerTerm.as_str()) {
@@ -146,10 +131,7 @@ fn doubt_of_status(timeline: &Timeline<'_>) -> Option<&'static str> {
             "the second one went on to lead a later term, so `term` in `status` probably lags behind the role",
         );
     }
-    let leaders = timeline
-        .samples
-        .iter()
-        .filter(|sample| sample.role == Role::Leader);
+    let leaders = timeline.samples.iter().filter(|sample| sample.role == Role::Leader);
     let mut terms = leaders.map(|sample| sample.term);
     let first = terms.next();
     let never_changes = terms.all(|term| Some(term) == first);
@@ -161,17 +143,13 @@ fn doubt_of_status(timeline: &Timeline<'_>) -> Option<&'static str> {
 fn terms_lag(samples: &[NodeSample]) -> bool {
     let (mut leaders, mut states) = (BTreeMap::new(), BTreeMap::<&str, Vec<(Role, u64)>>::new());
     for sample in samples.iter().filter(|sample| sample.is_answer()) {
-        states
-            .entry(&sample.node)
-            .or_default()
-            .push((sample.role, sample.term));
+        states.entry(&sample.node).or_default().push((sample.role, sample.term));
         if sample.role == Role::Leader {
             leaders.entry(sample.term).or_insert(sample.node.as_str());
         }
     }
-    let has_conflict = samples
-        .iter()
-        .any(|sample| sample.role == Role::Leader && leaders[&sample.term] != sample.node);
+    let has_conflict =
+        samples.iter().any(|sample| sample.role == Role::Leader && leaders[&sample.term] != sample.node);
     has_conflict
         && states.into_iter().all(|(node, mut states)| {
             states.dedup();
@@ -207,14 +185,9 @@ mod tests {
     fn a_second_leader_is_doubted_only_if_its_term_catches_up() {
         use Role::{Follower, Leader};
         let lag = |second: &[(Role, u64)]| {
-            let sample = |node, (role, term)| NodeSample {
-                term,
-                ..NodeSample::bare(node, 0, role)
-            };
+            let sample = |node, (role, term)| NodeSample { term, ..NodeSample::bare(node, 0, role) };
             let second = second.iter().map(|state| sample("n2", *state));
-            terms_lag(&Vec::from_iter(
-                [sample("n1", (Leader, 2))].into_iter().chain(second),
-            ))
+            terms_lag(&Vec::from_iter([sample("n1", (Leader, 2))].into_iter().chain(second)))
         };
         assert!(lag(&[(Follower, 2), (Leader, 2), (Leader, 2), (Leader, 3)]));
         assert!(!lag(&[(Follower, 2), (Leader, 2)]));

@@ -125,12 +125,8 @@ impl DigestComparison {
                 format!("{nodes} reported the same digest after {took:.2} s"),
             );
         }
-        let what = format!(
-            "{} of {} reported a digest: {}",
-            held.len(),
-            count(self.nodes, "node"),
-            listed(held)
-        );
+        let what =
+            format!("{} of {} reported a digest: {}", held.len(), count(self.nodes, "node"), listed(held));
         if !differ(held) {
             return too_late(&what, round.began, deadline, None);
         }
@@ -145,11 +141,7 @@ impl DigestComparison {
 
     /// Withdraws a finding of different digests if all nodes returned the same values. That is no pass: they may forward their reads.
     fn confirmed(&self, by_digests: Agreement) -> Agreement {
-        let Some(same) = self
-            .by_reads
-            .as_ref()
-            .and_then(|reads| reads.same_values(Duration::MAX))
-        else {
+        let Some(same) = self.by_reads.as_ref().and_then(|reads| reads.same_values(Duration::MAX)) else {
             return by_digests;
         };
         let detail = format!(
@@ -171,8 +163,7 @@ impl ReadComparison {
 
     /// Whether no key is open but those with a corrupt value at some node. The check `integrity` judges whether damage explains these.
     pub(crate) fn is_decided(open: &OpenKeys) -> bool {
-        open.values()
-            .all(|held| held.values().any(|one| *one == Held::Corrupt))
+        open.values().all(|held| held.values().any(|one| *one == Held::Corrupt))
     }
 
     /// The sentence for nodes that have agreed within `limit`.
@@ -210,9 +201,8 @@ impl ReadComparison {
         let different: Vec<_> = open.iter().filter(|(_, held)| differ(held)).collect();
         let Some((key, held)) = different.first() else {
             let names = self.nodes.iter().map(String::as_str);
-            let silent: Vec<&str> = names
-                .filter(|node| open.values().any(|held| !held.contains_key(*node)))
-                .collect();
+            let silent: Vec<&str> =
+                names.filter(|node| open.values().any(|held| !held.contains_key(*node))).collect();
             let what = format!(
                 "{} served reads before the faults, but {} did not answer them",
                 count(self.serving, "node"),
@@ -226,12 +216,7 @@ impl ReadComparison {
             listed(held)
         );
         let outsiders: BTreeSet<&String> = different.iter().flat_map(|(_, held)| outsiders(held)).collect();
-        too_late(
-            &what,
-            round.began,
-            deadline,
-            Some((outsiders.len() as u64, self.nodes.len() as u64)),
-        )
+        too_late(&what, round.began, deadline, Some((outsiders.len() as u64, self.nodes.len() as u64)))
     }
 }
 
@@ -264,32 +249,21 @@ impl Agreement {
 }
 
 fn agreement(status: CheckStatus, detail: String) -> Agreement {
-    Agreement {
-        check: CheckName::Converges.check(status, detail),
-        differing: None,
-    }
+    Agreement { check: CheckName::Converges.check(status, detail), differing: None }
 }
 
 /// The result for nodes that had not agreed when the run had `waited` so long.
 fn too_late(what: &str, waited: Duration, deadline: &Deadline, differing: Option<(u64, u64)>) -> Agreement {
     if waited < deadline.limit {
-        return agreement(
-            CheckStatus::Inconclusive,
-            format!("{what}; but {}", not_awaited(deadline.limit)),
-        );
+        return agreement(CheckStatus::Inconclusive, format!("{what}; but {}", not_awaited(deadline.limit)));
     }
     let detail = format!("no convergence: {what}; the deadline is {deadline}");
-    Agreement {
-        differing,
-        ..agreement(CheckStatus::Liveness, detail)
-    }
+    Agreement { differing, ..agreement(CheckStatus::Liveness, detail) }
 }
 
 fn have_ever_agreed(samples: &[NodeSample]) -> bool {
     let mut first_with = BTreeMap::new();
-    let mut digests = samples
-        .iter()
-        .filter_map(|sample| Some((sample.digest.as_ref()?, &sample.node)));
+    let mut digests = samples.iter().filter_map(|sample| Some((sample.digest.as_ref()?, &sample.node)));
     digests.any(|(digest, node)| *first_with.entry(digest).or_insert(node) != node)
 }
 
@@ -300,19 +274,12 @@ pub(crate) fn differ(held: &Holdings) -> bool {
 
 /// The nodes that do not hold what most of them do.
 fn outsiders(held: &Holdings) -> impl Iterator<Item = &String> {
-    let usual = held
-        .values()
-        .max_by_key(|one| held.values().filter(|other| other == one).count());
-    held.iter()
-        .filter(move |(_, one)| Some(*one) != usual)
-        .map(|(node, _)| node)
+    let usual = held.values().max_by_key(|one| held.values().filter(|other| other == one).count());
+    held.iter().filter(move |(_, one)| Some(*one) != usual).map(|(node, _)| node)
 }
 
 fn listed(held: &Holdings) -> String {
-    let parts: Vec<String> = held
-        .iter()
-        .map(|(node, one)| format!("{node} has {one:.40}"))
-        .collect();
+    let parts: Vec<String> = held.iter().map(|(node, one)| format!("{node} has {one:.40}")).collect();
     parts.join(", ")
 }
 
@@ -324,18 +291,13 @@ mod tests {
     /// A round at this second, in which n2 holds these values, and n3 another one for each key.
     fn round(second: u64, values: &[Held]) -> Round<OpenKeys> {
         let held = |value: &Held| {
-            Holdings::from([
-                ("n2".into(), value.clone()),
-                ("n3".into(), Held::Named("a".into())),
-            ])
+            Holdings::from([("n2".into(), value.clone()), ("n3".into(), Held::Named("a".into()))])
         };
         let (at, keys) = (Duration::from_secs(second), values.iter().enumerate());
         Round {
             began: at,
             ended: at,
-            seen: keys
-                .map(|(key, value)| (key.to_string().into(), held(value)))
-                .collect(),
+            seen: keys.map(|(key, value)| (key.to_string().into(), held(value))).collect(),
         }
     }
 
@@ -349,10 +311,7 @@ mod tests {
             wait: Some(Wait::new(Some(round(4, &[Held::Absent])), round(5, values))),
         };
         reads
-            .agreement(&Deadline::new(
-                Duration::from_secs(limit),
-                crate::fault::Basis::Scenario,
-            ))
+            .agreement(&Deadline::new(Duration::from_secs(limit), crate::fault::Basis::Scenario))
             .check
             .status
     }

@@ -41,9 +41,7 @@ impl Answers<'_> {
             let sound = Answers {
                 observations: &observations,
                 answers: &answers,
-                final_reads_from: self
-                    .final_reads_from
-                    .filter(|_| !self.watch_follows_suspect(terms)),
+                final_reads_from: self.final_reads_from.filter(|_| !self.watch_follows_suspect(terms)),
             };
             Judged::new(check(sound, &without_doubted(history, terms)), Vec::new())
         });
@@ -135,14 +133,8 @@ impl Answers<'_> {
 
     /// Says in each check that the answers from `until` on were left out, also if no earlier one remains.
     fn name_unjudged(self, until: Nanos, checks: &mut Vec<Check>) {
-        let unjudged = format!(
-            "not judged from {} on, when the store may have lost writes",
-            seconds(until)
-        );
-        for check in checks
-            .iter_mut()
-            .filter(|check| check.status == CheckStatus::Pass)
-        {
+        let unjudged = format!("not judged from {} on, when the store may have lost writes", seconds(until));
+        for check in checks.iter_mut().filter(|check| check.status == CheckStatus::Pass) {
             check.detail += &format!("; {unjudged}");
         }
         for observation in self.observations {
@@ -182,10 +174,7 @@ fn first_loss(context: CheckContext<'_>, terms: Terms<'_>) -> Option<Nanos> {
         rollback.is_loss() && context.demands.against(rollback.allowance.allows).is_none()
     });
     let of_nodes = context.timeline.unsynced_losses.iter().map(|(at, _)| *at);
-    rollbacks
-        .map(|rollback| rollback.period.from)
-        .chain(of_nodes)
-        .min()
+    rollbacks.map(|rollback| rollback.period.from).chain(of_nodes).min()
 }
 
 #[cfg(test)]
@@ -195,19 +184,11 @@ mod tests {
 
     #[test]
     fn a_service_without_a_judged_answer_is_listed_as_skipped() {
-        let answers = Answers {
-            observations: &scans(2),
-            answers: &[],
-            final_reads_from: None,
-        };
+        let answers = Answers { observations: &scans(2), answers: &[], final_reads_from: None };
         let mut checks = vec![CheckName::Watches.check(CheckStatus::Pass, "in order".to_owned())];
         answers.name_unjudged(0, &mut checks);
         assert_eq!(checks.len(), 2);
         assert!(checks[1].name == CheckName::Scans && checks[1].status == CheckStatus::Skipped);
-        assert!(
-            checks
-                .iter()
-                .all(|check| check.detail.contains("not judged from"))
-        );
+        assert!(checks.iter().all(|check| check.detail.contains("not judged from")));
     }
 }

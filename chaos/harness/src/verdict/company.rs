@@ -16,11 +16,7 @@ pub(crate) enum Company {
 impl Company {
     /// For a run that has left no record.
     pub(crate) fn new(had_company: bool) -> Company {
-        if had_company {
-            Company::OtherClusters
-        } else {
-            Company::Alone
-        }
+        if had_company { Company::OtherClusters } else { Company::Alone }
     }
 
     /// For a record with its verdict.

@@ -18,11 +18,7 @@ pub(super) fn withdraw(run: Run<'_>, of_history: &Judged, checks: &mut [Check]) 
     };
     let timeline = run.context.timeline;
     let samples = &timeline.samples[..timeline.samples.partition_point(|sample| sample.time < at)];
-    let earlier = [
-        nodes::judge_samples(run, samples),
-        liveness::checks_until(run, at),
-    ]
-    .concat();
+    let earlier = [nodes::judge_samples(run, samples), liveness::checks_until(run, at)].concat();
     let mut down = samples.iter().filter(|sample| sample.role == Role::Down);
     let has_crashed = down.any(|sample| !timeline.was_ended(&sample.node, sample.time));
     for check in checks.iter_mut().filter(|check| explains.contains(&check.status)) {
@@ -38,11 +34,7 @@ pub(super) fn withdraw(run: Run<'_>, of_history: &Judged, checks: &mut [Check]) 
 /// Once a cluster has lost committed writes to a damaged or restored node, the nodes that still have them contradict its leader. Only wrong
 /// answers of suspect nodes show that.
 fn loss_to_altered_files(run: Run<'_>, of_history: &Judged) -> Option<Breakage> {
-    let at = run
-        .context
-        .timeline
-        .all_suspect_from()
-        .filter(|_| of_history.needs_suspect)?;
+    let at = run.context.timeline.all_suspect_from().filter(|_| of_history.needs_suspect)?;
     // The final reads may have been answered by a node that still has the writes.
     let has_lost = undecided_loss(&of_history.checks).map_or("may have lost", |_| "had lost");
     let why =

@@ -43,10 +43,7 @@ impl Incomplete {
         anomalies.retain(|anomaly| anomaly.checks.is_empty() || anomaly.checks.iter().any(is_founded));
         let copied = self.copy_missing(&mut checks, &mut anomalies, demands);
         checks.extend(self.cut_files.iter().map(|file| {
-            CheckName::Complete.check(
-                CheckStatus::Inconclusive,
-                format!("{file} is missing or truncated"),
-            )
+            CheckName::Complete.check(CheckStatus::Inconclusive, format!("{file} is missing or truncated"))
         }));
         limit_checks(&mut checks, &mut anomalies, demands.evidence());
         let mut judgement = Judgement::new(checks, anomalies, coverage);
@@ -67,9 +64,7 @@ impl Incomplete {
                 "\ncopied from verdict.json, because the folder lacks the facts to judge them: {}",
                 copied.join(", ")
             );
-            verdict
-                .reason
-                .insert_str(verdict.reason.find('\n').unwrap_or(verdict.reason.len()), &note);
+            verdict.reason.insert_str(verdict.reason.find('\n').unwrap_or(verdict.reason.len()), &note);
         }
         judgement
     }
@@ -84,24 +79,15 @@ impl Incomplete {
         let is_missing = |check: &&Check| checks.iter().all(|judged| judged.name != check.name);
         let missing: Vec<&Check> = self.recorded_checks().iter().filter(is_missing).collect();
         for &recorded in &missing {
-            let mut check = Check {
-                detail: format!("as recorded: {}", recorded.detail),
-                ..recorded.clone()
-            };
-            let anomaly = self
-                .anomalies
-                .iter()
-                .find(|anomaly| anomaly.checks.first() == Some(&check.name));
+            let mut check = Check { detail: format!("as recorded: {}", recorded.detail), ..recorded.clone() };
+            let anomaly = self.anomalies.iter().find(|anomaly| anomaly.checks.first() == Some(&check.name));
             if let Some((mut anomaly, name)) = anomaly.cloned().zip(CheckName::parse(&check.name))
                 && (name == CheckName::Converges || self.unfounded.contains(&name))
                 && name != CheckName::Integrity
             {
                 let (demand, failure) = match name {
                     CheckName::Converges => (demands.against(Allows::Divergence), CheckStatus::Violation),
-                    _ => (
-                        demands.source(name),
-                        workloads::failure(name).unwrap_or(CheckStatus::Violation),
-                    ),
+                    _ => (demands.source(name), workloads::failure(name).unwrap_or(CheckStatus::Violation)),
                 };
                 if anomaly.allowed && demand.is_some() {
                     (anomaly.allowed, anomaly.demand, check.status) = (false, demand, failure);
@@ -140,10 +126,7 @@ mod tests {
                 reason: "as printed by the run".to_owned(),
                 checks: vec![outage.clone()],
             });
-            let incomplete = Incomplete {
-                verdict,
-                ..Incomplete::default()
-            };
+            let incomplete = Incomplete { verdict, ..Incomplete::default() };
             let judgement = incomplete.conclude(Vec::new(), Vec::new(), None, &Demands::default());
             assert_eq!(judgement.verdict.outcome, outcome);
         }

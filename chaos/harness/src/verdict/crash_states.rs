@@ -116,39 +116,18 @@ impl FailedState {
 
     /// The headline, and what else is known.
     fn lines(&self) -> Vec<String> {
-        let Origin {
-            node,
-            point,
-            is_first_start,
-            model,
-            undone,
-            ..
-        } = &self.origin;
-        let cut = format!(
-            "the power was cut {point}{}",
-            if *is_first_start {
-                " in its first start"
-            } else {
-                ""
-            }
-        );
+        let Origin { node, point, is_first_start, model, undone, .. } = &self.origin;
+        let cut =
+            format!("the power was cut {point}{}", if *is_first_start { " in its first start" } else { "" });
         let mut lines = match &self.symptom {
             StateSymptom::NoStart(how) => vec![format!("{node} does not start; {cut}"), how.clone()],
             StateSymptom::Lost { read, keys } => {
                 let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "no value".to_owned());
                 let first = keys.first().map(|one| {
-                    format!(
-                        "{} has {} instead of {}",
-                        one.key,
-                        shown(&one.found),
-                        shown(&one.acknowledged)
-                    )
+                    format!("{} has {} instead of {}", one.key, shown(&one.found), shown(&one.acknowledged))
                 });
-                let lost = format!(
-                    "{node} loses {} of {}; {cut}",
-                    keys.len(),
-                    plural(*read, "acknowledged write")
-                );
+                let lost =
+                    format!("{node} loses {} of {}; {cut}", keys.len(), plural(*read, "acknowledged write"));
                 [lost].into_iter().chain(first).collect()
             }
         };
@@ -160,11 +139,8 @@ impl FailedState {
         let command = |directory: &String| {
             record::format::command(&["chaos".to_owned(), "replay".to_owned(), directory.clone()])
         };
-        lines.extend(
-            self.directory
-                .iter()
-                .map(|directory| format!("repeat it with: {}", command(directory))),
-        );
+        lines
+            .extend(self.directory.iter().map(|directory| format!("repeat it with: {}", command(directory))));
         lines
     }
 }
@@ -172,9 +148,7 @@ impl FailedState {
 impl TriedStates {
     /// The failure that decides the check.
     pub(crate) fn worst(&self) -> Option<&FailedState> {
-        self.failures
-            .iter()
-            .min_by_key(|failure| (!failure.is_repeated, !failure.is_loss()))
+        self.failures.iter().min_by_key(|failure| (!failure.is_repeated, !failure.is_loss()))
     }
 
     /// The other failures that were repeated.
@@ -219,10 +193,9 @@ impl TriedStates {
 
     pub(super) fn check(&self) -> Check {
         let (status, detail) = match self.worst() {
-            Some(failure) if !failure.is_repeated => (
-                CheckStatus::Inconclusive,
-                format!("in one of two tries, {}", failure.headline()),
-            ),
+            Some(failure) if !failure.is_repeated => {
+                (CheckStatus::Inconclusive, format!("in one of two tries, {}", failure.headline()))
+            }
             Some(failure) if failure.is_loss() => (CheckStatus::Violation, failure.headline()),
             Some(failure) => (CheckStatus::Liveness, failure.headline()),
             _ => match self.shortcoming() {
@@ -236,11 +209,7 @@ impl TriedStates {
 
     /// What the reason of a verdict says about the states after its headline, which may be that of the worst failure.
     pub(super) fn statements(&self, has_decided: bool) -> Vec<String> {
-        let failures = self
-            .worst()
-            .into_iter()
-            .chain(self.further_failures())
-            .enumerate();
+        let failures = self.worst().into_iter().chain(self.further_failures()).enumerate();
         let lines = failures.flat_map(|(index, failure)| {
             let also = (index > 0 || !has_decided).then(|| format!("also: {}", failure.headline()));
             also.into_iter().chain(failure.lines().into_iter().skip(1))
@@ -258,30 +227,19 @@ impl TriedStates {
             plural(self.moments, "moment")
         );
         let more = match self.demand {
-            Demand::Writes => format!(
-                ", and {} found each acknowledged write",
-                plural(self.reads, "read")
-            ),
+            Demand::Writes => format!(", and {} found each acknowledged write", plural(self.reads, "read")),
             Demand::StartAlone => "; only a cluster of one node is asked for its writes".to_owned(),
             Demand::Start => "; its manual allows it to lose writes".to_owned(),
         };
-        let left_out = (self.left_out > 0).then(|| {
-            format!(
-                "{}, for lack of space",
-                count(self.left_out, "further crash point")
-            )
-        });
+        let left_out = (self.left_out > 0)
+            .then(|| format!("{}, for lack of space", count(self.left_out, "further crash point")));
         let controls = self
             .failed_controls
             .iter()
             .map(|how| format!("those of a node that fails without any loss ({how})"));
-        let skipped = Vec::from_iter(
-            left_out
-                .into_iter()
-                .chain(self.skipped.iter().cloned())
-                .chain(controls),
-        )
-        .join(", and ");
+        let skipped =
+            Vec::from_iter(left_out.into_iter().chain(self.skipped.iter().cloned()).chain(controls))
+                .join(", and ");
         format!(
             "the store started on {states}{more}{}{skipped}",
             if skipped.is_empty() { "" } else { "; left out: " }
@@ -295,20 +253,12 @@ mod tests {
 
     #[test]
     fn the_states_of_a_store_that_no_longer_serves_are_named_as_not_checked() {
-        let check = |is_store_down| {
-            TriedStates {
-                is_store_down,
-                ..TriedStates::default()
-            }
-            .check()
-        };
+        let check = |is_store_down| TriedStates { is_store_down, ..TriedStates::default() }.check();
         assert_eq!(check(false).status, CheckStatus::Inconclusive);
         assert_eq!(
             check(true),
-            CheckName::CrashStates.check(
-                CheckStatus::Skipped,
-                "the store did not serve after the run".to_owned()
-            )
+            CheckName::CrashStates
+                .check(CheckStatus::Skipped, "the store did not serve after the run".to_owned())
         );
     }
 }

@@ -46,9 +46,7 @@ pub(crate) struct Deadlines {
 
 /// The deadline that is `asked` for, if the run had another.
 fn replacement(asked: Within, of_run: Option<Within>) -> Option<Deadline> {
-    let limit = asked
-        .deadline()
-        .filter(|_| of_run.is_some_and(|own| own != asked))?;
+    let limit = asked.deadline().filter(|_| of_run.is_some_and(|own| own != asked))?;
     Some(Deadline::new(limit, Basis::GivenAfterRun))
 }
 
@@ -64,11 +62,8 @@ impl RunRecord {
 
     /// The deadline for a recovery, unless it is plainly that of the scenario.
     pub(super) fn recovery_deadline(&self, scenario: &Scenario) -> Option<Deadline> {
-        replacement(
-            scenario.checks.recovers_within,
-            self.written.map(|own| own.recovers_within),
-        )
-        .or_else(|| self.fixed_deadline(scenario, |own| &own.recovery))
+        replacement(scenario.checks.recovers_within, self.written.map(|own| own.recovers_within))
+            .or_else(|| self.fixed_deadline(scenario, |own| &own.recovery))
     }
 
     /// The time that the nodes have to agree, also if no check demands that.
@@ -87,10 +82,7 @@ impl RunRecord {
     /// The deadline of `recovers_within`; absent if that check is off.
     pub(crate) fn recovery_limit(&self, scenario: &Scenario) -> Option<Duration> {
         let written = scenario.checks.recovers_within.without_sentinel().deadline()?;
-        Some(
-            self.recovery_deadline(scenario)
-                .map_or(written, |deadline| deadline.limit),
-        )
+        Some(self.recovery_deadline(scenario).map_or(written, |deadline| deadline.limit))
     }
 
     /// The deadline of `converges`; absent if that check is off.
@@ -100,9 +92,7 @@ impl RunRecord {
 
     /// The scenario with the deadlines that the run has waited for, if it is now judged by others.
     pub(super) fn with_own_deadlines(&self, scenario: &Scenario) -> Option<Scenario> {
-        let own = self
-            .written
-            .filter(|own| *own != WrittenDeadlines::of(scenario))?;
+        let own = self.written.filter(|own| *own != WrittenDeadlines::of(scenario))?;
         let mut ran = scenario.clone();
         (ran.checks.recovers_within, ran.checks.converges) = (own.recovers_within, own.converges);
         Some(ran)
@@ -116,25 +106,13 @@ impl RunRecord {
         let shown =
             |limit: Option<Duration>| limit.map_or("false".to_owned(), |limit| Span(limit).to_string());
         let both = [
-            (
-                CheckName::RecoversWithin,
-                self.recovery_limit(scenario),
-                self.recovery_limit(&ran),
-            ),
-            (
-                CheckName::Converges,
-                self.convergence_limit(scenario),
-                self.convergence_limit(&ran),
-            ),
+            (CheckName::RecoversWithin, self.recovery_limit(scenario), self.recovery_limit(&ran)),
+            (CheckName::Converges, self.convergence_limit(scenario), self.convergence_limit(&ran)),
         ];
         let others = both.into_iter().filter(|(_, now, then)| now != then);
         others
             .map(|(name, now, then)| {
-                format!(
-                    "judged with `{name}: {}`; the run had `{}`",
-                    shown(now),
-                    shown(then)
-                )
+                format!("judged with `{name}: {}`; the run had `{}`", shown(now), shown(then))
             })
             .collect()
     }

@@ -40,10 +40,7 @@ fn shows_dead_node(check: &Check) -> bool {
 }
 
 fn left_out(name: &str) -> Check {
-    let detail = format!(
-        "left out: it needs `--evidence {}`",
-        EvidenceLevel::of_check(name)
-    );
+    let detail = format!("left out: it needs `--evidence {}`", EvidenceLevel::of_check(name));
     Check::new(name, CheckStatus::Skipped, detail)
 }
 
@@ -59,21 +56,9 @@ mod tests {
         let (liveness, violation) = (Outcome::Liveness, Outcome::Violation);
         for (name, status, expected) in [
             (CheckName::LostWrites, CheckStatus::Violation, [violation; 3]),
-            (
-                CheckName::NoCrashes,
-                CheckStatus::Liveness,
-                [undecided, liveness, liveness],
-            ),
-            (
-                CheckName::SameState,
-                CheckStatus::Violation,
-                [pass, pass, violation],
-            ),
-            (
-                CheckName::Online,
-                CheckStatus::Violation,
-                [undecided, undecided, violation],
-            ),
+            (CheckName::NoCrashes, CheckStatus::Liveness, [undecided, liveness, liveness]),
+            (CheckName::SameState, CheckStatus::Violation, [pass, pass, violation]),
+            (CheckName::Online, CheckStatus::Violation, [undecided, undecided, violation]),
         ] {
             for (level, expected) in EvidenceLevel::LEVELS.into_iter().zip(expected) {
                 let mut checks = vec![

@@ -56,16 +56,12 @@ impl Exploration {
         verdict: &Verdict,
     ) -> Exploration {
         if scenario.episodes.is_empty() {
-            return Exploration {
-                has_crash: record.has_crash(),
-                ..Exploration::default()
-            };
+            return Exploration { has_crash: record.has_crash(), ..Exploration::default() };
         }
         let nodes: Vec<String> = nodes.iter().map(|node| node.id.clone()).collect();
         let faults = record.windows.iter().zip(&record.plan);
-        let faults: Vec<NodeFault<'_>> = faults
-            .flat_map(|(window, fault)| node_faults(&nodes, window, fault))
-            .collect();
+        let faults: Vec<NodeFault<'_>> =
+            faults.flat_map(|(window, fault)| node_faults(&nodes, window, fault)).collect();
         let observed = Observed {
             nodes: &nodes,
             events: &record.events,
@@ -79,11 +75,7 @@ impl Exploration {
             cells: cells(scenario, record, observed),
             failover_time: scenario.failover_time.map(|time| time.0),
             episodes: record.episodes.runs.len() as u64,
-            proven_faults: record
-                .windows
-                .iter()
-                .filter(|window| window.doubt().is_none())
-                .count() as u64,
+            proven_faults: record.windows.iter().filter(|window| window.doubt().is_none()).count() as u64,
             in_episodes: Duration::from_nanos(record.episodes.runs.iter().map(length).sum()),
             has_judged_safety: super::validity::has_judged_safety(record, &verdict.checks),
             has_crash: record.has_crash(),
@@ -98,12 +90,7 @@ impl Exploration {
             crash_points: record.crash_points.clone(),
             crash_states: record.crash_states.clone().filter(|states| !states.is_store_down),
             long_wait: long_wait(scenario, record),
-            suspect: suspect(
-                verdict,
-                &record.episodes.runs,
-                record.halt.as_ref(),
-                record.final_reads_from,
-            ),
+            suspect: suspect(verdict, &record.episodes.runs, record.halt.as_ref(), record.final_reads_from),
         }
     }
 }
@@ -128,12 +115,7 @@ fn cells(scenario: &Scenario, record: &RunRecord, observed: Observed<'_>) -> Cel
             (true, true) => &[TargetRole::Leader, TargetRole::Follower],
         };
         for &role in roles {
-            let cell = Cell {
-                fault: step.kind.name().to_owned(),
-                role,
-                nodes,
-                in_force: None,
-            };
+            let cell = Cell { fault: step.kind.name().to_owned(), role, nodes, in_force: None };
             cells.0.entry(cell).or_default();
         }
     }
@@ -147,9 +129,7 @@ fn has_taken_effect(window: &FaultWindow) -> bool {
 
 fn long_wait(scenario: &Scenario, record: &RunRecord) -> Option<Nanos> {
     let long = LONG_WAIT.max(scenario.failover_time_or_nominal() * LONG_WAIT_FAILOVERS);
-    let waited = record
-        .missed_wait()
-        .map(|wait| wait.until.saturating_sub(wait.from));
+    let waited = record.missed_wait().map(|wait| wait.until.saturating_sub(wait.from));
     waited.filter(|waited| Duration::from_nanos(*waited) >= long)
 }
 
@@ -180,10 +160,7 @@ pub(crate) fn suspect(
     halt: Option<&Halt>,
     final_reads_from: Option<Nanos>,
 ) -> Option<usize> {
-    let mut violated = verdict
-        .checks
-        .iter()
-        .filter(|check| check.status == CheckStatus::Violation);
+    let mut violated = verdict.checks.iter().filter(|check| check.status == CheckStatus::Violation);
     let proof = violated.find_map(|check| check.witness.as_ref());
     let operations = proof.iter().flat_map(|proof| &proof.operations);
     let (during, afterwards): (Vec<_>, Vec<_>) =
@@ -191,15 +168,13 @@ pub(crate) fn suspect(
     let last = during.into_iter().max_by_key(|(invoke, _)| invoke.time);
     let episode = match last {
         // A write that the final reads lack was lost after its acknowledgement.
-        Some((write, Some(end))) if write.f != Function::Read && !afterwards.is_empty() => episodes
-            .iter()
-            .find(|one| one.ended.is_none_or(|ended| ended >= end.time)),
+        Some((write, Some(end))) if write.f != Function::Read && !afterwards.is_empty() => {
+            episodes.iter().find(|one| one.ended.is_none_or(|ended| ended >= end.time))
+        }
         // An operation may wait until the next episode has begun. If the cluster does not recover, no further episode begins.
         _ => {
             let seen = last.map(|(invoke, _)| invoke.time).or(halt.map(|halt| halt.seen));
-            episodes
-                .iter()
-                .rfind(|one| one.began <= seen.unwrap_or(Nanos::MAX))
+            episodes.iter().rfind(|one| one.began <= seen.unwrap_or(Nanos::MAX))
         }
     };
     episode.map(|episode| episode.index)
@@ -207,13 +182,9 @@ pub(crate) fn suspect(
 
 /// The index of the last episode that had begun when the failure showed. Unlike [`suspect`], it is no guess: no later one is the cause.
 pub(crate) fn last_relevant(verdict: &Verdict, episodes: &[EpisodeRun]) -> Option<usize> {
-    let violated = verdict
-        .checks
-        .iter()
-        .filter(|check| check.status == CheckStatus::Violation);
-    let proofs = violated
-        .filter_map(|check| check.witness.as_ref())
-        .filter(|proof| !proof.operations.is_empty());
+    let violated = verdict.checks.iter().filter(|check| check.status == CheckStatus::Violation);
+    let proofs =
+        violated.filter_map(|check| check.witness.as_ref()).filter(|proof| !proof.operations.is_empty());
     let shown = proofs.map(shown_at).min().unwrap_or(Nanos::MAX);
     let last = episodes.iter().rfind(|one| one.began <= shown);
     last.or(episodes.first()).map(|episode| episode.index)
@@ -246,11 +217,7 @@ mod tests {
             sentence: String::new(),
             operations: proof.iter().map(operation).collect(),
         });
-        let verdict = Verdict {
-            outcome: Outcome::Violation,
-            reason: String::new(),
-            checks: vec![check],
-        };
+        let verdict = Verdict { outcome: Outcome::Violation, reason: String::new(), checks: vec![check] };
         (verdict, [episode(0, 10, 20), episode(1, 22, 30)])
     }
 
@@ -271,10 +238,7 @@ mod tests {
     #[test]
     fn a_wrong_read_points_to_the_episode_before_it_and_a_lost_write_to_the_one_after_it() {
         use Function::{Read, Write};
-        assert_eq!(
-            suspect_of(&[(Write, 17, 18), (Read, 19, 23), (Read, 41, 42)]),
-            Some(0)
-        );
+        assert_eq!(suspect_of(&[(Write, 17, 18), (Read, 19, 23), (Read, 41, 42)]), Some(0));
         assert_eq!(suspect_of(&[(Write, 20, 21), (Read, 41, 42)]), Some(1));
         assert_eq!(suspect_of(&[(Write, 1, 2), (Read, 3, 4)]), None);
         assert_eq!(suspect_of(&[]), Some(1));

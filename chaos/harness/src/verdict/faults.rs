@@ -34,12 +34,7 @@ pub(super) fn with_timeline<T>(
         measure(scenario, record, &availability, writes);
     }
     let (faults, effects, samples) = (&record.windows, &record.effects(scenario), &record.samples);
-    let events = Events {
-        faults,
-        effects,
-        samples,
-        replicas,
-    };
+    let events = Events { faults, effects, samples, replicas };
     let layout = match scenario.cluster.target.has_shards() {
         true => Layout::Shards,
         false if scenario.is_drill() => Layout::Addresses,
@@ -47,28 +42,13 @@ pub(super) fn with_timeline<T>(
     };
     let mut timeline = Timeline::new(events, guarantees, demands, layout);
     (timeline.availability, timeline.damage) = (availability, record.errors.damage.clone());
-    timeline
-        .skews
-        .extend(faults.iter().zip(&record.plan).filter_map(|(window, planned)| {
-            let (jump, drift) = planned.kind.skew()?;
-            let (jump_nanos, rate) = (jump.ms as f64 * 1e6, drift.0 / 100.0);
-            window.injected.map(|_| Skew {
-                window,
-                jump_nanos,
-                rate,
-            })
-        }));
-    let context = CheckContext {
-        guarantees,
-        demands,
-        timeline: &timeline,
-    };
-    judge(Run {
-        scenario,
-        record,
-        writes,
-        context,
-    })
+    timeline.skews.extend(faults.iter().zip(&record.plan).filter_map(|(window, planned)| {
+        let (jump, drift) = planned.kind.skew()?;
+        let (jump_nanos, rate) = (jump.ms as f64 * 1e6, drift.0 / 100.0);
+        window.injected.map(|_| Skew { window, jump_nanos, rate })
+    }));
+    let context = CheckContext { guarantees, demands, timeline: &timeline };
+    judge(Run { scenario, record, writes, context })
 }
 
 /// A fault that is planned for the end of another one may begin this long before it.
@@ -92,10 +72,7 @@ pub(crate) fn fault_costs(
                 let (node, from, until) = (end.node.as_deref(), invoke.time, end.time);
                 Loss {
                     process: end.process,
-                    write: AckedWrite {
-                        started: from,
-                        acked: until,
-                    },
+                    write: AckedWrite { started: from, acked: until },
                     allowed_at: run.context.timeline.first_allowed_loss(Span {
                         node,
                         from,
@@ -146,11 +123,8 @@ pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[Nod
     let Some(needed) = guarantees.replicas else {
         return nodes.to_vec();
     };
-    let has_data = |node: &String| {
-        samples
-            .iter()
-            .any(|sample| sample.node == *node && sample.digest.is_some())
-    };
+    let has_data =
+        |node: &String| samples.iter().any(|sample| sample.node == *node && sample.digest.is_some());
     let (mut replicas, others): (Vec<String>, Vec<String>) = nodes.iter().cloned().partition(has_data);
     let missing = needed.saturating_sub(replicas.len());
     replicas.extend(others.into_iter().take(missing));
@@ -182,19 +156,9 @@ fn availability(
     let members = BTreeSet::from_iter(record.samples.iter().map(|sample| &sample.node));
     let has_no_data = |node: &&String| guarantees.replicas.is_some() && !replicas.contains(node);
     let without_data = Vec::from_iter(members.into_iter().filter(has_no_data).cloned());
-    let (nodes, without_data) = if scenario.kinds().is_empty() {
-        (replicas, without_data)
-    } else {
-        (&record.nodes[..], Vec::new())
-    };
-    fault::availability(
-        nodes,
-        &without_data,
-        scenario.tolerance(),
-        &faults,
-        &record.samples,
-        &first_served,
-    )
+    let (nodes, without_data) =
+        if scenario.kinds().is_empty() { (replicas, without_data) } else { (&record.nodes[..], Vec::new()) };
+    fault::availability(nodes, &without_data, scenario.tolerance(), &faults, &record.samples, &first_served)
 }
 
 /// When a node has first acknowledged a write after `from`, or returned the value of one that began then.
@@ -222,11 +186,7 @@ fn measure(scenario: &Scenario, record: &mut RunRecord, availability: &Availabil
         partitions::check(&mut record.windows, &record.plan, &record.nodes, &record.events);
     }
     // A pool at a node that is cut off gets no answers however well the cluster has recovered, and a full pool starts nothing.
-    let throughput = if scenario.workload.groups.is_empty() {
-        &record.events[..]
-    } else {
-        &[]
-    };
+    let throughput = if scenario.workload.groups.is_empty() { &record.events[..] } else { &[] };
     let shard_outages: Vec<_> = record.shard_waits.iter().map(|wait| wait.period).collect();
     recovery::measure(
         &mut record.windows,
@@ -264,10 +224,9 @@ pub(super) fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault
                 "{} leads in term {}, but only after another fault began",
                 leader.node, leader.term
             )),
-            Some(leader) => evidence_of(
-                true,
-                format!("{} leads in term {} after the fault", leader.node, leader.term),
-            ),
+            Some(leader) => {
+                evidence_of(true, format!("{} leads in term {} after the fault", leader.node, leader.term))
+            }
             None => evidence_of(false, "no leader of a later term was observed".to_owned()),
         });
     }

@@ -24,11 +24,7 @@ pub(super) fn check(scenario: &Scenario, record: &RunRecord) -> Option<Check> {
 }
 
 fn judge(limit: LatencyLimit, record: &RunRecord) -> (CheckStatus, String) {
-    let LatencyLimit {
-        name,
-        millionths,
-        time,
-    } = limit;
+    let LatencyLimit { name, millionths, time } = limit;
     let (times, total) = (&record.load.response_times, record.load.load.counts.total());
     let is_max = millionths == QUANTILE_SCALE;
     if total == 0 || (!is_max && supported_rank(millionths, total).is_none()) {
@@ -48,10 +44,7 @@ fn judge(limit: LatencyLimit, record: &RunRecord) -> (CheckStatus, String) {
     let value = (rank <= times.count()).then(|| times.at_rank(rank));
     let mut detail = match value.map(|value| (value, duration(value))) {
         Some((value, shown)) if value <= allowed => {
-            return (
-                CheckStatus::Pass,
-                format!("{name} is {shown}, within {}", time.value),
-            );
+            return (CheckStatus::Pass, format!("{name} is {shown}, within {}", time.value));
         }
         Some((_, shown)) => format!("{name} is {shown}, above the limit of {}", time.value),
         None => format!("{name} is above the limit of {}", time.value),
@@ -60,9 +53,7 @@ fn judge(limit: LatencyLimit, record: &RunRecord) -> (CheckStatus, String) {
         let (failed, total) = (grouped(failed), grouped(total));
         detail += &format!(" ({failed} of {total} operations did not succeed, and count as infinitely slow)");
     }
-    let too_many = (failed + times.above(allowed))
-        .saturating_sub(total - rank)
-        .max(1);
+    let too_many = (failed + times.above(allowed)).saturating_sub(total - rank).max(1);
     match doubt(record, too_many) {
         Some(doubt) => (CheckStatus::Inconclusive, format!("{detail}, but {doubt}")),
         None => (CheckStatus::Liveness, detail),
@@ -114,24 +105,9 @@ mod tests {
         use CheckStatus::{Inconclusive, Liveness, Pass};
         for (limits, operations, status, detail) in [
             ("p99: 5ms", [990, 5, 5], Pass, "p99 is 1.00 ms, within 5ms"),
-            (
-                "p99: 5ms",
-                [989, 11, 0],
-                Liveness,
-                "p99 is 100 ms, above the limit of 5ms",
-            ),
-            (
-                "p99: 5s",
-                [989, 0, 11],
-                Liveness,
-                "11 of 1,000 operations did not succeed",
-            ),
-            (
-                "p50: 5ms, max: 100ms",
-                [999, 1, 0],
-                Pass,
-                "; max is 100 ms, within 100ms",
-            ),
+            ("p99: 5ms", [989, 11, 0], Liveness, "p99 is 100 ms, above the limit of 5ms"),
+            ("p99: 5s", [989, 0, 11], Liveness, "11 of 1,000 operations did not succeed"),
+            ("p50: 5ms, max: 100ms", [999, 1, 0], Pass, "; max is 100 ms, within 100ms"),
             ("p50: 5ms, max: 99ms", [999, 1, 0], Liveness, "max is 100 ms"),
             ("max: 1h", [999, 0, 1], Liveness, "max is above the limit"),
             ("p99: 5ms", [999, 0, 0], Inconclusive, "and the load had 999"),
@@ -139,10 +115,7 @@ mod tests {
             ("max: 5ms", [0, 0, 0], Inconclusive, "max needs 1 operation,"),
         ] {
             let check = judged(limits, operations, |_| {});
-            assert!(
-                check.status == status && check.detail.contains(detail),
-                "{limits}: {check:?}"
-            );
+            assert!(check.status == status && check.detail.contains(detail), "{limits}: {check:?}");
         }
     }
 
@@ -152,14 +125,8 @@ mod tests {
             let (from, to) = (1000 * MS, 1200 * MS);
             record.stalls.push(Stall { from, to });
         }
-        assert_eq!(
-            judged("p99: 5ms", [975, 25, 0], stall).status,
-            CheckStatus::Inconclusive
-        );
-        assert_eq!(
-            judged("p99: 5ms", [900, 100, 0], stall).status,
-            CheckStatus::Liveness
-        );
+        assert_eq!(judged("p99: 5ms", [975, 25, 0], stall).status, CheckStatus::Inconclusive);
+        assert_eq!(judged("p99: 5ms", [900, 100, 0], stall).status, CheckStatus::Liveness);
         let bound = judged("p99: 5ms", [900, 100, 0], |record| {
             record.load.load.verdict = LoadVerdict::GeneratorBound("late".into());
         });

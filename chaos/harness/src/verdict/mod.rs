@@ -87,12 +87,7 @@ struct Run<'a> {
 /// Runs all checks. It also notes in each fault window what the fault has cost, which changes no later verdict of this record.
 pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &CheckOptions) -> Judgement {
     with_timeline(scenario, record, |run| {
-        let (
-            Guarded {
-                mut judged, notes, ..
-            },
-            coverage,
-        ) = history_checks(run, &options.history);
+        let (Guarded { mut judged, notes, .. }, coverage) = history_checks(run, &options.history);
         match &run.record.incomplete {
             None => judged.extend(cluster_checks(run, &judged)),
             Some(_) => copied::doubt_without_timeline(run, &mut judged),
@@ -161,10 +156,7 @@ fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
         checks.extend(liveness::checks(run));
     } else if whole_load && !record.is_external {
         // A deadline that was missed before an interrupt stays missed. In an external cluster, the run may have been aborted instead.
-        let end = record
-            .interrupted_at
-            .into_iter()
-            .fold(record.load.ended, u64::min);
+        let end = record.interrupted_at.into_iter().fold(record.load.ended, u64::min);
         let until_then = liveness::checks_until(run, end).into_iter();
         checks.extend(until_then.filter(|check| check.status == CheckStatus::Liveness));
     }
@@ -199,21 +191,12 @@ fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement:
         };
     }
     if verdict.outcome == Outcome::Inconclusive && validity::has_judged_safety(record, &verdict.checks) {
-        verdict
-            .reason
-            .insert_str(0, "no safety violation; deadlines not judged: ");
+        verdict.reason.insert_str(0, "no safety violation; deadlines not judged: ");
     }
     let (_, mut further) = record.node_reads.judge(scenario, record);
     further.extend(validity::unsent_load(record, &judgement.verdict.checks));
-    let has_decided = judgement
-        .verdict
-        .reason
-        .starts_with(CheckName::CrashStates.as_str());
-    for line in record
-        .crash_states
-        .iter()
-        .flat_map(|states| states.statements(has_decided))
-    {
+    let has_decided = judgement.verdict.reason.starts_with(CheckName::CrashStates.as_str());
+    for line in record.crash_states.iter().flat_map(|states| states.statements(has_decided)) {
         judgement.state(&line);
     }
     further.extend(record.probes.skipped_nodes());
@@ -252,21 +235,13 @@ fn circumstances(scenario: &Scenario, record: &RunRecord, outcome: Outcome) -> i
 
 /// Checks of the history and the observations, and the [`coverage()`] of a pass. Only the answers of a built-in client are trusted.
 fn history_checks(run: Run<'_>, given: &Options) -> (Guarded, Option<String>) {
-    let Run {
-        scenario,
-        record,
-        context,
-        ..
-    } = run;
+    let Run { scenario, record, context, .. } = run;
     let mut history = match History::new(&record.events) {
         Ok(history) => history,
         Err(error) => {
             let invalid =
                 CheckName::History.check(CheckStatus::Inconclusive, format!("invalid history: {error}"));
-            return (
-                Judged::new(vec![invalid, integrity(run, None, 0)], Vec::new()).into(),
-                None,
-            );
+            return (Judged::new(vec![invalid, integrity(run, None, 0)], Vec::new()).into(), None);
         }
     };
     let final_reads_from = given.final_reads_from.or(record.final_reads_from);
@@ -284,12 +259,8 @@ fn history_checks(run: Run<'_>, given: &Options) -> (Guarded, Option<String>) {
         None => history::judge(&history, &options, context).into(),
     };
     let (observations, answers, checks) = (&record.observations, &record.answers, &mut guarded.judged.checks);
-    let observed = Answers {
-        observations,
-        answers,
-        final_reads_from,
-    }
-    .check(scenario, &history, context, checks);
+    let observed =
+        Answers { observations, answers, final_reads_from }.check(scenario, &history, context, checks);
     checks.extend(left_out.into_iter().chain(observed));
     checks.push(integrity(run, Some(&history), guarded.foreign_values));
     (guarded, coverage(&history, final_reads_from))
@@ -307,10 +278,7 @@ fn integrity(run: Run<'_>, history: Option<&History>, foreign: u64) -> Check {
             && reads.all(|read| run.context.timeline.is_suspect(read.node.as_deref(), read.time))
     };
     let (status, detail) = match damaged {
-        0 => (
-            CheckStatus::Pass,
-            "every value read was intact and had been written to its key".to_owned(),
-        ),
+        0 => (CheckStatus::Pass, "every value read was intact and had been written to its key".to_owned()),
         _ if are_of_suspects() => {
             let what =
                 "a corrupt value from a damaged node; but the store does not promise to survive damage";

@@ -80,9 +80,7 @@ impl RunRecord {
     /// Whether all nodes have to reach the same state.
     pub(crate) fn must_agree(&self, scenario: &Scenario) -> bool {
         scenario.checks.converges != Within::Off
-            && !scenario
-                .guarantees(&self.settings_in_force)
-                .allows(Allows::Divergence)
+            && !scenario.guarantees(&self.settings_in_force).allows(Allows::Divergence)
     }
 
     /// Whether the reads at single nodes have shown nothing amiss.
@@ -105,10 +103,7 @@ impl NodeReads {
         if !record.overdue_nodes.is_empty() && record.with_own_deadlines(scenario).is_none() {
             return self.timeout_min;
         }
-        record
-            .node_limit(scenario)
-            .unwrap_or(CONVERGE_TIMEOUT)
-            .max(self.timeout_min)
+        record.node_limit(scenario).unwrap_or(CONVERGE_TIMEOUT).max(self.timeout_min)
     }
 
     /// Whether these responses end the wait.
@@ -119,11 +114,7 @@ impl NodeReads {
     /// The check `serves_again` unless the nodes pass it, and a note for each further node whose data the verdict does not cover.
     pub(super) fn judge(&self, scenario: &Scenario, record: &RunRecord) -> (Option<Check>, Vec<String>) {
         let (mut check, mut notes) = (self.late_nodes(scenario, record), Vec::new());
-        let silent = self
-            .unread
-            .iter()
-            .filter(|(_, why)| *why == Unread::NoReads)
-            .count();
+        let silent = self.unread.iter().filter(|(_, why)| *why == Unread::NoReads).count();
         let were_silent_before = silent + self.serving <= self.nodes;
         for (node, unread) in &self.unread {
             let is_usual = *unread == Unread::NoReads && were_silent_before;
@@ -150,16 +141,12 @@ impl NodeReads {
         let (wait, timeout) = (self.wait.as_ref()?, self.timeout(scenario, record));
         let round = wait.deciding(timeout);
         let (status, what) = self.finding(&round.seen, record.must_agree(scenario))?;
-        let what = format!(
-            "{:?} after the load, {what}",
-            Duration::from_secs(round.ended.as_secs())
-        );
+        let what = format!("{:?} after the load, {what}", Duration::from_secs(round.ended.as_secs()));
         let (status, detail) = match record.node_limit(scenario) {
             None => (CheckStatus::Inconclusive, what),
-            Some(limit) if round.began < timeout => (
-                CheckStatus::Inconclusive,
-                format!("{what}; but {}", not_awaited(limit)),
-            ),
+            Some(limit) if round.began < timeout => {
+                (CheckStatus::Inconclusive, format!("{what}; but {}", not_awaited(limit)))
+            }
             Some(_) => (status, what),
         };
         Some(CheckName::ServesAgain.check(status, detail))
@@ -167,12 +154,8 @@ impl NodeReads {
 
     fn finding(&self, seen: &[KeyResponses], must_agree: bool) -> Option<(CheckStatus, String)> {
         seen.iter().find_map(|one| {
-            let (status, what) = judge(
-                &one.responses,
-                one.serving,
-                must_agree && one.shard_key.is_none(),
-                &self.damaged,
-            )?;
+            let (status, what) =
+                judge(&one.responses, one.serving, must_agree && one.shard_key.is_none(), &self.damaged)?;
             Some(match &one.shard_key {
                 Some(key) => (status, format!("for the key `{key}`, {what}")),
                 None => (status, what),
@@ -190,50 +173,30 @@ fn judge(
 ) -> Option<(CheckStatus, String)> {
     let damaged_and_sound = |wanted: &[Response]| -> (Vec<&str>, Vec<&str>) {
         let found = responses.iter().filter(|(_, response)| wanted.contains(response));
-        found
-            .map(|(node, _)| node.as_str())
-            .partition(|node| damaged.iter().any(|one| one == node))
+        found.map(|(node, _)| node.as_str()).partition(|node| damaged.iter().any(|one| one == node))
     };
     let (damaged, silent) = damaged_and_sound(&[Response::Silent, Response::Gone]);
     let (damaged_gone, gone) = damaged_and_sound(&[Response::Gone]);
     let (damaged_behind, behind) = damaged_and_sound(&[Response::Behind]);
     // If no node shows the write, none is behind another.
-    let is_due = must_agree
-        && responses
-            .iter()
-            .any(|(_, response)| *response == Response::Current);
+    let is_due = must_agree && responses.iter().any(|(_, response)| *response == Response::Current);
     let excuse = "but its files were damaged or restored, which may explain that";
     Some(if silent.len() + serving > responses.len() {
         let (silent, serving) = (silent.join(", "), count(serving, "node"));
-        (
-            CheckStatus::Liveness,
-            format!("{silent} answered no read; {serving} did before the faults"),
-        )
+        (CheckStatus::Liveness, format!("{silent} answered no read; {serving} did before the faults"))
     } else if !gone.is_empty() {
-        (
-            CheckStatus::Liveness,
-            format!("{} no longer responded to any request", gone.join(", ")),
-        )
+        (CheckStatus::Liveness, format!("{} no longer responded to any request", gone.join(", ")))
     } else if is_due && !behind.is_empty() {
         (
             CheckStatus::Liveness,
-            format!(
-                "{} did not show the last write, as other nodes did",
-                behind.join(", ")
-            ),
+            format!("{} did not show the last write, as other nodes did", behind.join(", ")),
         )
     } else if silent.len() + damaged.len() + serving > responses.len() || !damaged_gone.is_empty() {
-        (
-            CheckStatus::Inconclusive,
-            format!("{} answered no read; {excuse}", damaged.join(", ")),
-        )
+        (CheckStatus::Inconclusive, format!("{} answered no read; {excuse}", damaged.join(", ")))
     } else if is_due && !damaged_behind.is_empty() {
         (
             CheckStatus::Inconclusive,
-            format!(
-                "{} did not show the last write; {excuse}",
-                damaged_behind.join(", ")
-            ),
+            format!("{} did not show the last write; {excuse}", damaged_behind.join(", ")),
         )
     } else {
         return None;
@@ -261,11 +224,8 @@ mod tests {
             ([Silent, Current, Current], 3, true, doubted),
             ([Behind, Current, Current], 3, true, doubted),
         ] {
-            let responses: Vec<_> = ["n1", "n2", "n3"]
-                .into_iter()
-                .map(str::to_owned)
-                .zip(responses)
-                .collect();
+            let responses: Vec<_> =
+                ["n1", "n2", "n3"].into_iter().map(str::to_owned).zip(responses).collect();
             let found = judge(&responses, serving, must_agree, &damage);
             assert_eq!(found.map(|(status, _)| status), expected, "{responses:?}");
         }

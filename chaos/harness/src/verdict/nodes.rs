@@ -25,12 +25,8 @@ pub(super) fn invariant_checks(run: Run<'_>) -> Vec<Check> {
     }
     // The samples of one node or of all, between the losses that concern them.
     let violations = |node: Option<&String>| -> Vec<Check> {
-        let losses = losses
-            .iter()
-            .filter(|(_, nodes)| node.is_none_or(|node| nodes.contains(node)));
-        let own = samples
-            .iter()
-            .filter(|sample| node.is_none_or(|node| sample.node == *node));
+        let losses = losses.iter().filter(|(_, nodes)| node.is_none_or(|node| nodes.contains(node)));
+        let own = samples.iter().filter(|sample| node.is_none_or(|node| sample.node == *node));
         let own: Vec<NodeSample> = own.cloned().collect();
         own.chunk_by(|one, next| !losses.clone().any(|(at, _)| (one.time..next.time).contains(at)))
             .flat_map(judge)
@@ -80,9 +76,7 @@ pub(super) fn node_checks(run: Run<'_>) -> Vec<Check> {
         let converges = convergence_check(record.is_external);
         // The nodes need not get back to an index that they were allowed to lose.
         let last_loss = timeline.unsynced_losses.iter().map(|(at, _)| *at).max();
-        let since = record
-            .samples
-            .partition_point(|sample| Some(sample.time) < last_loss);
+        let since = record.samples.partition_point(|sample| Some(sample.time) < last_loss);
         let mut samples = Cow::Borrowed(&record.samples[since..]);
         // Damage may have changed the index that a node reports.
         for damaged in timeline.replicas.iter().filter(|node| !replicas.contains(node)) {
@@ -100,33 +94,19 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
     let mut facts = errors.failure_messages();
     let failed = errors.failed_nodes.iter();
     let mut exits = Vec::from_iter(failed.filter_map(|failed| Some((failed.after?, &failed.message))));
-    let mut status = if facts.is_empty() {
-        CheckStatus::Pass
-    } else {
-        CheckStatus::Liveness
-    };
+    let mut status = if facts.is_empty() { CheckStatus::Pass } else { CheckStatus::Liveness };
     if let Some(stalled) = stalled_starts(errors, stalls).filter(|_| errors.crashes().next().is_none()) {
         status = CheckStatus::Inconclusive;
-        facts.push(format!(
-            "but the test machine or one with nodes stalled for {stalled:.1?} of that time"
-        ));
+        facts.push(format!("but the test machine or one with nodes stalled for {stalled:.1?} of that time"));
     }
     if status == CheckStatus::Pass {
-        facts.extend(
-            errors
-                .down_at_end
-                .iter()
-                .map(|node| format!("{node} was down at the end of the run")),
-        );
+        facts.extend(errors.down_at_end.iter().map(|node| format!("{node} was down at the end of the run")));
         if !facts.is_empty() || exits.iter().any(|(cause, _)| cause.is_uncertain()) {
             status = CheckStatus::Inconclusive;
         }
     } else {
         facts.extend(
-            errors
-                .models
-                .iter()
-                .map(|model| format!("the run has cut the power in the {model} model")),
+            errors.models.iter().map(|model| format!("the run has cut the power in the {model} model")),
         );
     }
     exits.sort_by_key(|(cause, _)| !cause.is_uncertain());
@@ -151,19 +131,12 @@ fn stalled_starts(errors: &RunErrors, stalls: &[Stall]) -> Option<Duration> {
     let stalled = errors.waits_for_starts().map(|wait| {
         Some(stalled(stalls, wait.start, wait.end)).filter(|stalled| stalled * 10 >= wait.end - wait.start)
     });
-    stalled
-        .sum::<Option<Nanos>>()
-        .filter(|sum| *sum > 0)
-        .map(Duration::from_nanos)
+    stalled.sum::<Option<Nanos>>().filter(|sum| *sum > 0).map(Duration::from_nanos)
 }
 
 /// The check that all nodes reach the same state after the load. Others may go on writing to an external cluster.
 pub(super) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
-    if is_external {
-        converges_or_catches_up
-    } else {
-        checker::converges
-    }
+    if is_external { converges_or_catches_up } else { checker::converges }
 }
 
 /// Most stores report only their newest state, and with their default settings, some report none. While others write, it is then only
@@ -173,9 +146,7 @@ fn converges_or_catches_up(samples: &[NodeSample], nodes: &[String], from: Nanos
     if check.status == CheckStatus::Pass || samples.iter().any(|sample| sample.compared.is_some()) {
         return check;
     }
-    let in_time = samples
-        .iter()
-        .filter(|sample| (from..=from.saturating_add(within)).contains(&sample.time));
+    let in_time = samples.iter().filter(|sample| (from..=from.saturating_add(within)).contains(&sample.time));
     let ends = nodes.iter().map(|node| {
         let mut own = in_time.clone().filter(|sample| sample.node == *node);
         let first = own.find(|sample| sample.is_answer())?;
@@ -190,10 +161,7 @@ fn converges_or_catches_up(samples: &[NodeSample], nodes: &[String], from: Nanos
         let both_lead = one.node != other.node && one.role == Role::Leader && other.role == Role::Leader;
         both_lead || (differ && one.applied == other.applied)
     };
-    if last
-        .iter()
-        .any(|one| one.applied < reached || last.iter().any(|other| contradict(one, other)))
-    {
+    if last.iter().any(|one| one.applied < reached || last.iter().any(|other| contradict(one, other))) {
         return check;
     }
     let detail = format!(
@@ -219,9 +187,8 @@ pub(crate) fn have_converged(
 pub(crate) fn invariants(scenario: &Scenario, unsupported_checks: &[(String, String)]) -> Invariants {
     let nodes = scenario.cluster.nodes.value as usize;
     // The checker takes only constant reasons, so `judge_samples` adds them.
-    let names = unsupported_checks
-        .iter()
-        .filter_map(|(check, _)| Some((CheckName::parse(check)?.as_str(), "")));
+    let names =
+        unsupported_checks.iter().filter_map(|(check, _)| Some((CheckName::parse(check)?.as_str(), "")));
     Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(&Vec::from_iter(names))
 }
 

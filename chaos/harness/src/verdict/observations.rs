@@ -44,18 +44,8 @@ fn shortfalls(scenario: &Scenario, observations: &[Observation]) -> Vec<Check> {
         _ => SCANS_MIN,
     };
     let expectations = [
-        (
-            CheckName::Watches,
-            workload.watches.value as usize,
-            watches.len(),
-            "watches received events",
-        ),
-        (
-            CheckName::Scans,
-            scans_expected,
-            scans,
-            "required scans were answered",
-        ),
+        (CheckName::Watches, workload.watches.value as usize, watches.len(), "watches received events"),
+        (CheckName::Scans, scans_expected, scans, "required scans were answered"),
         (
             CheckName::ExactlyOnce,
             workload.sessions.value as usize,
@@ -63,15 +53,10 @@ fn shortfalls(scenario: &Scenario, observations: &[Observation]) -> Vec<Check> {
             "sessions had an acknowledged write",
         ),
     ];
-    let insufficient = expectations
-        .into_iter()
-        .filter(|(_, expected, actual, _)| actual < expected);
+    let insufficient = expectations.into_iter().filter(|(_, expected, actual, _)| actual < expected);
     insufficient
         .map(|(name, expected, actual, what)| {
-            name.check(
-                CheckStatus::Inconclusive,
-                format!("only {actual} of {expected} {what}"),
-            )
+            name.check(CheckStatus::Inconclusive, format!("only {actual} of {expected} {what}"))
         })
         .collect()
 }
@@ -91,23 +76,12 @@ mod tests {
     #[test]
     fn checks_without_observations_are_inconclusive() {
         let names = |observations, interrupted| {
-            let record = RunRecord {
-                observations,
-                interrupted,
-                ..RunRecord::default()
-            };
+            let record = RunRecord { observations, interrupted, ..RunRecord::default() };
             let checks = unobserved(&scenario("watches: 2, scans: 1, sessions: 1"), &record);
-            assert!(
-                checks
-                    .iter()
-                    .all(|check| check.status == CheckStatus::Inconclusive)
-            );
+            assert!(checks.iter().all(|check| check.status == CheckStatus::Inconclusive));
             Vec::from_iter(checks.into_iter().map(|check| check.name))
         };
-        assert_eq!(
-            names(scans(SCANS_MIN - 1), false),
-            ["watches", "scans", "exactly_once"]
-        );
+        assert_eq!(names(scans(SCANS_MIN - 1), false), ["watches", "scans", "exactly_once"]);
         assert_eq!(names(scans(SCANS_MIN), false), ["watches", "exactly_once"]);
         assert_eq!(names(Vec::new(), true), [""; 0]);
     }
@@ -130,9 +104,6 @@ mod tests {
         };
         assert!(suffices(SCANS_MIN, [1, 1]));
         assert!(!suffices(SCANS_MIN, [1, 2]) && !suffices(SCANS_MIN - 1, [1, 1]));
-        assert!(has_enough_observations(
-            &scenario("watches: 0, scans: 0, sessions: 0"),
-            &[]
-        ));
+        assert!(has_enough_observations(&scenario("watches: 0, scans: 0, sessions: 0"), &[]));
     }
 }

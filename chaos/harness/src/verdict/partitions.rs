@@ -16,17 +16,10 @@ use crate::testbed::{Route, evidence_of};
 
 /// Whether a store acknowledges a write only with a majority of so many nodes.
 pub(super) fn needs_majority(guarantees: &Guarantees, nodes: usize) -> bool {
-    let writes_alone = |allows| {
-        matches!(
-            allows,
-            Allows::LossInFailover | Allows::LossInOutage | Allows::Divergence
-        )
-    };
+    let writes_alone =
+        |allows| matches!(allows, Allows::LossInFailover | Allows::LossInOutage | Allows::Divergence);
     guarantees.replicas.is_none_or(|replicas| replicas >= nodes)
-        && !guarantees
-            .allowances
-            .iter()
-            .any(|allowance| writes_alone(allowance.allows))
+        && !guarantees.allowances.iter().any(|allowance| writes_alone(allowance.allows))
 }
 
 /// Adds contrary evidence to each partition during which the smaller side has acknowledged writes. `plan` has the fault of each window, and
@@ -111,12 +104,7 @@ mod tests {
             ..Event::bare(0, kind, Function::Write, "k".to_owned(), Value::Absent, time)
         };
         let events = [event(EventKind::Invoke, invoked), event(EventKind::Ok, answered)];
-        check(
-            &mut windows,
-            &scenario.expand(),
-            &["n1", "n2", "n3"].map(str::to_owned),
-            &events,
-        );
+        check(&mut windows, &scenario.expand(), &["n1", "n2", "n3"].map(str::to_owned), &events);
         windows[0].doubt().map(str::to_owned)
     }
 
@@ -131,9 +119,6 @@ mod tests {
         }
         let split = |node| doubt("shape: split, target: majority", &["n1", "n2"], node, 11, 19);
         assert!(split("n3").is_some() && split("n2").is_none());
-        assert_eq!(
-            doubt("shape: clients-only, target: n2", &["n2"], "n2", 11, 19),
-            None
-        );
+        assert_eq!(doubt("shape: clients-only, target: n2", &["n2"], "n2", 11, 19), None);
     }
 }

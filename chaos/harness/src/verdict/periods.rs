@@ -58,11 +58,7 @@ pub(crate) fn finding_periods(
             (Some(CheckName::Converges | CheckName::ServesAgain), _) => {
                 let last_event = record.events.last().map(|event| event.time);
                 let last = last_event.max(record.samples.last().map(|sample| sample.time));
-                add(
-                    PeriodKind::AfterLoad,
-                    record.load.ended,
-                    last.unwrap_or(0).max(record.load.ended),
-                );
+                add(PeriodKind::AfterLoad, record.load.ended, last.unwrap_or(0).max(record.load.ended));
             }
             _ => {}
         }
@@ -80,9 +76,7 @@ pub(super) fn lost_writes(record: &RunRecord, judgement: &Judgement) -> Option<V
     let loss = anomalies.find(|anomaly| anomaly.kind == AnomalyKind::LostWrites)?;
     let history = History::new(&record.events).ok()?;
     let proofs = checker::lost_writes(&history, record.final_reads_from?).lost;
-    let writes = proofs
-        .into_iter()
-        .filter_map(|proof| proof.operations.into_iter().next());
+    let writes = proofs.into_iter().filter_map(|proof| proof.operations.into_iter().next());
     let mut lost = Vec::from_iter(writes.filter_map(|(invoke, end)| Some((invoke, end?))));
     lost.sort_by_key(|(_, acknowledged)| acknowledged.time);
     // The verdict counts fewer if it doubts some answers, and it does not say which.

@@ -25,15 +25,12 @@ impl Judgement {
         let is_checked =
             |check: &Check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass;
         let coverage = coverage.filter(|_| verdict.checks.iter().any(is_checked));
-        let excused = verdict
-            .checks
-            .iter()
-            .find(|check| check.status == CheckStatus::NotPromised);
+        let excused = verdict.checks.iter().find(|check| check.status == CheckStatus::NotPromised);
         let first = anomalies.first();
         let lines = match (verdict.outcome, excused) {
-            (Outcome::Violation, _) => first
-                .filter(|first| !first.allowed)
-                .map(|first| vec![first.headline()]),
+            (Outcome::Violation, _) => {
+                first.filter(|first| !first.allowed).map(|first| vec![first.headline()])
+            }
             (Outcome::Pass, Some(check)) => {
                 let headline =
                     first.map_or_else(|| format!("{}: {}", check.name, check.detail), Anomaly::headline);
@@ -54,14 +51,9 @@ impl Judgement {
         }
         // The online check has only seen the same anomaly a little earlier.
         if let Some(first) = anomalies.first_mut().filter(|first| !first.allowed) {
-            let online = verdict
-                .checks
-                .iter()
-                .find(|check| check.name == CheckName::Online);
+            let online = verdict.checks.iter().find(|check| check.name == CheckName::Online);
             first.checks.extend(
-                online
-                    .filter(|check| check.status == CheckStatus::Violation)
-                    .map(|check| check.name.clone()),
+                online.filter(|check| check.status == CheckStatus::Violation).map(|check| check.name.clone()),
             );
         }
         Judgement { verdict, anomalies }
@@ -92,11 +84,7 @@ impl Judgement {
             return;
         }
         let first = |status| {
-            verdict
-                .checks
-                .iter()
-                .find(|check| check.status == status)
-                .map_or("a check", |check| &check.name)
+            verdict.checks.iter().find(|check| check.status == status).map_or("a check", |check| &check.name)
         };
         let besides = match verdict.outcome {
             Outcome::Violation => format!("{} failed", first(CheckStatus::Violation)),
@@ -127,11 +115,7 @@ impl Judgement {
 
     /// Notes that the store is not at fault if only stale reads can have been found, and the scenario asked for serializable reads.
     pub(crate) fn explain_reads(&mut self, reads: Reads) {
-        let mut violated = self
-            .verdict
-            .checks
-            .iter()
-            .filter(|check| check.status == CheckStatus::Violation);
+        let mut violated = self.verdict.checks.iter().filter(|check| check.status == CheckStatus::Violation);
         let see_stale_reads = [CheckName::Linearizable, CheckName::IndexOrder, CheckName::Online];
         let are_stale_reads = violated.all(|check| see_stale_reads.iter().any(|name| check.name == *name));
         let is_stale = |first: &&mut Anomaly| first.kind == AnomalyKind::StaleReads && !first.allowed;
@@ -154,10 +138,9 @@ impl Judgement {
         let verdict = &mut self.verdict;
         let (errors, found) = (distinct(errors), std::mem::take(&mut verdict.reason));
         (verdict.outcome, verdict.reason) = match verdict.outcome {
-            Outcome::Liveness if explain_outage => (
-                Outcome::Error,
-                format!("{}\nthis may explain: {found}", errors.join("\n")),
-            ),
+            Outcome::Liveness if explain_outage => {
+                (Outcome::Error, format!("{}\nthis may explain: {found}", errors.join("\n")))
+            }
             outcome if outcome < Outcome::Error => (Outcome::Error, errors.join("\n")),
             outcome => (outcome, format!("{found}\nalso: {}", errors.join("\nalso: "))),
         };
@@ -178,9 +161,5 @@ impl Judgement {
 /// Each error once: a lost host causes the same one again and again.
 pub(super) fn distinct(errors: &[String]) -> Vec<&str> {
     let mut seen = BTreeSet::new();
-    errors
-        .iter()
-        .map(String::as_str)
-        .filter(|error| seen.insert(*error))
-        .collect()
+    errors.iter().map(String::as_str).filter(|error| seen.insert(*error)).collect()
 }

@@ -82,12 +82,7 @@ impl Bug {
     /// Adds operations on a key of their own, which `node` answers from `at` on.
     fn plant(self, record: &mut RunRecord, node: &str, at: Nanos) {
         let one = |value: &str| Value::One(value.to_owned());
-        let swap = |new: &str| {
-            (
-                Function::Cas,
-                Value::Pair(Some("a".to_owned()), Some(new.to_owned())),
-            )
-        };
+        let swap = |new: &str| (Function::Cas, Value::Pair(Some("a".to_owned()), Some(new.to_owned())));
         let mut operations = vec![(Function::Write, one("a"))];
         match self {
             Bug::StaleRead => operations.extend([(Function::Write, one("b")), (Function::Read, one("a"))]),
@@ -96,10 +91,9 @@ impl Bug {
                 reads_the_other(PROCESS, ["planted-x", "planted-y"], node, at),
                 reads_the_other(PROCESS + 1, ["planted-y", "planted-x"], node, at),
             ]),
-            Bug::TwoHolders => record
-                .histories
-                .locks
-                .extend([grant("a", node, at), grant("b", node, at + 2 * STEP)]),
+            Bug::TwoHolders => {
+                record.histories.locks.extend([grant("a", node, at), grant("b", node, at + 2 * STEP)])
+            }
             Bug::InventedValueInScan => record.observations.push(Observation::Scan(ScanAnswer {
                 begun: at + 2 * STEP,
                 time: at + 3 * STEP,
@@ -107,37 +101,19 @@ impl Bug {
                 start: KEY.to_owned(),
                 end: Some(format!("{KEY}0")),
                 index: 1,
-                entries: vec![Change {
-                    index: 1,
-                    key: KEY.to_owned(),
-                    value: Some("invented".to_owned()),
-                }],
+                entries: vec![Change { index: 1, key: KEY.to_owned(), value: Some("invented".to_owned()) }],
             })),
         }
         for (from, (f, value)) in (at..).step_by(2 * STEP as usize).zip(operations) {
-            let asked = if f == Function::Read {
-                Value::Absent
-            } else {
-                value.clone()
-            };
-            record.events.push(Event::bare(
-                PROCESS,
-                EventKind::Invoke,
-                f,
-                KEY.to_owned(),
-                asked,
-                from,
-            ));
+            let asked = if f == Function::Read { Value::Absent } else { value.clone() };
+            record.events.push(Event::bare(PROCESS, EventKind::Invoke, f, KEY.to_owned(), asked, from));
             record.events.push(Event {
                 node: Some(node.to_owned()),
                 ..Event::bare(PROCESS, EventKind::Ok, f, KEY.to_owned(), value, from + STEP)
             });
         }
         record.events.sort_by_key(|event| event.time);
-        record
-            .histories
-            .transactions
-            .sort_by_key(|one| one.invocation.time);
+        record.histories.transactions.sort_by_key(|one| one.invocation.time);
         record.histories.locks.sort_by_key(|one| one.invoked);
     }
 }
@@ -146,10 +122,7 @@ impl Bug {
 fn reads_the_other(process: u64, [own, other]: [&str; 2], node: &str, at: Nanos) -> Transaction {
     let event = |kind, time, list| {
         let (key, element) = (own.to_owned(), "1".to_owned());
-        let read = Step::Read {
-            key: other.to_owned(),
-            list,
-        };
+        let read = Step::Read { key: other.to_owned(), list };
         TransactionEvent {
             node: Some(node.to_owned()),
             ..TransactionEvent::new(process, kind, time, vec![Step::Append { key, element }, read])
@@ -170,10 +143,7 @@ fn grant(owner: &str, node: &str, at: Nanos) -> LockOperation {
         node: node.to_owned(),
         invoked: at,
         completed: at + STEP,
-        outcome: LockOutcome::Granted {
-            token: Some(at),
-            ttl: SECOND,
-        },
+        outcome: LockOutcome::Granted { token: Some(at), ttl: SECOND },
     }
 }
 
@@ -196,57 +166,35 @@ fn read(path: &Path, is_wanted: impl Fn(&Scenario) -> bool) -> Option<SavedRun> 
 }
 
 fn checks(run: &mut SavedRun) -> Vec<Check> {
-    judge(&run.scenario, &mut run.record, &CheckOptions::default())
-        .verdict
-        .checks
+    judge(&run.scenario, &mut run.record, &CheckOptions::default()).verdict.checks
 }
 
 fn has(checks: &[Check], name: CheckName, status: CheckStatus) -> bool {
-    checks
-        .iter()
-        .any(|check| check.name == name && check.status == status)
+    checks.iter().any(|check| check.name == name && check.status == status)
 }
 
 /// Whether no fault can explain what `node` answers at this time. It follows the manual, and uses nothing of the timeline.
 fn is_beyond_reach(run: &SavedRun, effects: &[record::effects::FaultEffect], node: &str, at: Nanos) -> bool {
-    let (record, guarantees) = (
-        &run.record,
-        run.scenario.guarantees(&run.record.settings_in_force),
-    );
+    let (record, guarantees) = (&run.record, run.scenario.guarantees(&run.record.settings_in_force));
     let leaders = |from: Nanos, until: Nanos| -> BTreeSet<&String> {
-        let samples = record
-            .samples
-            .iter()
-            .filter(|one| (from..=until).contains(&one.time));
-        samples
-            .filter(|one| one.role == Role::Leader)
-            .map(|one| &one.node)
-            .collect()
+        let samples = record.samples.iter().filter(|one| (from..=until).contains(&one.time));
+        samples.filter(|one| one.role == Role::Leader).map(|one| &one.node).collect()
     };
     let has_roles = !leaders(0, Nanos::MAX).is_empty() && !run.scenario.cluster.target.has_shards();
-    let mut begun = record
-        .windows
-        .iter()
-        .zip(effects)
-        .filter(|(fault, _)| fault.injecting <= at + STEP * 10);
+    let mut begun = record.windows.iter().zip(effects).filter(|(fault, _)| fault.injecting <= at + STEP * 10);
     let is_calm = begun.all(|(fault, effect)| {
         let healed = fault.healed.unwrap_or(Nanos::MAX);
         let is_over = healed.saturating_add(if has_roles { SECOND } else { 16 * SECOND }) < at;
         let since = leaders(fault.injecting, at + 2 * SECOND);
         let is_elsewhere = has_roles
             && since.len() == 1
-            && fault
-                .targets
-                .iter()
-                .all(|hit| hit != node && !since.contains(hit));
+            && fault.targets.iter().all(|hit| hit != node && !since.contains(hit));
         (is_over || !(guarantees.needs_causes(true) || fault.kind == "clock"))
             && (is_elsewhere || guarantees.survives_damage || !effect.alters_files())
     });
     let has_one_leader = || {
-        let (before, after) = (
-            leaders(at.saturating_sub(2 * SECOND), at),
-            leaders(at + SECOND, at + 2 * SECOND),
-        );
+        let (before, after) =
+            (leaders(at.saturating_sub(2 * SECOND), at), leaders(at + SECOND, at + 2 * SECOND));
         before == after && leaders(at, at + SECOND).len() == 1 && before.len() == 1
     };
     is_calm && (!has_roles || !guarantees.needs_causes(true) || has_one_leader())
@@ -265,32 +213,20 @@ fn with_planted_bugs(count: usize, mut test: impl FnMut(SavedRun, Bug, Nanos, &m
                 continue;
             };
             let effects = run.record.effects(&run.scenario);
-            let answers = run
-                .record
-                .events
-                .iter()
-                .filter(|event| event.kind == EventKind::Ok);
+            let answers = run.record.events.iter().filter(|event| event.kind == EventKind::Ok);
             let answers = answers.filter(|event| event.time < run.record.load.ended);
             let mut places =
                 Vec::from_iter(answers.filter_map(|event| Some((event.node.clone()?, event.time))));
             places.shuffle(&mut random);
-            let place = places
-                .into_iter()
-                .take(50)
-                .find(|(node, at)| is_beyond_reach(&run, &effects, node, *at));
+            let place =
+                places.into_iter().take(50).find(|(node, at)| is_beyond_reach(&run, &effects, node, *at));
             let before = checks(&mut run);
             let is_open = !has(&before, bug.check(), CheckStatus::Violation)
                 && !has(&before, CheckName::Adapter, CheckStatus::Inconclusive);
             if let Some((node, at)) = place.filter(|_| is_open) {
                 bug.plant(&mut run.record, &node, at);
                 planted += 1;
-                test(
-                    run,
-                    bug,
-                    at,
-                    &mut random,
-                    &format!("{bug:?} at {node} at {at} in {}", path.display()),
-                );
+                test(run, bug, at, &mut random, &format!("{bug:?} at {node} at {at} in {}", path.display()));
             }
         }
         assert!(planted >= count.min(3), "only {planted} records take {bug:?}");
@@ -311,15 +247,9 @@ fn add_fault(record: &mut RunRecord, time: Nanos, random: &mut ChaCha8Rng) -> St
     record.windows.push(window(&targets, from, from + SECOND));
     record.plan.push(planned);
     record.evidence_counts.push(0);
-    for sample in record
-        .samples
-        .iter_mut()
-        .filter(|sample| fails_over && sample.time > from)
-    {
+    for sample in record.samples.iter_mut().filter(|sample| fails_over && sample.time > from) {
         if let Some(place) = record.nodes.iter().position(|node| *node == sample.node) {
-            sample
-                .node
-                .clone_from(&record.nodes[(place + 1) % record.nodes.len()]);
+            sample.node.clone_from(&record.nodes[(place + 1) % record.nodes.len()]);
         }
     }
     format!("`{kind}` of {targets:?} at {from}, with a failover: {fails_over}")
@@ -328,10 +258,7 @@ fn add_fault(record: &mut RunRecord, time: Nanos, random: &mut ChaCha8Rng) -> St
 fn planted_bugs_are_reported(count: usize) {
     with_planted_bugs(count, |mut run, bug, _, _, what| {
         let checks = checks(&mut run);
-        assert!(
-            has(&checks, bug.check(), CheckStatus::Violation),
-            "{what}: {checks:#?}"
-        );
+        assert!(has(&checks, bug.check(), CheckStatus::Violation), "{what}: {checks:#?}");
     });
 }
 
@@ -339,35 +266,20 @@ fn later_faults_leave_violations(count: usize) {
     let stays = |mut run: SavedRun, name, time, random: &mut ChaCha8Rng, what: &str| {
         let faults = [(); 2].map(|()| add_fault(&mut run.record, time, random));
         let checks = checks(&mut run);
-        assert!(
-            has(&checks, name, CheckStatus::Violation),
-            "{what}, {faults:?}: {checks:#?}"
-        );
+        assert!(has(&checks, name, CheckStatus::Violation), "{what}, {faults:?}: {checks:#?}");
     };
-    with_planted_bugs(count, |run, bug, at, random, what| {
-        stays(run, bug.check(), at, random, what)
-    });
+    with_planted_bugs(count, |run, bug, at, random, what| stays(run, bug.check(), at, random, what));
     let mut random = ChaCha8Rng::seed_from_u64(testkit::seed());
     let real = records(&mut random).into_iter().filter_map(|path| {
         let folder = open_run(&path).unwrap();
         let is_violation = folder.read_verdict().unwrap()?.outcome == Outcome::Violation;
         let mut run = read(&path, |_| is_violation)?;
-        let mut failed = checks(&mut run)
-            .into_iter()
-            .filter(|check| check.status == CheckStatus::Violation);
-        let proof = failed
-            .find(|check| check.name == CheckName::Linearizable)?
-            .witness?;
+        let mut failed = checks(&mut run).into_iter().filter(|check| check.status == CheckStatus::Violation);
+        let proof = failed.find(|check| check.name == CheckName::Linearizable)?.witness?;
         Some((run, shown_at(&proof), path))
     });
     for (run, time, path) in real.take(count) {
-        stays(
-            run,
-            CheckName::Linearizable,
-            time,
-            &mut random,
-            &path.display().to_string(),
-        );
+        stays(run, CheckName::Linearizable, time, &mut random, &path.display().to_string());
     }
 }
 

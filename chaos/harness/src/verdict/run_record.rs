@@ -149,10 +149,8 @@ impl RunRecord {
     pub(super) fn load_changes(&self, scenario: &Scenario, is_meant: impl Fn(&Shape) -> bool) -> Vec<Period> {
         let changes = self.episodes.runs.iter().filter_map(|run| {
             let (change, load) = run.load.as_ref().zip(scenario.episodes.get(run.index)?.load)?;
-            is_meant(&load.shape()).then(|| Period {
-                from: change.from,
-                until: change.until.unwrap_or(Nanos::MAX),
-            })
+            is_meant(&load.shape())
+                .then(|| Period { from: change.from, until: change.until.unwrap_or(Nanos::MAX) })
         });
         changes.collect()
     }
@@ -163,10 +161,7 @@ impl RunRecord {
         let unreported_damage = injector.take_unreported_damage();
         let mut deviations = injector.take_deviations();
         let (numbers, windows): (Vec<usize>, Vec<FaultWindow>) = injector.into_windows().into_iter().unzip();
-        let plan = numbers
-            .iter()
-            .map(|number| faults.faults[*number].clone())
-            .collect();
+        let plan = numbers.iter().map(|number| faults.faults[*number].clone()).collect();
         let mut episodes = faults.episodes.map(Series::into_record).unwrap_or_default();
         // A listed fault that was never due has no window.
         let in_runs = episodes.runs.iter_mut().flat_map(|run| &mut run.steps);
@@ -190,18 +185,14 @@ impl RunRecord {
 
     /// Whether the write after the final reads was acknowledged, if there was one that counts.
     pub(super) fn final_write(&self) -> Option<bool> {
-        self.final_write_acknowledged
-            .filter(|_| !self.ended_for_missing_key)
+        self.final_write_acknowledged.filter(|_| !self.ended_for_missing_key)
     }
 
     /// Whether a node has exited without a cause, or failed twice on a crash state. Other programs may have caused a lack of memory.
     pub(crate) fn has_crash(&self) -> bool {
         let failed_state = self.crash_states.as_ref().and_then(|states| states.worst());
         failed_state.is_some_and(|state| state.is_repeated)
-            || self
-                .errors
-                .crashes()
-                .any(|crash| crash.kind != crate::testbed::FailureKind::OutOfMemory)
+            || self.errors.crashes().any(|crash| crash.kind != crate::testbed::FailureKind::OutOfMemory)
     }
 
     /// The wait after an episode that has run out, or was left with only crashed nodes. No episode has followed it.
@@ -223,9 +214,7 @@ impl RunRecord {
 
     /// Whether the load has run to its end. One that was stopped says nothing about the remaining faults and recoveries.
     pub(super) fn has_whole_load(&self) -> bool {
-        self.halt
-            .as_ref()
-            .is_none_or(|halt| self.final_reads_from.is_some() && halt.seen >= self.load.ended)
+        self.halt.as_ref().is_none_or(|halt| self.final_reads_from.is_some() && halt.seen >= self.load.ended)
     }
 
     /// What each fault did.

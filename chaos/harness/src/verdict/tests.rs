@@ -23,10 +23,7 @@ fn scenario(faults: &str) -> Scenario {
 }
 
 pub(super) fn empty_record(scenario: &Scenario) -> RunRecord {
-    RunRecord {
-        plan: scenario.expand(),
-        ..RunRecord::default()
-    }
+    RunRecord { plan: scenario.expand(), ..RunRecord::default() }
 }
 
 /// The judgement of a record with these nodes.
@@ -98,28 +95,19 @@ fn a_note_changes_only_the_reason() {
     let plain = judged(Vec::new());
     let noted = judged(vec!["the log of n1 is missing".to_owned()]);
     assert_eq!(noted.outcome, plain.outcome);
-    assert_eq!(
-        noted.reason,
-        format!("{}\nnote: the log of n1 is missing", plain.reason)
-    );
+    assert_eq!(noted.reason, format!("{}\nnote: the log of n1 is missing", plain.reason));
 }
 
 #[test]
 fn unreported_corruption_is_a_violation() {
     let scenario = scenario("- disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }");
     let mut record = empty_record(&scenario);
-    assert_eq!(
-        damage_noticed(&scenario, &record).unwrap().status,
-        CheckStatus::Pass
-    );
+    assert_eq!(damage_noticed(&scenario, &record).unwrap().status, CheckStatus::Pass);
     record.unreported_damage = vec!["n1".to_owned()];
     let check = damage_noticed(&scenario, &record).unwrap();
     assert_eq!(
         (check.status, check.detail),
-        (
-            CheckStatus::Violation,
-            "n1 started over a damaged log and did not report it".to_owned()
-        )
+        (CheckStatus::Violation, "n1 started over a damaged log and did not report it".to_owned())
     );
     // The verdict reports it too, although nothing else was observed.
     let verdict = verdict(&scenario, &["n1".to_owned()], &mut record).verdict;
@@ -197,24 +185,10 @@ fn a_node_that_starts_late_is_not_blamed_if_the_machine_stalled() {
         ..exit("node n1 did not respond")
     });
     errors.start_limit = Duration::from_secs(5);
-    let stall = Stall {
-        from: 0,
-        to: 1_000_000_000,
-    };
-    let (later, short) = (
-        Stall {
-            from: 6_000_000_000,
-            to: 9_000_000_000,
-        },
-        Stall {
-            from: 0,
-            to: 200_000_000,
-        },
-    );
-    assert_eq!(
-        crash_check(&errors, &[short, later]).status,
-        CheckStatus::Liveness
-    );
+    let stall = Stall { from: 0, to: 1_000_000_000 };
+    let (later, short) =
+        (Stall { from: 6_000_000_000, to: 9_000_000_000 }, Stall { from: 0, to: 200_000_000 });
+    assert_eq!(crash_check(&errors, &[short, later]).status, CheckStatus::Liveness);
     let check = crash_check(&errors, &[stall]);
     assert_eq!(check.status, CheckStatus::Inconclusive);
     assert!(check.detail.contains("stalled for 1.0s"), "{}", check.detail);
@@ -245,22 +219,11 @@ fn a_run_in_which_most_operations_were_never_sent_says_so_and_is_judged() {
 fn only_the_nodes_that_hold_data_have_to_converge() {
     use record::Role;
     let nodes = ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned);
-    let holds = |node| NodeSample {
-        digest: Some("d".to_owned()),
-        ..NodeSample::bare(node, 0, Role::Follower)
-    };
-    let three = Guarantees {
-        replicas: Some(3),
-        ..Guarantees::linearizable()
-    };
-    assert_eq!(
-        replicas(&nodes, &three, &["n2", "n4", "n5"].map(holds)),
-        ["n2", "n4", "n5"]
-    );
-    assert_eq!(
-        replicas(&nodes, &three, &["n2", "n4"].map(holds)),
-        ["n2", "n4", "n1"]
-    );
+    let holds =
+        |node| NodeSample { digest: Some("d".to_owned()), ..NodeSample::bare(node, 0, Role::Follower) };
+    let three = Guarantees { replicas: Some(3), ..Guarantees::linearizable() };
+    assert_eq!(replicas(&nodes, &three, &["n2", "n4", "n5"].map(holds)), ["n2", "n4", "n5"]);
+    assert_eq!(replicas(&nodes, &three, &["n2", "n4"].map(holds)), ["n2", "n4", "n1"]);
     assert_eq!(replicas(&nodes, &Guarantees::linearizable(), &[]), nodes);
 }
 
@@ -268,14 +231,8 @@ fn only_the_nodes_that_hold_data_have_to_converge() {
 #[test]
 fn a_successor_that_is_seen_while_the_leader_stops_proves_the_fault() {
     let plan = scenario("- stop: { target: leader, at: 3s, for: 1s }").expand();
-    let mut windows = [FaultWindow {
-        injected: Some(30),
-        ..window(&["n1"], 10, 40)
-    }];
-    let leads = |node, time, term| NodeSample {
-        term,
-        ..NodeSample::bare(node, time, Role::Leader)
-    };
+    let mut windows = [FaultWindow { injected: Some(30), ..window(&["n1"], 10, 40) }];
+    let leads = |node, time, term| NodeSample { term, ..NodeSample::bare(node, time, Role::Leader) };
     leaders_replaced(&mut windows, &plan, &[leads("n1", 5, 1), leads("n2", 20, 2)]);
     assert_eq!(windows[0].doubt(), None);
 }
@@ -289,45 +246,31 @@ fn every_exit_is_named_and_only_one_that_a_fault_explains_passes() {
         (Cause::EarlierDamage, false, CheckStatus::Inconclusive),
     ] {
         let mut errors = RunErrors::default();
-        errors.failed_nodes.push(FailedNode {
-            after: Some(cause),
-            ..exit("n1 aborted")
-        });
+        errors.failed_nodes.push(FailedNode { after: Some(cause), ..exit("n1 aborted") });
         errors.down_at_end.extend(is_down.then(|| "n1".to_owned()));
         let check = crash_check(&errors, &[]);
-        assert!(
-            check.status == expected && check.detail.contains("n1 aborted"),
-            "{check:?}"
-        );
+        assert!(check.status == expected && check.detail.contains("n1 aborted"), "{check:?}");
     }
 }
 
 /// The status of a check after a run on etcd, whose n1 is damaged from time 100 to 200.
 fn with_damage(name: CheckName, is_strict: bool, fill: impl Fn(&mut RunRecord)) -> CheckStatus {
-    let scenario = Scenario::parse(
-        "test.yaml",
-        "name: test\nduration: 30s\ncluster: { target: etcd }",
-    )
-    .unwrap();
+    let scenario =
+        Scenario::parse("test.yaml", "name: test\nduration: 30s\ncluster: { target: etcd }").unwrap();
     let (mut record, nodes) = (empty_record(&scenario), ["n1", "n2", "n3"].map(str::to_owned));
     record.errors.damage.begin("n1", 100);
     record.errors.damage.end("n1", 200);
     fill(&mut record);
     let demands = Demands::default().or_strict(is_strict);
-    let checks = verdict(&scenario.clone().demanding(demands), &nodes, &mut record)
-        .verdict
-        .checks;
+    let checks = verdict(&scenario.clone().demanding(demands), &nodes, &mut record).verdict.checks;
     checks.iter().find(|check| check.name == name).unwrap().status
 }
 
 #[test]
 fn damage_excuses_only_the_samples_of_its_own_node_while_it_lasts() {
-    for (node, time, is_excused) in [
-        ("n1", 150, true),
-        ("n1", 50, false),
-        ("n1", 250, false),
-        ("n2", 150, false),
-    ] {
+    for (node, time, is_excused) in
+        [("n1", 150, true), ("n1", 50, false), ("n1", 250, false), ("n2", 150, false)]
+    {
         let differs = |record: &mut RunRecord| {
             let samples = [node, "n3"].map(|node| NodeSample {
                 digest: Some(node.to_owned()),
@@ -343,20 +286,16 @@ fn damage_excuses_only_the_samples_of_its_own_node_while_it_lasts() {
 #[test]
 fn only_a_suspect_node_may_return_a_corrupt_value() {
     const SECOND: Nanos = 1_000_000_000;
-    for (node, time, is_excused) in [
-        ("n1", 5 * SECOND, true),
-        ("n1", SECOND, false),
-        ("n2", 5 * SECOND, false),
-    ] {
+    for (node, time, is_excused) in
+        [("n1", 5 * SECOND, true), ("n1", SECOND, false), ("n2", 5 * SECOND, false)]
+    {
         let is_corrupt = |record: &mut RunRecord| {
             record.plan = scenario("- disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }").expand();
             record.windows = vec![window(&["n1"], 3 * SECOND, 4 * SECOND)];
             record.samples = vec![NodeSample::bare("n3", 0, Role::Leader)];
             let event = |kind: &str, value: Option<&str>| serde_json::json!({ "process": 0, "type": kind, "f": "read", "key": "k", "value": value, "time": time, "node": node });
             let events = [event("invoke", None), event("ok", Some("garbage"))];
-            record.events = events
-                .map(|event| serde_json::from_str(&event.to_string()).unwrap())
-                .into();
+            record.events = events.map(|event| serde_json::from_str(&event.to_string()).unwrap()).into();
             record.final_integrity_errors = 1;
         };
         let statuses = [
@@ -374,10 +313,9 @@ fn only_a_suspect_node_may_return_a_corrupt_value() {
 #[test]
 fn a_watch_may_be_behind_only_if_a_suspect_node_has_sent_its_last_message() {
     const SECOND: Nanos = 1_000_000_000;
-    for (senders, expected) in [
-        (["n2", "n1"], CheckStatus::Inconclusive),
-        (["n1", "n2"], CheckStatus::Liveness),
-    ] {
+    for (senders, expected) in
+        [(["n2", "n1"], CheckStatus::Inconclusive), (["n1", "n2"], CheckStatus::Liveness)]
+    {
         let misses_a_write = |record: &mut RunRecord| {
             record.plan = scenario("- disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }").expand();
             record.windows = vec![window(&["n1"], 3 * SECOND, 4 * SECOND)];
@@ -390,23 +328,17 @@ fn a_watch_may_be_behind_only_if_a_suspect_node_has_sent_its_last_message() {
                     });
                     serde_json::from_str::<record::Event>(&event.to_string()).unwrap()
                 }));
-                record
-                    .observations
-                    .extend(senders.get(index as usize - 1).map(|node| {
-                        Observation::Watch(record::WatchMessage {
-                            watch: 0,
-                            prefix: String::new(),
-                            time: time + 2,
-                            node: (*node).to_owned(),
-                            from: index,
-                            index,
-                            changes: vec![record::Change {
-                                key: "k".to_owned(),
-                                value: Some(value),
-                                index,
-                            }],
-                        })
-                    }));
+                record.observations.extend(senders.get(index as usize - 1).map(|node| {
+                    Observation::Watch(record::WatchMessage {
+                        watch: 0,
+                        prefix: String::new(),
+                        time: time + 2,
+                        node: (*node).to_owned(),
+                        from: index,
+                        index,
+                        changes: vec![record::Change { key: "k".to_owned(), value: Some(value), index }],
+                    })
+                }));
             }
             record.final_reads_from = Some(20 * SECOND);
         };
@@ -451,19 +383,12 @@ fn a_restore_explains_a_lasting_outage_only_without_an_intact_majority() {
         );
         let scenario = Scenario::parse("a.yaml", &text).unwrap();
         let mut record = empty_record(&scenario);
-        record.windows = vec![
-            window(&["n1"], 3 * SECOND, 100 * SECOND),
-            window(&["n3"], 5 * SECOND, kill_ends * SECOND),
-        ];
+        record.windows =
+            vec![window(&["n1"], 3 * SECOND, 100 * SECOND), window(&["n3"], 5 * SECOND, kill_ends * SECOND)];
         record.final_write_acknowledged = Some(false);
         let demands = Demands::default().or_strict(is_strict);
-        let checks = verdict(&scenario.clone().demanding(demands), &nodes, &mut record)
-            .verdict
-            .checks;
-        let check = checks
-            .iter()
-            .find(|check| check.name == CheckName::ServesAgain)
-            .unwrap();
+        let checks = verdict(&scenario.clone().demanding(demands), &nodes, &mut record).verdict.checks;
+        let check = checks.iter().find(|check| check.name == CheckName::ServesAgain).unwrap();
         assert_eq!(check.status, expected, "{target}, {kill_ends}, {is_strict}");
     }
 }
@@ -474,10 +399,7 @@ fn damage_explains_a_later_outage_only_if_the_cluster_has_lost_writes_to_it() {
     let nodes = ["n1", "n2", "n3"].map(str::to_owned);
     let text = "name: a\nduration: 200s\ncluster: { target: etcd }\nfaults: [disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }]";
     let scenario = Scenario::parse("a.yaml", text).unwrap();
-    for (in_the_end, expected) in [
-        (None, CheckStatus::Inconclusive),
-        (Some("a"), CheckStatus::Liveness),
-    ] {
+    for (in_the_end, expected) in [(None, CheckStatus::Inconclusive), (Some("a"), CheckStatus::Liveness)] {
         let mut record = empty_record(&scenario);
         record.windows = vec![window(&["n1"], 3 * SECOND, 4 * SECOND)];
         let events = [
@@ -517,18 +439,11 @@ fn a_quorum_has_a_majority_of_the_replicas_and_of_all_members() {
         let scenario = Scenario::parse("a.yaml", &text).unwrap();
         let members = ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned);
         let mut record = empty_record(&scenario);
-        record.samples = members
-            .iter()
-            .map(|node| NodeSample::bare(node, 0, Role::Follower))
-            .collect();
+        record.samples = members.iter().map(|node| NodeSample::bare(node, 0, Role::Follower)).collect();
         record.windows = vec![window(targets, 3000, 4000)];
         record.nodes = members.to_vec();
         with_timeline(&scenario, &mut record, |_| ());
-        assert_eq!(
-            record.windows[0].recovery.progress_required,
-            Some(has_quorum),
-            "{fault}: {targets:?}"
-        );
+        assert_eq!(record.windows[0].recovery.progress_required, Some(has_quorum), "{fault}: {targets:?}");
     }
 }
 
@@ -536,35 +451,19 @@ fn a_quorum_has_a_majority_of_the_replicas_and_of_all_members() {
 fn safety_is_judged_if_the_keys_were_read_back_and_only_deadlines_are_undecided() {
     let is_judged = |record: &RunRecord, lost_writes, other: CheckName, status| {
         let checks = [(CheckName::LostWrites, lost_writes), (other, status)];
-        validity::has_judged_safety(
-            record,
-            &checks.map(|(name, status)| name.check(status, String::new())),
-        )
+        validity::has_judged_safety(record, &checks.map(|(name, status)| name.check(status, String::new())))
     };
     let with_undecided =
         |record: &RunRecord, name| is_judged(record, CheckStatus::Pass, name, CheckStatus::Inconclusive);
     let mut record = RunRecord::default();
     assert!(with_undecided(&record, CheckName::RecoversWithin));
-    for name in [
-        CheckName::Linearizable,
-        CheckName::Traffic,
-        CheckName::Converges,
-        CheckName::FaultsEffective,
-    ] {
+    for name in
+        [CheckName::Linearizable, CheckName::Traffic, CheckName::Converges, CheckName::FaultsEffective]
+    {
         assert!(!with_undecided(&record, name), "{name}");
     }
-    assert!(!is_judged(
-        &record,
-        CheckStatus::Skipped,
-        CheckName::Linearizable,
-        CheckStatus::Pass
-    ));
-    assert!(!is_judged(
-        &record,
-        CheckStatus::Pass,
-        CheckName::Linearizable,
-        CheckStatus::Violation
-    ));
+    assert!(!is_judged(&record, CheckStatus::Skipped, CheckName::Linearizable, CheckStatus::Pass));
+    assert!(!is_judged(&record, CheckStatus::Pass, CheckName::Linearizable, CheckStatus::Violation));
 
     // A missed deadline has ended the episodes. They have tested something only if a fault is proven.
     record.episodes.waits.push(record::ServiceWait {
@@ -574,9 +473,8 @@ fn safety_is_judged_if_the_keys_were_read_back_and_only_deadlines_are_undecided(
         not_serving: Vec::new(),
     });
     assert!(!with_undecided(&record, CheckName::FaultsEffective));
-    record.windows.push(FaultWindow {
-        evidence: vec![evidence_of(true, String::new())],
-        ..window(&["n1"], 1, 2)
-    });
+    record
+        .windows
+        .push(FaultWindow { evidence: vec![evidence_of(true, String::new())], ..window(&["n1"], 1, 2) });
     assert!(with_undecided(&record, CheckName::FaultsEffective));
 }

@@ -29,9 +29,7 @@ pub(super) fn checks(run: Run<'_>) -> impl Iterator<Item = Check> {
     let Run { scenario, record, .. } = run;
     let has_faults = !(record.windows.is_empty() && scenario.episodes.is_empty());
     let effective = has_faults.then(|| faults_effective(scenario, record));
-    effective
-        .into_iter()
-        .chain([traffic(scenario, record, run.writes)])
+    effective.into_iter().chain([traffic(scenario, record, run.writes)])
 }
 
 /// Whether the history was checked to its end without a violation, and all that is undecided is whether the store was in time.
@@ -75,18 +73,12 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
     }
     let windows = &record.windows;
     // Followers may send nothing to each other, so the links of a background are proven together.
-    let between = record
-        .episodes
-        .background
-        .iter()
-        .filter(|step| !step.between.is_empty());
+    let between = record.episodes.background.iter().filter(|step| !step.between.is_empty());
     let sites = Vec::from_iter(between.filter_map(|step| windows.get(step.fault)));
     let is_proven_by_others = |window: &record::FaultWindow| {
         window.healed.is_some()
             && sites.iter().any(|site| std::ptr::eq(*site, window))
-            && sites
-                .iter()
-                .any(|site| site.kind == window.kind && site.doubt().is_none())
+            && sites.iter().any(|site| site.kind == window.kind && site.doubt().is_none())
     };
     let ineffective = windows.iter().filter_map(|window| {
         let doubt = window.doubt().filter(|_| !is_proven_by_others(window))?;
@@ -95,10 +87,7 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
     let ineffective: Vec<String> = ineffective.collect();
     let (count, effective) = (windows.len(), windows.len() - ineffective.len());
     // The share allows for faults that find nothing to do. It does not allow for a blind spot, which every later cut has too.
-    let blind = record
-        .deviations
-        .iter()
-        .find(|(_, deviation)| *deviation == Deviation::KeptUnseen);
+    let blind = record.deviations.iter().find(|(_, deviation)| *deviation == Deviation::KeptUnseen);
     if let Some(window) = blind.and_then(|(fault, _)| windows.get(*fault))
         && let Some(doubt) = window.doubt()
     {
@@ -112,10 +101,7 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
                 None => format!(" and {} healed", if count == 1 { "was" } else { "were" }),
             };
             let faults = count_all(count, "fault");
-            (
-                CheckStatus::Pass,
-                format!("{faults} measurably took effect{healed}"),
-            )
+            (CheckStatus::Pass, format!("{faults} measurably took effect{healed}"))
         }
         Some(share) if effective > 0 && 100 * effective >= usize::from(share.0) * count => {
             let detail = format!(
@@ -126,11 +112,7 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
         }
         _ => (CheckStatus::Inconclusive, join_reasons(ineffective)),
     };
-    let planned: usize = scenario
-        .episodes
-        .iter()
-        .map(|episode| episode.repetitions() as usize)
-        .sum();
+    let planned: usize = scenario.episodes.iter().map(|episode| episode.repetitions() as usize).sum();
     let episodes = match record.episodes.runs.len() {
         0 => String::new(),
         ran if ran < planned => format!("; {ran} of {planned} episodes fitted into `duration`"),
@@ -141,22 +123,11 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
 
 /// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
 pub(super) fn damage_noticed(scenario: &Scenario, record: &RunRecord) -> Option<Check> {
-    let unreported = Vec::from_iter(
-        record
-            .unreported_damage
-            .iter()
-            .map(|node| unreported_damage(node)),
-    );
+    let unreported = Vec::from_iter(record.unreported_damage.iter().map(|node| unreported_damage(node)));
     let (status, detail) = if !scenario.cluster.target.injects_own_faults() {
-        (
-            CheckStatus::Skipped,
-            "only the reference store reports damage in a known way".to_owned(),
-        )
+        (CheckStatus::Skipped, "only the reference store reports damage in a known way".to_owned())
     } else if unreported.is_empty() {
-        (
-            CheckStatus::Pass,
-            "every node that read corrupted data reported it".to_owned(),
-        )
+        (CheckStatus::Pass, "every node that read corrupted data reported it".to_owned())
     } else {
         (CheckStatus::Violation, unreported.join("; "))
     };
@@ -173,9 +144,7 @@ fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> 
             nodes => nodes.join(" and "),
         };
         let (from, length) = (seconds(wait.from), seconds(wait.until - wait.from));
-        return Some(format!(
-            "{who} did not serve for {length} from {from} on, so no further episode began"
-        ));
+        return Some(format!("{who} did not serve for {length} from {from} on, so no further episode began"));
     }
     let is_idle = !scenario.episodes.is_empty() && record.episodes.runs.is_empty() && !record.interrupted;
     is_idle.then(|| {
@@ -187,10 +156,7 @@ fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> 
 /// Whether there was enough traffic before, during and after the faults.
 pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, writes: &Writes) -> Check {
     let counts = record.load.load.counts;
-    let mut required = scenario
-        .checks
-        .min_acknowledged
-        .unwrap_or(Checks::ACKNOWLEDGED_MIN);
+    let mut required = scenario.checks.min_acknowledged.unwrap_or(Checks::ACKNOWLEDGED_MIN);
     if scenario.cluster.target.has_shards() && !scenario.workload.groups.is_empty() {
         // A pool of clients asks one node at a time, which may have only its share of the keys.
         required = required.div_ceil(scenario.cluster.nodes.value.into());
@@ -269,10 +235,7 @@ fn without_writes(scenario: &Scenario, record: &RunRecord, writes: &Writes) -> V
             window.injecting + INSTANT_FAULT_LENGTH
         } else if !record.episodes.is_empty() {
             // A step may be shorter than the time between two writes. The next writes show its effect.
-            window
-                .healed
-                .unwrap_or(Nanos::MAX)
-                .max(window.injecting + INSTANT_FAULT_LENGTH)
+            window.healed.unwrap_or(Nanos::MAX).max(window.injecting + INSTANT_FAULT_LENGTH)
         } else {
             window.healed.unwrap_or(Nanos::MAX)
         };
@@ -316,17 +279,7 @@ pub(super) fn phases(record: &RunRecord) -> Vec<Phase> {
     let first = first.unwrap_or(end).clamp(begin, end);
     let last = windows.filter_map(|window| window.healed).max();
     let last = last.unwrap_or(end).clamp(first, end);
-    let edges = [
-        ("before", begin, first),
-        (DURING, first, last),
-        (AFTER, last, end),
-    ];
+    let edges = [("before", begin, first), (DURING, first, last), (AFTER, last, end)];
     let phases = edges.into_iter().filter(|(_, start, end)| start < end);
-    phases
-        .map(|(name, start, end)| Phase {
-            name: name.to_owned(),
-            start,
-            end,
-        })
-        .collect()
+    phases.map(|(name, start, end)| Phase { name: name.to_owned(), start, end }).collect()
 }

@@ -30,17 +30,11 @@ impl<T> Wait<T> {
 
     /// A round that began after the deadline, or else the last one.
     pub(super) fn deciding(&self, limit: Duration) -> &Round<T> {
-        self.previous
-            .as_ref()
-            .filter(|round| round.began >= limit)
-            .unwrap_or(&self.last)
+        self.previous.as_ref().filter(|round| round.began >= limit).unwrap_or(&self.last)
     }
 }
 
 /// Why a finding is in doubt, if the run has not waited until this deadline.
 pub(super) fn not_awaited(limit: Duration) -> String {
-    format!(
-        "the run did not wait until a deadline of {}; repeat it with that deadline",
-        Span(limit)
-    )
+    format!("the run did not wait until a deadline of {}; repeat it with that deadline", Span(limit))
 }

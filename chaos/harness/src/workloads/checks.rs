@@ -40,10 +40,7 @@ pub(crate) type Requests<'a> = (&'static str, Attempts, Vec<(Nanos, &'a str)>);
 impl<'a> Rules<'a> {
     /// The rollbacks that may lose acknowledged changes, each with its excuse.
     pub(super) fn losses(self, is_wanted: impl Fn(&Rollback<'_>) -> bool) -> impl Iterator<Item = Excuse> {
-        let losses = self
-            .rollbacks
-            .iter()
-            .filter(move |one| one.is_loss() && is_wanted(one));
+        let losses = self.rollbacks.iter().filter(move |one| one.is_loss() && is_wanted(one));
         losses.map(move |loss| Excuse::of(loss, self.context, self.demand))
     }
 
@@ -70,26 +67,17 @@ pub(super) fn judge<W: Workload>(workload: &W, history: &[W::Operation], rules: 
             sound.iter_mut().filter(is_doubted).for_each(Operation::forget);
             let (rollbacks, demand) = (terms.rollbacks, demand.as_deref());
             let history = if terms.trusts_all() { history } else { &sound };
-            let check = match (
-                workload.check(
-                    name,
-                    history,
-                    Rules {
-                        rollbacks,
-                        demand,
-                        ..rules
-                    },
-                ),
-                too_thin.clone(),
-            ) {
-                (Err(found), why) => return found.report(name, failure, why),
-                (Ok(check), _) if check.status == CheckStatus::Skipped => check,
-                _ if rules.ended.is_none() => {
-                    name.check(CheckStatus::Skipped, "the run ended early".to_owned())
-                }
-                (Ok(_), Some(why)) => name.check(CheckStatus::Inconclusive, why),
-                (Ok(check), None) => check,
-            };
+            let check =
+                match (workload.check(name, history, Rules { rollbacks, demand, ..rules }), too_thin.clone())
+                {
+                    (Err(found), why) => return found.report(name, failure, why),
+                    (Ok(check), _) if check.status == CheckStatus::Skipped => check,
+                    _ if rules.ended.is_none() => {
+                        name.check(CheckStatus::Skipped, "the run ended early".to_owned())
+                    }
+                    (Ok(_), Some(why)) => name.check(CheckStatus::Inconclusive, why),
+                    (Ok(check), None) => check,
+                };
             Judged::new(vec![check], Vec::new())
         }));
     }
@@ -106,10 +94,7 @@ impl Found {
         if matches!(status, CheckStatus::Violation | CheckStatus::NotPromised) {
             return Judged::new(vec![check], vec![self.anomaly]);
         }
-        check
-            .witness
-            .iter_mut()
-            .for_each(|proof| proof.sentence += &remark);
+        check.witness.iter_mut().for_each(|proof| proof.sentence += &remark);
         Judged::new(vec![check], Vec::new())
     }
 }
@@ -118,42 +103,21 @@ impl Found {
 /// load.
 fn too_thin<W: Workload>(workload: &W, history: &[W::Operation], rules: Rules<'_>) -> Option<String> {
     let ended = rules.ended?;
-    let of_load = || {
-        history
-            .iter()
-            .map(Operation::attempt)
-            .filter(|one| !one.span.is_final)
-    };
+    let of_load = || history.iter().map(Operation::attempt).filter(|one| !one.span.is_final);
     let served = of_load().filter(|one| one.kind == 0 && one.is_served);
     let last = served.map(|one| one.span.until).max().unwrap_or(0);
-    let due = rules
-        .context
-        .timeline
-        .last_healing()
-        .unwrap_or(Nanos::MAX)
-        .min(ended / 4 * 3);
+    let due = rules.context.timeline.last_healing().unwrap_or(Nanos::MAX).min(ended / 4 * 3);
     let silence = (last < due).then(|| format!("{} after {}", W::INFO.outages[0], seconds(last)));
     let why = workload.too_thin(rules.plan, history).or(silence)?;
-    let error = of_load()
-        .rev()
-        .find_map(|one| one.error.filter(|_| one.span.until < ended));
+    let error = of_load().rev().find_map(|one| one.error.filter(|_| one.span.until < ended));
     Some(error.map_or(why.clone(), |error| format!("{why}; last error: {error}")))
 }
 
 pub(super) fn requests<W: Workload>(history: &[W::Operation]) -> Vec<Requests<'_>> {
     let kinds = W::INFO.outages.iter().enumerate().map(|(kind, outage)| {
-        let alike = || {
-            history
-                .iter()
-                .map(Operation::attempt)
-                .filter(|one| one.kind == kind)
-        };
+        let alike = || history.iter().map(Operation::attempt).filter(|one| one.kind == kind);
         let errors = alike().filter_map(|one| Some((one.span.until, one.error?)));
-        (
-            *outage,
-            Attempts::of(alike().map(|one| (one.span.period(), one.is_served))),
-            errors.collect(),
-        )
+        (*outage, Attempts::of(alike().map(|one| (one.span.period(), one.is_served))), errors.collect())
     });
     kinds.collect()
 }

@@ -67,10 +67,7 @@ impl Clients {
     ) -> Launch<'a, O> {
         Launch {
             start,
-            log: Log {
-                all: Arc::clone(&self.histories),
-                own,
-            },
+            log: Log { all: Arc::clone(&self.histories), own },
             position: KINDS.iter().take_while(|kind| kind.name() != name).count(),
             clients: self,
         }
@@ -136,10 +133,7 @@ impl<O> Log<O> {
 
 impl<O> Clone for Log<O> {
     fn clone(&self) -> Log<O> {
-        Log {
-            all: Arc::clone(&self.all),
-            own: self.own,
-        }
+        Log { all: Arc::clone(&self.all), own: self.own }
     }
 }
 

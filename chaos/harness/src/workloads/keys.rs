@@ -12,29 +12,18 @@ pub(crate) struct KeyRegistry {
 
 impl KeyRegistry {
     pub(crate) fn new(prefix: Option<String>) -> KeyRegistry {
-        KeyRegistry {
-            prefix,
-            used: Arc::default(),
-        }
+        KeyRegistry { prefix, used: Arc::default() }
     }
 
     /// The name in the store of a key that is about to be used.
     pub(super) fn name(&self, key: String) -> String {
         let Some(prefix) = &self.prefix else { return key };
         let name = format!("{prefix}{}", key.trim_start_matches("whitewater-"));
-        self.used
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(name.clone());
+        self.used.lock().unwrap_or_else(PoisonError::into_inner).insert(name.clone());
         name
     }
 
     pub(crate) fn used(&self) -> Vec<String> {
-        self.used
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .iter()
-            .cloned()
-            .collect()
+        self.used.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
     }
 }

@@ -109,8 +109,7 @@ impl<W: Workload> Kind for Entry<W> {
     }
 
     fn is_enough(&self, plan: &Plan<'_>, histories: &Histories) -> bool {
-        self.of(plan)
-            .is_none_or(|workload| workload.is_enough(plan, (self.history)(histories)))
+        self.of(plan).is_none_or(|workload| workload.is_enough(plan, (self.history)(histories)))
     }
 
     fn cut_off(&self, histories: &mut Histories, now: Nanos) {
@@ -120,9 +119,8 @@ impl<W: Workload> Kind for Entry<W> {
     }
 
     fn write(&self, plan: &Plan<'_>, histories: &Histories, folder: &RunFolder) -> Result<(), RecordError> {
-        self.of(plan).map_or(Ok(()), |workload| {
-            workload.write(plan, (self.history)(histories), folder, self.file)
-        })
+        self.of(plan)
+            .map_or(Ok(()), |workload| workload.write(plan, (self.history)(histories), folder, self.file))
     }
 
     fn read(&self, histories: &mut Histories, folder: &RunFolder) -> Result<bool, RecordError> {

@@ -103,9 +103,7 @@ pub(crate) fn named(name: &str) -> Option<&'static dyn Kind> {
 /// The status of a check that the store has failed; `None` unless it is that of a workload.
 pub(crate) fn failure(check: CheckName) -> Option<CheckStatus> {
     let mut checks = KINDS.iter().flat_map(|kind| kind.info().checks);
-    checks
-        .find(|(name, _)| *name == check)
-        .map(|(_, failure)| *failure)
+    checks.find(|(name, _)| *name == check).map(|(_, failure)| *failure)
 }
 
 /// Reads a bare field, such as `locks:`, as the defaults.

@@ -63,10 +63,7 @@ impl Plan<'_> {
 
     /// Reports a demand in the scenario for a check that lacks something. Nothing would check it, so it must not pass silently.
     pub(super) fn refuse_demand(&self, check: CheckName, missing: &str, problems: &mut Vec<Problem>) {
-        let demands = self
-            .switches
-            .iter()
-            .filter(|one| one.check == check && one.demand.is_some());
+        let demands = self.switches.iter().filter(|one| one.check == check && one.demand.is_some());
         let places = demands.filter_map(|demand| demand.location);
         problems
             .extend(places.map(|place| Problem::error(Some(place), format!("`{check}` needs {missing}"))));

@@ -34,22 +34,13 @@ pub(super) struct Roaming<C> {
 impl<C> Roaming<C> {
     /// Clients with consecutive numbers begin at different nodes. `connect` takes an endpoint.
     pub(super) fn new(service: &Service, client: u32, connect: impl Fn(&str) -> C) -> Roaming<C> {
-        let connected = service
-            .for_clients
-            .iter()
-            .map(|node| (node.id.clone(), connect(&node.endpoint)));
+        let connected = service.for_clients.iter().map(|node| (node.id.clone(), connect(&node.endpoint)));
         Roaming {
             nodes: connected.collect(),
-            positions: (0..service.nodes.len())
-                .map(|node| service.position_for_clients(node))
-                .collect(),
+            positions: (0..service.nodes.len()).map(|node| service.position_for_clients(node)).collect(),
             at: client as usize % service.for_clients.len(),
             target: Arc::clone(&service.target),
-            endpoints: service
-                .for_clients
-                .iter()
-                .map(|node| node.endpoint.clone())
-                .collect(),
+            endpoints: service.for_clients.iter().map(|node| node.endpoint.clone()).collect(),
             named: None,
         }
     }
@@ -87,9 +78,7 @@ impl<C> Roaming<C> {
         let leader = self.target.named_leader();
         let next = match leader.and_then(|leader| self.endpoints.iter().position(|one| one == leader)) {
             Some(named) => (self.named.replace(named) != Some(named)).then_some(named),
-            None => rng
-                .random_bool(probability)
-                .then(|| rng.random_range(0..self.nodes.len())),
+            None => rng.random_bool(probability).then(|| rng.random_range(0..self.nodes.len())),
         };
         self.at = next.unwrap_or(self.at);
         next.is_some()

@@ -126,11 +126,7 @@ pub(crate) trait Workload: Default + 'static {
             return Ok((operations, true));
         }
         for (line, value) in (1..).zip(LineReader::<Value>::open(&path)?) {
-            let (value, invalid) = (value?, |source| RecordError::Line {
-                path: path.clone(),
-                line,
-                source,
-            });
+            let (value, invalid) = (value?, |source| RecordError::Line { path: path.clone(), line, source });
             if line > 1 {
                 operations.push(serde_json::from_value(value).map_err(invalid)?);
             } else if !(1..=Self::FORMAT).any(|format| value["format"] == format) {

@@ -31,15 +31,7 @@ pub struct EnterArgs {
 /// The command prefix that runs a program in the namespace.
 pub(super) fn prefix(executable: &Path, keeper: u32, file: i32) -> Vec<String> {
     let (executable, keeper, file) = (executable.to_string_lossy(), keeper.to_string(), file.to_string());
-    let words = [
-        &*executable,
-        "enter-namespace",
-        "--keeper",
-        &keeper,
-        "--file",
-        &file,
-        "--",
-    ];
+    let words = [&*executable, "enter-namespace", "--keeper", &keeper, "--file", &file, "--"];
     words.map(str::to_owned).to_vec()
 }
 
@@ -53,18 +45,12 @@ pub fn enter(args: &EnterArgs) -> ExitCode {
 
 fn replace_process(args: &EnterArgs) -> io::Result<Infallible> {
     join(args).map_err(|error| {
-        io::Error::other(format!(
-            "cannot enter a network namespace of process {}: {error}",
-            args.keeper
-        ))
+        io::Error::other(format!("cannot enter a network namespace of process {}: {error}", args.keeper))
     })?;
     let (program, arguments) = args.program.split_first().expect("clap requires a program");
     // A user other than root loses all capabilities here.
     let error = Command::new(program).args(arguments).exec();
-    Err(io::Error::other(format!(
-        "cannot run {}: {error}",
-        program.display()
-    )))
+    Err(io::Error::other(format!("cannot run {}: {error}", program.display())))
 }
 
 fn join(EnterArgs { keeper, file, .. }: &EnterArgs) -> io::Result<()> {

@@ -52,16 +52,8 @@ pub(super) struct Interfaces {
 impl Interfaces {
     /// Brings the loopback interface up, in the namespace of this thread.
     pub(super) fn set_up() -> io::Result<Interfaces> {
-        let channel = socket_with(
-            AddressFamily::NETLINK,
-            SocketType::DGRAM,
-            SocketFlags::CLOEXEC,
-            None,
-        )?;
-        let interfaces = Interfaces {
-            channel: channel.into(),
-            namespace: File::open("/proc/self/ns/net")?,
-        };
+        let channel = socket_with(AddressFamily::NETLINK, SocketType::DGRAM, SocketFlags::CLOEXEC, None)?;
+        let interfaces = Interfaces { channel: channel.into(), namespace: File::open("/proc/self/ns/net")? };
         request(&interfaces.channel, RTM_NEWLINK, 0, &link(LOOPBACK, IFF_UP))?;
         interfaces.add_address(LOOPBACK, SECOND_ADDRESS, 8, RT_SCOPE_HOST)?;
         Ok(interfaces)
@@ -72,11 +64,7 @@ impl Interfaces {
         let name = || attribute(IFLA_IFNAME, b"eth0\0");
         let there = attribute(IFLA_NET_NS_FD, &outside.namespace.as_raw_fd().to_ne_bytes());
         let peer = attribute(VETH_INFO_PEER, &[link(OUTER_END, 0), name(), there].concat());
-        let kind = [
-            attribute(IFLA_INFO_KIND, b"veth"),
-            attribute(IFLA_INFO_DATA, &peer),
-        ]
-        .concat();
+        let kind = [attribute(IFLA_INFO_KIND, b"veth"), attribute(IFLA_INFO_DATA, &peer)].concat();
         let pair = [link(INNER_END, 0), name(), attribute(IFLA_LINKINFO, &kind)].concat();
         request(&self.channel, RTM_NEWLINK, NLM_F_CREATE, &pair)?;
         self.add_address(INNER_END, host, 32, RT_SCOPE_UNIVERSE)?;
@@ -92,32 +80,14 @@ impl Interfaces {
 
     /// Brings an interface up, and routes a part of 127.0.0.0/8 through it. The route is in the table `local`, which is asked first.
     fn route(&self, index: u32, network: Ipv4Addr, prefix: u8) -> io::Result<()> {
-        let path = [
-            IPV4_DEVCONF_ROUTE_LOCALNET,
-            IFLA_INET_CONF,
-            AF_INET.into(),
-            IFLA_AF_SPEC,
-        ];
-        let allow = path
-            .into_iter()
-            .fold(1u32.to_ne_bytes().to_vec(), |inner, kind| attribute(kind, &inner));
-        request(
-            &self.channel,
-            RTM_NEWLINK,
-            0,
-            &[link(index, IFF_UP), allow].concat(),
-        )?;
+        let path = [IPV4_DEVCONF_ROUTE_LOCALNET, IFLA_INET_CONF, AF_INET.into(), IFLA_AF_SPEC];
+        let allow = path.into_iter().fold(1u32.to_ne_bytes().to_vec(), |inner, kind| attribute(kind, &inner));
+        request(&self.channel, RTM_NEWLINK, 0, &[link(index, IFF_UP), allow].concat())?;
         // An `rtmsg` without a source, a type of service and flags.
-        let head = [
-            [AF_INET, prefix, 0, 0],
-            [RT_TABLE_LOCAL, RTPROT_STATIC, RT_SCOPE_LINK, RTN_UNICAST],
-            [0; 4],
-        ];
-        let body = [
-            head.concat(),
-            attribute(RTA_DST, &network.octets()),
-            attribute(RTA_OIF, &index.to_ne_bytes()),
-        ];
+        let head =
+            [[AF_INET, prefix, 0, 0], [RT_TABLE_LOCAL, RTPROT_STATIC, RT_SCOPE_LINK, RTN_UNICAST], [0; 4]];
+        let body =
+            [head.concat(), attribute(RTA_DST, &network.octets()), attribute(RTA_OIF, &index.to_ne_bytes())];
         request(&self.channel, RTM_NEWROUTE, NLM_F_CREATE, &body.concat())
     }
 }
@@ -144,9 +114,7 @@ fn request(mut channel: &File, kind: u16, flags: u16, body: &[u8]) -> io::Result
     channel.write_all(&message)?;
     let mut reply = [0; 256];
     let length = channel.read(&mut reply)?;
-    let code = reply[..length]
-        .get(NLMSGHDR_BYTES..)
-        .and_then(<[u8]>::first_chunk);
+    let code = reply[..length].get(NLMSGHDR_BYTES..).and_then(<[u8]>::first_chunk);
     match i32::from_ne_bytes(*code.ok_or(io::ErrorKind::UnexpectedEof)?) {
         0 => Ok(()),
         error => Err(io::Error::from_raw_os_error(-error)),

@@ -93,9 +93,7 @@ fn check_listeners() -> io::Result<()> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let listeners = Listeners::new(SocketKind::Diagnosis.create()?);
     let found = listeners.address(listener.local_addr()?.port());
-    found
-        .map(drop)
-        .ok_or_else(|| io::Error::other("the kernel lacks the module tcp_diag"))
+    found.map(drop).ok_or_else(|| io::Error::other("the kernel lacks the module tcp_diag"))
 }
 
 fn create_sockets(namespaces: &[File], number: u8, kind: u8, count: u8) -> io::Result<Vec<OwnedFd>> {
@@ -115,11 +113,6 @@ fn respond(channel: &UnixStream, sockets: io::Result<Vec<OwnedFd>>) -> io::Resul
     let mut attached = SendAncillaryBuffer::new(&mut space);
     let has_room = attached.push(SendAncillaryMessage::ScmRights(&files));
     assert!(has_room, "there is room for {SOCKETS_MAX} sockets");
-    sendmsg(
-        channel,
-        &[IoSlice::new(&[status])],
-        &mut attached,
-        SendFlags::empty(),
-    )?;
+    sendmsg(channel, &[IoSlice::new(&[status])], &mut attached, SendFlags::empty())?;
     Ok(())
 }

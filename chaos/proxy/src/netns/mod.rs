@@ -54,10 +54,7 @@ pub struct Unavailable {
 impl Unavailable {
     /// The failure of this step.
     pub fn at(step: &str, error: impl ToString) -> Unavailable {
-        Unavailable {
-            step: step.to_owned(),
-            error: error.to_string(),
-        }
+        Unavailable { step: step.to_owned(), error: error.to_string() }
     }
 
     /// How to allow namespaces on common systems.
@@ -73,9 +70,7 @@ pub fn forbidden(executable: &Path) -> Option<Unavailable> {
     static TRIED: Mutex<BTreeMap<PathBuf, Option<Unavailable>>> = Mutex::new(BTreeMap::new());
     let mut tried = TRIED.lock().unwrap_or_else(PoisonError::into_inner);
     let result = tried.entry(executable.to_owned());
-    result
-        .or_insert_with(|| Keeper::start(executable, 1).err())
-        .clone()
+    result.or_insert_with(|| Keeper::start(executable, 1).err()).clone()
 }
 
 /// The process that owns some namespaces. It is killed on drop.
@@ -95,10 +90,7 @@ impl Keeper {
     pub fn start_in(subnet: Option<Ipv4Addr>, executable: &Path, count: u8) -> Result<Keeper, Unavailable> {
         let failed = |error| Unavailable::at(&format!("running {}", executable.display()), error);
         let (channel, process) = spawn(executable, count, subnet).map_err(failed)?;
-        let mut keeper = Keeper {
-            process,
-            namespaces: Vec::new(),
-        };
+        let mut keeper = Keeper { process, namespaces: Vec::new() };
         let files = read_report(&channel).map_err(failed)??;
         // Each namespace takes a socket for each port of each node, which soon exceeds the usual soft limit of 1024.
         if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {

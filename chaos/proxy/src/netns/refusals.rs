@@ -34,10 +34,7 @@ impl Refusals {
             let socket = UdpSocket::from_std(namespace.socket(kind)?.into())?;
             readers.spawn(read(socket, Arc::clone(&ports)));
         }
-        Ok(Refusals {
-            ports,
-            _readers: readers,
-        })
+        Ok(Refusals { ports, _readers: readers })
     }
 
     /// The ports that were refused so far, over IPv4. They include declared ports that were closed at the time.
@@ -90,11 +87,7 @@ mod tests {
         let refused = |is_udp| Some(RefusedPort { port: 258, is_udp });
         let segment = |sequence, flags| packet(6, &[1, 2, 9, 9, 0, 0, 0, sequence, 7, 7, 7, 7, 0x50, flags]);
         assert_eq!(refused_by(&segment(0, 0x14)), refused(false));
-        assert_eq!(
-            refused_by(&segment(1, 0x14)),
-            None,
-            "an open connection was reset"
-        );
+        assert_eq!(refused_by(&segment(1, 0x14)), None, "an open connection was reset");
         assert_eq!(refused_by(&segment(0, 0x10)), None);
         let unreachable = [&[3, 3, 0, 0, 0, 0, 0, 0], &packet(17, &[9, 9, 1, 2])[..]].concat();
         assert_eq!(refused_by(&packet(1, &unreachable)), refused(true));

@@ -45,21 +45,11 @@ struct Callee {
 pub(super) fn open(network: &Arc<Shared>, route: Route) -> io::Result<()> {
     let tunnel_end = route.tunnel_end.expect("a route for UDP has a tunnel");
     let next = route.proxy.map_or(tunnel_end.local_addr()?, |(_, proxy)| proxy);
-    let callee = Callee {
-        network: Arc::clone(network),
-        to: route.to,
-        port: route.port,
-        caller: route.source,
-    };
+    let callee =
+        Callee { network: Arc::clone(network), to: route.to, port: route.port, caller: route.source };
     let entrance = Arc::clone(&network.datagram_entrances[&(route.from, route.entrance)]);
     let (queue, frames) = mpsc::channel(QUEUE_FRAMES_MAX);
-    network.spawn(receive(
-        Arc::clone(network),
-        route.from,
-        Arc::clone(&entrance),
-        None,
-        queue,
-    ));
+    network.spawn(receive(Arc::clone(network), route.from, Arc::clone(&entrance), None, queue));
     network.spawn(keep_tunnel(route.source, next, frames, entrance));
     network.spawn(accept_tunnels(callee, tunnel_end));
     Ok(())
@@ -84,12 +74,7 @@ async fn receive(
 }
 
 fn frame(port: u16, datagram: &[u8]) -> Frame {
-    [
-        &(datagram.len() as u16).to_be_bytes(),
-        &port.to_be_bytes(),
-        datagram,
-    ]
-    .concat()
+    [&(datagram.len() as u16).to_be_bytes(), &port.to_be_bytes(), datagram].concat()
 }
 
 /// Reads the next datagram into `datagram`, and returns the caller's port.
@@ -162,24 +147,15 @@ async fn serve_tunnel(callee: Callee, mut tunnel: TcpStream) -> io::Result<()> {
     tunnel.set_nodelay(true)?;
     let (requests, mut replies) = tunnel.split();
     let (queue, mut frames) = mpsc::channel(QUEUE_FRAMES_MAX);
-    let mut sources = Sources {
-        callee,
-        queue,
-        undeclared: VecDeque::new(),
-        receivers: JoinSet::new(),
-    };
+    let mut sources = Sources { callee, queue, undeclared: VecDeque::new(), receivers: JoinSet::new() };
     let deliver_requests = async {
         let (mut requests, mut datagram) = (BufReader::new(requests), Vec::new());
         loop {
             let port = read_frame(&mut requests, &mut datagram).await?;
             let source = sources.socket(port).await;
-            let Callee {
-                network, to, port, ..
-            } = &sources.callee;
+            let Callee { network, to, port, .. } = &sources.callee;
             let source = source.inspect_err(|error| network.record_failure("send to", *port, error))?;
-            let _ = source
-                .send_to(&datagram, (network.nodes[*to].namespace.host(), *port))
-                .await;
+            let _ = source.send_to(&datagram, (network.nodes[*to].namespace.host(), *port)).await;
         }
     };
     tokio::select! {
@@ -200,13 +176,8 @@ struct Sources {
 
 impl Sources {
     async fn socket(&mut self, port: u16) -> io::Result<Arc<UdpSocket>> {
-        let Callee {
-            network, to, caller, ..
-        } = &self.callee;
-        if let Some(entrance) = network
-            .datagram_entrances
-            .get(&(Some(*to), (*caller, port).into()))
-        {
+        let Callee { network, to, caller, .. } = &self.callee;
+        if let Some(entrance) = network.datagram_entrances.get(&(Some(*to), (*caller, port).into())) {
             return Ok(Arc::clone(entrance));
         }
         let known = self.undeclared.iter().rposition(|(known, ..)| *known == port);
@@ -226,9 +197,7 @@ impl Sources {
             receiver.abort();
         }
         while self.receivers.try_join_next().is_some() {}
-        let Callee {
-            network, to, caller, ..
-        } = &self.callee;
+        let Callee { network, to, caller, .. } = &self.callee;
         let socket = network.outside_socket(*to, SocketKind::Udp).await?;
         if port < EPHEMERAL_PORT_MIN
             || rustix::net::bind(&socket, &SocketAddr::from((*caller, port))).is_err()

@@ -46,19 +46,11 @@ impl Entrance {
         let listener = |kind, address| {
             let socket = create(kind)?;
             sockopt::set_socket_reuseaddr(&socket, true)?;
-            io::Result::Ok(Listener {
-                socket,
-                address,
-                is_bound: false,
-                accepting: None,
-            })
+            io::Result::Ok(Listener { socket, address, is_bound: false, accepting: None })
         };
         let mut listeners = vec![listener(SocketKind::Tcp, route.entrance)?];
         if route.entrance.ip() == Ipv4Addr::LOCALHOST {
-            listeners.extend(listener(
-                SocketKind::Tcp6,
-                (Ipv6Addr::LOCALHOST, route.port).into(),
-            ));
+            listeners.extend(listener(SocketKind::Tcp6, (Ipv6Addr::LOCALHOST, route.port).into()));
         }
         Ok(Entrance {
             route,
@@ -105,10 +97,7 @@ impl Shared {
             return entrance.close();
         }
         let mut listeners = lock(&entrance.listeners);
-        for listener in listeners
-            .iter_mut()
-            .filter(|listener| listener.accepting.is_none())
-        {
+        for listener in listeners.iter_mut().filter(|listener| listener.accepting.is_none()) {
             match listener.listen() {
                 Ok(socket) => listener.accepting = self.spawn(serve(Arc::clone(self), number, socket)),
                 // IPv6 may be switched off.
@@ -139,21 +128,13 @@ impl Shared {
                 (socket.connect(address).await?, Some(route.to))
             }
             None => {
-                let kind = if address.is_ipv4() {
-                    SocketKind::Tcp
-                } else {
-                    SocketKind::Tcp6
-                };
+                let kind = if address.is_ipv4() { SocketKind::Tcp } else { SocketKind::Tcp6 };
                 let socket = TcpSocket::from_std_stream(self.socket(route.to, kind).await?.into());
                 (socket.connect(address).await?, Some(route.to))
             }
         };
         let network = Arc::clone(self);
-        Ok(PortCheckingStream {
-            stream,
-            network,
-            node,
-        })
+        Ok(PortCheckingStream { stream, network, node })
     }
 }
 
@@ -173,11 +154,7 @@ async fn forward(network: Arc<Shared>, number: usize, stream: TcpStream) {
     }
     let callee = network.connect(entrance).await;
     let callee = callee.inspect_err(|error| network.record_failure("connect to", entrance.route.port, error));
-    let mut caller = PortCheckingStream {
-        stream,
-        network,
-        node,
-    };
+    let mut caller = PortCheckingStream { stream, network, node };
     match callee {
         Ok(callee) => packet_loss::relay(caller, callee).await,
         Err(error) => join(&mut caller, Err(error)).await,

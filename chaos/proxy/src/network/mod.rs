@@ -189,8 +189,7 @@ impl Shared {
             error.kind(),
             BrokenPipe | ConnectionRefused | ConnectionReset | TimedOut | UnexpectedEof
         ) {
-            self.failure
-                .get_or_init(|| format!("cannot {doing} port {port} of a node: {error}"));
+            self.failure.get_or_init(|| format!("cannot {doing} port {port} of a node: {error}"));
         }
     }
 

@@ -41,10 +41,7 @@ pub(super) async fn relay(mut caller: PortCheckingStream, mut callee: PortChecki
     let unacknowledged = || addresses.and_then(|(from, to)| listeners.unacknowledged_bytes(from, to));
     let drop_packets = async {
         // The proxy counts what has arrived without the filter.
-        let _ = tokio::join!(
-            copy(&mut node.stream, &mut proxy.stream),
-            count(unacknowledged, &counter)
-        );
+        let _ = tokio::join!(copy(&mut node.stream, &mut proxy.stream), count(unacknowledged, &counter));
         pending::<()>().await;
     };
     tokio::select! {

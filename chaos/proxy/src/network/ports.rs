@@ -120,14 +120,7 @@ impl AsyncRead for PortCheckingStream {
         if let Some(node) = self.node {
             // A connection may end because the node has died, and then its peer must be refused at once.
             let has_ended = buffer.filled().len() == before;
-            self.network.refresh(
-                node,
-                if has_ended {
-                    PortFilter::All
-                } else {
-                    PortFilter::Closed
-                },
-            );
+            self.network.refresh(node, if has_ended { PortFilter::All } else { PortFilter::Closed });
         }
         Poll::Ready(read)
     }

@@ -10,10 +10,7 @@ use super::{ClientAction, Clients, Ticket};
 impl Clients {
     /// The clients whose groups change their shape through `control`.
     pub(crate) fn shaped_by(self, control: ShapeControl) -> Clients {
-        Clients {
-            groups: self.groups.map(|groups| groups.shaped_by(control)),
-            ..self
-        }
+        Clients { groups: self.groups.map(|groups| groups.shaped_by(control)), ..self }
     }
 
     pub(crate) fn has_groups(&self) -> bool {
@@ -69,11 +66,7 @@ impl Clients {
             recorded.planned = None;
             self.planned -= 1;
         }
-        let failure = Failure {
-            kind: error.kind(),
-            place: String::new(),
-            detail: String::new(),
-        };
+        let failure = Failure { kind: error.kind(), place: String::new(), detail: String::new() };
         let outcome = match error {
             Disposition::Ambiguous(_) if op.is_write() => Outcome::Unknown(failure),
             _ => Outcome::Failed(failure),

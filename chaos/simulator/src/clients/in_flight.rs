@@ -48,9 +48,7 @@ pub(super) struct Pending {
 
 impl Pending {
     pub(super) fn is_write(&self) -> bool {
-        self.recorded
-            .as_ref()
-            .is_none_or(|recorded| recorded.call.is_write())
+        self.recorded.as_ref().is_none_or(|recorded| recorded.call.is_write())
     }
 }
 
@@ -88,8 +86,7 @@ impl InFlight {
         });
         operation.ticket = slot as Ticket;
         self.inserted += 1;
-        self.deadlines
-            .push(Reverse((operation.deadline, self.inserted, slot)));
+        self.deadlines.push(Reverse((operation.deadline, self.inserted, slot)));
         self.slots[slot] = Some(operation);
         slot as Ticket
     }

@@ -205,10 +205,7 @@ impl Clients {
 
     /// Writes a key that is not in the history.
     pub(super) fn probe(&mut self, now: Nanos) -> ClientAction {
-        let put = PutRequest {
-            key: PROBE_KEY.into(),
-            ..PutRequest::default()
-        };
+        let put = PutRequest { key: PROBE_KEY.into(), ..PutRequest::default() };
         self.write_unrecorded(auxiliary::Request::Put(put), now)
     }
 
@@ -246,12 +243,7 @@ impl Clients {
         } else {
             calls::unary(&call, stamp, consistency)
         };
-        let recorded = Recorded {
-            key,
-            call,
-            template,
-            planned,
-        };
+        let recorded = Recorded { key, call, template, planned };
         self.submit(process, route, Some(recorded), request, stamp, now)
     }
 
@@ -289,20 +281,13 @@ impl Clients {
     pub(super) fn retry(&mut self, ticket: Ticket) -> Option<ClientAction> {
         let op = self.in_flight.get_mut(ticket)?;
         op.node = match op.route {
-            Route::Leader => self
-                .selector
-                .choose(op.process, op.is_stale_read, self.attempts, self.nodes),
+            Route::Leader => self.selector.choose(op.process, op.is_stale_read, self.attempts, self.nodes),
             Route::Node(node) => node,
             Route::Group(started) => started.node,
         };
         op.is_pending = true;
         let (node, request, deadline) = (op.node, op.request.clone(), op.deadline);
-        Some(ClientAction::Send(
-            self.renew_ticket(ticket)?,
-            node,
-            request,
-            deadline,
-        ))
+        Some(ClientAction::Send(self.renew_ticket(ticket)?, node, request, deadline))
     }
 
     fn renew_ticket(&mut self, ticket: Ticket) -> Option<Ticket> {
@@ -331,10 +316,7 @@ impl Clients {
     /// Attempts that wait for a response from this node.
     pub(super) fn waiting_for(&self, node: usize) -> Vec<Ticket> {
         let is_pausing = |op: &Pending| !op.is_pending && matches!(op.route, Route::Group(_));
-        let waiting = self
-            .in_flight
-            .iter()
-            .filter(|op| op.node == node && !is_pausing(op));
+        let waiting = self.in_flight.iter().filter(|op| op.node == node && !is_pausing(op));
         waiting.map(|op| op.ticket).collect()
     }
 
@@ -371,10 +353,7 @@ impl Clients {
             error.field(metadata::REASON),
             Some(metadata::SESSION_EXPIRED | metadata::REPLY_FORGOTTEN)
         ) {
-            self.expired = Some(format!(
-                "a write in an open session was refused: {}",
-                error.message
-            ));
+            self.expired = Some(format!("a write in an open session was refused: {}", error.message));
         }
         let disposition = Raft.disposition(error);
         // A node that has joined has no name here, but the next number.
@@ -393,11 +372,7 @@ impl Clients {
         if let Disposition::Redirect | Disposition::Elsewhere = disposition {
             self.selector.set_leader(op.process, leader);
         }
-        if op.was_redirected {
-            self.retry(ticket)
-        } else {
-            self.failed(ticket, disposition, now)
-        }
+        if op.was_redirected { self.retry(ticket) } else { self.failed(ticket, disposition, now) }
     }
 
     /// An attempt has failed. Retries the operation after a pause, unless it could be executed twice.
@@ -453,25 +428,15 @@ impl Clients {
         self.processes.give_back(op.process, &outcome);
         let names_node = term.is_some() || !matches!(op.route, Route::Leader);
         let node = names_node.then(|| self.node_name(op.node));
-        let (mut event, is_intact) = recorded
-            .template
-            .completion_of(&outcome, (node, term), &self.workload);
+        let (mut event, is_intact) = recorded.template.completion_of(&outcome, (node, term), &self.workload);
         // In a group, only an expected refusal is no part of the load.
         if matches!(op.route, Route::Group(_)) && recorded.planned.is_none() {
             event.error = Some(FOLLOWER_REFUSAL.to_owned());
         }
         self.record(event, now);
         self.corrupt_values += u64::from(!is_intact);
-        if let Some(reads) = self
-            .final_reads
-            .as_mut()
-            .filter(|_| !matches!(op.route, Route::Group(_)))
-        {
-            reads.ended(
-                recorded.key,
-                matches!(outcome, Outcome::Ok(_)).then_some(op.node),
-                now,
-            );
+        if let Some(reads) = self.final_reads.as_mut().filter(|_| !matches!(op.route, Route::Group(_))) {
+            reads.ended(recorded.key, matches!(outcome, Outcome::Ok(_)).then_some(op.node), now);
         }
         let count = match outcome {
             Outcome::Ok(answer) => {

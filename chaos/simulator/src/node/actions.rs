@@ -56,10 +56,7 @@ pub(crate) struct Actions {
 impl Actions {
     /// Drops everything except what is already on disk.
     pub(crate) fn discard(&mut self) {
-        *self = Actions {
-            synced: std::mem::take(&mut self.synced),
-            ..Actions::default()
-        };
+        *self = Actions { synced: std::mem::take(&mut self.synced), ..Actions::default() };
     }
 }
 

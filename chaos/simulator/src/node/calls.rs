@@ -131,9 +131,7 @@ macro_rules! unary {
         let respond: Respond = |header, key, value| {
             proto::raft::$type::respond(header, key, value).map(|response| $wrap($kind(response)))
         };
-        $request
-            .into_node_request()
-            .map(|(request, key)| (request, Form::Unary(key, respond)))
+        $request.into_node_request().map(|(request, key)| (request, Form::Unary(key, respond)))
     }};
 }
 
@@ -176,30 +174,21 @@ impl Node {
     fn submit(&mut self, arrival: Arrival, request: NodeRequest, form: Form, actions: &mut Actions) {
         let (is_write, committed) = match &request {
             NodeRequest::Write(command) => {
-                actions
-                    .writes
-                    .push((arrival.ticket, command.encode_to_vec().into()));
+                actions.writes.push((arrival.ticket, command.encode_to_vec().into()));
                 (true, 0)
             }
             NodeRequest::Read(_, Consistency::Stale) => (false, 0),
             NodeRequest::Read(..) => (false, arrival.committed),
         };
         // The operations of a batch have no deadline. Their client closes its stream when it gives up.
-        let deadline = self
-            .set_deadline(arrival)
-            .filter(|_| matches!(form, Form::Unary(..)));
+        let deadline = self.set_deadline(arrival).filter(|_| matches!(form, Form::Unary(..)));
         let interest = (!is_write).then(Arc::default);
         let reply = Responder::Batch {
             id: arrival.ticket,
             results: self.calls.sender.clone(),
             interest: interest.as_ref().map(Arc::downgrade),
         };
-        let pending = Pending {
-            form,
-            is_write,
-            committed,
-            _interest: interest,
-        };
+        let pending = Pending { form, is_write, committed, _interest: interest };
         self.calls.pending.insert(arrival.ticket, pending);
         self.pass_to_service(ClientRequest::new(request, deadline, reply));
         self.send_results(actions);
@@ -219,12 +208,10 @@ impl Node {
             Call::PromoteMember(promote) => (promote.try_into(), changed),
             Call::RemoveMember(remove) => (remove.try_into(), changed),
             Call::UpdateMember(update) => (update.try_into(), changed),
-            Call::TransferLeadership(transfer) => (transfer.try_into(), |done, name| {
-                done.transferred(name).map(To::Transferred)
-            }),
-            Call::TakeSnapshot(take) => (take.try_into(), |done, name| {
-                done.snapshot(name).map(To::Snapshot)
-            }),
+            Call::TransferLeadership(transfer) => {
+                (transfer.try_into(), |done, name| done.transferred(name).map(To::Transferred))
+            }
+            Call::TakeSnapshot(take) => (take.try_into(), |done, name| done.snapshot(name).map(To::Snapshot)),
             Call::GetMembership(_) | Call::Get(_) => {
                 let list = self.service().membership().map_err(failure_status);
                 let reply = list.map(|list| Box::new(Response::Operator(To::Membership(list))));
@@ -240,11 +227,7 @@ impl Node {
         let may_change = core.configuration_is_settled() && core.term_at(core.commit()) == Some(core.term());
         let (before, (reply, answer)) = (core.last(), oneshot::channel());
         self.set_deadline(arrival);
-        self.calls.admin.push(AdminCall {
-            ticket: arrival.ticket,
-            answer,
-            respond,
-        });
+        self.calls.admin.push(AdminCall { ticket: arrival.ticket, answer, respond });
         self.service().on_admin(admin, reply);
         actions.changed_too_early |= !may_change && self.core().last() != before;
         self.send_results(actions);
@@ -260,9 +243,7 @@ impl Node {
     fn set_deadline(&mut self, Arrival { ticket, timeout, .. }: Arrival) -> Option<Instant> {
         let deadline = Deadline::after(self.instant(), timeout)?.answer_by();
         let time = (deadline - self.calls.epoch).as_nanos() as Nanos;
-        self.calls
-            .deadlines
-            .push(Reverse((time.next_multiple_of(TIMER_RESOLUTION), ticket)));
+        self.calls.deadlines.push(Reverse((time.next_multiple_of(TIMER_RESOLUTION), ticket)));
         Some(deadline)
     }
 
@@ -275,13 +256,9 @@ impl Node {
             self.calls.admin.retain(|call| call.ticket != ticket);
             let pending = self.calls.pending.remove(&ticket);
             let is_write = pending.as_ref().map(|pending| pending.is_write);
-            actions
-                .ended_writes
-                .extend((is_write == Some(true)).then_some((ticket, false)));
+            actions.ended_writes.extend((is_write == Some(true)).then_some((ticket, false)));
             if pending.is_none_or(|pending| matches!(pending.form, Form::Unary(..))) {
-                actions
-                    .replies
-                    .push((ticket, Err(failure_status(late(is_write.unwrap_or(true))))));
+                actions.replies.push((ticket, Err(failure_status(late(is_write.unwrap_or(true))))));
             }
         }
         actions.deadline = self.calls.next_deadline();
@@ -299,25 +276,14 @@ impl Node {
             }
         }
         let name = &self.config.name;
-        self.calls.admin.retain_mut(
-            |AdminCall {
-                 ticket,
-                 answer,
-                 respond,
-             }| {
-                let Ok(result) = answer.try_recv() else {
-                    return true;
-                };
-                let response = result
-                    .map_err(failure_status)
-                    .and_then(|done| respond(done, name));
-                actions.replies.push((
-                    *ticket,
-                    response.map(|response| Box::new(Response::Operator(response))),
-                ));
-                false
-            },
-        );
+        self.calls.admin.retain_mut(|AdminCall { ticket, answer, respond }| {
+            let Ok(result) = answer.try_recv() else {
+                return true;
+            };
+            let response = result.map_err(failure_status).and_then(|done| respond(done, name));
+            actions.replies.push((*ticket, response.map(|response| Box::new(Response::Operator(response)))));
+            false
+        });
         actions.deadline = self.calls.next_deadline();
     }
 
@@ -328,19 +294,14 @@ impl Node {
         result: Result<Answer<ResultValue>, Failure>,
         actions: &mut Actions,
     ) -> Reply {
-        if let Ok(Answer {
-            value: ResultValue::Found(found),
-            ..
-        }) = &result
+        if let Ok(Answer { value: ResultValue::Found(found), .. }) = &result
             && found.applied < pending.committed
         {
             actions.stale = Some(pending.committed);
         }
         let result = result.map_err(|failure| failure_status(as_clients_know(failure)));
         if pending.is_write {
-            actions
-                .ended_writes
-                .push((ticket, result.as_ref().is_err_and(is_not_executed)));
+            actions.ended_writes.push((ticket, result.as_ref().is_err_and(is_not_executed)));
         }
         let header = result.as_ref().ok().and_then(|answer| self.header(answer.term));
         let value = result.map(|answer| answer.value);
@@ -363,10 +324,7 @@ impl Node {
 
 /// The failure with the leader under that name.
 fn as_clients_know(mut failure: Failure) -> Failure {
-    if let Failure::NotLeader {
-        leader: Some((name, _)),
-        ..
-    } = &mut failure
+    if let Failure::NotLeader { leader: Some((name, _)), .. } = &mut failure
         && let Some(place) = place_of_member(name)
     {
         *name = place.to_owned();

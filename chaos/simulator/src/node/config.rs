@@ -26,9 +26,7 @@ const FIRST_PORT: u32 = 7000;
 
 /// The shortest election timeout of nodes with these settings, or without any.
 pub fn election_timeout_ms(settings: Option<&Settings>) -> u64 {
-    settings.map_or(MIN_ELECTION_TIMEOUT_MS, |Settings(args)| {
-        args.election_timeout.as_millis() as u64
-    })
+    settings.map_or(MIN_ELECTION_TIMEOUT_MS, |Settings(args)| args.election_timeout.as_millis() as u64)
 }
 
 /// The address of the member `name` after so many moves.
@@ -70,11 +68,7 @@ impl NodeConfig {
             voters,
             seed: 0,
             core,
-            snapshots: SnapshotLimits {
-                entries,
-                bytes: SNAPSHOT_BYTES,
-                trailing: entries / 4,
-            },
+            snapshots: SnapshotLimits { entries, bytes: SNAPSHOT_BYTES, trailing: entries / 4 },
             limits: Limits::USUAL,
             directory: Rc::default(),
             min_election_timeout_ms: MIN_ELECTION_TIMEOUT_MS,
@@ -84,10 +78,7 @@ impl NodeConfig {
     /// Configures the node as the server would with these flags. The server has no flag for the size of an append, which stays as it was
     /// drawn.
     pub(crate) fn apply(&mut self, Settings(args): &Settings) {
-        self.core = Config {
-            append_bytes_max: self.core.append_bytes_max,
-            ..core_config(args)
-        };
+        self.core = Config { append_bytes_max: self.core.append_bytes_max, ..core_config(args) };
         self.snapshots = snapshot_limits(args);
         self.min_election_timeout_ms = min_election_timeout_ms(args);
     }

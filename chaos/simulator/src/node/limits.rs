@@ -47,11 +47,8 @@ impl NodeConfig {
         limits.waiting_requests = draw("waiting_requests", 16..=48, limits.waiting_requests);
         limits.waiting_bytes = draw("waiting_bytes", 100..=2000, limits.waiting_bytes);
         limits.watch_message_bytes = draw("watch_message_bytes", 100..=2000, limits.watch_message_bytes);
-        let interval = draw(
-            "watch_progress_ms",
-            50..=500,
-            limits.watch_progress_interval.as_millis() as usize,
-        );
+        let interval =
+            draw("watch_progress_ms", 50..=500, limits.watch_progress_interval.as_millis() as usize);
         limits.watch_progress_interval = Duration::from_millis(interval as u64);
         core.pending_bytes_max = draw("pending_bytes", bytes..=4 * bytes, core.pending_bytes_max);
         core.window_bytes_max = draw("window_bytes", 4 * bytes..=16 * bytes, core.window_bytes_max);

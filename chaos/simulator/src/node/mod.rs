@@ -119,29 +119,13 @@ impl Node {
         batches: bool,
     ) -> Result<(Node, RecoveryInfo), String> {
         let own_id = NodeId::of(&config.name);
-        let core_config = Config {
-            id: own_id,
-            voters: config.voters,
-            seed: config.seed,
-            ..config.core.clone()
-        };
+        let core_config =
+            Config { id: own_id, voters: config.voters, seed: config.seed, ..config.core.clone() };
         let committed = disk.read_committed();
-        let (core, storage) = start(
-            Arc::new(disk.clone()),
-            committed.as_deref(),
-            options(&config),
-            core_config,
-        )
-        .map_err(|error| record::with_causes(&error))?;
-        let Storage {
-            wal,
-            snapshots,
-            newest,
-            store,
-            found: info,
-            had_damaged_snapshot,
-            ..
-        } = storage;
+        let (core, storage) =
+            start(Arc::new(disk.clone()), committed.as_deref(), options(&config), core_config)
+                .map_err(|error| record::with_causes(&error))?;
+        let Storage { wal, snapshots, newest, store, found: info, had_damaged_snapshot, .. } = storage;
         let last = newest.as_ref().map(|newest| newest.meta.last).unwrap_or_default();
         let recovery = RecoveryInfo {
             truncated: info.cut.is_some(),
@@ -200,8 +184,7 @@ impl Node {
         report_log_space(&mut self.replica, &self.wal, &self.snapshots);
         self.replica.tick(self.disk_full);
         if let Some(record) = CommitRecord::of(self.core()) {
-            self.disk
-                .write_committed(record, self.now.monotonic.as_nanos() as Nanos);
+            self.disk.write_committed(record, self.now.monotonic.as_nanos() as Nanos);
         }
         self.after_input(actions);
     }
@@ -309,10 +292,7 @@ impl Node {
     }
 
     pub(super) fn take_turn(&mut self, actions: &mut Actions) {
-        let is_due = self
-            .replica
-            .next_turn_at()
-            .is_some_and(|time| time <= self.now.monotonic);
+        let is_due = self.replica.next_turn_at().is_some_and(|time| time <= self.now.monotonic);
         if self.in_turn || is_due || self.has_slow_reads {
             self.process_turn(actions);
         }
@@ -358,18 +338,12 @@ impl Node {
         self.effects = Some(effects);
         self.start_write(actions);
         self.send_results(actions);
-        let soon = self
-            .has_slow_reads
-            .then(|| self.now.monotonic.as_nanos() as Nanos + NEXT_TURN);
+        let soon = self.has_slow_reads.then(|| self.now.monotonic.as_nanos() as Nanos + NEXT_TURN);
         actions.turn_by = soon.or(self.replica.next_turn_at().map(|time| time.as_nanos() as Nanos));
     }
 
     fn service(&mut self) -> Service<'_> {
-        Service {
-            replica: &mut self.replica,
-            slow_reads: &mut self.slow_reads,
-            directory: &self.config,
-        }
+        Service { replica: &mut self.replica, slow_reads: &mut self.slow_reads, directory: &self.config }
     }
 
     fn serve_slow_reads(&mut self, actions: &mut Actions) {
@@ -391,8 +365,7 @@ impl Node {
             let peers = self.connections.keys();
             let removed = peers.filter(|peer| !configuration.members.contains_key(peer));
             actions.disconnect.extend(removed);
-            self.connections
-                .retain(|peer, _| configuration.members.contains_key(peer));
+            self.connections.retain(|peer, _| configuration.members.contains_key(peer));
         }
     }
 

@@ -49,9 +49,7 @@ impl Node {
                 let offset = incoming.offset();
                 let piece = &bytes[offset as usize..arrived.max(offset as usize)];
                 let written = incoming.write(offset, piece, crc32c::crc32c(piece));
-                written
-                    .and_then(|()| incoming.finish())
-                    .map_err(|error| record::with_causes(&error))
+                written.and_then(|()| incoming.finish()).map_err(|error| record::with_causes(&error))
             });
         measure_disk(&self.wal);
         let (stored, loaded) = arrived.map_err(|_| SnapshotError::Disk)?;
@@ -97,9 +95,7 @@ impl Node {
             return;
         };
         let last = meta.last;
-        let written = self
-            .snapshots
-            .write_if_needed(self.newest.as_ref(), &frozen, meta);
+        let written = self.snapshots.write_if_needed(self.newest.as_ref(), &frozen, meta);
         drop(frozen);
         measure_disk(&self.wal);
         let taken = match &written {
@@ -108,17 +104,10 @@ impl Node {
             Err(_) => SnapshotResult::Failed,
         };
         let newest = match &written {
-            Ok(new) => new
-                .clone()
-                .or_else(|| self.newest.clone())
-                .ok_or_else(String::new),
-            Err(error) => Err(format!(
-                "the snapshot could not be written: {}",
-                record::with_causes(error)
-            )),
+            Ok(new) => new.clone().or_else(|| self.newest.clone()).ok_or_else(String::new),
+            Err(error) => Err(format!("the snapshot could not be written: {}", record::with_causes(error))),
         };
-        self.service()
-            .snapshot_ended(taken, newest.as_ref().map_err(String::clone));
+        self.service().snapshot_ended(taken, newest.as_ref().map_err(String::clone));
         // A newer snapshot may have arrived from the leader in the meantime.
         if let Ok(Some(stored)) = written
             && self.replica.newest_snapshot() == last

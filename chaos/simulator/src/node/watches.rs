@@ -23,12 +23,7 @@ impl Node {
     /// Begins a watch.
     pub(super) fn watch(&mut self, ticket: Ticket, request: WatchRequest, actions: &mut Actions) {
         match WatchState::start(request, self.applied(), &self.config.limits, self.instant()) {
-            Ok(state) => self.watches.push(Watch {
-                ticket,
-                state,
-                is_open: false,
-                read: None,
-            }),
+            Ok(state) => self.watches.push(Watch { ticket, state, is_open: false, read: None }),
             Err(invalid) => actions.replies.push((ticket, Err(invalid))),
         }
         self.after_input(actions);
@@ -45,12 +40,7 @@ impl Node {
             if let Some((prefix, from, bytes_max)) = self.due_read(&self.watches[place]) {
                 let (reply, read) = oneshot::channel();
                 self.watches[place].read = Some(read);
-                self.pass_to_service(ClientRequest::Events(EventsRequest {
-                    prefix,
-                    from,
-                    bytes_max,
-                    reply,
-                }));
+                self.pass_to_service(ClientRequest::Events(EventsRequest { prefix, from, bytes_max, reply }));
             }
         }
     }

@@ -19,10 +19,7 @@ const FILES: [(&str, &str); 5] = [
     ("owner.sh", include_str!("owner.sh")),
     ("drill.sh", include_str!("drill.sh")),
     ("tools.py", include_str!("tools.py")),
-    (
-        "cluster.yaml",
-        include_str!("../../../examples/stores/redis-cluster/redis-cluster.yaml"),
-    ),
+    ("cluster.yaml", include_str!("../../../examples/stores/redis-cluster/redis-cluster.yaml")),
 ];
 
 /// Runs a script beside the servers of a set-up. It has to end with this exit code, to leave the password nowhere, and the owner unharmed.
@@ -43,10 +40,7 @@ fn beside(set_up: &str, code: i32, script: &str) -> (Scratch, String) {
         fs::write(folder.join(name), text).unwrap();
     }
     let mut command = Command::new("bash");
-    command
-        .args(["servers.sh", set_up, script])
-        .current_dir(folder)
-        .stdin(Stdio::null());
+    command.args(["servers.sh", set_up, script]).current_dir(folder).stdin(Stdio::null());
     command
         .env("HOME", folder)
         .env("PATH", format!("{}:/usr/sbin:/usr/bin:/bin", folder.display()))
@@ -65,10 +59,7 @@ fn beside(set_up: &str, code: i32, script: &str) -> (Scratch, String) {
 
 #[track_caller]
 fn assert_passed(scratch: &Scratch, checks: &[&str]) {
-    for check in checks
-        .iter()
-        .chain(&["lost_writes", "linearizable", "faults_effective"])
-    {
+    for check in checks.iter().chain(&["lost_writes", "linearizable", "faults_effective"]) {
         assert_eq!(scratch.status_of(check), CheckStatus::Pass, "{check}");
     }
 }
@@ -92,10 +83,7 @@ fn redis_is_followed_through_a_failover_by_the_sentinels_that_it_names() {
     let events = history.lines().flat_map(serde_json::from_str::<Event>);
     let mut elsewhere = events.filter(|event| event.node.as_deref().is_some_and(|node| node != "n1"));
     let first = elsewhere.find(|event| event.kind == EventKind::Ok).unwrap();
-    assert!(
-        first.time < faults(&scratch)[0].injecting + 8_000_000_000,
-        "{printed}"
-    );
+    assert!(first.time < faults(&scratch)[0].injecting + 8_000_000_000, "{printed}");
 }
 
 #[test]
@@ -123,20 +111,14 @@ fn a_name_that_moves_is_followed_on_redis() {
 #[ignore = "needs postgresql"]
 fn a_name_that_moves_is_followed_on_postgres() {
     let script = "drill --transactions --pause 8s --recovers-within 30s -- ./fault ./move; leaves 0";
-    assert_passed(
-        &beside("postgres 28; name_that_moves", 0, script).0,
-        &["isolation"],
-    );
+    assert_passed(&beside("postgres 28; name_that_moves", 0, script).0, &["isolation"]);
 }
 
 #[test]
 #[ignore = "needs mariadb-server"]
 fn a_name_that_moves_is_followed_on_mariadb() {
     let script = "drill --transactions --pause 6s --recovers-within 20s -- ./fault ./move; leaves 0";
-    assert_passed(
-        &beside("mariadb 28; name_that_moves", 0, script).0,
-        &["isolation"],
-    );
+    assert_passed(&beside("mariadb 28; name_that_moves", 0, script).0, &["isolation"]);
 }
 
 #[test]
@@ -174,11 +156,7 @@ fn redis_is_not_blamed_for_a_command_that_hangs_which_is_healed_and_not_replayed
 fn a_drill_by_hand_says_if_it_has_seen_no_fault() {
     let (scratch, printed) = beside("redis", 0, "drill --duration 2s");
     // On a busy machine, an operation may time out, which is a sign of a fault.
-    assert_eq!(
-        printed.contains("no fault was seen"),
-        faults(&scratch).is_empty(),
-        "{printed}"
-    );
+    assert_eq!(printed.contains("no fault was seen"), faults(&scratch).is_empty(), "{printed}");
 }
 
 #[test]
@@ -229,11 +207,7 @@ fn the_owner_of_postgres_is_unharmed_also_while_commits_wait_for_the_standby() {
 #[test]
 #[ignore = "needs postgresql"]
 fn the_owner_of_postgres_keeps_a_subscriber_to_all_tables() {
-    beside(
-        "postgres 16; subscriber",
-        0,
-        "refused 'publi(sh|cation)' --pause 1s",
-    );
+    beside("postgres 16; subscriber", 0, "refused 'publi(sh|cation)' --pause 1s");
 }
 
 #[test]
@@ -262,11 +236,7 @@ fn postgres_may_lose_commits_that_it_does_not_flush_in_a_command_that_ends_it() 
 #[test]
 #[ignore = "needs mariadb-server"]
 fn the_owner_of_mariadb_is_unharmed_also_by_a_user_who_may_write_to_the_replica() {
-    beside(
-        "mariadb 16",
-        0,
-        "refused 'room for only' --transactions; every_ending",
-    );
+    beside("mariadb 16", 0, "refused 'room for only' --transactions; every_ending");
     let script = "every_ending --transactions
         URL=\"mariadb://admin:$PASSWORD@127.0.0.1:$P2,127.0.0.1:$P1/shop?${URL#*\\?}\" drill --transactions --duration 4s
         test -z \"$(./admin $P2 'SELECT @@gtid_binlog_state' | grep -e -$P2-)\"";

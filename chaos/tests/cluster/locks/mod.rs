@@ -39,25 +39,15 @@ fn sound_locks_pass() {
 fn each_check_catches_its_bug_and_shows_the_proof() {
     let scratch = Scratch::new();
     let junit = scratch.folder.path().join("junit.xml");
-    let output = scratch.run(
-        &locker(&scratch, "early+token+stuck", "abandon: 100%"),
-        &["--junit", junit.to_str().unwrap()],
-    );
+    let output = scratch
+        .run(&locker(&scratch, "early+token+stuck", "abandon: 100%"), &["--junit", junit.to_str().unwrap()]);
     let terminal = printed(&output, 1);
     assert_eq!(statuses(&scratch), [Violation, Violation, Liveness]);
-    let checked = printed(
-        &chaos(&["check", scratch.out().to_str().unwrap()])
-            .output()
-            .unwrap(),
-        1,
-    );
+    let checked = printed(&chaos(&["check", scratch.out().to_str().unwrap()]).output().unwrap(), 1);
     let [page, junit] =
         [scratch.out().join("report.html"), junit].map(|file| fs::read_to_string(file).unwrap());
     for text in [terminal, checked, page, junit] {
-        assert!(
-            text.contains("a second holder") && text.contains("n1 granted the lock to c"),
-            "{text}"
-        );
+        assert!(text.contains("a second holder") && text.contains("n1 granted the lock to c"), "{text}");
     }
 }
 
@@ -66,11 +56,7 @@ fn late_requests_and_renewals_without_effect_give_a_lock_two_holders() {
     for (bug, shares, proof) in [
         ("late", "abandon: 100%", "n1 granted the lock to c"),
         ("late-renewal", "abandon: 100%", "n1 renewed the lock of c"),
-        (
-            "idle-renewal",
-            "abandon: 0%, renew: 100%",
-            "n1 had renewed that at",
-        ),
+        ("idle-renewal", "abandon: 0%, renew: 100%", "n1 had renewed that at"),
     ] {
         let scratch = Scratch::new();
         let terminal = printed(&scratch.run(&locker(&scratch, bug, shares), &[]), 1);
@@ -83,21 +69,11 @@ fn late_requests_and_renewals_without_effect_give_a_lock_two_holders() {
 fn locks_that_fail_without_contention_stop_the_run_and_the_doctor() {
     for (bug, finding) in [
         ("anyone-releases", "another owner can release a lock"),
-        (
-            "short-renewal",
-            "a lock that was renewed with a TTL of 1.0 s is free after",
-        ),
+        ("short-renewal", "a lock that was renewed with a TTL of 1.0 s is free after"),
     ] {
         let scratch = Scratch::new();
         let run = scratch.run(&locker(&scratch, bug, "abandon: 30%"), &[]);
-        let mut doctor = chaos(&[
-            "doctor",
-            "store.yaml",
-            "--nodes",
-            "1",
-            "--with",
-            &format!("bug={bug}"),
-        ]);
+        let mut doctor = chaos(&["doctor", "store.yaml", "--nodes", "1", "--with", &format!("bug={bug}")]);
         let doctor = doctor.current_dir(scratch.folder.path()).output().unwrap();
         for text in [printed(&run, 5), printed(&doctor, 5)] {
             assert!(text.contains(finding), "{text}");
@@ -108,26 +84,12 @@ fn locks_that_fail_without_contention_stop_the_run_and_the_doctor() {
 #[test]
 fn a_store_without_renewals_gets_none() {
     let scratch = Scratch::new();
-    let (scenario, store) = (
-        locker(&scratch, "none", "abandon: 30%"),
-        scratch.folder.path().join("store.yaml"),
-    );
-    fs::write(
-        &store,
-        fs::read_to_string(&store)
-            .unwrap()
-            .replace("renewals: true, ", ""),
-    )
-    .unwrap();
+    let (scenario, store) =
+        (locker(&scratch, "none", "abandon: 30%"), scratch.folder.path().join("store.yaml"));
+    fs::write(&store, fs::read_to_string(&store).unwrap().replace("renewals: true, ", "")).unwrap();
     printed(&scratch.run(&scenario, &[]), 0);
-    assert!(
-        !fs::read_to_string(scratch.out().join("locks.jsonl"))
-            .unwrap()
-            .contains("renew")
-    );
-    let asked = fs::read_to_string(&scenario)
-        .unwrap()
-        .replace("abandon: 30%", "renew: 5%");
+    assert!(!fs::read_to_string(scratch.out().join("locks.jsonl")).unwrap().contains("renew"));
+    let asked = fs::read_to_string(&scenario).unwrap().replace("abandon: 30%", "renew: 5%");
     assert!(printed(&scratch.run(&scratch.write(&asked), &[]), 2).contains("cannot renew its locks"));
 }
 
@@ -158,8 +120,6 @@ fn redis_loses_only_the_locks_that_its_manual_allows() {
         "{:#?}",
         scratch.verdict()
     );
-    let strict = chaos(&["check", "--strict", "--json", scratch.out().to_str().unwrap()])
-        .output()
-        .unwrap();
+    let strict = chaos(&["check", "--strict", "--json", scratch.out().to_str().unwrap()]).output().unwrap();
     assert!(printed(&strict, 1).contains(r#""name":"mutual_exclusion","status":"violation""#));
 }

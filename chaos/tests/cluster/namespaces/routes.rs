@@ -32,10 +32,7 @@ fn address(port: u16) -> SocketAddr {
 impl Pair {
     /// TCP has no proxies here. The proxies for UDP are called `to-0` and `to-1`.
     async fn new() -> Pair {
-        let (keeper, proxy) = (
-            Keeper::start(Path::new(CHAOS), 2).unwrap(),
-            FaultProxy::embedded(1),
-        );
+        let (keeper, proxy) = (Keeper::start(Path::new(CHAOS), 2).unwrap(), FaultProxy::embedded(1));
         let mut routes = Vec::new();
         for (to, ports) in PORTS.into_iter().enumerate() {
             let route = |port| Route::new(Some(1 - to), to, port);
@@ -49,11 +46,7 @@ impl Pair {
             });
         }
         let network = Network::open(keeper.namespaces(), routes).unwrap();
-        Pair {
-            network,
-            proxy,
-            keeper,
-        }
+        Pair { network, proxy, keeper }
     }
 
     fn listen(&self, node: usize, ip: &str, port: u16) -> io::Result<TcpListener> {
@@ -61,18 +54,13 @@ impl Pair {
     }
 
     async fn connect(&self, node: usize, port: u16) -> io::Result<TcpStream> {
-        socket(&self.keeper, node, SocketKind::Tcp)?
-            .connect(address(port))
-            .await
+        socket(&self.keeper, node, SocketKind::Tcp)?.connect(address(port)).await
     }
 
     /// A connection from node 0 to this listener of node 1: both ends.
     async fn connection(&self, listener: &TcpListener) -> (TcpStream, TcpStream) {
         self.network.refresh(1);
-        let caller = self
-            .connect(0, listener.local_addr().unwrap().port())
-            .await
-            .unwrap();
+        let caller = self.connect(0, listener.local_addr().unwrap().port()).await.unwrap();
         (caller, in_time(listener.accept()).await.0)
     }
 
@@ -85,17 +73,11 @@ impl Pair {
 }
 
 fn socket(keeper: &Keeper, node: usize, kind: SocketKind) -> io::Result<TcpSocket> {
-    Ok(TcpSocket::from_std_stream(
-        keeper.namespaces()[node].socket(kind)?.into(),
-    ))
+    Ok(TcpSocket::from_std_stream(keeper.namespaces()[node].socket(kind)?.into()))
 }
 
 fn listen(keeper: &Keeper, node: usize, address: SocketAddr) -> io::Result<TcpListener> {
-    let kind = if address.is_ipv4() {
-        SocketKind::Tcp
-    } else {
-        SocketKind::Tcp6
-    };
+    let kind = if address.is_ipv4() { SocketKind::Tcp } else { SocketKind::Tcp6 };
     let socket = socket(keeper, node, kind)?;
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
@@ -104,11 +86,8 @@ fn listen(keeper: &Keeper, node: usize, address: SocketAddr) -> io::Result<TcpLi
 
 /// Other tests fork, so a dropped listener may stay open for a moment.
 fn close(listener: TcpListener) {
-    nix::sys::socket::shutdown(
-        std::os::fd::AsRawFd::as_raw_fd(&listener),
-        nix::sys::socket::Shutdown::Read,
-    )
-    .unwrap();
+    nix::sys::socket::shutdown(std::os::fd::AsRawFd::as_raw_fd(&listener), nix::sys::socket::Shutdown::Read)
+        .unwrap();
 }
 
 async fn in_time<T>(task: impl Future<Output = io::Result<T>>) -> T {
@@ -127,10 +106,7 @@ async fn is_reset(mut connection: TcpStream) -> bool {
 async fn receive(socket: &UdpSocket) -> (String, u16) {
     let mut buffer = [0; 64];
     let (length, from) = in_time(socket.recv_from(&mut buffer)).await;
-    (
-        String::from_utf8_lossy(&buffer[..length]).into_owned(),
-        from.port(),
-    )
+    (String::from_utf8_lossy(&buffer[..length]).into_owned(), from.port())
 }
 
 #[tokio::test]
@@ -159,9 +135,7 @@ async fn a_port_is_open_for_whoever_hears_of_it() {
         return;
     }
     let (pair, [first, second]) = (Pair::new().await, PORTS[1]);
-    let (mut caller, mut callee) = pair
-        .connection(&pair.listen(1, "127.0.0.1", first).unwrap())
-        .await;
+    let (mut caller, mut callee) = pair.connection(&pair.listen(1, "127.0.0.1", first).unwrap()).await;
     for _ in 0..20 {
         let listener = pair.listen(1, "127.0.0.1", second).unwrap();
         callee.write_u8(1).await.unwrap();
@@ -188,11 +162,7 @@ async fn half_closed_connections_and_resets_pass() {
     assert_eq!((&*received, in_time(caller.read_u8()).await), ("request", 7));
     for is_from_caller in [true, false] {
         let (caller, callee) = pair.connection(&listener).await;
-        let (one, other) = if is_from_caller {
-            (caller, callee)
-        } else {
-            (callee, caller)
-        };
+        let (one, other) = if is_from_caller { (caller, callee) } else { (callee, caller) };
         one.set_zero_linger().unwrap();
         drop(one);
         assert!(is_reset(other).await);
@@ -211,18 +181,10 @@ async fn a_cut_link_hides_that_a_port_is_closed_and_a_refusing_one_that_it_is_op
         ..Route::new(Some(0), 1, port)
     };
     let network = Network::open(keeper.namespaces(), vec![route]).unwrap();
-    let connect = || {
-        socket(&keeper, 0, SocketKind::Tcp)
-            .unwrap()
-            .connect(address(port))
-    };
+    let connect = || socket(&keeper, 0, SocketKind::Tcp).unwrap().connect(address(port));
     network.set_link_states(&|_| LinkState::Cut);
     let mut caller = connect().await.unwrap();
-    assert!(
-        timeout(Duration::from_millis(100), caller.read_u8())
-            .await
-            .is_err()
-    );
+    assert!(timeout(Duration::from_millis(100), caller.read_u8()).await.is_err());
     network.set_link_states(&|_| LinkState::Connected);
     assert!(is_reset(caller).await);
     assert!(is_refused(connect().await));
@@ -273,14 +235,8 @@ async fn datagrams_meet_the_faults_of_their_link() {
         sleep(deadline.pause("the datagram to be dropped", &())).await;
     }
     pair.proxy.reset("to-1").await.unwrap();
-    let latency = ToxicKind::Latency {
-        latency_ms: 100,
-        jitter_ms: 0,
-    };
-    pair.proxy
-        .add_toxic("to-1", Toxic::new(Stream::Upstream, latency))
-        .await
-        .unwrap();
+    let latency = ToxicKind::Latency { latency_ms: 100, jitter_ms: 0 };
+    pair.proxy.add_toxic("to-1", Toxic::new(Stream::Upstream, latency)).await.unwrap();
     // Datagrams that are sent while the tunnel closes are lost.
     let (start, mut buffer) = (Instant::now(), [0; 4]);
     while callee.try_recv(&mut buffer).is_err() {
@@ -304,11 +260,7 @@ async fn attempts_at_undeclared_ports_are_seen() {
     while refusals.ports().len() < 2 {
         sleep(deadline.pause("both attempts", &refusals.ports())).await;
     }
-    let seen: Vec<_> = refusals
-        .ports()
-        .iter()
-        .map(|seen| (seen.port, seen.is_udp))
-        .collect();
+    let seen: Vec<_> = refusals.ports().iter().map(|seen| (seen.port, seen.is_udp)).collect();
     assert_eq!(seen, [(7000, false), (7001, true)]);
 }
 
@@ -317,40 +269,23 @@ async fn tcp_timeouts_find_a_peer_behind_a_partition_and_healing_resets_the_othe
     if is_forbidden() {
         return;
     }
-    let (keeper, proxy) = (
-        Keeper::start(Path::new(CHAOS), 2).unwrap(),
-        FaultProxy::embedded(1),
-    );
+    let (keeper, proxy) = (Keeper::start(Path::new(CHAOS), 2).unwrap(), FaultProxy::embedded(1));
     let mut ports = stores::target::Ports::default();
     let port = ports.take(1).unwrap()[0];
     let link = proxy.create("link", &address(port).to_string()).await.unwrap();
-    let route = |from, proxy| Route {
-        proxy,
-        ..Route::new(from, 1, port)
-    };
+    let route = |from, proxy| Route { proxy, ..Route::new(from, 1, port) };
     let routes = vec![route(Some(0), Some(("link".to_owned(), link))), route(None, None)];
     let network = Network::open(keeper.namespaces(), routes).unwrap();
-    let pair = Pair {
-        network,
-        proxy,
-        keeper,
-    };
+    let pair = Pair { network, proxy, keeper };
     let listener = pair.listen(1, "127.0.0.1", port).unwrap();
     let (watchful, mut patient) = (pair.connection(&listener).await, pair.connection(&listener).await);
-    pair.proxy
-        .cut("link", CutMode::Drop, &Stream::BOTH)
-        .await
-        .unwrap();
+    pair.proxy.cut("link", CutMode::Drop, &Stream::BOTH).await.unwrap();
     let later = pair.connection(&listener).await;
 
     let (second, watchful) = (Duration::from_secs(1), [watchful.0, watchful.1, later.0]);
     for socket in watchful.iter().map(socket2::SockRef::from) {
         socket
-            .set_tcp_keepalive(
-                &socket2::TcpKeepalive::new()
-                    .with_time(second)
-                    .with_interval(second),
-            )
+            .set_tcp_keepalive(&socket2::TcpKeepalive::new().with_time(second).with_interval(second))
             .unwrap();
         socket.set_tcp_user_timeout(Some(second)).unwrap();
     }
@@ -388,13 +323,7 @@ async fn nodes_with_their_own_addresses_share_a_port_number_and_see_who_calls() 
             ..Route::new(Some(1 - to), to, port)
         };
         let tunnel_end = Some(TcpListener::bind(address(0)).await.unwrap());
-        routes.extend([
-            route(),
-            Route {
-                tunnel_end,
-                ..route()
-            },
-        ]);
+        routes.extend([route(), Route { tunnel_end, ..route() }]);
     }
     let pair = Pair {
         network: Network::open(keeper.namespaces(), routes).unwrap(),
@@ -405,10 +334,7 @@ async fn nodes_with_their_own_addresses_share_a_port_number_and_see_who_calls() 
     let connect = || socket(&pair.keeper, 0, SocketKind::Tcp).unwrap().connect(second);
     let listen_everywhere = |node| listen(&pair.keeper, node, ([0; 4], port).into()).unwrap();
     let _own = listen_everywhere(0);
-    assert!(
-        is_refused(connect().await),
-        "a node must not reach itself in place of its peer"
-    );
+    assert!(is_refused(connect().await), "a node must not reach itself in place of its peer");
     pair.network.refresh(0);
     let listener = listen_everywhere(1);
     pair.network.refresh(1);

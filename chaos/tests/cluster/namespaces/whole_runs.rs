@@ -55,61 +55,25 @@ fn counters_prove_every_link_fault_for_a_user() {
         return;
     }
     let planned = [
-        (
-            "latency: { target: n1, delay: 20ms, at: 1s, for: 600ms }",
-            "delayed by",
-        ),
-        (
-            "bandwidth: { target: n1, rate: 20KB/s, at: 1700ms, for: 600ms }",
-            "delayed by",
-        ),
-        (
-            "slice: { target: n1, size: 20, pause: 1ms, at: 2400ms, for: 600ms }",
-            "delayed by",
-        ),
-        (
-            "partition: { shape: isolate, target: n1, at: 3100ms, for: 700ms }",
-            "dropped",
-        ),
-        (
-            "partition: { shape: isolate, mode: refuse, target: n2, at: 3900ms, for: 500ms }",
-            "was refused",
-        ),
-        (
-            "partition: { shape: deaf, mode: jam, target: n3, at: 4500ms, for: 700ms }",
-            "held",
-        ),
-        (
-            "reset: { target: n1, links: all, at: 5300ms, for: 600ms }",
-            "closed",
-        ),
-        (
-            "limit-data: { target: all, links: all, bytes: 300, at: 6s, for: 600ms }",
-            "closed",
-        ),
-        (
-            "slow-close: { target: n2, links: all, delay: 200ms, at: 6700ms, for: 1500ms }",
-            "ended late",
-        ),
+        ("latency: { target: n1, delay: 20ms, at: 1s, for: 600ms }", "delayed by"),
+        ("bandwidth: { target: n1, rate: 20KB/s, at: 1700ms, for: 600ms }", "delayed by"),
+        ("slice: { target: n1, size: 20, pause: 1ms, at: 2400ms, for: 600ms }", "delayed by"),
+        ("partition: { shape: isolate, target: n1, at: 3100ms, for: 700ms }", "dropped"),
+        ("partition: { shape: isolate, mode: refuse, target: n2, at: 3900ms, for: 500ms }", "was refused"),
+        ("partition: { shape: deaf, mode: jam, target: n3, at: 4500ms, for: 700ms }", "held"),
+        ("reset: { target: n1, links: all, at: 5300ms, for: 600ms }", "closed"),
+        ("limit-data: { target: all, links: all, bytes: 300, at: 6s, for: 600ms }", "closed"),
+        ("slow-close: { target: n2, links: all, delay: 200ms, at: 6700ms, for: 1500ms }", "ended late"),
         ("kill: { target: n2, at: 7500ms, for: 200ms }", ""),
     ];
     let scratch = Scratch::new();
-    let mut run = run(
-        as_user(),
-        &scratch,
-        &at_real_addresses(),
-        11,
-        &planned.map(|(fault, _)| fault),
-    );
+    let mut run = run(as_user(), &scratch, &at_real_addresses(), 11, &planned.map(|(fault, _)| fault));
     printed(&run.output().unwrap(), 0);
     let windows = faults(&scratch);
     assert_eq!(windows.len(), planned.len());
     for (window, (fault, expected)) in windows.iter().zip(planned) {
         let mut proofs = window.evidence.iter().filter(|evidence| evidence.effective);
-        assert!(
-            proofs.any(|proof| proof.what.contains(expected)),
-            "{fault}: {window:#?}"
-        );
+        assert!(proofs.any(|proof| proof.what.contains(expected)), "{fault}: {window:#?}");
     }
 }
 
@@ -128,16 +92,9 @@ fn nodes_have_no_capabilities_and_nothing_outlives_a_killed_run() {
             of(*pid, "comm").starts_with("python") && !hosts::sockets::listeners(&[*pid]).is_empty()
         };
         let nodes: Vec<i32> = all.iter().copied().filter(listens).collect();
-        if nodes.len() == 3 {
-            Ok((all, nodes))
-        } else {
-            Err(nodes)
-        }
+        if nodes.len() == 3 { Ok((all, nodes)) } else { Err(nodes) }
     });
-    assert!(
-        all.iter()
-            .any(|pid| of(*pid, "cmdline").contains("keep-namespaces"))
-    );
+    assert!(all.iter().any(|pid| of(*pid, "cmdline").contains("keep-namespaces")));
     let network = |pid: i32| fs::read_link(format!("/proc/{pid}/ns/net")).unwrap();
     for (number, node) in nodes.iter().enumerate() {
         assert!(of(*node, "status").contains("CapPrm:\t0000000000000000"));
@@ -162,17 +119,10 @@ fn without_namespaces_the_router_serves_advertised_addresses() {
 
 #[test]
 fn without_namespaces_only_faults_between_nodes_are_refused() {
-    let (scratch, store) = (
-        Scratch::new(),
-        Variant::tiny().replace("{peer.advertised}", "{peer}"),
-    );
+    let (scratch, store) = (Scratch::new(), Variant::tiny().replace("{peer.advertised}", "{peer}"));
     let refused = run(without_namespaces(), &scratch, &store, 4, &[PARTITION]).output();
     let refusal = printed(&refused.unwrap(), 2);
-    for remedy in [
-        "apparmor_restrict_unprivileged_userns=0",
-        "seccomp",
-        "{PORT.advertised}",
-    ] {
+    for remedy in ["apparmor_restrict_unprivileged_userns=0", "seccomp", "{PORT.advertised}"] {
         assert!(refusal.contains(remedy), "{refusal}");
     }
     assert!(!scratch.out().exists());
@@ -183,10 +133,7 @@ fn without_namespaces_only_faults_between_nodes_are_refused() {
     let output = run(without_namespaces(), &scratch, &store, 3, &others).output();
     printed(&output.unwrap(), 0);
 
-    let (scratch, store) = (
-        Scratch::new(),
-        store.replace("\nnode:\n", "\nnode:\n  network: host\n"),
-    );
+    let (scratch, store) = (Scratch::new(), store.replace("\nnode:\n", "\nnode:\n  network: host\n"));
     let refusal = printed(&run(&[], &scratch, &store, 4, &[PARTITION]).output().unwrap(), 2);
     assert!(refusal.contains("leave out `network: host`"), "{refusal}");
 }
@@ -195,19 +142,12 @@ fn without_namespaces_only_faults_between_nodes_are_refused() {
 fn isolate(store: &str, target: &str) {
     let scratch = Scratch::new();
     // A store may run as another user.
-    fs::set_permissions(
-        scratch.folder.path(),
-        std::os::unix::fs::PermissionsExt::from_mode(0o755),
-    )
-    .unwrap();
+    fs::set_permissions(scratch.folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     let scenario = format!(
         "name: isolated\nduration: 30s\ncluster: {{ target: {store} }}\nworkload: {{ rate: 100/s, fresh_keys: 50% }}\nfaults:\n  - partition: {{ shape: \
          isolate, target: {target}, at: 2s, for: 12s }}\n"
     );
-    printed(
-        &scratch.run(&scratch.write(&without_deadlines(&scenario)), &[]),
-        0,
-    );
+    printed(&scratch.run(&scratch.write(&without_deadlines(&scenario)), &[]), 0);
     assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Pass);
     scratch.wait_until_gone();
 }

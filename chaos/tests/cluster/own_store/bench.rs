@@ -7,10 +7,7 @@ use reports::record::RunFolder;
 
 use crate::runs::{Scratch, chaos, printed};
 
-const STORE: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/tests/cluster/own_store/forgetful.yaml"
-);
+const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/own_store/forgetful.yaml");
 /// The timeout outlasts the pause, so every write that the store drops is acknowledged.
 const SCENARIO: &str = "name: paused\nduration: 6s\n\
     workload: { mix: { put: 1, get: 1 }, fresh_keys: 100%, rate: 100/s, timeout: 30s }\n\
@@ -21,48 +18,24 @@ fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
     let scratch = Scratch::new();
     let (scenario, out) = (scratch.write(SCENARIO), scratch.out().display().to_string());
     let bench = |rounds: &str, more: &[&str], code| {
-        let mut command = chaos(&[
-            "bench",
-            "--scenario",
-            &scenario,
-            "--nodes=1",
-            "--rounds",
-            rounds,
-            "--out",
-            &out,
-        ]);
-        command.args([
-            "--rates=100",
-            "--probe-length=1s",
-            "--target",
-            STORE,
-            "--with",
-            "loses=25",
-        ]);
+        let mut command =
+            chaos(&["bench", "--scenario", &scenario, "--nodes=1", "--rounds", rounds, "--out", &out]);
+        command.args(["--rates=100", "--probe-length=1s", "--target", STORE, "--with", "loses=25"]);
         command.args(["--target", STORE, "--with", "python=no-such-program"]);
         printed(&command.args(more).output().unwrap(), code)
     };
     let said = bench("1", &[], 1);
-    assert!(
-        said.contains("4 measurements on 2 stores, in about 1 min"),
-        "{said}"
-    );
+    assert!(said.contains("4 measurements on 2 stores, in about 1 min"), "{said}");
     let read = |name| fs::read_to_string(scratch.out().join(name)).unwrap();
     let csv = read("results.csv");
     let median = |measure: &str| {
-        let (_, rest) = csv
-            .split_once(&format!("for 1500ms,{measure},"))
-            .unwrap_or_else(|| panic!("{csv}"));
+        let (_, rest) = csv.split_once(&format!("for 1500ms,{measure},")).unwrap_or_else(|| panic!("{csv}"));
         rest.split(',').nth(1).unwrap().parse::<f64>().unwrap()
     };
     assert_eq!(median("lost_writes"), 25.0);
     assert!(median("time_without_write") >= 1.4e9, "{csv}");
     let page = read("results.html");
-    for part in [
-        "loses=25",
-        "no-such-program",
-        "href=\"./1-forgetful/paused/1/report.html\"",
-    ] {
+    for part in ["loses=25", "no-such-program", "href=\"./1-forgetful/paused/1/report.html\""] {
         assert!(page.contains(part), "{part}");
     }
     assert!(read("results.md").contains("| 25 |"));
@@ -87,10 +60,7 @@ fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
     assert!(said.contains("50 in all, by 2 of 2 faults"), "{said}");
 
     let beside_another = SideBySide::read(&[scratch.out(), scratch.out()]).unwrap().text();
-    assert!(
-        beside_another.contains(&format!("({out}/1-forgetful)")),
-        "{beside_another}"
-    );
+    assert!(beside_another.contains(&format!("({out}/1-forgetful)")), "{beside_another}");
     scratch.wait_until_gone();
 }
 
@@ -105,25 +75,13 @@ fn the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
         "--out",
         &scratch.out().display().to_string(),
     ]);
-    command.args([
-        "--scenario",
-        &scratch.write(SCENARIO),
-        "--nodes=1",
-        "--with",
-        "snapshot-entries=5000",
-    ]);
+    command.args(["--scenario", &scratch.write(SCENARIO), "--nodes=1", "--with", "snapshot-entries=5000"]);
     let said = printed(&command.output().unwrap(), 0);
     assert!(said.contains("settings: snapshot-entries=5000, 1 node"), "{said}");
     let sweep = fs::read_to_string(scratch.out().join("1-raft/sweep/1/results.html")).unwrap();
     assert!(sweep.contains("--snapshot-entries=5000, 1 node"));
     let cores = |run: &str| {
-        RunFolder::open(scratch.out().join(run))
-            .unwrap()
-            .read_manifest()
-            .unwrap()
-            .unwrap()
-            .machine
-            .cores
+        RunFolder::open(scratch.out().join(run)).unwrap().read_manifest().unwrap().unwrap().machine.cores
     };
     assert_eq!(
         cores("1-raft/sweep/1/01-100"),
@@ -137,19 +95,10 @@ fn the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
 fn a_benchmark_refuses_bad_input_before_it_starts() {
     let scratch = Scratch::new();
     for (arguments, words) in [
-        (
-            &["--with", "a=1", "--target", "etcd", "--target", "nats"][..],
-            "belongs to the --target before it",
-        ),
+        (&["--with", "a=1", "--target", "etcd", "--target", "nats"][..], "belongs to the --target before it"),
         (&["--target", STORE, "--with", "lose=1"], "did you mean `loses`?"),
-        (
-            &["--target", "etcd", "--programs", "nowhere"],
-            "no such directory",
-        ),
-        (
-            &["--scenario", "leader-kill", "--scenario", "two-of-five"],
-            "choose one with --nodes",
-        ),
+        (&["--target", "etcd", "--programs", "nowhere"], "no such directory"),
+        (&["--scenario", "leader-kill", "--scenario", "two-of-five"], "choose one with --nodes"),
         (&["--scenario", "leader-kil"], "did you mean `leader-kill`?"),
     ] {
         let mut command = chaos(&["bench", "--out", &scratch.out().display().to_string()]);

@@ -15,10 +15,7 @@ const LOAD: &str = "workload: { rate: 100/s, keys: 4 }\nchecks: { recovers_withi
 #[test]
 fn what_a_store_lacks_is_left_out_and_named() {
     let scratch = Scratch::new();
-    let bare = Variant::tiny()
-        .without("create")
-        .without("delete")
-        .without("status");
+    let bare = Variant::tiny().without("create").without("delete").without("status");
     bare.write(scratch.folder.path());
     let scenario = scratch.write(&format!(
         "name: bare\ncluster: {{ target: store/tiny.yaml }}\nduration: 3s\n{}faults: [pause: {{ target: leader, at: 1500ms, for: 200ms }}]\n",
@@ -47,10 +44,7 @@ fn a_run_is_repeated_from_its_copy_of_the_store_file() {
     let file = Variant::tiny().write(root);
     let kill = "faults: [kill: { target: all, at: 1500ms, for: 100ms }]";
     // So many keys that most are not written again.
-    scratch.write(&format!(
-        "name: lost\nduration: 2300ms\n{}{kill}\n",
-        LOAD.replace("keys: 4", "keys: 100")
-    ));
+    scratch.write(&format!("name: lost\nduration: 2300ms\n{}{kill}\n", LOAD.replace("keys: 4", "keys: 100")));
     let mut run = chaos(&[
         "run",
         "scenario.yaml",
@@ -62,10 +56,7 @@ fn a_run_is_repeated_from_its_copy_of_the_store_file() {
         "bugs=forgets",
     ]);
     let text = printed(&run.current_dir(root).output().unwrap(), 1);
-    assert!(
-        text.contains("--target store/tiny.yaml --with bugs=forgets"),
-        "{text}"
-    );
+    assert!(text.contains("--target store/tiny.yaml --with bugs=forgets"), "{text}");
 
     let script = root.join("store/store.py");
     fs::write(&file, "not: a store file").unwrap();
@@ -73,16 +64,10 @@ fn a_run_is_repeated_from_its_copy_of_the_store_file() {
     let elsewhere = Scratch::new();
     let again = |command: &str, folder: &str, code| {
         let mut command = chaos(&[command, root.join(folder).to_str().unwrap()]);
-        printed(
-            &command.current_dir(elsewhere.folder.path()).output().unwrap(),
-            code,
-        )
+        printed(&command.current_dir(elsewhere.folder.path()).output().unwrap(), code)
     };
     let text = again("replay", "run", 1);
-    for expected in [
-        "store.py has changed since the run",
-        "tiny.yaml differs from its copy",
-    ] {
+    for expected in ["store.py has changed since the run", "tiny.yaml differs from its copy"] {
         assert!(text.contains(expected), "{text}");
     }
 
@@ -92,10 +77,7 @@ fn a_run_is_repeated_from_its_copy_of_the_store_file() {
         fs::copy(scratch.out().join(name), root.join("sent").join(name)).unwrap();
     }
     let text = again("replay", "sent", 2);
-    assert!(
-        text.contains("run the program `python3") && text.contains("--trust"),
-        "{text}"
-    );
+    assert!(text.contains("run the program `python3") && text.contains("--trust"), "{text}");
 
     fs::remove_dir_all(root.join("store")).unwrap();
     assert!(again("shrink", "run", 2).contains("store.py, which is gone"));
@@ -107,31 +89,15 @@ fn a_run_is_repeated_from_its_copy_of_the_store_file() {
 fn a_cluster_is_brought_up_with_its_settings() {
     let scratch = Scratch::new();
     let file = Variant::tiny().behind_wrapper().write(scratch.folder.path());
-    let mut up = chaos(&[
-        "up",
-        "--target",
-        &file,
-        "--with",
-        "election=0.4",
-        "--nodes",
-        "1",
-        "--json",
-    ]);
+    let mut up = chaos(&["up", "--target", &file, "--with", "election=0.4", "--nodes", "1", "--json"]);
     let mut up = up.stdout(Stdio::piped()).spawn().unwrap();
-    let line = BufReader::new(up.stdout.take().unwrap())
-        .lines()
-        .next()
-        .unwrap()
-        .unwrap();
+    let line = BufReader::new(up.stdout.take().unwrap()).lines().next().unwrap().unwrap();
     let endpoints: serde_json::Value = serde_json::from_str(&line).unwrap();
     let is_reachable = TcpStream::connect(endpoints["endpoints"][0].as_str().unwrap()).is_ok();
     let processes = scratch.processes();
     signal(&up, Signal::SIGINT);
     assert!(up.wait().unwrap().success() && is_reachable);
-    assert!(
-        processes.iter().any(|line| line.contains("--election=0.4")),
-        "{processes:#?}"
-    );
+    assert!(processes.iter().any(|line| line.contains("--election=0.4")), "{processes:#?}");
     scratch.wait_until_gone();
 }
 
@@ -140,24 +106,12 @@ fn mistakes_are_refused_before_anything_starts() {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
     for (arguments, expected) in [
-        (
-            &["run", "alone", "--target", &file, "--with", "bug=forgets"][..],
-            "did you mean `bugs`?",
-        ),
-        (
-            &["run", "alone", "--target", &file, "--engine", "sim"],
-            "this scenario targets tiny",
-        ),
+        (&["run", "alone", "--target", &file, "--with", "bug=forgets"][..], "did you mean `bugs`?"),
+        (&["run", "alone", "--target", &file, "--engine", "sim"], "this scenario targets tiny"),
         (&["run", "newcomers", "--target", &file], "not for tiny"),
         (&["run", &file], "is a store file, not a scenario"),
-        (
-            &["validate", "alone", "--target", "gone.yaml"],
-            "cannot read the store file gone.yaml",
-        ),
-        (
-            &["up", "--target", &file, "--with", "bug=forgets"],
-            "did you mean `bugs`?",
-        ),
+        (&["validate", "alone", "--target", "gone.yaml"], "cannot read the store file gone.yaml"),
+        (&["up", "--target", &file, "--with", "bug=forgets"], "did you mean `bugs`?"),
     ] {
         let text = printed(&chaos(arguments).output().unwrap(), 2);
         assert!(text.contains(expected), "{arguments:?}: {text}");

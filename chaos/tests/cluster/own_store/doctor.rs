@@ -25,10 +25,7 @@ fn with_bug(bug: &str) -> Variant {
 }
 
 fn with_careless_client(mistake: &str) -> Variant {
-    let program = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/cluster/own_store/careless_client.py"
-    );
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/own_store/careless_client.py");
     let client = format!(
         "client: {{ command: [python3, '{program}', {mistake}], operations: [read, write, cas, status] }}"
     );
@@ -77,10 +74,7 @@ fn a_right_file_passes_every_step() {
     let scratch = Scratch::new();
     // A daemon that forks away stays a part of its node.
     let file = with_bug("daemon").without("delete").write(scratch.folder.path());
-    let printed = printed(
-        &doctor(&scratch, &file).args(["--out", "logs"]).output().unwrap(),
-        0,
-    );
+    let printed = printed(&doctor(&scratch, &file).args(["--out", "logs"]).output().unwrap(), 0);
     let parts = [
         "a daemon has forked away",
         "the client has no `delete`",
@@ -111,12 +105,7 @@ fn an_interrupt_leaves_nothing_running() {
 fn what_keeps_nodes_from_starting_is_named() {
     let missing = Variant::tiny().replace("  command: [python3,", "  command: [no-such-python,");
     is_named(&missing, 1, &["no-such-python", "install Python 3.10"]);
-    let parts = [
-        "ended with exit code 2",
-        "--bugs=typo",
-        "no such bug: typo",
-        "tiny.yaml:",
-    ];
+    let parts = ["ended with exit code 2", "--bugs=typo", "no such bug: typo", "tiny.yaml:"];
     is_named(&with_bug("typo"), 2, &parts);
 }
 
@@ -144,10 +133,8 @@ fn slow_a_read_that_keeps_a_newline_is_named() {
 #[test]
 #[ignore = "needs time"]
 fn slow_a_write_without_a_rule_for_its_success_is_named() {
-    let variant = Variant::tiny().replace(
-        "'{value}', answers: [{ status: 200,",
-        "'{value}', answers: [{ status: 204,",
-    );
+    let variant =
+        Variant::tiny().replace("'{value}', answers: [{ status: 200,", "'{value}', answers: [{ status: 204,");
     is_named(&variant, 2, &["no rule takes their response as `ok`"]);
 }
 
@@ -163,44 +150,26 @@ fn slow_a_cas_that_the_client_makes_of_a_read_and_a_write_is_unclear() {
     let scratch = Scratch::new();
     let file = with_careless_client("compares-itself").write(scratch.folder.path());
     let printed = printed(&doctor(&scratch, &file).output().unwrap(), 4);
-    assert_has(
-        &printed,
-        &["UNCLEAR", "concurrent swaps from the same value", "see step 3"],
-    );
+    assert_has(&printed, &["UNCLEAR", "concurrent swaps from the same value", "see step 3"]);
     scratch.wait_until_gone();
 }
 
 #[test]
 #[ignore = "needs time"]
 fn slow_a_client_that_retries_into_a_mismatch_is_named() {
-    is_named_by_both(
-        &with_careless_client("retries"),
-        3,
-        &["a cas was taken as a mismatch"],
-    );
+    is_named_by_both(&with_careless_client("retries"), 3, &["a cas was taken as a mismatch"]);
 }
 
 #[test]
 #[ignore = "needs time"]
 fn slow_a_client_that_crashes_or_prints_nonsense_is_named() {
-    is_named_by_both(
-        &with_careless_client("crashes"),
-        3,
-        &["the client program broke", "cannot swap"],
-    );
-    is_named(
-        &with_careless_client("nonsense"),
-        3,
-        &["the client program broke", "swapping"],
-    );
+    is_named_by_both(&with_careless_client("crashes"), 3, &["the client program broke", "cannot swap"]);
+    is_named(&with_careless_client("nonsense"), 3, &["the client program broke", "swapping"]);
 }
 
 #[test]
 fn an_error_that_lies_during_a_fault_is_named() {
-    let parts = [
-        "was taken as `fail`, and yet it was applied",
-        "{ status: 503, is: fail }",
-    ];
+    let parts = ["was taken as `fail`, and yet it was applied", "{ status: 503, is: fail }"];
     // The store lies whenever its leader steps down. With the usual timeout, a busy machine causes that at an earlier step.
     let variant = with_bug("lying-error").replace("election: '0.3'", "election: '1.5'");
     is_named(&variant, 7, &parts);
@@ -260,11 +229,7 @@ fn slow_a_client_that_is_stuck_after_a_failover_is_not_taken_for_a_stuck_store()
 #[test]
 #[ignore = "needs time"]
 fn slow_a_client_that_ignores_the_node_is_named() {
-    is_named(
-        &with_careless_client("ignores-node"),
-        3,
-        &["the client ignores `node`"],
-    );
+    is_named(&with_careless_client("ignores-node"), 3, &["the client ignores `node`"]);
 }
 
 #[test]
@@ -274,11 +239,7 @@ fn slow_a_run_names_the_port_that_keeps_its_cluster_from_forming() {
         return;
     }
     let variant = with_bug("undeclared-port").replace("{peer.advertised}", "{peer}");
-    run_ends(
-        &variant.replace("node:\n", "node:\n  starts_within: 5s\n"),
-        5,
-        &["which is not declared"],
-    );
+    run_ends(&variant.replace("node:\n", "node:\n  starts_within: 5s\n"), 5, &["which is not declared"]);
 }
 
 #[test]
@@ -288,33 +249,21 @@ fn a_timeout_of_etcd_that_is_taken_as_fail_is_named() {
     let right = include_str!("../../../examples/stores/etcd-http/etcd-http.yaml");
     let wrong = right.replace("  http:\n", "  http:\n    answers: [{ status: 503, is: fail }]\n");
     let printed = printed(&doctor(&scratch, &scratch.write(&wrong)).output().unwrap(), 5);
-    assert_has(
-        &printed,
-        &["and yet it was applied", "{ status: 503, is: fail }", "step 7"],
-    );
+    assert_has(&printed, &["and yet it was applied", "{ status: 503, is: fail }", "step 7"]);
 }
 
 #[test]
 fn a_store_in_memory_passes_only_if_its_guarantees_allow_the_loss_at_a_restart() {
     let file = include_str!("forgetful.yaml").replace("\nnode:\n", "\nnode:\n  starts_within: 5s\n");
-    for (after, code, words) in [
-        ("restart", 0, "which `guarantees` allows"),
-        ("power-loss", 5, "say so in `guarantees`"),
-    ] {
+    for (after, code, words) in
+        [("restart", 0, "which `guarantees` allows"), ("power-loss", 5, "say so in `guarantees`")]
+    {
         let scratch = Scratch::new();
         let allowed = format!(
             "guarantees: [{{ allows: [lost-writes], after: {after}, source: 'https://example.org' }}]\n"
         );
-        fs::write(
-            scratch.folder.path().join("forgetful.yaml"),
-            file.clone() + &allowed,
-        )
-        .unwrap();
-        fs::write(
-            scratch.folder.path().join("forgetful.py"),
-            include_str!("forgetful.py"),
-        )
-        .unwrap();
+        fs::write(scratch.folder.path().join("forgetful.yaml"), file.clone() + &allowed).unwrap();
+        fs::write(scratch.folder.path().join("forgetful.py"), include_str!("forgetful.py")).unwrap();
         let output = doctor(&scratch, "forgetful.yaml").args(["--nodes", "1"]).output();
         assert_has(&printed(&output.unwrap(), code), &[words]);
         scratch.wait_until_gone();

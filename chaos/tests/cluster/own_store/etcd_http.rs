@@ -26,20 +26,13 @@ fn every_node_serves_every_operation_and_the_history_is_linearizable() {
     for check in ["linearizable", "one_leader_per_term", "faults_effective"] {
         assert_eq!(scratch.status_of(check), CheckStatus::Pass, "{check}: {printed}");
     }
-    let history = RunFolder::open(scratch.out())
-        .unwrap()
-        .read_history()
-        .unwrap()
-        .unwrap();
+    let history = RunFolder::open(scratch.out()).unwrap().read_history().unwrap().unwrap();
     let executed = || history.events.iter().filter(|event| event.kind == EventKind::Ok);
     for function in [Function::Read, Function::Write, Function::Cas, Function::Delete] {
         assert!(executed().any(|event| event.f == function), "{function:?}");
     }
     for node in ["n1", "n2", "n3"] {
-        assert!(
-            executed().any(|event| event.node.as_deref() == Some(node)),
-            "{node}"
-        );
+        assert!(executed().any(|event| event.node.as_deref() == Some(node)), "{node}");
     }
 }
 

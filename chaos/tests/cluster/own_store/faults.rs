@@ -31,11 +31,7 @@ fn a_leader_is_removed_and_replaced_and_a_damaged_node_is_repaired() {
         "disk: { id: damage, effect: misdirected-write, target: a, after: saved, offset: 1T, for: 100ms }",
         "remove: { target: old, after: damage, for: 1T }",
     ]);
-    let expected = [
-        "wrote the snapshot",
-        "changed, from byte",
-        "a node with empty data has taken the place",
-    ];
+    let expected = ["wrote the snapshot", "changed, from byte", "a node with empty data has taken the place"];
     for (evidence, expected) in evidence.iter().zip(expected) {
         assert!(evidence.contains(expected), "{evidence}");
     }

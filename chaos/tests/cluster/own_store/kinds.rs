@@ -22,10 +22,7 @@ pub(super) fn run(scratch: &Scratch, store: Option<&str>, seconds: u32, fault: &
 
 /// The store file with one change.
 fn changed(scratch: &Scratch, from: &str, to: &str) -> String {
-    let (text, file) = (
-        fs::read_to_string(STORE).unwrap(),
-        scratch.folder.path().join("tiers.yaml"),
-    );
+    let (text, file) = (fs::read_to_string(STORE).unwrap(), scratch.folder.path().join("tiers.yaml"));
     assert!(text.contains(from));
     fs::copy(STORE.replace(".yaml", ".py"), file.with_extension("py")).unwrap();
     fs::write(&file, text.replace(from, to)).unwrap();
@@ -48,17 +45,8 @@ fn a_store_that_needs_more_nodes_of_a_kind_than_it_says_misses_its_deadline() {
     let scratch = Scratch::new();
     // The gateways know only the first data node.
     let store = changed(&scratch, "nodes: 1\n", "nodes: 2\n    needed: 1\n");
-    run(
-        &scratch,
-        Some(&store),
-        25,
-        "kill: { target: n1, at: 2s, for: 12s }",
-        DEADLINE,
-    );
-    assert_eq!(
-        check_without_stalls(&scratch, "recovers_within").status,
-        CheckStatus::Liveness
-    );
+    run(&scratch, Some(&store), 25, "kill: { target: n1, at: 2s, for: 12s }", DEADLINE);
+    assert_eq!(check_without_stalls(&scratch, "recovers_within").status, CheckStatus::Liveness);
 }
 
 #[test]
@@ -66,24 +54,11 @@ fn mistakes_about_kinds_are_refused_before_a_node_starts() {
     for (from, to, fault, said) in [
         ("needed: 1", "needed: 3", ONLY_DATA_NODE, "needed"),
         ("ports: [peer]", "ports: [per]", ONLY_DATA_NODE, "per"),
-        (
-            "tiers",
-            "tiers",
-            "kill: { target: all, of: gate, at: 1s, for: 1s }",
-            "gateway",
-        ),
-        (
-            "name: tiers",
-            "name: tiers\ninstall: '{env.HOME}'",
-            ONLY_DATA_NODE,
-            "{env.HOME}",
-        ),
+        ("tiers", "tiers", "kill: { target: all, of: gate, at: 1s, for: 1s }", "gateway"),
+        ("name: tiers", "name: tiers\ninstall: '{env.HOME}'", ONLY_DATA_NODE, "{env.HOME}"),
     ] {
         let scratch = Scratch::new();
-        let printed = printed(
-            &run(&scratch, Some(&changed(&scratch, from, to)), 25, fault, ""),
-            2,
-        );
+        let printed = printed(&run(&scratch, Some(&changed(&scratch, from, to)), 25, fault, ""), 2);
         assert!(printed.contains(said) && !scratch.out().exists(), "{printed}");
     }
 }
@@ -91,22 +66,14 @@ fn mistakes_about_kinds_are_refused_before_a_node_starts() {
 #[test]
 fn doctor_finds_no_mistake_in_a_store_with_kinds() {
     let scratch = Scratch::new();
-    let doctor = chaos(&["doctor", STORE])
-        .current_dir(scratch.folder.path())
-        .output();
+    let doctor = chaos(&["doctor", STORE]).current_dir(scratch.folder.path()).output();
     let printed = printed(&doctor.unwrap(), 0);
-    assert!(
-        printed.contains("n1 of the kind `data`") && !printed.contains("warning"),
-        "{printed}"
-    );
+    assert!(printed.contains("n1 of the kind `data`") && !printed.contains("warning"), "{printed}");
 }
 
 #[test]
 fn up_prints_the_addresses_of_the_nodes_that_take_clients() {
-    let mut up = chaos(&["up", "--json", "--target", STORE])
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut up = chaos(&["up", "--json", "--target", STORE]).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(up.stdout.take().unwrap()).lines();
     let endpoints = lines.next().unwrap().unwrap();
     signal(&up, Signal::SIGINT);

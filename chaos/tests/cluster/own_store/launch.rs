@@ -36,10 +36,7 @@ faults:
 #[test]
 fn nodes_start_in_turn_and_faults_reach_their_daemons() {
     let scratch = Scratch::new();
-    let file = Variant::tiny()
-        .without("node")
-        .and(NODE)
-        .write(scratch.folder.path());
+    let file = Variant::tiny().without("node").and(NODE).write(scratch.folder.path());
     let scenario = scratch.write(&without_deadlines(FAULTS));
     let output = scratch.run(&scenario, &["--target", &file]);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
@@ -48,15 +45,9 @@ fn nodes_start_in_turn_and_faults_reach_their_daemons() {
         steps.lines().collect::<Vec<_>>().join(", "),
         "prepare n1, prepare n2, prepare n3, first n1, join n2, join n3, setup n1, setup n1, again n2, again n1"
     );
-    let evidence: Vec<_> = faults(&scratch)
-        .into_iter()
-        .flat_map(|fault| fault.evidence)
-        .collect();
+    let evidence: Vec<_> = faults(&scratch).into_iter().flat_map(|fault| fault.evidence).collect();
     let is_graceful = evidence.iter().any(|one| one.what.contains("stopped gracefully"));
-    assert!(
-        is_graceful && evidence.iter().all(|one| one.effective),
-        "{evidence:#?}"
-    );
+    assert!(is_graceful && evidence.iter().all(|one| one.effective), "{evidence:#?}");
     scratch.wait_until_gone();
 }
 
@@ -78,20 +69,12 @@ faults:
 "
     .replace("FAULT", fault);
     let scratch = Scratch::new();
-    let variant = Variant::tiny()
-        .without("node")
-        .and(&node.replace("IS_READY", is_ready));
+    let variant = Variant::tiny().without("node").and(&node.replace("IS_READY", is_ready));
     let file = variant.write(scratch.folder.path());
-    let output = scratch.run(
-        &scratch.write(&without_deadlines(&scenario)),
-        &["--target", &file],
-    );
+    let output = scratch.run(&scratch.write(&without_deadlines(&scenario)), &["--target", &file]);
     scratch.wait_until_gone();
     let mut evidence = faults(&scratch).into_iter().flat_map(|fault| fault.evidence);
-    assert!(
-        evidence.any(|one| one.what.ends_with("that time began again")),
-        "{output:?}"
-    );
+    assert!(evidence.any(|one| one.what.ends_with("that time began again")), "{output:?}");
     scratch
 }
 
@@ -134,24 +117,15 @@ fn a_stall_of_the_machine_excuses_a_late_start() {
     let is_ready = format!("{IS_NO_RESTART_OF_N2} || ({stall}; false)");
     let (status, detail) = no_crashes(&restart_while_another_node_is_down(KILL, &is_ready));
     assert_eq!(status, CheckStatus::Inconclusive, "{detail}");
-    assert!(
-        detail.starts_with(LATE_START) && detail.contains("stalled for"),
-        "{detail}"
-    );
+    assert!(detail.starts_with(LATE_START) && detail.contains("stalled for"), "{detail}");
 }
 
 #[test]
 fn a_start_that_fails_says_what_is_missing() {
     let idle = "command: [sh, -c, 'echo started; sleep 60', '{api}'], starts_within: 500ms";
     for (lines, expected) in [
-        (
-            format!("node: {{ {idle} }}"),
-            "which is `{api.port}` (tiny.yaml:5); they listen on no port",
-        ),
-        (
-            format!("node: {{ {idle}, ready: {{ log: ^up$ }} }}"),
-            "no line that matches `^up$`",
-        ),
+        (format!("node: {{ {idle} }}"), "which is `{api.port}` (tiny.yaml:5); they listen on no port"),
+        (format!("node: {{ {idle}, ready: {{ log: ^up$ }} }}"), "no line that matches `^up$`"),
         (
             format!(
                 "node: {{ {}, ready: {{ log: ^started$ }} }}\nsetup: [sh, -c, 'exit 3']",
@@ -169,15 +143,9 @@ fn a_start_that_fails_says_what_is_missing() {
         ),
     ] {
         let scratch = Scratch::new();
-        let file = Variant::tiny()
-            .without("node")
-            .and(&lines)
-            .write(scratch.folder.path());
+        let file = Variant::tiny().without("node").and(&lines).write(scratch.folder.path());
         let output = scratch.run(&scratch.write(FAULTS), &["--target", &file]);
-        let printed = printed(&output, 5)
-            .split_whitespace()
-            .collect::<Vec<_>>()
-            .join(" ");
+        let printed = printed(&output, 5).split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(printed.contains(expected), "{printed}");
         scratch.wait_until_gone();
     }

@@ -31,9 +31,5 @@ fn check_without_stalls(scratch: &Scratch, name: &str) -> Check {
     fs::write(file, facts.to_string()).unwrap();
     let output = chaos(&["check", "--json"]).arg(scratch.out()).output().unwrap();
     let verdict: Verdict = serde_json::from_slice(&output.stdout).unwrap();
-    verdict
-        .checks
-        .into_iter()
-        .find(|check| check.name == name)
-        .unwrap()
+    verdict.checks.into_iter().find(|check| check.name == name).unwrap()
 }

@@ -16,23 +16,14 @@ const RESTART: &str = "name: restart\nduration: 60s\nfailover_time: 500ms\nworkl
 fn a_node_that_has_missed_its_deadline_is_accused_without_a_second_wait() {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
-    let scenario = scratch.write(&format!(
-        "{RESTART}checks: {{ recovers_within: 10s, converges: 10s }}"
-    ));
-    let shown = printed(
-        &scratch.run(&scenario, &["--target", &file, "--with", "bugs=closed"]),
-        3,
-    );
+    let scenario = scratch.write(&format!("{RESTART}checks: {{ recovers_within: 10s, converges: 10s }}"));
+    let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", "bugs=closed"]), 3);
     // After a stall of the machine, the node gets its time again.
     let facts = std::fs::read_to_string(scratch.out().join("facts.json")).unwrap();
     let facts: serde_json::Value = serde_json::from_str(&facts).unwrap();
     let has_stalled = !facts["observed"]["stalls"].as_array().unwrap().is_empty();
     assert!(
-        has_stalled
-            || scratch
-                .verdict()
-                .reason
-                .contains("n2 had missed its deadline during the load"),
+        has_stalled || scratch.verdict().reason.contains("n2 had missed its deadline during the load"),
         "{shown}"
     );
     assert_eq!(scratch.status_of("serves_again"), CheckStatus::Liveness);
@@ -53,19 +44,9 @@ fn a_node_that_has_crashed_is_not_awaited() {
             "name: crash\nfailover_time: 500ms\nworkload: {{ rate: 60/s, keys: 2, fresh_keys: 50% }}\n\
              checks: {{ recovers_within: 2m, converges: 2m }}\n{faults}"
         ));
-        let shown = printed(
-            &scratch.run(&scenario, &["--target", &file, "--with", "bugs=aborts"]),
-            3,
-        );
-        assert!(
-            scratch.verdict().reason.contains("n1 had exited during the load"),
-            "{shown}"
-        );
-        let mut waits = RunFolder::open(scratch.out())
-            .unwrap()
-            .read_episodes()
-            .unwrap()
-            .waits;
+        let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", "bugs=aborts"]), 3);
+        assert!(scratch.verdict().reason.contains("n1 had exited during the load"), "{shown}");
+        let mut waits = RunFolder::open(scratch.out()).unwrap().read_episodes().unwrap().waits;
         waits.retain(|wait| Duration::from_nanos(wait.until - wait.from) >= Duration::from_mins(2));
         assert_eq!(waits, [], "{shown}");
         assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
@@ -80,14 +61,8 @@ fn a_sound_store_passes_on_a_fast_clock_and_the_verdict_names_that() {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
     let scenario = scratch.write(&format!("{RESTART}clock_rate: 6"));
-    let shown = printed(
-        &scratch.run(&scenario, &["--target", &file, "--with", "election=6"]),
-        0,
-    );
-    assert!(
-        shown.contains("ran 6 times as fast") && !shown.contains("had missed"),
-        "{shown}"
-    );
+    let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", "election=6"]), 0);
+    assert!(shown.contains("ran 6 times as fast") && !shown.contains("had missed"), "{shown}");
 }
 
 #[test]
@@ -118,17 +93,11 @@ fn slow_a_hunt_does_not_count_a_later_cluster_that_is_still_starting_at_its_end(
     let start = r#"  starts_within: 10m
   command: [sh, -c, 'case "$*" in */runs/2/*) touch "$0"; sleep 600;; esac; exec "$@"', '{here}/hangs', python3,"#;
     let store = Variant::tiny().replace("  command: [python3,", start);
-    let output = hunt(&scratch, store, &["--for", "30s", "--jobs", "2"])
-        .output()
-        .unwrap();
+    let output = hunt(&scratch, store, &["--for", "30s", "--jobs", "2"]).output().unwrap();
     assert!(scratch.folder.path().join("store/hangs").exists(), "{output:?}");
     let runs = record(&scratch).runs;
     assert!(!runs.is_empty(), "{output:?}");
-    assert!(
-        runs.iter()
-            .all(|run| run.number != 2 && run.outcome == Outcome::Pass),
-        "{runs:#?}"
-    );
+    assert!(runs.iter().all(|run| run.number != 2 && run.outcome == Outcome::Pass), "{runs:#?}");
     assert!(!scratch.out().join("runs/2").exists());
     scratch.wait_until_gone();
 }
@@ -143,10 +112,7 @@ fn slow_a_hunt_repeats_a_missed_deadline_alone_and_keeps_both_runs() {
     let alone = &record(&scratch).finds[0].folder;
     let first = alone.strip_suffix("-alone").expect(&shown);
     let verdict = std::fs::read_to_string(scratch.out().join(first).join("verdict.json")).unwrap();
-    assert!(
-        verdict.contains("other clusters ran on this machine too"),
-        "{verdict}"
-    );
+    assert!(verdict.contains("other clusters ran on this machine too"), "{verdict}");
     scratch.wait_until_gone();
 }
 
@@ -156,13 +122,7 @@ fn slow_a_hunt_tries_a_missed_deadline_from_a_fast_clock_on_the_real_one() {
     for jobs in ["--jobs=1", "--jobs=2"] {
         let scratch = Scratch::new();
         let store = Variant::tiny().and("recovers_within: 10s");
-        let arguments = [
-            "--with=bugs=closed",
-            "--clock-rate=2",
-            jobs,
-            "--fail-fast",
-            "--shrink-for=0s",
-        ];
+        let arguments = ["--with=bugs=closed", "--clock-rate=2", jobs, "--fail-fast", "--shrink-for=0s"];
         let shown = printed(&hunt(&scratch, store, &arguments).output().unwrap(), 3);
         let finds = record(&scratch).finds;
         let mut from_fast_clock = finds.iter().filter_map(|find| find.fast_clock.as_ref());
@@ -183,11 +143,7 @@ fn slow_the_first_find_of_a_hunt_is_shrunk_after_its_time_is_over() {
     let scratch = Scratch::new();
     let arguments = ["--with=bugs=local-reads", "--fail-fast", "--resume"];
     let hunt = || hunt(&scratch, Variant::tiny(), &arguments);
-    let mut first = hunt()
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
+    let mut first = hunt().stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     await_find(&mut first, &scratch.out());
     signal(&first, Signal::SIGTERM);
     first.wait().unwrap();
@@ -224,34 +180,19 @@ fn shrinking_keeps(faults: &str, bugs: &str, outcome: Outcome) {
         "name: other\nworkload: {{ rate: 100/s, keys: 2, fresh_keys: 50% }}\n\
          checks: {{ recovers_within: false, converges: false }}\n{faults}"
     ));
-    printed(
-        &scratch.run(&scenario, &["--target", &file, "--with", bugs]),
-        outcome.exit_code().into(),
-    );
+    printed(&scratch.run(&scenario, &["--target", &file, "--with", bugs]), outcome.exit_code().into());
     let verdict = Verdict {
         outcome: Outcome::Liveness,
         reason: String::new(),
         checks: vec![CheckName::RecoversWithin.check(CheckStatus::Liveness, String::new())],
     };
-    RunFolder::open(scratch.out())
-        .unwrap()
-        .write_verdict(&verdict)
-        .unwrap();
+    RunFolder::open(scratch.out()).unwrap().write_verdict(&verdict).unwrap();
 
     let out = scratch.folder.path().join("shrunk");
-    let output = chaos(&["shrink", "--trust", "--tries", "1", "--out"])
-        .args([&out, &scratch.out()])
-        .output();
+    let output = chaos(&["shrink", "--trust", "--tries", "1", "--out"]).args([&out, &scratch.out()]).output();
     let shown = printed(&output.unwrap(), 4);
-    let kept = shown
-        .lines()
-        .find_map(|line| line.split_once("is kept in "))
-        .expect(&shown)
-        .1;
+    let kept = shown.lines().find_map(|line| line.split_once("is kept in ")).expect(&shown).1;
     let run = RunFolder::open(kept).unwrap();
     assert_eq!(run.read_verdict().unwrap().unwrap().outcome, outcome);
-    assert_eq!(
-        run.read_manifest().unwrap().unwrap().command[2],
-        format!("{kept}/scenario.yaml")
-    );
+    assert_eq!(run.read_manifest().unwrap().unwrap().command[2], format!("{kept}/scenario.yaml"));
 }

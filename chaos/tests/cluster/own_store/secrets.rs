@@ -24,10 +24,7 @@ fn store() -> Variant {
         .replace("PUT /kv/", "PUT /{env.TINY_PATH}/")
         .replace("settings: {", "settings: { password: none,")
         .replace("  command: [python3,", guard)
-        .replace(
-            "\nnode:\n",
-            "\nnode:\n  files: { a.conf: 'login {with.password}' }\n",
-        )
+        .replace("\nnode:\n", "\nnode:\n  files: { a.conf: 'login {with.password}' }\n")
         .replace(
             "  http:\n",
             "  http:\n    headers: { Authorization: '{with.password}', X-Token: '{env.TINY_TOKEN}' }\n",
@@ -44,9 +41,7 @@ fn unprepared_store() -> Variant {
 /// `chaos` with the words of a line, and with the variables of the store.
 fn command(scratch: &Scratch, line: &str) -> Command {
     let mut command = chaos(&Vec::from_iter(line.split(' ')));
-    command
-        .current_dir(&scratch.folder)
-        .envs([("TINY_TOKEN", TOKEN), ("TINY_PATH", "kv")]);
+    command.current_dir(&scratch.folder).envs([("TINY_TOKEN", TOKEN), ("TINY_PATH", "kv")]);
     command
 }
 
@@ -54,10 +49,7 @@ fn command(scratch: &Scratch, line: &str) -> Command {
 #[track_caller]
 fn assert_says(scratch: &Scratch, line: &str, code: i32, words: &str) {
     let printed = printed(&command(scratch, line).output().unwrap(), code);
-    assert!(
-        printed.contains(words) && !has_secret(&printed),
-        "{line}: {printed}"
-    );
+    assert!(printed.contains(words) && !has_secret(&printed), "{line}: {printed}");
 }
 
 /// A process that is killed at the end of the test. Its nodes end with it.
@@ -74,15 +66,9 @@ impl Drop for Running {
 fn assert_no_secret_below(path: &Path) -> usize {
     if path.is_dir() {
         let entries = fs::read_dir(path).unwrap();
-        return entries
-            .map(|entry| assert_no_secret_below(&entry.unwrap().path()))
-            .sum();
+        return entries.map(|entry| assert_no_secret_below(&entry.unwrap().path())).sum();
     }
-    assert!(
-        !has_secret(&text(&fs::read(path).unwrap_or_default())),
-        "{}",
-        path.display()
-    );
+    assert!(!has_secret(&text(&fs::read(path).unwrap_or_default())), "{}", path.display());
     1
 }
 
@@ -98,42 +84,14 @@ fn a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
     let results = "--junit junit.xml --summary summary.md";
     for (line, code, word) in [
         (format!("validate {in_file} {target}"), 0, "short"),
-        (
-            format!("run {plain} {target} {with} --out given {results}"),
-            0,
-            "password=***",
-        ),
-        (
-            format!("run {in_file} {target} --out written --json"),
-            0,
-            "written",
-        ),
-        (
-            "replay given --trust".to_owned(),
-            2,
-            "give it again with `--with password=",
-        ),
-        (
-            "replay given --trust --with bugs=none".to_owned(),
-            2,
-            "no password or token",
-        ),
-        (
-            "replay given --trust --with password=***".to_owned(),
-            2,
-            "in its place",
-        ),
-        (
-            format!("doctor {store} {with} --nodes 1 --verbose --out doctor"),
-            0,
-            "X-Token: ***",
-        ),
+        (format!("run {plain} {target} {with} --out given {results}"), 0, "password=***"),
+        (format!("run {in_file} {target} --out written --json"), 0, "written"),
+        ("replay given --trust".to_owned(), 2, "give it again with `--with password="),
+        ("replay given --trust --with bugs=none".to_owned(), 2, "no password or token"),
+        ("replay given --trust --with password=***".to_owned(), 2, "in its place"),
+        (format!("doctor {store} {with} --nodes 1 --verbose --out doctor"), 0, "X-Token: ***"),
         (format!("replay given --trust {with} --out again"), 0, "again"),
-        (
-            format!("run {plain} {target} {with}-too --out refused"),
-            5,
-            "chaos doctor",
-        ),
+        (format!("run {plain} {target} {with}-too --out refused"), 5, "chaos doctor"),
         (
             format!("hunt {target} {with} --for 1s --out hunt {results}"),
             // It is too short to reach its situations.
@@ -155,10 +113,7 @@ fn defaults_from_the_environment_reach_the_nodes_and_the_load_but_not_the_record
     let (inputs, scratch) = (Scratch::new(), Scratch::new());
     let store = store()
         .replace("PUT /{env.TINY_PATH}/", "PUT /{with.path}/")
-        .replace(
-            "password: none,",
-            "password: '{env.TINY_WORD}', path: '{env.TINY_PATH}',",
-        )
+        .replace("password: none,", "password: '{env.TINY_WORD}', path: '{env.TINY_PATH}',")
         .write(inputs.folder.path());
     let scenario =
         inputs.write("name: short\nduration: 1s\nworkload: { rate: 50/s }\ncluster: { nodes: 1 }\n");
@@ -222,14 +177,9 @@ fn a_cluster_that_is_up_shows_no_password() {
             printed.contains(words).then_some(()).ok_or(printed)
         });
         let listed = text(&fs::read(format!("/proc/{}/cmdline", up.0.id())).unwrap());
-        assert!(
-            listed.contains("password=***") && !listed.contains(SECRET),
-            "{listed}"
-        );
+        assert!(listed.contains("password=***") && !listed.contains(SECRET), "{listed}");
         signal(&up.0, Signal::SIGINT);
-        let status = testkit::eventually("the cluster to stop", || {
-            up.0.try_wait().unwrap().ok_or("it runs")
-        });
+        let status = testkit::eventually("the cluster to stop", || up.0.try_wait().unwrap().ok_or("it runs"));
         assert!(status.success(), "{status}");
     }
     // What was printed, and the log of the node, for each cluster.
@@ -242,12 +192,7 @@ fn a_cluster_that_does_not_come_up_shows_no_password() {
     let node = r#"node: { command: [sh, -c, 'echo "refused password=$0" >&2; exit 1', '{with.password}', '{api}'] }"#;
     for (store, setting, code, words) in [
         (unprepared_store(), "password", 5, "exit 3' '***' '***'`"),
-        (
-            store().without("node").and(node),
-            "password",
-            5,
-            "refused password=***",
-        ),
+        (store().without("node").and(node), "password", 5, "refused password=***"),
         (store(), "token", 2, "no setting `token`"),
     ] {
         let file = store.write(scratch.folder.path());

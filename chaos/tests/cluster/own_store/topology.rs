@@ -36,16 +36,9 @@ fn a_sound_store_with_shards_passes() {
         return;
     }
     let scratch = Scratch::new();
-    printed(
-        &scratch.run(&scratch.write(KILL), &["--target", &store(&scratch, SHARDS)]),
-        0,
-    );
+    printed(&scratch.run(&scratch.write(KILL), &["--target", &store(&scratch, SHARDS)]), 0);
     assert_eq!(faults(&scratch)[0].targets.len(), 1);
-    assert!(
-        fs::read_to_string(scratch.out().join("nodes/n2/log"))
-            .unwrap()
-            .contains("side process")
-    );
+    assert!(fs::read_to_string(scratch.out().join("nodes/n2/log")).unwrap().contains("side process"));
     assert!(!scratch.out().join("nodes/n3").exists());
     scratch.wait_until_gone();
 }
@@ -66,17 +59,8 @@ fn the_outage_of_a_range_of_keys_is_found() {
 #[ignore = "waits for deadlines, in network namespaces"]
 fn a_replica_that_no_longer_answers_for_one_shard_is_found() {
     let scratch = Scratch::new();
-    let scenario = scratch.write(&format!(
-        "{}checks: {{ converges: 2s }}",
-        KILL.replace(", cas: 1", "")
-    ));
-    printed(
-        &scratch.run(
-            &scenario,
-            &["--target", &store(&scratch, SHARDS), "--with", "kind=mute"],
-        ),
-        3,
-    );
+    let scenario = scratch.write(&format!("{}checks: {{ converges: 2s }}", KILL.replace(", cas: 1", "")));
+    printed(&scratch.run(&scenario, &["--target", &store(&scratch, SHARDS), "--with", "kind=mute"]), 3);
     let checks = scratch.verdict().checks;
     let check = checks.iter().find(|check| check.name == "serves_again").unwrap();
     assert!(check.detail.contains("for the key `k0-probe`"), "{check:?}");
@@ -86,17 +70,11 @@ fn shard_stays_down(kind: &str) {
     let scratch = Scratch::new();
     let file = store(&scratch, &format!("{SHARDS}recovers_within: 2s"));
     printed(
-        &scratch.run(
-            &scratch.write(&KILL.replace("leader", "n1")),
-            &["--target", &file, "--with", kind],
-        ),
+        &scratch.run(&scratch.write(&KILL.replace("leader", "n1")), &["--target", &file, "--with", kind]),
         3,
     );
     let checks = scratch.verdict().checks;
-    let check = checks
-        .iter()
-        .find(|check| check.name == "recovers_within")
-        .unwrap();
+    let check = checks.iter().find(|check| check.name == "recovers_within").unwrap();
     assert_eq!(check.status, reports::record::CheckStatus::Liveness);
     assert!(check.detail.starts_with("the shard of the key"), "{check:?}");
 }
@@ -123,21 +101,11 @@ fn gets_less_load(kind: &str) {
     let scratch = Scratch::new();
     let scenario = scratch
         .write("name: heavy\nduration: 12s\nworkload: { rate: 500/s, clients: 64, keys: 8, timeout: 1s }\n");
-    let output = scratch.run(
-        &scenario,
-        &[
-            "--target",
-            &store(&scratch, "recovers_within: 5s"),
-            "--with",
-            kind,
-        ],
-    );
+    let output =
+        scratch.run(&scenario, &["--target", &store(&scratch, "recovers_within: 5s"), "--with", kind]);
     printed(&output, 0);
     let reason = scratch.verdict().reason;
-    assert!(
-        reason.contains("the load was lowered from 64 clients"),
-        "{reason}"
-    );
+    assert!(reason.contains("the load was lowered from 64 clients"), "{reason}");
 }
 
 #[test]
@@ -146,18 +114,14 @@ fn a_store_that_stays_split_is_not_taken_for_a_wrong_file() {
     let scratch = Scratch::new();
     let mut doctor = chaos(&["doctor", &store(&scratch, ""), "--with", "kind=splits"]);
     let printed = printed(&doctor.current_dir(scratch.folder.path()).output().unwrap(), 4);
-    assert!(
-        printed.contains("FINDING  after a partition of") && !printed.contains("node.join"),
-        "{printed}"
-    );
+    assert!(printed.contains("FINDING  after a partition of") && !printed.contains("node.join"), "{printed}");
 }
 
 #[test]
 fn the_error_of_a_set_up_is_shown_while_it_is_repeated() {
     let scratch = Scratch::new();
-    let file = Variant::tiny()
-        .and("setup: [sh, -c, 'printf needs-%s six; exit 1']")
-        .write(scratch.folder.path());
+    let file =
+        Variant::tiny().and("setup: [sh, -c, 'printf needs-%s six; exit 1']").write(scratch.folder.path());
     let mut child = chaos(&["doctor", "--target", &file])
         .current_dir(scratch.folder.path())
         .stdout(Stdio::piped())

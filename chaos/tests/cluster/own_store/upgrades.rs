@@ -10,10 +10,7 @@ use crate::runs::{Scratch, printed};
 fn upgrade(code: i32, settings: &str) -> (Scratch, String) {
     let scratch = Scratch::new();
     let fault = format!("stop: {{ target: n1, at: 3s, for: 1s, settings: {{ {settings} }} }}");
-    let printed = printed(
-        &run(&scratch, None, 9, &fault, "checks: { min_acknowledged: 1 }"),
-        code,
-    );
+    let printed = printed(&run(&scratch, None, 9, &fault, "checks: { min_acknowledged: 1 }"), code);
     (scratch, printed)
 }
 
@@ -46,9 +43,6 @@ fn the_version_of_another_kind_proves_no_upgrade() {
     let scratch = Scratch::new();
     // Only the command of the data node has this setting.
     let fault = "stop: { target: n2, at: 3s, for: 1s, settings: { release: 2.0.0 } }";
-    printed(
-        &run(&scratch, None, 9, fault, "checks: { min_acknowledged: 1 }"),
-        4,
-    );
+    printed(&run(&scratch, None, 9, fault, "checks: { min_acknowledged: 1 }"), 4);
     assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Inconclusive);
 }

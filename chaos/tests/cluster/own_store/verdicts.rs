@@ -11,10 +11,7 @@ use crate::runs::{Scratch, chaos, faults, printed, text};
 const LOAD: &str = "name: own\nworkload: { rate: 200/s, keys: 2 }\n";
 
 fn run(scratch: &Scratch, file: &Variant, rest: &str, with: &str) -> Output {
-    let (scenario, file) = (
-        scratch.write(&format!("{LOAD}{rest}\n")),
-        file.write(scratch.folder.path()),
-    );
+    let (scenario, file) = (scratch.write(&format!("{LOAD}{rest}\n")), file.write(scratch.folder.path()));
     scratch.run(&scenario, &["--target", &file, "--with", with])
 }
 
@@ -31,10 +28,7 @@ fn the_load_waits_for_a_slow_election_and_the_leader_is_known_from_a_command() {
     // With hot keys alone, a run may be unable to see a loss, and then does not pass.
     let scenario = scratch.write(&(LOAD.replace("keys: 2", "keys: 2, fresh_keys: 50%") + rest));
     let file = file.write(scratch.folder.path());
-    printed(
-        &scratch.run(&scenario, &["--target", &file, "--with", "election=1.5"]),
-        0,
-    );
+    printed(&scratch.run(&scenario, &["--target", &file, "--with", "election=1.5"]), 0);
     let reason = scratch.verdict().reason;
     assert!(reason.contains("the deadline for a recovery was"), "{reason}");
     assert!(faults(&scratch)[0].label.starts_with("kill leader n"));
@@ -58,11 +52,7 @@ fn the_deadline_of_the_file_applies() {
 fn nodes_that_differ_are_found_by_reads_and_allowed_by_the_file() {
     let scratch = Scratch::new();
     let allowed = "guarantees: [{ allows: [divergence], source: 'https://tiny.example/replication' }]";
-    let file = Variant::tiny()
-        .without("status")
-        .without("cas")
-        .without("create")
-        .and(allowed);
+    let file = Variant::tiny().without("status").without("cas").without("create").and(allowed);
     let rest = "duration: 1s\nchecks: { converges: 300ms, min_acknowledged: 10 }";
     let shown = printed(&run(&scratch, &file, rest, "bugs=local-reads_skips"), 0);
     assert!(
@@ -96,10 +86,7 @@ for line in sys.stdin:
     let client = scratch.folder.path().join("client.py");
     fs::write(&client, CLIENT).unwrap();
     let client = format!("client: {{ command: [python3, '{}'] }}", client.display());
-    let file = Variant::tiny()
-        .without("client")
-        .and(&client)
-        .and("recovers_within: 200ms");
+    let file = Variant::tiny().without("client").and(&client).and("recovers_within: 200ms");
     let rest = "duration: 1200ms\nfaults: [pause: { target: n1, at: 300ms, for: 100ms }]";
     let shown = printed(&run(&scratch, &file, rest, "bugs=none"), 5);
     assert!(shown.contains("the driver has fallen over"), "{shown}");
@@ -109,18 +96,10 @@ for line in sys.stdin:
 #[test]
 fn a_follower_may_refuse_all_reads_but_has_to_respond() {
     let rest = "duration: 3s\nchecks: { converges: 3s }\nfaults: [kill: { target: n2, at: 1s, for: 100ms }]";
-    for (bugs, expected) in [
-        ("bugs=closed", CheckStatus::Liveness),
-        ("bugs=none", CheckStatus::Pass),
-    ] {
+    for (bugs, expected) in [("bugs=closed", CheckStatus::Liveness), ("bugs=none", CheckStatus::Pass)] {
         let scratch = Scratch::new();
         let output = run(&scratch, &Variant::tiny().without("status"), rest, bugs);
-        assert_eq!(
-            scratch.status_of("serves_again"),
-            expected,
-            "{}",
-            text(&output.stdout)
-        );
+        assert_eq!(scratch.status_of("serves_again"), expected, "{}", text(&output.stdout));
     }
 }
 
@@ -147,33 +126,18 @@ fn an_exit_after_the_repair_of_a_node_is_not_excused() {
     let rest = format!("duration: 9s\nchecks: {{ converges: 3s }}\nfaults: [{DAMAGE}]");
     // The store does not read its journal, so it runs despite the damage.
     let output = run(&scratch, &Variant::tiny(), &rest, "bugs=forgets_aborts");
-    assert_eq!(
-        scratch.status_of("no_crashes"),
-        CheckStatus::Inconclusive,
-        "{}",
-        text(&output.stdout)
-    );
+    assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Inconclusive, "{}", text(&output.stdout));
 }
 
 #[test]
 fn a_run_stops_at_a_loss_and_its_report_has_the_logs_of_that_time() {
     let scratch = Scratch::new();
-    let file = Variant::tiny()
-        .and("trust_errors: true")
-        .write(scratch.folder.path());
+    let file = Variant::tiny().and("trust_errors: true").write(scratch.folder.path());
     let rest = "duration: 60s\nfaults: [kill: { target: all, at: 1500ms, for: 100ms }]";
     let scenario = scratch.write(&(LOAD.replace("keys: 2", "keys: 50") + rest));
-    let shown = printed(
-        &scratch.run(&scenario, &["--target", &file, "--with", "bugs=forgets"]),
-        1,
-    );
+    let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", "bugs=forgets"]), 1);
     assert_eq!(scratch.status_of("online"), CheckStatus::Violation, "{shown}");
-    assert!(
-        shown
-            .split_once("events:")
-            .is_some_and(|(_, events)| events.contains("kill")),
-        "{shown}"
-    );
+    assert!(shown.split_once("events:").is_some_and(|(_, events)| events.contains("kill")), "{shown}");
     let read = |name: &str| fs::read_to_string(scratch.out().join(name)).unwrap();
     assert!(read("nodes/n1/log").starts_with("n1 listens\n"));
     assert!(read("logs/n1.txt").starts_with("before load  n1 listens\n"));
@@ -184,25 +148,17 @@ fn a_run_stops_at_a_loss_and_its_report_has_the_logs_of_that_time() {
 
 #[test]
 fn a_key_that_stays_absent_ends_the_load_and_the_final_reads_tell_a_loss_from_a_misread_error() {
-    for (bugs, code, status) in [
-        ("bugs=forgets", 1, CheckStatus::Violation),
-        ("bugs=hides", 4, CheckStatus::Inconclusive),
-    ] {
+    for (bugs, code, status) in
+        [("bugs=forgets", 1, CheckStatus::Violation), ("bugs=hides", 4, CheckStatus::Inconclusive)]
+    {
         let scratch = Scratch::new();
         let file = Variant::tiny().write(scratch.folder.path());
         let scenario = scratch.write(
             "name: own\nduration: 60s\nworkload: { rate: 100/s, keys: 150, mix: { put: 1, get: 4 } }\n\
              faults: [kill: { target: all, at: 1500ms, for: 100ms }, pause: { target: n1, at: 55s, for: 1s }]",
         );
-        let shown = printed(
-            &scratch.run(&scenario, &["--target", &file, "--with", bugs]),
-            code,
-        );
-        assert_eq!(
-            ["online", "linearizable"].map(|check| scratch.status_of(check)),
-            [status; 2],
-            "{shown}"
-        );
+        let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", bugs]), code);
+        assert_eq!(["online", "linearizable"].map(|check| scratch.status_of(check)), [status; 2], "{shown}");
         assert_eq!(faults(&scratch).len(), 1, "{shown}");
     }
 }

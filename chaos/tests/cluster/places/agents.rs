@@ -30,9 +30,7 @@ fn store_with_helper(helper: &str, program: &str) -> String {
 
 fn traces_of(lab: &Lab, process: &str) -> Vec<String> {
     let traces = lab.traces().into_iter();
-    traces
-        .filter(|trace| trace.contains(&format!("({process}")))
-        .collect()
+    traces.filter(|trace| trace.contains(&format!("({process}"))).collect()
 }
 
 #[test]
@@ -52,10 +50,7 @@ fn what_a_store_has_started_ends_with_a_killed_agent() {
 #[test]
 #[ignore = "needs root and Podman with crun"]
 fn a_killed_store_leaves_no_zombie_in_its_container() {
-    let (lab, scratch) = (
-        Lab::with_test_build_in_containers(&["sh", "tail"]),
-        Scratch::new(),
-    );
+    let (lab, scratch) = (Lab::with_test_build_in_containers(&["sh", "tail"]), Scratch::new());
     // The helper ends after the store.
     let rest = store_with_helper("tail -f /dev/null --pid $$", "/chaos")
         + "faults: [{ kill: { target: n1, at: 3s, for: 9m } }]\n";
@@ -77,31 +72,19 @@ fn a_library_that_an_image_lacks_is_named() {
     // The image has the C library, as Debian's does.
     let (lab, scratch) = (Lab::with_image_of(&["sh"]), Scratch::new());
     let printed = printed(&lab.run(ALL, &scratch, &["leader-kill"]).output().unwrap(), 5);
-    let library = if cfg!(feature = "toxiproxy") {
-        "libssl"
-    } else {
-        "lib"
-    };
-    assert!(
-        printed.contains(&format!("needs the library {library}")),
-        "{printed}"
-    );
+    let library = if cfg!(feature = "toxiproxy") { "libssl" } else { "lib" };
+    assert!(printed.contains(&format!("needs the library {library}")), "{printed}");
     lab.wait_until_clean();
 }
 
 /// Disconnects the first host during a partition, and waits until its agent has ended, which nobody can tell it to.
 fn break_connection(lab: &Lab, place: &str, scratch: &Scratch, more: &[&str]) -> Child {
-    let faults = format!(
-        "faults:\n  - {}\n",
-        ISOLATED_LEADER.replace("for: 50s", "for: 9m")
-    );
+    let faults = format!("faults:\n  - {}\n", ISOLATED_LEADER.replace("for: 50s", "for: 9m"));
     let mut run = start_long_run(lab, place, scratch, &faults, more);
     wait_for_line(&mut run, "injected: ");
     let ours = || {
         let processes = lab.processes_on("h1").into_iter();
-        processes
-            .filter(|name| name.starts_with("chaos"))
-            .collect::<Vec<_>>()
+        processes.filter(|name| name.starts_with("chaos")).collect::<Vec<_>>()
     };
     assert!(!ours().is_empty());
     lab.set_link("h1", "down");
@@ -142,32 +125,14 @@ fn coordinate(lab: &Lab, store: &[&str]) {
     let scratch = Scratch::new();
     let mut run = lab.coordinate(ALL, &scratch);
     run.args(["--hosts", "2", "--", "run"]).args(store);
-    run.args([
-        "--mix",
-        "put=1",
-        "--rate",
-        "50",
-        "--duration",
-        "2s",
-        "--timeout",
-        "30s",
-    ]);
+    run.args(["--mix", "put=1", "--rate", "50", "--duration", "2s", "--timeout", "30s"]);
     let printed = printed(&run.output().unwrap(), 0);
     println!("{printed}");
     let run = RunFolder::open(scratch.out()).unwrap();
-    let (load, manifest) = (
-        run.read_load().unwrap().unwrap(),
-        run.read_manifest().unwrap().unwrap(),
-    );
-    assert!(
-        load.counts.ok > 0 && load.counts.total() == load.planned,
-        "{printed}"
-    );
+    let (load, manifest) = (run.read_load().unwrap().unwrap(), run.read_manifest().unwrap().unwrap());
+    assert!(load.counts.ok > 0 && load.counts.total() == load.planned, "{printed}");
     assert_eq!(load.counts.ok + load.counts.unsent, load.planned, "{printed}");
-    assert_eq!(
-        manifest.configuration["agents"]["each"].as_array().unwrap().len(),
-        2
-    );
+    assert_eq!(manifest.configuration["agents"]["each"].as_array().unwrap().len(), 2);
     lab.wait_until_clean();
 }
 
@@ -176,13 +141,7 @@ fn coordinate(lab: &Lab, store: &[&str]) {
 fn load_from_hosts_reaches_a_store() {
     let lab = Lab::with_running_raft();
     let before = lab.keys().len();
-    coordinate(
-        &lab,
-        &[
-            "--endpoints",
-            "10.77.0.11:50051,10.77.0.12:50051,10.77.0.13:50051",
-        ],
-    );
+    coordinate(&lab, &["--endpoints", "10.77.0.11:50051,10.77.0.12:50051,10.77.0.13:50051"]);
     assert!(lab.keys().len() > before);
 }
 

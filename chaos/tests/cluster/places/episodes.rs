@@ -41,11 +41,6 @@ fn the_faults_of_the_tracer_are_proven_on_hosts() {
     use crate::traced::runs::{STORE, assert_proven, with_every_fault};
     let (lab, scratch) = (Lab::with_hosts(), Scratch::new());
     let file = scratch.write(&with_every_fault());
-    assert_proven(
-        &scratch,
-        &lab.run(ALL, &scratch, &[&file, "--target", STORE])
-            .output()
-            .unwrap(),
-    );
+    assert_proven(&scratch, &lab.run(ALL, &scratch, &[&file, "--target", STORE]).output().unwrap());
     lab.wait_until_clean();
 }

@@ -64,11 +64,7 @@ fn unchanged_scenarios_give_the_same_verdicts_here_on_hosts_and_in_containers() 
     let mut here = Command::new(&chaos);
     here.args(["run", "--out"]).arg(scratches[0].out());
     here.env_remove("GITHUB_STEP_SUMMARY");
-    let runs = [
-        here,
-        hosts.run(ALL, &scratches[1], &[]),
-        containers.run(ALL, &scratches[2], &[]),
-    ];
+    let runs = [here, hosts.run(ALL, &scratches[1], &[]), containers.run(ALL, &scratches[2], &[])];
     // One after the other, since they have their deadlines.
     let outputs = runs.map(run_unchanged);
 
@@ -83,11 +79,7 @@ fn unchanged_scenarios_give_the_same_verdicts_here_on_hosts_and_in_containers() 
     assert_eq!(hosts_of(1), ["h1", "h2", "h3"]);
     assert_eq!(hosts_of(2).len(), 3);
     let told = text(&outputs[1].stderr);
-    assert_eq!(
-        told.matches("copying this program to h1, h2, h3").count(),
-        1,
-        "{told}"
-    );
+    assert_eq!(told.matches("copying this program to h1, h2, h3").count(), 1, "{told}");
     hosts.wait_until_clean();
     containers.wait_until_clean();
 }
@@ -100,12 +92,7 @@ fn run_unchanged(mut run: Command) -> Output {
 
 /// The names of the hosts of a run. SSH hosts have reported their system, which has to match this machine's.
 fn hosts_in_record(run: &Path) -> Vec<String> {
-    let machine = RunFolder::open(run)
-        .unwrap()
-        .read_manifest()
-        .unwrap()
-        .unwrap()
-        .machine;
+    let machine = RunFolder::open(run).unwrap().read_manifest().unwrap().unwrap().machine;
     for host in machine.hosts.iter().filter(|host| host.name.starts_with('h')) {
         assert_eq!(host.os, machine.os);
     }

@@ -46,10 +46,7 @@ fn with_light_load(scratch: &Scratch, name: &str) -> String {
     let built_in = built_in(name);
     let mut scenario: serde_yaml::Value = serde_yaml::from_str(&built_in).unwrap();
     let workload = &mut scenario["workload"];
-    match workload
-        .get_mut("groups")
-        .and_then(|groups| groups.as_sequence_mut())
-    {
+    match workload.get_mut("groups").and_then(|groups| groups.as_sequence_mut()) {
         Some(groups) => groups.iter_mut().for_each(|group| group["rate"] = "15/s".into()),
         None => workload["rate"] = "100/s".into(),
     }
@@ -115,9 +112,7 @@ fn a_scenario_passes_on_hosts() {
 fn a_store_file_passes_on_hosts_and_its_bug_is_found() {
     let lab = Lab::with_hosts();
     let run = |scratch: &Scratch, bugs: &str| {
-        let store = Variant::tiny()
-            .replace("{peer.advertised}", "{peer}")
-            .write(scratch.folder.path());
+        let store = Variant::tiny().replace("{peer.advertised}", "{peer}").write(scratch.folder.path());
         let file = scenario(
             scratch,
             "duration: 8s\nworkload: { rate: 100/s, keys: 200, clients: 64 }\nfaults:\n  \
@@ -177,10 +172,7 @@ fn a_host_that_refuses_the_login_is_named_and_the_others_are_left_clean() {
     let (lab, scratch) = (Lab::with_hosts(), Scratch::new());
     let output = lab.run("stranger.yaml", &scratch, &["leader-kill"]).output();
     let printed = printed(&output.unwrap(), 5);
-    assert!(
-        printed.contains("cannot use stranger") && printed.contains("`ssh-copy-id -F "),
-        "{printed}"
-    );
+    assert!(printed.contains("cannot use stranger") && printed.contains("`ssh-copy-id -F "), "{printed}");
     lab.wait_until_clean();
 }
 
@@ -209,10 +201,7 @@ fn locks_are_checked_on_hosts() {
         &scratch,
         "duration: 15s\nworkload: { rate: 50/s, clients: 64, locks: {} }\nfaults:\n  - kill: { target: leader, at: 4s, for: 1s }\n",
     );
-    let output = lab
-        .run(ALL, &scratch, &[&file, "--target", "etcd"])
-        .output()
-        .unwrap();
+    let output = lab.run(ALL, &scratch, &[&file, "--target", "etcd"]).output().unwrap();
     expect_pass(&scratch.out(), &output);
     for check in ["mutual_exclusion", "fencing_tokens", "lock_expiry"] {
         assert_eq!(scratch.status_of(check), reports::record::CheckStatus::Pass);

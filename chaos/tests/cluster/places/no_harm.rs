@@ -18,16 +18,11 @@ const AS_NOBODY: &str = "setpriv --reuid 65534 --regid 65534 --clear-groups";
 /// Runs a scenario on etcd, which has to end with an error that does not accuse the store. Returns what was printed.
 fn run_to_error(lab: &Lab, place: &str, scratch: &Scratch, rest: &str) -> String {
     let file = scenario(scratch, rest);
-    let output = lab
-        .run(place, scratch, &[&[file.as_str()][..], &ON_ETCD].concat())
-        .output();
+    let output = lab.run(place, scratch, &[&[file.as_str()][..], &ON_ETCD].concat()).output();
     let printed = printed(&output.unwrap(), 5);
     println!("{printed}");
     let verdict = scratch.verdict();
-    let accuses = verdict
-        .checks
-        .iter()
-        .any(|check| check.status == CheckStatus::Liveness);
+    let accuses = verdict.checks.iter().any(|check| check.status == CheckStatus::Liveness);
     assert!(verdict.outcome == Outcome::Error && !accuses, "{verdict:#?}");
     printed
 }
@@ -36,10 +31,7 @@ fn run_to_error(lab: &Lab, place: &str, scratch: &Scratch, rest: &str) -> String
 #[ignore = "needs root, sshd, nftables and etcd (Debian: openssh-server, nftables, etcd-server)"]
 fn a_wrong_restart_command_costs_one_member_and_ends_the_suite() {
     let (lab, scratch) = (Lab::with_running_etcd(), Scratch::new());
-    let (file, place) = (
-        scenario(&scratch, TWO_KILLS),
-        lab.with_restart("sh /run/lab/stroe.sh"),
-    );
+    let (file, place) = (scenario(&scratch, TWO_KILLS), lab.with_restart("sh /run/lab/stroe.sh"));
     let arguments = [&[file.as_str(), "--repeat", "3"][..], &ON_ETCD].concat();
     let output = lab.run(place, &scratch, &arguments).output().unwrap();
     let printed = printed(&output, 5);
@@ -76,10 +68,7 @@ fn a_member_that_comes_back_as_another_one_ends_the_faults() {
     let output = lab.run(place, &scratch, &arguments).output().unwrap();
     // A client may be the first to notice, by a read that lacks the data.
     let verdict = scratch.verdict();
-    assert!(
-        matches!(verdict.outcome, Outcome::Error | Outcome::Violation),
-        "{output:?}"
-    );
+    assert!(matches!(verdict.outcome, Outcome::Error | Outcome::Violation), "{output:?}");
     assert!(verdict.reason.contains("n2 on h2: was the member"), "{output:?}");
     assert!(
         text(&output.stderr)
@@ -99,10 +88,7 @@ fn a_member_that_dies_by_itself_ends_the_faults() {
     let mut run = run.stderr(Stdio::piped()).spawn().unwrap();
     wait_for_line(&mut run, "cluster is up");
     // The host has processes of its own.
-    lab.on(
-        "h1",
-        "kill -s KILL $(grep -l '^etcd$' /proc/[0-9]*/comm | cut -d / -f 3)",
-    );
+    lab.on("h1", "kill -s KILL $(grep -l '^etcd$' /proc/[0-9]*/comm | cut -d / -f 3)");
     assert_eq!(run.wait().unwrap().code(), Some(3));
     assert!(faults(&scratch).is_empty());
     lab.wait_until_clean();
@@ -127,13 +113,7 @@ fn no_run_fills_the_quota_of_etcd() {
     // The owner fills etcd up to its quota.
     while lab.put_into_etcd(100_000) {}
     let alarmed = run_to_error(&lab, RUNNING, &Scratch::new(), &load("rate: 1/s"));
-    for text in [
-        "nothing was done",
-        "NOSPACE",
-        "etcdctl compact",
-        "etcdctl defrag",
-        "etcdctl alarm disarm",
-    ] {
+    for text in ["nothing was done", "NOSPACE", "etcdctl compact", "etcdctl defrag", "etcdctl alarm disarm"] {
         assert!(alarmed.contains(text), "{text}");
     }
 }
@@ -183,10 +163,7 @@ fn other_users_do_not_reach_the_cluster_through_the_ports_of_a_run() {
 fn a_copy_that_another_user_has_put_on_a_host_is_never_run() {
     let lab = Lab::with_hosts();
     let checksum = binary_sha256(env!("CARGO_BIN_EXE_chaos").as_ref()).unwrap();
-    let (folder, short) = (
-        "/root/.cache/whitewater",
-        "duration: 3s\nworkload: { rate: 100/s }\n",
-    );
+    let (folder, short) = ("/root/.cache/whitewater", "duration: 3s\nworkload: { rate: 100/s }\n");
     let copy = format!("{folder}/chaos-{checksum}");
     lab.on(
         "h2",
@@ -195,17 +172,11 @@ fn a_copy_that_another_user_has_put_on_a_host_is_never_run() {
     let scratch = Scratch::new();
     let output = lab.run(ALL, &scratch, &[&scenario(&scratch, short)]).output();
     let printed = printed(&output.unwrap(), 5);
-    assert!(
-        printed.contains(&format!("cannot use h2: {folder} belongs to user 65534")),
-        "{printed}"
-    );
+    assert!(printed.contains(&format!("cannot use h2: {folder} belongs to user 65534")), "{printed}");
 
     lab.on("h2", &format!("chown 0 {folder}"));
     let scratch = Scratch::new();
-    let output = lab
-        .run(ALL, &scratch, &[&scenario(&scratch, short)])
-        .output()
-        .unwrap();
+    let output = lab.run(ALL, &scratch, &[&scenario(&scratch, short)]).output().unwrap();
     assert_eq!(scratch.verdict().outcome, Outcome::Pass, "{output:?}");
     lab.on("h2", &format!("test ! -e /root/ran && test -O {copy}"));
 }

@@ -40,9 +40,7 @@ fn pass_included_scenarios(lab: &Lab, more: &[&str]) {
     let scenarios = ["leader-isolated", "leader-kill"];
     // Each scratch folder has room for one scenario.
     let folders = scenarios.map(|name| (name, Scratch::new()));
-    let files = folders
-        .each_ref()
-        .map(|(name, folder)| with_light_load(folder, name));
+    let files = folders.each_ref().map(|(name, folder)| with_light_load(folder, name));
     let arguments = [&files.each_ref().map(String::as_str)[..], more].concat();
     let output = lab.run(RUNNING, &scratch, &arguments).output().unwrap();
     for name in scenarios {
@@ -179,10 +177,7 @@ fn containers_are_not_touched_unless_the_owner_of_each_allows_it() {
     let arguments = [&["leader-isolated"][..], &ON_ETCD].concat();
     let output = lab.run("private.yaml", &scratch, &arguments).output().unwrap();
     let printed = printed(&output, 5);
-    assert!(
-        printed.contains("cannot use private: ") && printed.contains("whitewater=allowed"),
-        "{printed}"
-    );
+    assert!(printed.contains("cannot use private: ") && printed.contains("whitewater=allowed"), "{printed}");
     lab.wait_until_clean();
     assert_eq!(lab.state_of_etcd(), before);
 }
@@ -211,11 +206,7 @@ esac
         let running = format!("containers: {{ running: [{container}, two, three], engine: podman }}\n");
         fs::write(&place, running).unwrap();
         let [place, out] = [place, folder.join(container)].map(|path| path.display().to_string());
-        let arguments = [
-            &["run", "leader-isolated", "--on", &place, "--out", &out][..],
-            &ON_ETCD,
-        ]
-        .concat();
+        let arguments = [&["run", "leader-isolated", "--on", &place, "--out", &out][..], &ON_ETCD].concat();
         let output = chaos(&arguments).env("PATH", folder).output().unwrap();
         let printed = printed(&output, 5);
         assert!(

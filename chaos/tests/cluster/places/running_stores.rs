@@ -27,11 +27,7 @@ fn survives(lab: &Lab, store: &str, text_of_scenario: &str) -> String {
         let scratch = Scratch::new();
         let file = scenario(&scratch, text_of_scenario);
         let output = lab
-            .run(
-                RUNNING,
-                &scratch,
-                &[&file, "--target", store.trim_end_matches("-tls")],
-            )
+            .run(RUNNING, &scratch, &[&file, "--target", store.trim_end_matches("-tls")])
             .output()
             .unwrap();
         let printed = format!("{store}: {}{}", text(&output.stdout), text(&output.stderr));
@@ -46,11 +42,8 @@ fn survives(lab: &Lab, store: &str, text_of_scenario: &str) -> String {
             _ => panic!("{printed}"),
         }
     };
-    let serves = || {
-        testkit::eventually("the cluster to serve", || {
-            run(&format!("{LOAD}duration: 5s\nfaults: []\n"))
-        })
-    };
+    let serves =
+        || testkit::eventually("the cluster to serve", || run(&format!("{LOAD}duration: 5s\nfaults: []\n")));
     serves();
     let printed = run(text_of_scenario).unwrap_or_else(|printed| panic!("{printed}"));
     println!("{printed}");
@@ -70,15 +63,9 @@ fn survives_faults(store: &str) {
 fn every_store_survives_faults_as_an_external_cluster() {
     let wanted = std::env::var("WHITEWATER_STORES").ok();
     // Valkey is the same as `redis` but for its name, and Debian 12 lacks it.
-    let is_wanted = |store: &&str| {
-        wanted
-            .as_ref()
-            .map_or(*store != "valkey", |wanted| wanted.contains(store))
-    };
-    stores::builtin::names()
-        .into_iter()
-        .filter(is_wanted)
-        .for_each(survives_faults);
+    let is_wanted =
+        |store: &&str| wanted.as_ref().map_or(*store != "valkey", |wanted| wanted.contains(store));
+    stores::builtin::names().into_iter().filter(is_wanted).for_each(survives_faults);
 }
 
 #[test]

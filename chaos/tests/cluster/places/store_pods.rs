@@ -123,11 +123,7 @@ fn pod_with_claims(set: &Value, token: &Path) -> Vec<Value> {
 /// The names by which the nodes know each other.
 fn host_aliases(set: &Value) -> Value {
     let [service, namespace] = [&set["spec"]["serviceName"], &set["metadata"]["namespace"]];
-    let domain = format!(
-        "{}.{}.svc",
-        service.as_str().unwrap(),
-        namespace.as_str().unwrap()
-    );
+    let domain = format!("{}.{}.svc", service.as_str().unwrap(), namespace.as_str().unwrap());
     PODS.iter()
         .map(|(pod, address)| json!({ "ip": address, "hostnames": [format!("{pod}.{domain}")] }))
         .collect()
@@ -142,9 +138,7 @@ impl Drop for LogsOfFailure<'_> {
             return;
         }
         let containers = PODS.map(|(pod, _)| format!("{pod}-server"));
-        let logs = containers
-            .iter()
-            .map(|container| vec!["logs", container.as_str()]);
+        let logs = containers.iter().map(|container| vec!["logs", container.as_str()]);
         for arguments in [vec!["ps", "--all"]].into_iter().chain(logs) {
             let output = self.0.podman(&arguments).output().unwrap();
             let said = text(&output.stdout) + &text(&output.stderr);

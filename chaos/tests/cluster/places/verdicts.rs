@@ -8,13 +8,8 @@ use reports::record::{CheckStatus, RunFolder};
 use crate::runs::printed;
 
 /// No store may skip these checks.
-const REQUIRED_CHECKS: [&str; 5] = [
-    "linearizable",
-    "lost_writes",
-    "converges",
-    "faults_effective",
-    "traffic",
-];
+const REQUIRED_CHECKS: [&str; 5] =
+    ["linearizable", "lost_writes", "converges", "faults_effective", "traffic"];
 
 /// The name and the status of each check.
 pub(super) type Statuses = Vec<(String, CheckStatus)>;

@@ -10,14 +10,8 @@ use tracer::{FastClock, Request, Skew, Watch};
 use super::Probe;
 use crate::runs::signal;
 
-const CLOCKS: Watch = Watch {
-    disks: false,
-    reads: false,
-    clocks: true,
-    drift: true,
-    fast_clock: None,
-    crash_states: None,
-};
+const CLOCKS: Watch =
+    Watch { disks: false, reads: false, clocks: true, drift: true, fast_clock: None, crash_states: None };
 const DAY: i64 = 24 * 3600;
 
 /// A probe that has the functions of `clocks.py`.
@@ -29,13 +23,7 @@ fn with_raw_calls(watch: Watch) -> Probe {
 
 impl Probe {
     fn skew(&self, jump: i64, rate: f64) {
-        self.ask(Request::AddSkew(
-            0,
-            Skew {
-                jump_ms: jump * 1000,
-                rate,
-            },
-        ));
+        self.ask(Request::AddSkew(0, Skew { jump_ms: jump * 1000, rate }));
     }
 
     fn number(&self, expression: &str) -> f64 {
@@ -56,18 +44,9 @@ impl Probe {
 
     /// The reading is this many seconds ahead of the machine's wall clock.
     fn assert_shows(&self, reading: &str, seconds: i64) {
-        let now = || {
-            SystemTime::now()
-                .duration_since(UNIX_EPOCH)
-                .unwrap()
-                .as_secs_f64()
-                + seconds as f64
-        };
+        let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs_f64() + seconds as f64;
         let (before, shown) = (now(), self.number(reading));
-        assert!(
-            (before - 1.1..now() + 0.1).contains(&shown),
-            "{reading}: {shown} at {before}"
-        );
+        assert!((before - 1.1..now() + 0.1).contains(&shown), "{reading}: {shown} at {before}");
     }
 
     /// Returns when the probe sleeps in the kernel, or has answered already. A stop for the tracer has another state.
@@ -98,17 +77,11 @@ fn a_jump_moves_only_the_wall_clock_and_outlives_the_process() {
         let passed = probe.number("time.monotonic()") - first;
         assert!((0.0..began.elapsed().as_secs_f64()).contains(&passed));
         let report = probe.ask(Request::RemoveSkew(0));
-        assert!(
-            report.readings.wall.contains("bash") && report.unskewed.is_empty(),
-            "{report:?}"
-        );
+        assert!(report.readings.wall.contains("bash") && report.unskewed.is_empty(), "{report:?}");
         probe.assert_ahead(0);
     }
     probe.skew(DAY, 1.0);
-    assert!(
-        probe.ask(Request::RemoveSkew(0)).readings.wall.is_empty(),
-        "nothing has read it"
-    );
+    assert!(probe.ask(Request::RemoveSkew(0)).readings.wall.is_empty(), "nothing has read it");
 }
 
 #[test]
@@ -116,10 +89,7 @@ fn timeouts_follow_the_clock_of_the_node_even_if_it_changes_meanwhile() {
     let probe = Probe::start(CLOCKS);
     for (rate, seconds) in [(100_000.0, 10_000.0), (0.25, 0.05)] {
         probe.skew(DAY, rate);
-        assert_eq!(
-            [probe.evaluate(&format!("waits_fully({seconds})")), probe.answer()],
-            ["waiting", "True"]
-        );
+        assert_eq!([probe.evaluate(&format!("waits_fully({seconds})")), probe.answer()], ["waiting", "True"]);
         probe.ask(Request::RemoveSkew(0));
     }
     probe.skew(0, 0.0001);
@@ -149,25 +119,14 @@ fn the_monotonic_clock_never_goes_back() {
 
 #[test]
 fn a_fast_clock_counts_from_its_origin_and_is_what_a_healed_skew_returns_to() {
-    let now = || {
-        SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap()
-            .as_secs_f64()
-    };
+    let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs_f64();
     let origin = now().floor() - 1000.0;
-    let fast_clock = Some(FastClock {
-        rate: 6,
-        since_ms: origin as u64 * 1000,
-    });
+    let fast_clock = Some(FastClock { rate: 6, since_ms: origin as u64 * 1000 });
     let mut probe = Probe::start(Watch { fast_clock, ..CLOCKS });
     let assert_fast = |probe: &Probe| {
         let expected = || origin + 6.0 * (now() - origin);
         let (before, shown) = (expected(), probe.number("time.time()"));
-        assert!(
-            (before - 5.0..expected() + 5.0).contains(&shown),
-            "{shown} at {before}"
-        );
+        assert!((before - 5.0..expected() + 5.0).contains(&shown), "{shown} at {before}");
     };
     assert_fast(&probe);
     probe.skew(DAY, 2.0);
@@ -196,25 +155,16 @@ fn each_way_to_read_the_wall_clock_is_skewed_and_counts_as_a_reading() {
         assert_eq!(Vec::from_iter(readers), ["python3"], "{reading}");
         probe.assert_shows(reading, 0);
     }
-    assert_eq!(
-        probe.evaluate("time_by('clock_adjtime', time.CLOCK_MONOTONIC)"),
-        "ENOTSUP"
-    );
+    assert_eq!(probe.evaluate("time_by('clock_adjtime', time.CLOCK_MONOTONIC)"), "ENOTSUP");
 }
 
 #[test]
 fn each_absolute_wait_follows_a_jump() {
-    let probe = with_raw_calls(Watch {
-        drift: false,
-        ..CLOCKS
-    });
+    let probe = with_raw_calls(Watch { drift: false, ..CLOCKS });
     for jump in [DAY, -DAY] {
         probe.skew(jump, 1.0);
         for call in ["clock_nanosleep", "futex", "futex_wait", "futex_waitv", "timerfd"] {
-            assert_eq!(
-                probe.evaluate(&format!("wait_by('{call}', 0.05, time.CLOCK_REALTIME)")),
-                "waiting"
-            );
+            assert_eq!(probe.evaluate(&format!("wait_by('{call}', 0.05, time.CLOCK_REALTIME)")), "waiting");
             probe.assert_timed_out(call);
         }
         probe.ask(Request::RemoveSkew(0));
@@ -278,11 +228,7 @@ fn a_timer_that_is_made_to_fire_early_is_reported() {
         probe.skew(jump, rate);
         probe.run(timer);
         let programs = probe.ask(Request::RemoveSkew(0)).readings.early_timers;
-        assert_eq!(
-            programs.contains("python3"),
-            is_early,
-            "{jump} s, {rate}: {timer}"
-        );
+        assert_eq!(programs.contains("python3"), is_early, "{jump} s, {rate}: {timer}");
     }
 }
 
@@ -291,20 +237,12 @@ fn the_leak_check_of_address_sanitizer_is_off_and_its_other_options_stay() {
     let probe = Probe::start(CLOCKS);
     for (given, expected) in [
         (None, "detect_leaks=0\n"),
-        (
-            Some("verbosity=1:detect_leaks=1"),
-            "verbosity=1:detect_leaks=1:detect_leaks=0\n",
-        ),
+        (Some("verbosity=1:detect_leaks=1"), "verbosity=1:detect_leaks=1:detect_leaks=0\n"),
     ] {
         let mut command = Command::new("printenv");
         command.arg("ASAN_OPTIONS").env_remove("ASAN_OPTIONS");
         command.envs(given.map(|options| ("ASAN_OPTIONS", options)));
-        let process = probe
-            .tracer
-            .enclose(&command)
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let process = probe.tracer.enclose(&command).stdout(Stdio::piped()).spawn().unwrap();
         probe.ask(Request::Attach(process.id().cast_signed()));
         let output = process.wait_with_output().unwrap();
         assert_eq!(String::from_utf8_lossy(&output.stdout), expected);

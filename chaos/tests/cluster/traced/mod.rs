@@ -19,14 +19,8 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tracer::{Model, Report, Request, Tracer, Watch};
 
-const DISKS: Watch = Watch {
-    disks: true,
-    reads: false,
-    clocks: false,
-    drift: false,
-    fast_clock: None,
-    crash_states: None,
-};
+const DISKS: Watch =
+    Watch { disks: true, reads: false, clocks: false, drift: false, fast_clock: None, crash_states: None };
 
 /// `probe.py` below a tracer, in its data directory.
 struct Probe {
@@ -43,12 +37,7 @@ impl Probe {
         fs::create_dir(&data).unwrap();
         let tracer = Tracer::start(env!("CARGO_BIN_EXE_chaos").as_ref(), watch, &data).unwrap();
         let (process, answers) = spawn(&tracer, data);
-        Probe {
-            tracer,
-            process,
-            answers,
-            folder,
-        }
+        Probe { tracer, process, answers, folder }
     }
 
     fn data(&self) -> PathBuf {
@@ -99,11 +88,7 @@ impl Probe {
     fn files(&self) -> String {
         let entries = fs::read_dir(self.data()).unwrap().map(|entry| {
             let name = entry.unwrap().file_name().into_string().unwrap();
-            if self.data().join(&name).is_dir() {
-                name + "/"
-            } else {
-                format!("{name}={}", self.read(&name))
-            }
+            if self.data().join(&name).is_dir() { name + "/" } else { format!("{name}={}", self.read(&name)) }
         });
         let mut entries: Vec<String> = entries.collect();
         entries.sort();
@@ -118,16 +103,9 @@ impl Drop for Probe {
 }
 
 fn spawn(tracer: &Tracer, data: PathBuf) -> (Child, Receiver<String>) {
-    let mut command = tracer.enclose(
-        Command::new("python3")
-            .args(["-IS", "-c", include_str!("probe.py")])
-            .current_dir(data),
-    );
-    let mut process = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut command = tracer
+        .enclose(Command::new("python3").args(["-IS", "-c", include_str!("probe.py")]).current_dir(data));
+    let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     tracer.ask(&Request::Attach(process.id().cast_signed())).unwrap();
     let (lines, (sender, answers)) = (BufReader::new(process.stdout.take().unwrap()).lines(), channel());
     std::thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| sender.send(line)));

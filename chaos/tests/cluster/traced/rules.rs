@@ -39,10 +39,7 @@ fn a_process_inherits_a_failed_sync_only_if_it_starts_after_the_one_that_saw_it(
 
 #[test]
 fn the_pages_of_a_failed_sync_count_as_clean_until_they_are_written_again() {
-    let cut = Request::CutPower {
-        model: Model::Ext4,
-        torn: None,
-    };
+    let cut = Request::CutPower { model: Model::Ext4, torn: None };
     for (then, end, expected) in [
         ("sync('a')", cut.clone(), "old"),
         ("sync('a')", Request::Evict, "old"),
@@ -68,41 +65,25 @@ fn each_descriptor_that_was_open_gets_the_error_of_a_sync_once() {
     probe.heal();
     assert!(probe.ask(Request::Status).owes_errors);
     let syncs = ["sync('a')", "os.fsync(one)", "os.fsync(other)", "os.fsync(other)"];
-    assert_eq!(
-        syncs.map(|call| probe.evaluate(call)),
-        ["None", "None", "EIO", "None"]
-    );
+    assert_eq!(syncs.map(|call| probe.evaluate(call)), ["None", "None", "EIO", "None"]);
 }
 
 #[test]
 fn a_breakpoint_at_first_sight_passes_known_points() {
-    let point = |operation, moment| CrashPoint {
-        operation,
-        files: "*.log".to_owned(),
-        moment,
-    };
+    let point = |operation, moment| CrashPoint { operation, files: "*.log".to_owned(), moment };
     let known = [Operation::Create, Operation::Write, Operation::Rename]
         .map(|operation| point(operation, Moment::After));
     let probe = Probe::start(DISKS);
-    let first_sight = Some(FirstSight {
-        known: known.into(),
-        patience: Duration::MAX,
-    });
+    let first_sight = Some(FirstSight { known: known.into(), patience: Duration::MAX });
     let operations = [Operation::Create, Operation::Write, Operation::Rename];
     probe.ask(Request::AddRule(
         RULE,
-        Rule {
-            first_sight,
-            ..Rule::new(Action::Break(Moment::Before), &operations)
-        },
+        Rule { first_sight, ..Rule::new(Action::Break(Moment::Before), &operations) },
     ));
     probe.send("write('1.log', 'x'), write('2.log', 'y'), os.rename('1.log', '3.log')");
     probe.await_hit();
     assert_eq!(probe.files(), "1.log=x 2.log=y");
-    assert_eq!(
-        probe.heal().point,
-        Some((point(Operation::Rename, Moment::Before), 0))
-    );
+    assert_eq!(probe.heal().point, Some((point(Operation::Rename, Moment::Before), 0)));
 }
 
 #[test]
@@ -115,12 +96,7 @@ fn each_error_reaches_the_program() {
         (EIO, Operation::Rename, "os.rename('a', 'b')", "EIO"),
         (EIO, Operation::Sync, "write('a', 'new', flags=os.O_SYNC)", "EIO"),
         (EIO, Operation::Write, "write('../outside', 'new')", "3"),
-        (
-            Action::ShortWrite,
-            Operation::Write,
-            "write('a', 'four'), read('a')",
-            "(2, 'fow')",
-        ),
+        (Action::ShortWrite, Operation::Write, "write('a', 'four'), read('a')", "(2, 'fow')"),
         (
             Action::ShortWrite,
             Operation::Write,
@@ -129,25 +105,10 @@ fn each_error_reaches_the_program() {
         ),
         (full, Operation::Write, "write('a', 'x' * 5000)", "4096"),
         (full, Operation::Write, "write('a', 'x', 4096)", "ENOSPC"),
-        (
-            full,
-            Operation::Write,
-            "write('a', 'x'), os.statvfs('.').f_bavail",
-            "(1, 0)",
-        ),
-        (
-            full,
-            Operation::Write,
-            "os.truncate('a', 1 << 20), write('a', 'x', 8192)",
-            "ENOSPC",
-        ),
+        (full, Operation::Write, "write('a', 'x'), os.statvfs('.').f_bavail", "(1, 0)"),
+        (full, Operation::Write, "os.truncate('a', 1 << 20), write('a', 'x', 8192)", "ENOSPC"),
         (full, Operation::Create, "os.mkdir('d')", "ENOSPC"),
-        (
-            Action::Full { always: true },
-            Operation::Write,
-            "write('a', 'x')",
-            "ENOSPC",
-        ),
+        (Action::Full { always: true }, Operation::Write, "write('a', 'x')", "ENOSPC"),
     ] {
         probe.add(action, &[operation]);
         assert_eq!(probe.evaluate(call), expected, "{action:?}: {call}");
@@ -184,11 +145,7 @@ fn a_stalled_sync_is_not_durable_and_its_node_can_be_paused() {
     signal(&probe.process, Signal::SIGSTOP);
     assert_eq!(probe.heal().calls, 1);
     testkit::eventually("a suspension", || {
-        probe
-            .ask(Request::Status)
-            .is_suspended
-            .then_some(())
-            .ok_or("it runs")
+        probe.ask(Request::Status).is_suspended.then_some(()).ok_or("it runs")
     });
     assert!(probe.answers.try_recv().is_err());
     signal(&probe.process, Signal::SIGCONT);

@@ -22,10 +22,8 @@ const FULL: &str = "disk: { target: n1, effect: full, for: 1s }";
 const CLOCK: &str = "clock: { target: n1, jump: -1h, drift: 50%, for: 1s }";
 
 fn scenario(episodes: &[&str]) -> String {
-    let episodes: String = episodes
-        .iter()
-        .map(|steps| format!("- {{ name: e, steps: [{steps}] }}\n"))
-        .collect();
+    let episodes: String =
+        episodes.iter().map(|steps| format!("- {{ name: e, steps: [{steps}] }}\n")).collect();
     format!(
         "name: traced\nfailover_time: 200ms\nduration: 300s\nworkload: {{ mix: {{ put: 3, get: 1 }}, rate: 80/s, clients: 4, fresh_keys: 90% }}\n\
          checks: {{ recovers_within: 30s, min_acknowledged: 10 }}\nepisodes:\n{episodes}"
@@ -56,34 +54,23 @@ fn assert_caught(bug: &str, steps: &str, named: &str) {
     let scratch = Scratch::new();
     // A bug may lose a single write, and a later one to its key would hide that.
     let scenario = scenario(&[steps]).replace("fresh_keys: 90%", "fresh_keys: 100%");
-    let output = scratch.run(
-        &scratch.write(&scenario),
-        &["--target", STORE, "--with", &format!("bug={bug}")],
-    );
+    let output =
+        scratch.run(&scratch.write(&scenario), &["--target", STORE, "--with", &format!("bug={bug}")]);
     let printed = printed(&output, 1);
-    assert!(
-        String::from_utf8_lossy(&output.stdout).contains(named),
-        "{printed}"
-    );
+    assert!(String::from_utf8_lossy(&output.stdout).contains(named), "{printed}");
     scratch.wait_until_gone();
 }
 
 #[test]
 fn a_sound_store_survives_every_fault() {
     let scratch = Scratch::new();
-    assert_proven(
-        &scratch,
-        &scratch.run(&scratch.write(&with_every_fault()), &["--target", STORE]),
-    );
+    assert_proven(&scratch, &scratch.run(&scratch.write(&with_every_fault()), &["--target", STORE]));
     scratch.wait_until_gone();
 }
 
 #[test]
 fn a_jump_of_a_clock_that_nobody_reads_has_worked() {
-    let (scratch, locker) = (
-        Scratch::new(),
-        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks"),
-    );
+    let (scratch, locker) = (Scratch::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks"));
     // This store reads only the monotonic clock.
     let scenario = scratch.write(&without_deadlines(&format!(
         "name: unread\nduration: 3s\ncluster: {{ nodes: 1, target: {locker}/store.yaml }}\nworkload: {{ mix: {{ put: 1, get: 1 }}, rate: 80/s }}\n\
@@ -91,26 +78,15 @@ fn a_jump_of_a_clock_that_nobody_reads_has_worked() {
     )));
     printed(&scratch.run(&scenario, &[]), 0);
     let evidence = format!("{:?}", faults(&scratch));
-    assert!(
-        evidence.contains("no process read the wall clock of n1"),
-        "{evidence}"
-    );
+    assert!(evidence.contains("no process read the wall clock of n1"), "{evidence}");
 }
 
 #[test]
 fn a_cut_that_finds_nothing_unsynced_has_worked_unless_the_data_is_elsewhere() {
     let locker = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks");
     for (before, status, said) in [
-        (
-            "cd \"$0\"; echo >f; sync f .",
-            CheckStatus::Pass,
-            "no unsynced data",
-        ),
-        (
-            "cd \"$1\"; echo >f; sync f .",
-            CheckStatus::Inconclusive,
-            "has written nothing",
-        ),
+        ("cd \"$0\"; echo >f; sync f .", CheckStatus::Pass, "no unsynced data"),
+        ("cd \"$1\"; echo >f; sync f .", CheckStatus::Inconclusive, "has written nothing"),
         (
             "cd \"$0\"; echo >f; (while :; do echo >>../wal; sleep 0.1; done) & :",
             CheckStatus::Inconclusive,
@@ -161,20 +137,11 @@ fn a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() {
     let scratch = Scratch::new();
     let said = printed(&try_states(&scratch, "removes-first", "{ for: 10m }"), 1);
     let state = scratch.out().join("crash-states/1");
-    assert!(
-        said.contains("n1 loses") && said.contains(state.to_str().unwrap()),
-        "{said}"
-    );
+    assert!(said.contains("n1 loses") && said.contains(state.to_str().unwrap()), "{said}");
     assert_judged_alike(&scratch.out());
     let again = scratch.folder.path().join("again");
-    let replay = chaos(&[
-        "replay",
-        state.to_str().unwrap(),
-        "--out",
-        again.to_str().unwrap(),
-    ])
-    .output()
-    .unwrap();
+    let replay =
+        chaos(&["replay", state.to_str().unwrap(), "--out", again.to_str().unwrap()]).output().unwrap();
     assert!(printed(&replay, 1).contains("; reproduced"), "{replay:?}");
     scratch.wait_until_gone();
 }
@@ -231,13 +198,7 @@ fn without_ptrace_a_run_is_refused_before_it_starts() {
     let tracer = Tracer::start(chaos.as_ref(), DISKS, &scratch.out()).unwrap();
     let mut run = tracer.enclose(
         Command::new(chaos)
-            .args([
-                "run",
-                &scratch.write(&scenario(&[FULL])),
-                "--target",
-                STORE,
-                "--out",
-            ])
+            .args(["run", &scratch.write(&scenario(&[FULL])), "--target", STORE, "--out"])
             .arg(scratch.out()),
     );
     let run = run.stderr(std::process::Stdio::piped()).spawn().unwrap();
@@ -274,10 +235,7 @@ fn the_reference_store_survives_torn_cuts_in_segments_without_written_zeros() {
         "rate: 15/s, clients: 16, keys: 20, value_size: 700000, timeout: 10s",
     );
     let scratch = Scratch::new();
-    let output = scratch.run(
-        &scratch.write(&scenario),
-        &["--nodes", "1", "--with", "snapshot-entries=100"],
-    );
+    let output = scratch.run(&scratch.write(&scenario), &["--nodes", "1", "--with", "snapshot-entries=100"]);
     printed(&output, 0);
     assert_eq!(faults(&scratch).len(), cuts.len());
     scratch.wait_until_gone();

@@ -17,20 +17,14 @@ fn survives_torn_cuts(cluster: &str) {
     printed(&output, 0);
     let faults = faults(&scratch);
     let count = |words| {
-        faults
-            .iter()
-            .filter(|fault| fault.evidence.iter().any(|one| one.what.contains(words)))
-            .count()
+        faults.iter().filter(|fault| fault.evidence.iter().any(|one| one.what.contains(words))).count()
     };
     let [lost, survived] = ["bytes lost", "bytes survived"].map(count);
     println!(
         "{}unsynced bytes were lost in {lost} cuts, and survived in {survived}",
         String::from_utf8_lossy(&output.stdout)
     );
-    assert!(
-        faults.len() == CUTS && lost > CUTS / 3 && survived > CUTS / 3,
-        "{faults:#?}"
-    );
+    assert!(faults.len() == CUTS && lost > CUTS / 3 && survived > CUTS / 3, "{faults:#?}");
 }
 
 #[test]
@@ -55,10 +49,8 @@ fn postgres_survives_torn_cuts() {
 
 /// Tries every crash state of a storage engine, and returns what the run has printed.
 fn try_engine(engine: &str, sync: &str, code: i32) -> String {
-    let (scratch, store) = (
-        Scratch::new(),
-        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/traced/engine.yaml"),
-    );
+    let (scratch, store) =
+        (Scratch::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/traced/engine.yaml"));
     let scenario = include_str!("../../../gallery/crash-states.yaml").replace("for: 1m", "for: 30m");
     let settings = [format!("engine={engine}"), format!("sync={sync}")];
     printed(
@@ -77,13 +69,7 @@ const ENGINES: [&str; 5] = ["sqlite-wal", "sqlite-delete", "lmdb", "lmdb-writema
 fn engines_in_their_durable_settings_pass_every_crash_state() {
     for engine in ENGINES {
         let printed = try_engine(engine, "always", 0);
-        println!(
-            "{engine}: {}",
-            printed
-                .lines()
-                .find(|line| line.contains("the store started on"))
-                .unwrap()
-        );
+        println!("{engine}: {}", printed.lines().find(|line| line.contains("the store started on")).unwrap());
     }
 }
 

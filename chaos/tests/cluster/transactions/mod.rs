@@ -63,10 +63,9 @@ fn write_skew_is_a_violation_with_its_cycle_in_every_output() {
 
 #[test]
 fn the_doctor_finds_a_wrong_order_and_a_wrong_fail() {
-    for (bug, expected) in [
-        ("bug=sorts", "their lists are different"),
-        ("bug=keeps-aborted", "were answered with `fail`"),
-    ] {
+    for (bug, expected) in
+        [("bug=sorts", "their lists are different"), ("bug=keeps-aborted", "were answered with `fail`")]
+    {
         let scratch = with_store();
         let mut doctor = chaos(&["doctor", "store.yaml", "--with", bug]);
         let text = printed(&doctor.current_dir(scratch.folder.path()).output().unwrap(), 5);
@@ -86,12 +85,7 @@ fn on_one_node(store: &str, settings: &str) -> (CheckStatus, String) {
     let mut checks = scratch.verdict().checks.into_iter();
     let check = checks.find(|check| check.name == "isolation").unwrap();
     println!("{store}, {settings}: {}", check.detail);
-    (
-        check.status,
-        fs::read_to_string(scratch.out().join("report.html"))
-            .unwrap()
-            .to_lowercase(),
-    )
+    (check.status, fs::read_to_string(scratch.out().join("report.html")).unwrap().to_lowercase())
 }
 
 fn assert_levels(store: &str, levels: &[(&str, Option<&str>)]) {
@@ -123,14 +117,8 @@ fn each_level_of_mariadb_has_its_known_anomaly() {
         &[
             ("isolation: read-uncommitted", Some("intermediate read")),
             ("isolation: read-committed", Some("read skew")),
-            (
-                "isolation: repeatable-read, innodb_snapshot_isolation: OFF",
-                Some("lost update"),
-            ),
-            (
-                "isolation: repeatable-read, innodb_snapshot_isolation: ON",
-                Some("g2-item"),
-            ),
+            ("isolation: repeatable-read, innodb_snapshot_isolation: OFF", Some("lost update")),
+            ("isolation: repeatable-read, innodb_snapshot_isolation: ON", Some("g2-item")),
             ("isolation: serializable", None),
         ],
     );

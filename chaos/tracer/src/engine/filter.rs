@@ -101,9 +101,7 @@ pub fn exec_traced(args: &TracedArgs) -> io::Result<()> {
     let (tracer, deadline) = (args.tracer.to_string(), Instant::now() + TRACER_TIMEOUT);
     while field(&fs::read_to_string("/proc/self/status")?, "TracerPid:") != Some(&tracer) {
         if Instant::now() > deadline || !fs::exists(format!("/proc/{tracer}/exe")).unwrap_or(true) {
-            return Err(io::Error::other(format!(
-                "the tracer, process {tracer}, has not attached"
-            )));
+            return Err(io::Error::other(format!("the tracer, process {tracer}, has not attached")));
         }
         std::thread::sleep(ATTACH_INTERVAL);
     }
@@ -111,12 +109,6 @@ pub fn exec_traced(args: &TracedArgs) -> io::Result<()> {
         .apply()
         .map_err(|error| io::Error::other(format!("cannot install a seccomp filter: {error}")))?;
     let (program, arguments) = args.program.split_first().expect("clap requires a program");
-    let error = Command::new(program)
-        .args(arguments)
-        .env(ASAN_OPTIONS, without_leak_check())
-        .exec();
-    Err(io::Error::other(format!(
-        "cannot run {}: {error}",
-        program.display()
-    )))
+    let error = Command::new(program).args(arguments).env(ASAN_OPTIONS, without_leak_check()).exec();
+    Err(io::Error::other(format!("cannot run {}: {error}", program.display())))
 }

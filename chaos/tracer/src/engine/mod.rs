@@ -114,11 +114,7 @@ impl Engine {
             }
             Stop::Exec => {
                 // The thread has taken the ID of its process.
-                thread
-                    .former_id()
-                    .into_iter()
-                    .chain([thread])
-                    .for_each(|id| self.forget(id));
+                thread.former_id().into_iter().chain([thread]).for_each(|id| self.forget(id));
                 self.threads.insert(thread, false);
                 self.disk.descriptors.add(thread);
                 if let Some(clocks) = &mut self.clocks {
@@ -170,9 +166,9 @@ impl Engine {
         };
         let no_clocks = "cannot skew clocks that it does not watch";
         match request {
-            Request::Attach(pid) => self
-                .attach(pid)
-                .map_err(|error| format!("cannot use ptrace: {}", error.desc()))?,
+            Request::Attach(pid) => {
+                self.attach(pid).map_err(|error| format!("cannot use ptrace: {}", error.desc()))?
+            }
             Request::Ignore(patterns) => self.disk.journal.unseen.ignore(&patterns),
             Request::Status => {}
             Request::AddRule(id, rule) => self.disk.add_rule(id, rule),
@@ -182,11 +178,9 @@ impl Engine {
             Request::AddSkew(id, skew) => self.clocks.as_mut().ok_or(no_clocks)?.add(id, skew),
             Request::RemoveSkew(id) => report.readings = self.clocks.as_mut().ok_or(no_clocks)?.remove(id),
             Request::SyncAll => self.disk.sync_all(),
-            Request::Evict => self
-                .disk
-                .journal
-                .evict()
-                .map_err(|error| format!("cannot evict pages: {error}"))?,
+            Request::Evict => {
+                self.disk.journal.evict().map_err(|error| format!("cannot evict pages: {error}"))?
+            }
             Request::CutPower { model, torn } => {
                 self.kill_all();
                 let cut = self.disk.journal.cut_power(model, torn);
@@ -217,10 +211,8 @@ impl Engine {
                     .map_err(|error| format!("cannot copy {}: {error}", from.display()))?;
             }
         }
-        report.is_suspended = self
-            .threads
-            .iter()
-            .all(|(thread, is_suspended)| *is_suspended || self.disk.holds(*thread));
+        report.is_suspended =
+            self.threads.iter().all(|(thread, is_suspended)| *is_suspended || self.disk.holds(*thread));
 
         report.unskewed = self.clocks.as_ref().map(Clocks::unskewed).unwrap_or_default();
         Ok(report)

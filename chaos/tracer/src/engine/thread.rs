@@ -76,10 +76,7 @@ impl Thread {
         self.restart(Restart::Listen, 0);
     }
 
-    #[allow(
-        unsafe_code,
-        reason = "`nix` has no PTRACE_LISTEN, and cannot deliver real-time signals"
-    )]
+    #[allow(unsafe_code, reason = "`nix` has no PTRACE_LISTEN, and cannot deliver real-time signals")]
     fn restart(self, how: Restart, signal: i32) {
         let request = match how {
             Restart::Continue => libc::PTRACE_CONT,
@@ -128,10 +125,7 @@ impl Thread {
     /// The system call at whose entry or exit the thread is stopped. At the exit, only its result is certain: on aarch64, that
     /// has replaced the first argument. Keep the call of the entry for its arguments.
     pub(super) fn call(self) -> Option<Call> {
-        Some(Call {
-            thread: self,
-            registers: Registers::load(self.0).ok()?,
-        })
+        Some(Call { thread: self, registers: Registers::load(self.0).ok()? })
     }
 
     pub(super) fn read<const COUNT: usize>(self, address: u64) -> Option<[i64; COUNT]> {
@@ -153,10 +147,7 @@ impl Thread {
         // Aligned words never reach into the next page, which may not exist.
         let words = (0..).map_while(|index| ptrace::read(self.0, word_at(address & !7, index)).ok());
         let bytes = words.flat_map(i64::to_le_bytes).skip(address as usize & 7);
-        let path: Vec<u8> = bytes
-            .take_while(|byte| *byte != 0)
-            .take(libc::PATH_MAX as usize)
-            .collect();
+        let path: Vec<u8> = bytes.take_while(|byte| *byte != 0).take(libc::PATH_MAX as usize).collect();
         (!path.is_empty()).then(|| OsString::from_vec(path).into())
     }
 }
@@ -173,9 +164,7 @@ fn word_at(address: u64, index: usize) -> AddressType {
 
 /// The value in the first line of a file of `/proc` that begins with `key`.
 pub(super) fn field<'a>(text: &'a str, key: &str) -> Option<&'a str> {
-    text.lines()
-        .find_map(|line| line.strip_prefix(key))
-        .map(str::trim)
+    text.lines().find_map(|line| line.strip_prefix(key)).map(str::trim)
 }
 
 fn next_stop(options: WaitOptions) -> Option<(Thread, Stop)> {

@@ -49,10 +49,7 @@ impl SeenKeys {
     /// A text that begins with `prefix`, at or next to a key: the key, a part of it, its successor, or the longest text after it.
     pub(super) fn near_key(&self, rng: &mut ChaCha8Rng, prefix: &str) -> String {
         let key = self.any(rng).map(|(key, _)| key.as_str());
-        let mut text = key
-            .filter(|key| key.starts_with(prefix))
-            .unwrap_or(prefix)
-            .to_owned();
+        let mut text = key.filter(|key| key.starts_with(prefix)).unwrap_or(prefix).to_owned();
         let room = KEY_BYTES_MAX.saturating_sub(text.len());
         match rng.random_range(0..16) {
             0 => text.push_str(&"~".repeat(room)),

@@ -165,31 +165,13 @@ impl AuxiliaryClient {
         let mut nodes = || Nodes::new(names, first_node.next().unwrap_or(0));
         let (mut all, seed, arguments) = (Vec::new(), config.seed, config.arguments);
         for number in 0..config.watches {
-            all.push(Kind::Watch(Box::new(Watch::new(
-                number,
-                prefix,
-                nodes(),
-                seed,
-                arguments,
-            ))));
+            all.push(Kind::Watch(Box::new(Watch::new(number, prefix, nodes(), seed, arguments))));
         }
         for number in 0..config.scans {
-            all.push(Kind::Scan(Box::new(Scan::new(
-                number,
-                prefix,
-                nodes(),
-                seed,
-                arguments,
-            ))));
+            all.push(Kind::Scan(Box::new(Scan::new(number, prefix, nodes(), seed, arguments))));
         }
         for number in 0..config.sessions {
-            all.push(Kind::Session(Box::new(Session::new(
-                number,
-                prefix,
-                nodes(),
-                seed,
-                arguments,
-            ))));
+            all.push(Kind::Session(Box::new(Session::new(number, prefix, nodes(), seed, arguments))));
         }
         for number in (0..config.watches).filter(|_| arguments != Arguments::Fixed) {
             let watches = ShortWatches::new(number, config.watches, prefix, nodes(), seed);
@@ -281,11 +263,7 @@ impl AuxiliaryClient {
 
 /// The key to which only session client `number` writes. Every second one has characters of two and of four bytes.
 pub fn session_key(prefix: &str, number: u32) -> String {
-    let suffix = if number.is_multiple_of(2) {
-        ""
-    } else {
-        "-\u{e9}\u{1d11e}"
-    };
+    let suffix = if number.is_multiple_of(2) { "" } else { "-\u{e9}\u{1d11e}" };
     format!("{prefix}session-{number}{suffix}")
 }
 

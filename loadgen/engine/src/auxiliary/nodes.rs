@@ -21,11 +21,7 @@ pub(super) struct Nodes {
 
 impl Nodes {
     pub(super) fn new(names: &[String], first: usize) -> Nodes {
-        Nodes {
-            names: names.to_vec(),
-            current: first,
-            redirects: 0,
-        }
+        Nodes { names: names.to_vec(), current: first, redirects: 0 }
     }
 
     pub(super) fn count(&self) -> usize {
@@ -55,11 +51,7 @@ impl Nodes {
     /// zero if that leader may be right.
     pub(super) fn switch_after_error(&mut self, error: &Status) -> Duration {
         let hint = error.metadata().get(metadata::LEADER_ID);
-        let leader = hint.and_then(|id| {
-            self.names
-                .iter()
-                .position(|name| name.as_bytes() == id.as_bytes())
-        });
+        let leader = hint.and_then(|id| self.names.iter().position(|name| name.as_bytes() == id.as_bytes()));
         match leader {
             Some(leader) if leader != self.current => {
                 self.current = leader;
@@ -88,9 +80,7 @@ mod tests {
         let mut pauses = Vec::new();
         for leader in names.iter().rev().cycle().take(6) {
             let mut error = Status::unavailable("not the leader");
-            error
-                .metadata_mut()
-                .insert(metadata::LEADER_ID, leader.parse().unwrap());
+            error.metadata_mut().insert(metadata::LEADER_ID, leader.parse().unwrap());
             pauses.push(!nodes.switch_after_error(&error).is_zero());
         }
         assert_eq!(pauses, [false, false, true, false, false, true]);

@@ -107,10 +107,7 @@ impl Scan {
         }
         let next = match answer.next_start.as_str() {
             "" => whole_range(&self.prefix),
-            start => ScanRequest {
-                start: start.to_owned(),
-                ..self.request.clone()
-            },
+            start => ScanRequest { start: start.to_owned(), ..self.request.clone() },
         };
         let request = std::mem::replace(&mut self.request, next);
         let is_stale = request.consistency() == Consistency::Stale;
@@ -147,9 +144,7 @@ fn to_answers(
         time,
         is_downgraded: answer.consistency() == Consistency::Stale
             && request.consistency() != Consistency::Stale,
-        node: answer
-            .header
-            .map_or_else(|| node.to_owned(), |header| header.node_id),
+        node: answer.header.map_or_else(|| node.to_owned(), |header| header.node_id),
         start: request.start,
         end: request.end,
         limit: match request.limit {
@@ -169,10 +164,7 @@ fn to_answers(
         time,
         node: page.node.clone(),
         start: page.start.clone(),
-        end: [&page.next_start, &page.end]
-            .into_iter()
-            .find(|end| !end.is_empty())
-            .cloned(),
+        end: [&page.next_start, &page.end].into_iter().find(|end| !end.is_empty()).cloned(),
         index: answer.applied_index,
         entries: entries.collect(),
     };
@@ -190,10 +182,7 @@ mod tests {
         let end = request.end.clone();
         assert!("whitewater-1-session-0" < end.as_str() && "whitewater-1." > end.as_str());
         let answered = |next_start: &str| {
-            let answer = ScanResponse {
-                next_start: next_start.to_owned(),
-                ..ScanResponse::default()
-            };
+            let answer = ScanResponse { next_start: next_start.to_owned(), ..ScanResponse::default() };
             to_answers(request.clone(), answer, "n1", 1, 2).1.end
         };
         assert_eq!(answered(""), Some(end.clone()));

@@ -90,16 +90,8 @@ impl ShortWatches {
             }
             Some(Ok(_)) => self.opened(&mut current, now, reports),
             Some(Err(error)) => {
-                let request = Refused::Watch {
-                    start_index: current.next_index,
-                };
-                reports.extend(refusal::report(
-                    &error,
-                    request,
-                    &current.prefix,
-                    self.nodes.name(),
-                    now,
-                ));
+                let request = Refused::Watch { start_index: current.next_index };
+                reports.extend(refusal::report(&error, request, &current.prefix, self.nodes.name(), now));
                 self.first_available = refusal::first_index(&error).unwrap_or(self.first_available);
                 None
             }
@@ -124,9 +116,7 @@ impl ShortWatches {
             0 => 1,
             1 => self.first_available,
             2 => self.first_available.saturating_sub(1),
-            3..7 if self.latest > 0 => self
-                .latest
-                .saturating_add(draw::magnitude(rng, 1, INDEXES_AHEAD_MAX)),
+            3..7 if self.latest > 0 => self.latest.saturating_add(draw::magnitude(rng, 1, INDEXES_AHEAD_MAX)),
             7..16 => self.seen.index(rng).unwrap_or(0),
             _ => 0,
         };

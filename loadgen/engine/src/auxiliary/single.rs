@@ -16,11 +16,7 @@ pub(super) struct Single {
 
 impl Single {
     pub(super) fn new(node: usize, request: Request, patience: Duration) -> Single {
-        Single {
-            call: Some((node, request)),
-            patience,
-            result: None,
-        }
+        Single { call: Some((node, request)), patience, result: None }
     }
 
     pub(super) fn step(&mut self, result: StepResult) -> Step {
@@ -29,9 +25,7 @@ impl Single {
         }
         self.result = match result {
             Some(Ok(Response::Watch)) => return Step::Receive(self.patience),
-            None => Some(Err(Status::deadline_exceeded(
-                "the stream stayed silent, or ended",
-            ))),
+            None => Some(Err(Status::deadline_exceeded("the stream stayed silent, or ended"))),
             result => result,
         };
         Step::Done

@@ -51,24 +51,12 @@ fn a_watch_resumes_on_the_next_node_and_skips_only_what_no_node_has() {
     let mut watch = Script::new(1, 0);
     assert_eq!(watch.after(None), watch_at(0, 1));
     assert!(matches!(watch.after(Some(Ok(Response::Watch))), Step::Receive(_)));
-    let message = WatchResponse {
-        index: 7,
-        ..WatchResponse::default()
-    };
-    assert!(matches!(
-        watch.after(Some(Ok(Response::Changes(message)))),
-        Step::Receive(_)
-    ));
+    let message = WatchResponse { index: 7, ..WatchResponse::default() };
+    assert!(matches!(watch.after(Some(Ok(Response::Changes(message)))), Step::Receive(_)));
     assert_eq!(watch.after(None), watch_at(1, 8), "after a silence");
-    for (first, next) in [
-        ("30", watch_at(2, 8)),
-        ("20", watch_at(0, 8)),
-        ("40", watch_at(1, 20)),
-    ] {
+    for (first, next) in [("30", watch_at(2, 8)), ("20", watch_at(0, 8)), ("40", watch_at(1, 20))] {
         let mut compacted = Status::out_of_range("");
-        compacted
-            .metadata_mut()
-            .insert(metadata::FIRST_INDEX, first.parse().unwrap());
+        compacted.metadata_mut().insert(metadata::FIRST_INDEX, first.parse().unwrap());
         assert_eq!(watch.after(Some(Err(compacted))), next);
     }
 }
@@ -83,14 +71,9 @@ fn a_session_resends_a_write_until_it_has_a_response_even_after_it_was_stopped()
         step = session.after(Some(Ok(Response::Get(GetResponse::default()))));
         session.1.remove(0);
     }
-    let Step::Call(0, write) = step else {
-        panic!("{step:?}")
-    };
+    let Step::Call(0, write) = step else { panic!("{step:?}") };
     session.0.stop_writing();
-    assert_eq!(
-        session.after(Some(Err(timed_out()))),
-        Step::Call(1, write.clone())
-    );
+    assert_eq!(session.after(Some(Err(timed_out()))), Step::Call(1, write.clone()));
     assert_eq!(session.events(), [EventKind::Invoke]);
     let response = match write {
         Request::Put(_) => Response::Put(PutResponse::default()),
@@ -104,12 +87,6 @@ fn a_session_resends_a_write_until_it_has_a_response_even_after_it_was_stopped()
 
     session.0.begin_final_read();
     assert!(matches!(session.after(None), Step::Call(1, Request::Get(_))));
-    assert!(matches!(
-        session.after(Some(Err(timed_out()))),
-        Step::Call(2, Request::Get(_))
-    ));
-    assert_eq!(
-        session.after(Some(Ok(Response::Get(GetResponse::default())))),
-        Step::Done
-    );
+    assert!(matches!(session.after(Some(Err(timed_out()))), Step::Call(2, Request::Get(_))));
+    assert_eq!(session.after(Some(Ok(Response::Get(GetResponse::default())))), Step::Done);
 }

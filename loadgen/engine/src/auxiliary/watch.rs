@@ -74,9 +74,8 @@ impl Watch {
                     self.clear_refusals();
                     self.record(message, now, reports);
                 }
-                let leave_at = self
-                    .leave_at
-                    .unwrap_or_else(|| now + self.stream_duration().as_nanos() as Nanos);
+                let leave_at =
+                    self.leave_at.unwrap_or_else(|| now + self.stream_duration().as_nanos() as Nanos);
                 self.leave_at = Some(leave_at);
                 if now < leave_at {
                     return Step::Receive(SILENCE_TIMEOUT);
@@ -93,14 +92,7 @@ impl Watch {
         if message.index < self.next_index && message.events.is_empty() {
             return;
         }
-        let message = to_message(
-            message,
-            self.number,
-            &self.prefix,
-            self.next_index,
-            &self.nodes,
-            now,
-        );
+        let message = to_message(message, self.number, &self.prefix, self.next_index, &self.nodes, now);
         self.next_index = self.next_index.max(message.index.saturating_add(1));
         reports.push(Report::Observation(Observation::Watch(message)));
     }
@@ -117,16 +109,8 @@ impl Watch {
 
     /// A node may have compacted the next changes away. If all nodes have, the client skips them, which the record shows.
     fn handle_error(&mut self, error: &Status, now: Nanos, reports: &mut Vec<Report>) {
-        let request = Refused::Watch {
-            start_index: self.next_index,
-        };
-        reports.extend(refusal::report(
-            error,
-            request,
-            &self.prefix,
-            self.nodes.name(),
-            now,
-        ));
+        let request = Refused::Watch { start_index: self.next_index };
+        reports.extend(refusal::report(error, request, &self.prefix, self.nodes.name(), now));
         if error.code() != Code::OutOfRange {
             return;
         }
@@ -134,9 +118,7 @@ impl Watch {
         self.earliest_available = self.earliest_available.into_iter().chain(first).min();
         self.refused_by.insert(self.nodes.current());
         if self.refused_by.len() == self.nodes.count() {
-            self.next_index = self
-                .next_index
-                .max(self.earliest_available.unwrap_or(self.next_index));
+            self.next_index = self.next_index.max(self.earliest_available.unwrap_or(self.next_index));
             self.clear_refusals();
         }
     }
@@ -165,9 +147,7 @@ pub(super) fn to_message(
         watch,
         prefix: prefix.to_owned(),
         time,
-        node: message
-            .header
-            .map_or_else(|| nodes.name().to_owned(), |header| header.node_id),
+        node: message.header.map_or_else(|| nodes.name().to_owned(), |header| header.node_id),
         from,
         index: message.index,
         changes: changes.collect(),

@@ -76,8 +76,7 @@ impl Backoff {
 impl State {
     fn add_period(&mut self, period: (Instant, Instant)) {
         if self.periods.len() >= PERIODS_MAX {
-            self.periods
-                .sort_by_key(|(start, end)| std::cmp::Reverse(*end - *start));
+            self.periods.sort_by_key(|(start, end)| std::cmp::Reverse(*end - *start));
             self.periods.truncate(PERIODS_MAX / 2);
         }
         self.periods.push(period);

@@ -81,12 +81,7 @@ impl Client {
         if endpoint.is_suspect() {
             return None;
         }
-        let spec = AttemptSpec {
-            index,
-            reason: AttemptReason::First,
-            began,
-            deadline: began + timeout,
-        };
+        let spec = AttemptSpec { index, reason: AttemptReason::First, began, deadline: began + timeout };
         Some(self.submit(endpoint, spec, call, token, completions))
     }
 
@@ -109,35 +104,18 @@ impl Client {
         token: u64,
         completions: &Arc<Completions>,
     ) -> FirstAttempt {
-        let AttemptSpec {
-            index,
-            reason,
-            began,
-            deadline,
-        } = spec;
+        let AttemptSpec { index, reason, began, deadline } = spec;
         endpoint.count_attempt(reason);
         self.shared.backoff.attempt_started();
         let serializable = self.shared.options.reads == Reads::Serializable;
         let (connection, lease) = endpoint.connection();
         let id = connection.submit(call, serializable, deadline - began, token, completions);
-        FirstAttempt {
-            index,
-            endpoint,
-            id,
-            _lease: lease,
-            began,
-            deadline,
-        }
+        FirstAttempt { index, endpoint, id, _lease: lease, began, deadline }
     }
 
     /// Classifies a failed attempt, for a caller that decides on retries itself.
     pub(crate) fn classify(&self, failed: FailedAttempt) -> ClassifiedFailure {
-        let FailedAttempt {
-            index,
-            began,
-            at,
-            error,
-        } = failed;
+        let FailedAttempt { index, began, at, error } = failed;
         let endpoint = self.shared.endpoint(index);
         let (disposition, failure) = self.shared.classify(&error, &endpoint);
         let is_redirect = disposition == Disposition::Redirect;
@@ -146,9 +124,7 @@ impl Client {
         }
         ClassifiedFailure {
             disposition,
-            leader: is_redirect
-                .then(|| self.shared.hinted_endpoint(index, &error))
-                .flatten(),
+            leader: is_redirect.then(|| self.shared.hinted_endpoint(index, &error)).flatten(),
             is_claimed: is_claimed(&failure),
             failure,
             took: at.saturating_duration_since(began),
@@ -171,9 +147,7 @@ impl Client {
         self.shared.backoff.attempt_ended();
         let Completion { at, result, .. } = completion;
         let result = match result {
-            Ok(answer) => self
-                .shared
-                .decode(&attempt.endpoint, call, answer.body(), attempt.began, at),
+            Ok(answer) => self.shared.decode(&attempt.endpoint, call, answer.body(), attempt.began, at),
             Err(error) => Err(AttemptError::from_call(error, at, attempt.deadline)),
         };
         match result {
@@ -216,21 +190,9 @@ impl Client {
     ) -> OperationResult {
         let retries = RetryLoop::new(&self.shared, call, deadline).reporting(on_refusal);
         match failed {
-            Some(FailedAttempt {
-                index,
-                began,
-                at,
-                error,
-            }) => {
+            Some(FailedAttempt { index, began, at, error }) => {
                 let result = Err(error);
-                retries
-                    .resume(AttemptResult {
-                        index,
-                        began,
-                        at,
-                        result,
-                    })
-                    .await
+                retries.resume(AttemptResult { index, began, at, result }).await
             }
             None => retries.run().await,
         }
@@ -239,11 +201,6 @@ impl Client {
 
 impl FirstAttempt {
     fn failed(self, error: AttemptError, at: Instant) -> FailedAttempt {
-        FailedAttempt {
-            index: self.index,
-            began: self.began,
-            at,
-            error,
-        }
+        FailedAttempt { index: self.index, began: self.began, at, error }
     }
 }

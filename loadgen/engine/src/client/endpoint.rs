@@ -248,10 +248,7 @@ impl Endpoint {
             Ok((presence, _)) => self.answered(&presence.node, Instant::now()),
             Err(_) => self.connection_lost(),
         }
-        presence.map_err(|error| ProbeError {
-            error,
-            refusal: connection.refusal(),
-        })
+        presence.map_err(|error| ProbeError { error, refusal: connection.refusal() })
     }
 }
 
@@ -266,16 +263,11 @@ pub struct ProbeError {
 
 /// Checks that an address is `host:port` and nothing else.
 fn check_address(address: &str) -> Result<(), ClientError> {
-    let invalid = |reason: String| ClientError::InvalidEndpoint {
-        endpoint: address.to_owned(),
-        reason,
-    };
+    let invalid = |reason: String| ClientError::InvalidEndpoint { endpoint: address.to_owned(), reason };
     let uri: Uri = format!("http://{address}")
         .parse()
         .map_err(|error: tonic::codegen::http::uri::InvalidUri| invalid(error.to_string()))?;
-    let bare = uri
-        .authority()
-        .is_some_and(|authority| authority.as_str() == address);
+    let bare = uri.authority().is_some_and(|authority| authority.as_str() == address);
     if !bare || uri.port_u16().is_none_or(|port| port == 0) || uri.host().is_none_or(str::is_empty) {
         return Err(invalid("expected host:port".into()));
     }
@@ -310,16 +302,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_number_of_connections_is_the_limit_for_every_store() {
-        let options = ClientOptions {
-            connections: 3,
-            ..ClientOptions::default()
-        };
+        let options = ClientOptions { connections: 3, ..ClientOptions::default() };
         for target in stores::targets() {
             let endpoint = Endpoint::new("127.0.0.1:1", None, &target, &options).unwrap();
             let taken: Vec<_> = (0..10).map(|_| endpoint.connection()).collect();
-            let distinct = taken
-                .iter()
-                .map(|(connection, _)| std::ptr::from_ref(*connection));
+            let distinct = taken.iter().map(|(connection, _)| std::ptr::from_ref(*connection));
             let distinct: std::collections::BTreeSet<_> = distinct.collect();
             assert_eq!(distinct.len(), 3, "{}", target.scheme());
         }
@@ -330,17 +317,9 @@ mod tests {
         for good in ["127.0.0.1:50051", "localhost:1", "[::1]:50051"] {
             assert_eq!(endpoint(good).unwrap().address, good);
         }
-        for bad in [
-            "",
-            "localhost",
-            "127.0.0.1:0",
-            "a:b",
-            ":50051",
-            "http://a:1",
-            "a:1/path",
-            "a b:1",
-            "u@a:1/",
-        ] {
+        for bad in
+            ["", "localhost", "127.0.0.1:0", "a:b", ":50051", "http://a:1", "a:1/path", "a b:1", "u@a:1/"]
+        {
             assert!(endpoint(bad).is_err(), "{bad:?}");
         }
     }

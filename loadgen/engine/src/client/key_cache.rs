@@ -20,8 +20,7 @@ impl KeyCache {
     }
 
     pub(super) fn set(&self, key: &str, endpoint: usize) {
-        self.entry(key)
-            .store(u8::try_from(endpoint + 1).unwrap_or(0), Relaxed);
+        self.entry(key).store(u8::try_from(endpoint + 1).unwrap_or(0), Relaxed);
     }
 
     fn entry(&self, key: &str) -> &AtomicU8 {

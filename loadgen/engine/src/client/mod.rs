@@ -230,11 +230,8 @@ impl Client {
         value: &str,
         deadline: Instant,
     ) -> OperationResult {
-        let call = Call::Cas {
-            key: key.into(),
-            expected: expected.map(str::to_owned),
-            value: value.to_owned(),
-        };
+        let call =
+            Call::Cas { key: key.into(), expected: expected.map(str::to_owned), value: value.to_owned() };
         self.execute(&call, deadline).await
     }
 
@@ -257,9 +254,7 @@ impl Client {
     /// Asks all endpoints for their status concurrently. This also finds the leader and the identifiers of the nodes.
     pub async fn presence_of_all(&self, limit: Duration) -> Vec<Result<NodeStatus, CallError>> {
         let answers = self.probe_all(limit).await.into_iter();
-        answers
-            .map(|answer| answer.map_err(|failed| failed.error))
-            .collect()
+        answers.map(|answer| answer.map_err(|failed| failed.error)).collect()
     }
 
     /// The error of a single read at endpoint number `number`, if there is one within `limit`. The read is not counted.
@@ -292,11 +287,7 @@ impl Client {
     /// Attempt counters of each endpoint since the client was created, in the order given. Status probes are not
     /// counted.
     pub fn endpoint_loads(&self) -> Vec<EndpointLoad> {
-        let endpoints = self
-            .shared
-            .endpoints
-            .read()
-            .unwrap_or_else(PoisonError::into_inner);
+        let endpoints = self.shared.endpoints.read().unwrap_or_else(PoisonError::into_inner);
         endpoints.iter().map(|endpoint| endpoint.load()).collect()
     }
 
@@ -310,15 +301,9 @@ impl Client {
     /// known.
     pub fn endpoints(&self) -> Vec<(String, Option<Arc<str>>)> {
         let members = self.shared.members();
-        let endpoints = self
-            .shared
-            .endpoints
-            .read()
-            .unwrap_or_else(PoisonError::into_inner);
+        let endpoints = self.shared.endpoints.read().unwrap_or_else(PoisonError::into_inner);
         let members = endpoints.iter().take(members);
-        members
-            .map(|endpoint| (endpoint.address.clone(), endpoint.node_id()))
-            .collect()
+        members.map(|endpoint| (endpoint.address.clone(), endpoint.node_id())).collect()
     }
 
     /// Number of the endpoint that gets the next first attempt with [`Route::Leader`].
@@ -417,9 +402,7 @@ impl Shared {
     /// Returns the next one.
     fn fail_over(&self, from: usize) -> usize {
         let next = (from + 1) % self.members();
-        let _ = self
-            .preferred
-            .compare_exchange(from, next, Ordering::Relaxed, Ordering::Relaxed);
+        let _ = self.preferred.compare_exchange(from, next, Ordering::Relaxed, Ordering::Relaxed);
         next
     }
 
@@ -521,10 +504,7 @@ impl Shared {
     /// A random pause from a range that doubles each round ("full jitter"), to avoid a thundering herd.
     fn pause(&self, round: u32) -> Duration {
         let options = &self.options;
-        let range = options
-            .pause_first
-            .saturating_mul(1 << round.min(16))
-            .min(options.pause_max);
+        let range = options.pause_first.saturating_mul(1 << round.min(16)).min(options.pause_max);
         let random = mix_bits(self.jitter.fetch_add(1, Ordering::Relaxed));
         range.mul_f64((random >> 11) as f64 / (1_u64 << 53) as f64)
     }
@@ -551,9 +531,6 @@ mod tests {
     #[tokio::test]
     async fn no_endpoint_is_an_error() {
         let none: [&str; 0] = [];
-        assert!(matches!(
-            Client::connect(&none, ClientOptions::default()),
-            Err(ClientError::NoEndpoints)
-        ));
+        assert!(matches!(Client::connect(&none, ClientOptions::default()), Err(ClientError::NoEndpoints)));
     }
 }

@@ -36,10 +36,7 @@ pub(super) struct Lease {
 impl Occupancy {
     /// The connections from 0 to `count`, all of them idle. There must be at least one.
     pub(super) fn new(count: usize) -> Arc<Occupancy> {
-        let place = |position| Place {
-            position,
-            requests: 0,
-        };
+        let place = |position| Place { position, requests: 0 };
         Arc::new(Occupancy(Mutex::new(Ranking {
             order: (0..count).rev().collect(),
             places: (0..count).rev().map(place).collect(),

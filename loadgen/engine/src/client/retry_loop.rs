@@ -120,15 +120,8 @@ impl<'a> RetryLoop<'a> {
                     return self.fail_unexecuted();
                 }
                 self.count_attempt(&endpoint);
-                let attempted = attempt(
-                    self.shared,
-                    index,
-                    &endpoint,
-                    &self.call,
-                    is_import,
-                    self.deadline,
-                )
-                .await;
+                let attempted =
+                    attempt(self.shared, index, &endpoint, &self.call, is_import, self.deadline).await;
                 match self.evaluate(&endpoint, attempted) {
                     ControlFlow::Break(ended) => return self.end(ended),
                     ControlFlow::Continue(next) => next,
@@ -168,12 +161,7 @@ impl<'a> RetryLoop<'a> {
         endpoint: &Endpoint,
         attempted: AttemptResult,
     ) -> ControlFlow<OperationResult, Next> {
-        let AttemptResult {
-            index,
-            began,
-            at,
-            result,
-        } = attempted;
+        let AttemptResult { index, began, at, result } = attempted;
         let error = match result {
             Ok(answered) => {
                 self.shared.route_key(index, &self.call);
@@ -183,8 +171,7 @@ impl<'a> RetryLoop<'a> {
         };
         let (disposition, failure) = self.shared.classify(&error, endpoint);
         debug!(endpoint = endpoint.address, ?disposition, %error, "attempt refused");
-        self.refused
-            .push((failure.kind, at.saturating_duration_since(began)));
+        self.refused.push((failure.kind, at.saturating_duration_since(began)));
         if disposition != Disposition::NotSent {
             self.unnamed_leader = self.shared.unnamed_leader(index, &error);
         }
@@ -229,10 +216,8 @@ impl<'a> RetryLoop<'a> {
             Some(leader) if leader != index && self.shared.options.follow_redirects => {
                 self.shared.prefer(leader);
                 self.redirected = true;
-                self.is_import = self
-                    .shared
-                    .slot_redirect(error)
-                    .is_some_and(|redirect| redirect.is_temporary);
+                self.is_import =
+                    self.shared.slot_redirect(error).is_some_and(|redirect| redirect.is_temporary);
                 self.consecutive_redirects += 1;
                 if self.consecutive_redirects > CONSECUTIVE_REDIRECTS_MAX {
                     Next::AfterPause(leader)
@@ -275,20 +260,12 @@ impl<'a> RetryLoop<'a> {
             Some(leader) => Failure::new(OutcomeKind::NotLeader, leader),
             None => self.refusal.take().unwrap_or_else(|| self.last_error.clone()),
         };
-        self.end(OperationResult::without_answer(
-            Outcome::Failed(failure),
-            Instant::now(),
-        ))
+        self.end(OperationResult::without_answer(Outcome::Failed(failure), Instant::now()))
     }
 
     /// Adds the attempts to the result.
     fn end(self, result: OperationResult) -> OperationResult {
-        OperationResult {
-            redirects: self.redirects,
-            retries: self.retries,
-            refused: self.refused,
-            ..result
-        }
+        OperationResult { redirects: self.redirects, retries: self.retries, refused: self.refused, ..result }
     }
 }
 
@@ -332,10 +309,5 @@ async fn attempt(
         // The request may have been sent, so it may be executed.
         Err(_) => Err(AttemptError::Deadline),
     };
-    AttemptResult {
-        index,
-        began,
-        at: Instant::now(),
-        result,
-    }
+    AttemptResult { index, began, at: Instant::now(), result }
 }

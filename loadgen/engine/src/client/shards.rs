@@ -47,21 +47,14 @@ impl Shared {
     /// The number of endpoints that are nodes of the cluster: the given ones and the announced ones.
     pub(super) fn members(&self) -> usize {
         match self.target.sharding() {
-            Some(_) => self
-                .endpoints
-                .read()
-                .unwrap_or_else(PoisonError::into_inner)
-                .len(),
+            Some(_) => self.endpoints.read().unwrap_or_else(PoisonError::into_inner).len(),
             None => self.given,
         }
     }
 
     /// The endpoint for the key of `call`, if there are shards, and the routes leave the choice to the client.
     pub(super) fn endpoint_of_key(&self, call: &Call) -> Option<usize> {
-        let sharding = self
-            .target
-            .sharding()
-            .filter(|_| self.options.route == Route::Leader)?;
+        let sharding = self.target.sharding().filter(|_| self.options.route == Route::Leader)?;
         let slots = self.slots.holders.read().unwrap_or_else(PoisonError::into_inner);
         if slots.is_empty() {
             return None;
@@ -119,10 +112,7 @@ impl Shared {
         for probe in probes {
             let answer = probe.await.unwrap_or_else(|error| {
                 let reason = error.to_string();
-                Err(ProbeError {
-                    error: CallError::Lost { reason },
-                    refusal: None,
-                })
+                Err(ProbeError { error: CallError::Lost { reason }, refusal: None })
             });
             answers.push(answer.map(|(status, shards)| {
                 if map.is_empty() {
@@ -139,10 +129,7 @@ impl Shared {
     }
 
     fn learn(&self, shard: Shard) {
-        let mut nodes = shard
-            .nodes
-            .iter()
-            .map(|node| self.member(&node.id, &node.address));
+        let mut nodes = shard.nodes.iter().map(|node| self.member(&node.id, &node.address));
         let Some(primary) = nodes.next().flatten() else {
             return;
         };
@@ -156,18 +143,13 @@ impl Shared {
             let is_stale =
                 |holders: &&mut Option<Arc<[usize]>>| holders.as_deref().is_none_or(|old| old[0] != primary);
             let stale = slots.get_mut(slot).filter(is_stale);
-            stale
-                .map(|holders| *holders = Some(Arc::from([primary])))
-                .is_some()
+            stale.map(|holders| *holders = Some(Arc::from([primary]))).is_some()
         })
     }
 
     fn change_slots<T>(&self, change: impl FnOnce(&mut [Option<Arc<[usize]>>]) -> T) -> T {
         let mut slots = self.slots.holders.write().unwrap_or_else(PoisonError::into_inner);
-        slots.resize(
-            self.target.sharding().map_or(0, |sharding| sharding.slots()),
-            None,
-        );
+        slots.resize(self.target.sharding().map_or(0, |sharding| sharding.slots()), None);
         change(&mut slots)
     }
 
@@ -208,9 +190,7 @@ impl Shared {
             return;
         }
         let is_unknown = |other: &usize| *other != number && self.endpoint(*other).node_id().is_none();
-        let numbers = std::iter::once(number)
-            .chain((0..self.given).filter(is_unknown))
-            .collect();
+        let numbers = std::iter::once(number).chain((0..self.given).filter(is_unknown)).collect();
         tokio::spawn(async move {
             shared.survey(numbers, REFRESH_TIMEOUT).await;
             tokio::time::sleep(REFRESH_PAUSE).await;

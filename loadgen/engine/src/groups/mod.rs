@@ -186,11 +186,7 @@ impl Groups {
 
     /// Adapts the operations to `target`: see [`KnownKeys::for_target`].
     pub(crate) fn for_target(self, target: &dyn Target) -> Groups {
-        Groups {
-            known: self.known.for_target(target),
-            has_shards: target.has_shards(),
-            ..self
-        }
+        Groups { known: self.known.for_target(target), has_shards: target.has_shards(), ..self }
     }
 
     /// The groups whose shape is changed through `control`.
@@ -200,8 +196,7 @@ impl Groups {
 
     fn add_pool(&mut self, group: usize, node: usize, now: Nanos) {
         let seed = mix_bits(self.seed ^ mix_bits((group as u64) << 32 | node as u64));
-        self.pools
-            .push(Pool::new(group, self.groups[group].clone(), node, seed, now));
+        self.pools.push(Pool::new(group, self.groups[group].clone(), node, seed, now));
     }
 
     /// A node has joined. Each group at every node gets a pool for it. Nothing changes if clients use it already.
@@ -269,13 +264,8 @@ impl Groups {
     }
 
     fn start_in(&mut self, index: usize, workload: &Workload, now: Nanos) -> Option<(Started, Call)> {
-        self.pools[index]
-            .due(self.acknowledged)
-            .filter(|due| *due <= now)?;
-        let halvings = self
-            .pools
-            .iter()
-            .map(|pool| pool.rate_halvings(now, self.read_timeout));
+        self.pools[index].due(self.acknowledged).filter(|due| *due <= now)?;
+        let halvings = self.pools.iter().map(|pool| pool.rate_halvings(now, self.read_timeout));
         let halvings = halvings.max().unwrap_or(0);
         let pool = &mut self.pools[index];
         let operation = pool.arrive(now, self.acknowledged, halvings, &self.control.shape())?;
@@ -333,9 +323,7 @@ impl Groups {
             self.acknowledged = now;
             // The node may have become the leader.
             let pools = self.pools.iter_mut();
-            pools
-                .filter(|pool| pool.node == started.node)
-                .for_each(Pool::wake);
+            pools.filter(|pool| pool.node == started.node).for_each(Pool::wake);
         }
         match keys {
             Keys::Shared(_) => self.known.update(started.key, call, answer),
@@ -403,11 +391,7 @@ impl Groups {
         } else if !is_of_key {
             pool.back_off(started.operation, is_refusal, now);
         }
-        if is_refusal && (pool.is_pinned() || started.retries == 0) {
-            Next::Refused
-        } else {
-            Next::End
-        }
+        if is_refusal && (pool.is_pinned() || started.retries == 0) { Next::Refused } else { Next::End }
     }
 }
 

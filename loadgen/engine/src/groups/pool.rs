@@ -220,11 +220,7 @@ impl Pool {
     pub(super) fn back_off(&mut self, operation: Operation, is_follower: bool, now: Nanos) {
         self.silent_since.take_if(|_| !operation.is_write());
         if let Some(backoff) = self.backoff(operation) {
-            *backoff = Backoff {
-                failures: backoff.failures.saturating_add(1),
-                since: now,
-                is_follower,
-            };
+            *backoff = Backoff { failures: backoff.failures.saturating_add(1), since: now, is_follower };
         }
     }
 
@@ -264,9 +260,7 @@ impl Pool {
     pub(super) fn rate_halvings(&self, now: Nanos, read_timeout: Nanos) -> u32 {
         let since = self.silent_since.filter(|_| self.is_pinned() && !self.is_retired);
         let timeouts = since.map_or(0, |since| now.saturating_sub(since) / read_timeout.max(1));
-        timeouts
-            .saturating_sub(LAGGING_TIMEOUTS - 1)
-            .min(u64::from(u32::BITS)) as u32
+        timeouts.saturating_sub(LAGGING_TIMEOUTS - 1).min(u64::from(u32::BITS)) as u32
     }
 
     /// Ends the backoff for a follower, because the pool's node has acknowledged a write.

@@ -19,12 +19,7 @@ pub struct Shape {
 
 impl Default for Shape {
     fn default() -> Shape {
-        Shape {
-            reads: 1.0,
-            writes: 1.0,
-            large_values: 0,
-            large_size: 0,
-        }
+        Shape { reads: 1.0, writes: 1.0, large_values: 0, large_size: 0 }
     }
 }
 
@@ -36,11 +31,7 @@ impl Shape {
 
     /// The share of the arrivals of this operation that start it.
     pub(super) fn share_of(&self, operation: Operation) -> f64 {
-        let factor = if operation.is_write() {
-            self.writes
-        } else {
-            self.reads
-        };
+        let factor = if operation.is_write() { self.writes } else { self.reads };
         factor / self.arrivals()
     }
 }

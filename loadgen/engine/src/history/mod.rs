@@ -53,24 +53,13 @@ impl fmt::Debug for HistoryLog {
 impl HistoryLog {
     /// An empty history on `clock`. Without `keep` it assigns times but stores no events.
     pub fn new(clock: RunClock, keep: bool) -> HistoryLog {
-        HistoryLog {
-            clock,
-            state: Mutex::default(),
-            keep,
-            ended: AtomicBool::new(false),
-        }
+        HistoryLog { clock, state: Mutex::default(), keep, ended: AtomicBool::new(false) }
     }
 
     /// An empty history that passes every event to `watch`.
     pub fn watched(clock: RunClock, watch: EventWatch) -> HistoryLog {
-        let state = LogState {
-            watch: Some(watch),
-            ..LogState::default()
-        };
-        HistoryLog {
-            state: Mutex::new(state),
-            ..HistoryLog::new(clock, true)
-        }
+        let state = LogState { watch: Some(watch), ..LogState::default() };
+        HistoryLog { state: Mutex::new(state), ..HistoryLog::new(clock, true) }
     }
 
     /// Appends an event, stamped with the current time, and returns that time.
@@ -105,10 +94,7 @@ impl HistoryLog {
 
     /// Like [`HistoryLog::take`]. Further events go into `empty`.
     pub(crate) fn exchange(&self, empty: Vec<Event>) -> Vec<Event> {
-        std::mem::replace(
-            &mut self.state.lock().unwrap_or_else(PoisonError::into_inner).events,
-            empty,
-        )
+        std::mem::replace(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner).events, empty)
     }
 }
 
@@ -122,10 +108,7 @@ pub struct Processes {
 impl Processes {
     /// Allocates identifiers from `first` on.
     pub fn starting_at(first: u64) -> Processes {
-        Processes {
-            next: first,
-            free: Vec::new(),
-        }
+        Processes { next: first, free: Vec::new() }
     }
 
     /// Takes a process that has no open operation.
@@ -173,12 +156,7 @@ impl EventTemplate {
             }
             Call::Scan { .. } => return None,
         };
-        Some(EventTemplate {
-            process,
-            function,
-            key: Arc::clone(key),
-            value,
-        })
+        Some(EventTemplate { process, function, key: Arc::clone(key), value })
     }
 
     /// The event that begins the operation, without its time.
@@ -293,14 +271,8 @@ pub async fn final_reads(
     deadline: Instant,
 ) -> FinalReads {
     let keys = (0..workload.key_count()).collect();
-    let reads = ReadBack::new(
-        client.clone(),
-        Arc::clone(workload),
-        keys,
-        clock,
-        first_process,
-        ReadPace::Usual,
-    );
+    let reads =
+        ReadBack::new(client.clone(), Arc::clone(workload), keys, clock, first_process, ReadPace::Usual);
     reads.through_cluster(deadline, Duration::ZERO).await
 }
 

@@ -156,11 +156,7 @@ impl ReadBack {
         let (unread, corrupt): (Vec<_>, Vec<u64>) = readers.join_all().await.into_iter().unzip();
         let mut unread = unread.concat();
         unread.sort_unstable();
-        FinalReads {
-            events: log.take(),
-            unread,
-            integrity_errors: corrupt.into_iter().sum(),
-        }
+        FinalReads { events: log.take(), unread, integrity_errors: corrupt.into_iter().sum() }
     }
 
     /// Reads the keys with these numbers, each until it is answered. Returns the completions in their order, or `None` after the `deadline`.
@@ -170,8 +166,7 @@ impl ReadBack {
             let (this, log, numbers) = (Arc::clone(self), Arc::clone(&log), numbers.to_vec());
             readers.spawn(async move {
                 for number in numbers {
-                    this.read_until(&Mutex::new(deadline), &log, this.new_process(), number)
-                        .await;
+                    this.read_until(&Mutex::new(deadline), &log, this.new_process(), number).await;
                 }
             });
         }
@@ -226,8 +221,7 @@ impl ReadBack {
             readers.spawn(async move {
                 let (reads, unread) = match node.clients_that_show(&key, &value).await {
                     Ok(clients) => {
-                        this.at_node(node.name.as_str().into(), &clients, answers, concurrency)
-                            .await
+                        this.at_node(node.name.as_str().into(), &clients, answers, concurrency).await
                     }
                     Err(unread) => (Vec::new(), Some(unread)),
                 };
@@ -239,16 +233,9 @@ impl ReadBack {
         let mut unread: Vec<_> = unread.into_iter().flatten().collect();
         unread.sort_unstable();
         let integrity_errors = reads.iter().filter(|read| !read.is_intact).count() as u64;
-        let mut events: Vec<Event> = reads
-            .into_iter()
-            .flat_map(|read| [read.invocation, read.end])
-            .collect();
+        let mut events: Vec<Event> = reads.into_iter().flat_map(|read| [read.invocation, read.end]).collect();
         events.sort_by_key(|event| event.time);
-        let reads = FinalReads {
-            events,
-            unread: Vec::new(),
-            integrity_errors,
-        };
+        let reads = FinalReads { events, unread: Vec::new(), integrity_errors };
         (reads, unread)
     }
 
@@ -307,11 +294,8 @@ impl ReadBack {
         number: u64,
         expected: &Event,
     ) -> Result<Option<Read>, NoAnswer> {
-        let client = if number.is_multiple_of(KEYS_PER_STRONG_READ) {
-            &node.strongest
-        } else {
-            &node.weakest
-        };
+        let client =
+            if number.is_multiple_of(KEYS_PER_STRONG_READ) { &node.strongest } else { &node.weakest };
         let first = self.read_once(client, process, number).await;
         if let Some(read) = first.filter(|read| read.end.value == expected.value) {
             return Ok(Some(read));
@@ -328,10 +312,7 @@ impl ReadBack {
             sleep(READ_PAUSE).await;
         }
         let other = other.ok_or(NoAnswer)?;
-        let again = self
-            .read_once(&self.client, process, number)
-            .await
-            .ok_or(NoAnswer)?;
+        let again = self.read_once(&self.client, process, number).await.ok_or(NoAnswer)?;
         Ok((again.end.value == expected.value).then_some(other))
     }
 
@@ -342,11 +323,7 @@ impl ReadBack {
         let result = client.execute(&call, Instant::now() + self.timeout).await;
         let (mut end, is_intact) = template.completion(&result, &self.workload);
         end.time = self.clock.now();
-        (end.kind == EventKind::Ok).then_some(Read {
-            invocation,
-            end,
-            is_intact,
-        })
+        (end.kind == EventKind::Ok).then_some(Read { invocation, end, is_intact })
     }
 
     fn read_of(&self, process: u64, number: u64) -> (Call, EventTemplate) {
@@ -387,9 +364,9 @@ impl NodeReader {
             for client in &self.clients {
                 let result = client.get(key, Instant::now() + READ_TIMEOUT).await;
                 match result.answer() {
-                    Some(Answer::Read {
-                        value: Some(read), ..
-                    }) if read == value => current.push(client.clone()),
+                    Some(Answer::Read { value: Some(read), .. }) if read == value => {
+                        current.push(client.clone())
+                    }
                     answer => serves |= answer.is_some(),
                 }
             }
@@ -438,11 +415,7 @@ mod tests {
             };
             std::thread::sleep(self.1);
             let value = lock(&self.0).get(&**key).cloned();
-            Ok(Reply {
-                answer: Answer::Read { value, index: 0 },
-                node: "",
-                term: None,
-            })
+            Ok(Reply { answer: Answer::Read { value, index: 0 }, node: "", term: None })
         }
 
         fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
@@ -493,33 +466,16 @@ mod tests {
                 ReadPace::Usual,
             );
             let deadline = Instant::now() + Duration::from_millis(400);
-            assert_eq!(
-                reads
-                    .through_cluster(deadline, idle_timeout)
-                    .await
-                    .unread
-                    .is_empty(),
-                is_complete
-            );
+            assert_eq!(reads.through_cluster(deadline, idle_timeout).await.unread.is_empty(), is_complete);
         }
     }
 
     #[tokio::test]
     async fn only_a_node_that_has_diverged_gets_another_value_into_the_history() {
         let (cluster, client) = store([1, 2], "final", Duration::ZERO);
-        let reads = ReadBack::new(
-            client,
-            workload(),
-            vec![0, 1],
-            RunClock::start(),
-            0,
-            ReadPace::Usual,
-        );
+        let reads = ReadBack::new(client, workload(), vec![0, 1], RunClock::start(), 0, ReadPace::Usual);
         let deadline = Instant::now() + Duration::from_secs(60);
-        assert_eq!(
-            reads.through_cluster(deadline, Duration::ZERO).await.events.len(),
-            4
-        );
+        assert_eq!(reads.through_cluster(deadline, Duration::ZERO).await.events.len(), 4);
         // A write of unknown outcome takes effect.
         lock(&cluster.0).insert("k1".to_owned(), workload().value(3, "k1").0);
         let nodes = [([1, 3], "final"), ([8, 8], "earlier"), ([9, 3], "final")];
@@ -529,10 +485,7 @@ mod tests {
         });
         let (reads, unread) = reads.at_nodes(nodes.into(), "last", "final").await;
         assert_eq!(unread, [("n".to_owned(), Unread::Behind)]);
-        let ends = reads
-            .events
-            .into_iter()
-            .filter(|event| event.kind == EventKind::Ok);
+        let ends = reads.events.into_iter().filter(|event| event.kind == EventKind::Ok);
         let values: Vec<Value> = ends.map(|event| event.value).collect();
         assert_eq!(values, ["v1", "v9"].map(|name| Value::One(name.to_owned())));
     }
@@ -540,32 +493,13 @@ mod tests {
     #[tokio::test]
     async fn a_weak_read_that_differs_is_left_to_the_strong_one() {
         let client = |writes| store(writes, "final", Duration::ZERO).1;
-        let reads = ReadBack::new(
-            client([1, 2]),
-            workload(),
-            vec![0, 1],
-            RunClock::start(),
-            0,
-            ReadPace::Usual,
-        );
-        reads
-            .through_cluster(Instant::now() + Duration::from_secs(60), Duration::ZERO)
-            .await;
-        let node = NodeReader {
-            name: "n".to_owned(),
-            clients: vec![client([1, 9]), client([7, 8])],
-        };
-        let events = reads
-            .at_nodes(vec![node], "last", "final")
-            .await
-            .0
-            .events
-            .into_iter();
-        let values = Vec::from_iter(
-            events
-                .filter(|event| event.kind == EventKind::Ok)
-                .map(|event| event.value),
-        );
+        let reads =
+            ReadBack::new(client([1, 2]), workload(), vec![0, 1], RunClock::start(), 0, ReadPace::Usual);
+        reads.through_cluster(Instant::now() + Duration::from_secs(60), Duration::ZERO).await;
+        let node = NodeReader { name: "n".to_owned(), clients: vec![client([1, 9]), client([7, 8])] };
+        let events = reads.at_nodes(vec![node], "last", "final").await.0.events.into_iter();
+        let values =
+            Vec::from_iter(events.filter(|event| event.kind == EventKind::Ok).map(|event| event.value));
         assert_eq!(values, ["v1", "v9"].map(|name| Value::One(name.to_owned())));
     }
 }

@@ -82,10 +82,7 @@ fn history(parts: Vec<(String, RunData)>) -> Vec<Event> {
     let mut all = Vec::new();
     for (number, (_, part)) in parts.into_iter().enumerate() {
         let first = number as u64 * PROCESSES_PER_AGENT;
-        all.extend(part.history.into_iter().map(|event| Event {
-            process: first + event.process,
-            ..event
-        }));
+        all.extend(part.history.into_iter().map(|event| Event { process: first + event.process, ..event }));
     }
     // The sort is stable, so events of one agent keep their order.
     all.sort_by_key(|event| event.time);
@@ -136,10 +133,7 @@ fn sums(parts: &[(String, RunData)]) -> Load {
     if let [(_, only)] = parts {
         sum.longest_write_gap = only.load.longest_write_gap;
         sum.own_backoff_in_gap = only.load.own_backoff_in_gap;
-    } else if parts
-        .iter()
-        .all(|(_, part)| part.load.write_gaps.len() < GAPS_MAX)
-    {
+    } else if parts.iter().all(|(_, part)| part.load.write_gaps.len() < GAPS_MAX) {
         let longest = sum.write_gaps.iter().max_by_key(|(_, length)| *length);
         sum.longest_write_gap = longest.map(|(begin, length)| (*length, *begin));
     }
@@ -202,11 +196,7 @@ fn gap_at_most(parts: &[(String, RunData)]) -> Option<Nanos> {
         at_most = at_most.min(longest);
     }
     let complete = |(_, part): &(String, RunData)| part.load.write_gaps.len() < GAPS_MAX;
-    Some(if parts.iter().all(complete) {
-        at_most.min(GAP_MIN - 1)
-    } else {
-        at_most
-    })
+    Some(if parts.iter().all(complete) { at_most.min(GAP_MIN - 1) } else { at_most })
 }
 
 /// The overlaps of two sorted lists of gaps, if they are long enough to be listed.
@@ -231,9 +221,7 @@ fn common_gaps(left: &[(Nanos, Nanos)], right: &[(Nanos, Nanos)]) -> Vec<(Nanos,
 /// Merges intervals that start at the same time. Latencies come from the histograms of the log, but extremes and mean
 /// from the intervals, which are exact.
 fn intervals(parts: &[(String, RunData)], length: Nanos) -> Vec<Interval> {
-    let starts = parts
-        .iter()
-        .filter_map(|(_, part)| Some(part.load.intervals.first()?.start));
+    let starts = parts.iter().filter_map(|(_, part)| Some(part.load.intervals.first()?.start));
     let Some(base) = starts.min() else {
         return Vec::new();
     };
@@ -259,9 +247,7 @@ fn intervals(parts: &[(String, RunData)], length: Nanos) -> Vec<Interval> {
             sum.end = sum.end.max(slice.end);
             sum.planned += slice.planned;
             sum.counts += slice.counts;
-            let values = histograms
-                .get(&at)
-                .and_then(|entry| exact(entry.histogram(), &slice.latency));
+            let values = histograms.get(&at).and_then(|entry| exact(entry.histogram(), &slice.latency));
             if let Some(values) = values {
                 latencies.absorb(&values);
             }

@@ -16,13 +16,7 @@ const END: Nanos = 7 * S;
 type TestOperation = (Nanos, Nanos, Nanos, usize, usize);
 
 fn test_operation() -> impl Strategy<Value = TestOperation> {
-    (
-        0..4 * S,
-        0..300 * MS,
-        1..600 * MS,
-        0..Operation::ALL.len(),
-        0..4_usize,
-    )
+    (0..4 * S, 0..300 * MS, 1..600 * MS, 0..Operation::ALL.len(), 0..4_usize)
 }
 
 fn ended(test_operation: TestOperation) -> Ended {
@@ -61,21 +55,12 @@ fn part(operations: &[TestOperation]) -> RunData {
         recorder.planned(ended.planned, test_operation.1 / 2);
         recorder.queued(test_operation.1 - test_operation.1 / 2);
     }
-    let mut by_end: Vec<Ended> = operations
-        .iter()
-        .map(|test_operation| ended(*test_operation))
-        .collect();
+    let mut by_end: Vec<Ended> = operations.iter().map(|test_operation| ended(*test_operation)).collect();
     by_end.sort_by_key(|ended| ended.done);
     by_end.iter().for_each(|ended| recorder.ended(ended));
     let totals = recorder.finish(END, END);
     let mut log = IntervalLog::empty(std::time::UNIX_EPOCH);
-    for IntervalHistograms {
-        start,
-        length,
-        all,
-        tagged,
-    } in &totals.histograms
-    {
+    for IntervalHistograms { start, length, all, tagged } in &totals.histograms {
         let (start, length) = (*start as i64, *length as i64);
         log.entries.push(Entry::new(None, start, length, all));
         for (tag, histogram) in tagged {
@@ -204,10 +189,7 @@ fn the_worst_agent_decides_and_is_named() {
         merge([noisy.clone(), bound.clone()], &enough),
         LoadVerdict::GeneratorBound("agent b: busy".into())
     );
-    assert_eq!(
-        merge([LoadVerdict::Valid, noisy], &enough),
-        LoadVerdict::Noisy("agent b: steal".into())
-    );
+    assert_eq!(merge([LoadVerdict::Valid, noisy], &enough), LoadVerdict::Noisy("agent b: steal".into()));
     let thin = LoadVerdict::TooThin("few".into());
     assert_eq!(
         merge([thin.clone(), LoadVerdict::Valid], &enough),
@@ -240,15 +222,11 @@ fn no_parts_give_no_result() {
 fn short_gaps_have_an_upper_bound() {
     let merged = |operations: [&[TestOperation]; 2]| {
         let parts = operations.iter().enumerate();
-        let parts = parts
-            .map(|(n, operations)| (format!("a{n}"), part(operations)))
-            .collect();
+        let parts = parts.map(|(n, operations)| (format!("a{n}"), part(operations))).collect();
         RunData::of(parts, S, Duration::MAX).unwrap().load
     };
     let writes = |from: u64| -> Vec<TestOperation> {
-        (0..85)
-            .map(|n| (from + n * 60 * MS, 0, MS, Operation::Put as usize, 0))
-            .collect()
+        (0..85).map(|n| (from + n * 60 * MS, 0, MS, Operation::Put as usize, 0)).collect()
     };
     let often = merged([&writes(0), &writes(30 * MS)]);
     assert_eq!((often.longest_write_gap, often.write_gaps.len()), (None, 0));
@@ -260,8 +238,5 @@ fn short_gaps_have_an_upper_bound() {
     let mut parts = vec![("a".into(), part(&writes(0))), ("b".into(), part(&writes(0)))];
     parts[1].1.load.longest_write_gap = None;
     let unknown = RunData::of(parts, S, Duration::MAX).unwrap().load;
-    assert_eq!(
-        (unknown.longest_write_gap, unknown.write_gap_at_most),
-        (None, None)
-    );
+    assert_eq!((unknown.longest_write_gap, unknown.write_gap_at_most), (None, None));
 }

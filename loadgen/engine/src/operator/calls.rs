@@ -46,9 +46,7 @@ pub enum Response {
 
 impl Request {
     pub(super) fn transfer(to: &str) -> Request {
-        Request::TransferLeadership(TransferLeadershipRequest {
-            node_id: to.to_owned(),
-        })
+        Request::TransferLeadership(TransferLeadershipRequest { node_id: to.to_owned() })
     }
 
     /// The request as the record has it, with its condition. A read is not recorded.
@@ -56,18 +54,15 @@ impl Request {
         Some(match self {
             Request::GetMembership(_) => (OperatorRequest::Members, None),
             Request::AddMember(add) => (OperatorRequest::Add(add.node_id.clone()), add.expected_index),
-            Request::PromoteMember(promote) => (
-                OperatorRequest::Promote(promote.node_id.clone()),
-                promote.expected_index,
-            ),
-            Request::RemoveMember(remove) => (
-                OperatorRequest::Remove(remove.node_id.clone()),
-                remove.expected_index,
-            ),
-            Request::UpdateMember(update) => (
-                OperatorRequest::Move(update.node_id.clone(), update.address.clone()),
-                update.expected_index,
-            ),
+            Request::PromoteMember(promote) => {
+                (OperatorRequest::Promote(promote.node_id.clone()), promote.expected_index)
+            }
+            Request::RemoveMember(remove) => {
+                (OperatorRequest::Remove(remove.node_id.clone()), remove.expected_index)
+            }
+            Request::UpdateMember(update) => {
+                (OperatorRequest::Move(update.node_id.clone(), update.address.clone()), update.expected_index)
+            }
             Request::TransferLeadership(transfer) => {
                 (OperatorRequest::Transfer(transfer.node_id.clone()), None)
             }
@@ -82,16 +77,13 @@ impl Response {
     fn content(&self) -> Option<(&Option<ResponseHeader>, OperatorResult)> {
         Some(match self {
             Response::Changed(changed) => (&changed.header, OperatorResult::Changed),
-            Response::Transferred(transfer) => (
-                &transfer.header,
-                OperatorResult::Leader(transfer.leader_id.clone()),
-            ),
+            Response::Transferred(transfer) => {
+                (&transfer.header, OperatorResult::Leader(transfer.leader_id.clone()))
+            }
             Response::Snapshot(taken) => (&taken.header, OperatorResult::Snapshot(taken.last_index)),
             Response::Membership(list) => {
-                let (voters, others): (Vec<_>, Vec<_>) = list
-                    .members
-                    .iter()
-                    .partition(|member| member.role() == MemberRole::Voter);
+                let (voters, others): (Vec<_>, Vec<_>) =
+                    list.members.iter().partition(|member| member.role() == MemberRole::Voter);
                 let says = OperatorResult::Members {
                     voters: voters.iter().map(|member| member.node_id.clone()).collect(),
                     others: others.iter().map(|member| member.node_id.clone()).collect(),
@@ -119,23 +111,14 @@ impl Operator {
     ) -> Result<Response, Status> {
         let (calls, begun) = (self.requests.calls(), self.connections.now());
         let number = request.recorded().map(|(request, expected)| {
-            calls.ask(OperatorCall {
-                expected,
-                invalid,
-                ..OperatorCall::of(request, begun)
-            })
+            calls.ask(OperatorCall { expected, invalid, ..OperatorCall::of(request, begun) })
         });
         let changes_nothing = matches!(request, Request::GetMembership(_));
         let result = self.connections.call(node, request, timeout).await;
         let reply = match result.as_ref().map(Response::content) {
             Ok(Some((header, says))) => {
                 let ResponseHeader { node_id, term } = header.clone().unwrap_or_default();
-                OperatorReply::Done(Done {
-                    time: self.connections.now(),
-                    node: node_id,
-                    term,
-                    says,
-                })
+                OperatorReply::Done(Done { time: self.connections.now(), node: node_id, term, says })
             }
             Err(error) if changes_nothing || is_not_executed(error) => OperatorReply::Refused,
             _ => OperatorReply::Unknown,
@@ -180,9 +163,7 @@ pub(super) fn is_of_leader(error: &Status) -> bool {
 pub fn not_sent(why: &str) -> Status {
     let mut error = Status::unavailable(why);
     for (name, value) in [(metadata::OUTCOME, metadata::NOT_EXECUTED), (metadata::TERM, "0")] {
-        error
-            .metadata_mut()
-            .insert(name, MetadataValue::from_static(value));
+        error.metadata_mut().insert(name, MetadataValue::from_static(value));
     }
     error
 }

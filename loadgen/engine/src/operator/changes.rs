@@ -38,24 +38,12 @@ impl Change {
     pub(super) fn request(&self, name: &str, expected_index: Option<u64>) -> Request {
         let node_id = name.to_owned();
         match self.clone() {
-            Change::Add(address) => Request::AddMember(AddMemberRequest {
-                node_id,
-                address,
-                expected_index,
-            }),
-            Change::Move(address) => Request::UpdateMember(UpdateMemberRequest {
-                node_id,
-                address,
-                expected_index,
-            }),
-            Change::Promote => Request::PromoteMember(PromoteMemberRequest {
-                node_id,
-                expected_index,
-            }),
-            Change::Remove => Request::RemoveMember(RemoveMemberRequest {
-                node_id,
-                expected_index,
-            }),
+            Change::Add(address) => Request::AddMember(AddMemberRequest { node_id, address, expected_index }),
+            Change::Move(address) => {
+                Request::UpdateMember(UpdateMemberRequest { node_id, address, expected_index })
+            }
+            Change::Promote => Request::PromoteMember(PromoteMemberRequest { node_id, expected_index }),
+            Change::Remove => Request::RemoveMember(RemoveMemberRequest { node_id, expected_index }),
         }
     }
 
@@ -90,11 +78,7 @@ struct OpenRequest<'a> {
 
 impl Drop for OpenRequest<'_> {
     fn drop(&mut self) {
-        let Operator {
-            requests,
-            connections,
-            ..
-        } = self.operator;
+        let Operator { requests, connections, .. } = self.operator;
         requests.end(self.name, connections.now(), self.is_done);
     }
 }
@@ -117,11 +101,7 @@ impl Operator {
         patience: Duration,
     ) -> Result<u64, Status> {
         self.requests.begin(change.act(), name, self.connections.now());
-        let mut open = OpenRequest {
-            operator: self,
-            name,
-            is_done: false,
-        };
+        let mut open = OpenRequest { operator: self, name, is_done: false };
         let made = self.make(name, change, patience).await;
         open.is_done = made.is_ok();
         drop(open);
@@ -138,9 +118,7 @@ impl Operator {
     ) -> u64 {
         let mut expected = self.settled().filter(|_| is_conditional).map(|list| list.index);
         loop {
-            let result = self
-                .call(node, change.request(name, expected), None, ANSWER_TIMEOUT)
-                .await;
+            let result = self.call(node, change.request(name, expected), None, ANSWER_TIMEOUT).await;
             if result.as_ref().is_err_and(|error| !is_of_leader(error)) {
                 self.connections.sleep(self.connections.retry_pause()).await;
                 continue;
@@ -148,11 +126,7 @@ impl Operator {
             // The check `operator_answers` looks for the change in this list. After an error, an earlier request may have made it.
             let list = self.members(node, ANSWER_TIMEOUT).await;
             // A node that has the configuration from a snapshot gives it another index than others do.
-            if let Some(list) = list
-                .as_ref()
-                .ok()
-                .filter(|list| is_conditional && is_settled(list))
-            {
+            if let Some(list) = list.as_ref().ok().filter(|list| is_conditional && is_settled(list)) {
                 expected = Some(list.index);
             }
             match (result, list) {
@@ -172,10 +146,7 @@ impl Operator {
     pub async fn is_member(&self, name: &str, patience: Duration) -> Option<bool> {
         let term = |header: &Option<ResponseHeader>| header.as_ref().map(|header| header.term);
         let ask = |node| async move {
-            let read = Request::Get(GetRequest {
-                key: TERM_KEY.to_owned(),
-                ..GetRequest::default()
-            });
+            let read = Request::Get(GetRequest { key: TERM_KEY.to_owned(), ..GetRequest::default() });
             loop {
                 if let Ok(Response::Get(read)) = self.call(node, read.clone(), None, ANSWER_TIMEOUT).await
                     && let Ok(list) = self.members(node, ANSWER_TIMEOUT).await

@@ -40,47 +40,28 @@ pub struct Guest {
 impl Operator {
     /// Asks `leader` to transfer leadership to `successor`.
     pub async fn transfer(&self, leader: &Member, successor: &Member) -> Evidence {
-        let answer = self
-            .call(
-                leader.node,
-                Request::transfer(&successor.own_name),
-                None,
-                ANSWER_TIMEOUT,
-            )
-            .await;
+        let answer =
+            self.call(leader.node, Request::transfer(&successor.own_name), None, ANSWER_TIMEOUT).await;
         let (leader, name) = (&leader.name, &successor.name);
         match answer {
             Ok(Response::Transferred(answer)) => {
                 let term = answer.header.map_or(0, |header| header.term);
-                let what = format!(
-                    "{leader} transferred leadership; {} leads in term {term}",
-                    answer.leader_id
-                );
+                let what =
+                    format!("{leader} transferred leadership; {} leads in term {term}", answer.leader_id);
                 evidence_of(answer.leader_id == successor.own_name, what)
             }
-            other => evidence_of(
-                false,
-                format!("{leader} did not transfer leadership to {name}: {}", why(other)),
-            ),
+            other => {
+                evidence_of(false, format!("{leader} did not transfer leadership to {name}: {}", why(other)))
+            }
         }
     }
 
     /// Asks a node to take a snapshot.
     pub async fn snapshot(&self, Member { node, name, .. }: &Member) -> Evidence {
-        match self
-            .call(
-                *node,
-                Request::TakeSnapshot(TakeSnapshotRequest {}),
-                None,
-                ANSWER_TIMEOUT,
-            )
-            .await
-        {
+        match self.call(*node, Request::TakeSnapshot(TakeSnapshotRequest {}), None, ANSWER_TIMEOUT).await {
             Ok(Response::Snapshot(taken)) => {
-                let what = format!(
-                    "{name} took a snapshot up to index {}, {} bytes",
-                    taken.last_index, taken.bytes
-                );
+                let what =
+                    format!("{name} took a snapshot up to index {}, {} bytes", taken.last_index, taken.bytes);
                 evidence_of(taken.last_index > 0, what)
             }
             other => evidence_of(false, format!("{name} took no snapshot: {}", why(other))),
@@ -92,16 +73,10 @@ impl Operator {
         let request = Change::Remove.request(&member.own_name, None);
         let answer = self.call(via.node, request, None, REMOVAL_TIMEOUT).await;
         let has_led = has_led
-            || answer
-                .as_ref()
-                .err()
-                .is_none_or(|error| is_of_leader(error) && !is_not_executed(error));
+            || answer.as_ref().err().is_none_or(|error| is_of_leader(error) && !is_not_executed(error));
         let role = if has_led { ", which led," } else { "" };
         let answer = answer.as_ref().map_or_else(Status::message, |_| "it agreed");
-        evidence_of(
-            has_led,
-            format!("{}{role} was asked to remove {}: {answer}", via.name, member.name),
-        )
+        evidence_of(has_led, format!("{}{role} was asked to remove {}: {answer}", via.name, member.name))
     }
 
     /// Makes a new node a learner and then a voter, and removes it once it is to `leave`. Calls `on_change` after each change.
@@ -117,10 +92,7 @@ impl Operator {
             evidence.push(match &made {
                 Ok(index) => {
                     on_change();
-                    evidence_of(
-                        true,
-                        format!("{name} {done} in the configuration at index {index}"),
-                    )
+                    evidence_of(true, format!("{name} {done} in the configuration at index {index}"))
                 }
                 Err(error) => evidence_of(
                     false,
@@ -129,14 +101,10 @@ impl Operator {
             });
             made.is_ok()
         };
-        let added = self
-            .make_in_time(name, &Change::Add(address), MEMBERSHIP_TIMEOUT)
-            .await;
+        let added = self.make_in_time(name, &Change::Add(address), MEMBERSHIP_TIMEOUT).await;
         let is_added = note(["joined", "join"], MEMBERSHIP_TIMEOUT, added);
         if is_added {
-            let promoted = self
-                .make_in_time(name, &Change::Promote, MEMBERSHIP_TIMEOUT)
-                .await;
+            let promoted = self.make_in_time(name, &Change::Promote, MEMBERSHIP_TIMEOUT).await;
             note(["got a vote", "get a vote"], MEMBERSHIP_TIMEOUT, promoted);
         }
         leave.await;

@@ -71,15 +71,8 @@ struct Memory {
 impl Operator {
     /// An operator who knows nothing yet, and records its calls in `requests`.
     pub fn new(connections: Arc<dyn Connections>, requests: Requests, seed: u64) -> Operator {
-        let memory = Memory {
-            rng: ChaCha8Rng::seed_from_u64(seed.rotate_left(24)),
-            settled: None,
-        };
-        Operator {
-            connections,
-            requests,
-            memory: Arc::new(Mutex::new(memory)),
-        }
+        let memory = Memory { rng: ChaCha8Rng::seed_from_u64(seed.rotate_left(24)), settled: None };
+        Operator { connections, requests, memory: Arc::new(Mutex::new(memory)) }
     }
 
     fn memory(&self) -> MutexGuard<'_, Memory> {

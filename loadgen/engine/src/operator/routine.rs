@@ -69,11 +69,9 @@ impl Operator {
         loop {
             number += 1;
             let name = format!("spare-{number}");
-            for change in [
-                Change::Add(ADDRESSES[0].to_owned()),
-                Change::Move(ADDRESSES[1].to_owned()),
-                Change::Remove,
-            ] {
+            for change in
+                [Change::Add(ADDRESSES[0].to_owned()), Change::Move(ADDRESSES[1].to_owned()), Change::Remove]
+            {
                 self.pause(routine, &name, &mut progress).await;
                 let before = self.settled().map(|list| list.index);
                 while self.make_in_time(&name, &change, PATIENCE).await.is_err() {}
@@ -86,10 +84,7 @@ impl Operator {
     async fn pause(&self, routine: &Routine, learner: &str, progress: &mut Progress) {
         let (pause, awaits_election) = {
             let rng = &mut self.memory().rng;
-            (
-                PAUSES[rng.random_range(0..PAUSES.len())],
-                rng.random_bool(ELECTION_SHARE),
-            )
+            (PAUSES[rng.random_range(0..PAUSES.len())], rng.random_bool(ELECTION_SHARE))
         };
         let end = self.connections.now() + Duration::from_secs_f64(pause).as_nanos() as Nanos;
         loop {
@@ -144,17 +139,11 @@ impl Operator {
                 )
                 .await;
         }
-        let voters = list
-            .members
-            .iter()
-            .filter(|member| member.role() == MemberRole::Voter);
+        let voters = list.members.iter().filter(|member| member.role() == MemberRole::Voter);
         let mut indexes = Vec::from_iter(voters.map(|member| member.match_index));
         indexes.sort_unstable();
         let before = std::mem::replace(&mut progress.leader_index, indexes.last().copied().unwrap_or(0));
-        let majority_index = indexes
-            .get(indexes.len().saturating_sub(1) / 2)
-            .copied()
-            .unwrap_or(0);
+        let majority_index = indexes.get(indexes.len().saturating_sub(1) / 2).copied().unwrap_or(0);
         let is_cut_off = (1..before).contains(&majority_index);
         if is_cut_off && !is_idle && self.memory().rng.random_bool(DOOMED_SHARE) {
             self.add_once(progress).await;
@@ -186,11 +175,7 @@ impl Operator {
         outdated: Option<u64>,
     ) -> Option<(Request, Invalid)> {
         let rng = &mut self.memory().rng;
-        let voters = Vec::from_iter(
-            list.members
-                .iter()
-                .filter(|member| member.role() == MemberRole::Voter),
-        );
+        let voters = Vec::from_iter(list.members.iter().filter(|member| member.role() == MemberRole::Voter));
         let (voter, member) = (voters.choose(rng)?, list.members.choose(rng)?);
         let [add, moved] = [Change::Add, Change::Move].map(|change| change(ADDRESSES[2].to_owned()));
         let any = [&moved, &Change::Promote, &Change::Remove][rng.random_range(0..3)];
@@ -199,16 +184,12 @@ impl Operator {
             2 => (add.request(&member.node_id, None), Invalid::WasAdded),
             3 | 4 => (add.request(list.removed.choose(rng)?, None), Invalid::WasRemoved),
             5 => (any.request(list.removed.choose(rng)?, None), Invalid::WasRemoved),
-            6 => (
-                Change::Promote.request(&voter.node_id, None),
-                Invalid::WasPromoted,
-            ),
+            6 => (Change::Promote.request(&voter.node_id, None), Invalid::WasPromoted),
             7 => (any.request(STRANGER, None), Invalid::Stranger),
             8 => (Request::transfer(learner), Invalid::Learner),
-            9 if voters.len() == 1 => (
-                Change::Remove.request(&voter.node_id, Some(list.index)),
-                Invalid::LastVoter,
-            ),
+            9 if voters.len() == 1 => {
+                (Change::Remove.request(&voter.node_id, Some(list.index)), Invalid::LastVoter)
+            }
             _ => (
                 Change::Move(member.address.clone()).request(&member.node_id, Some(list.index)),
                 Invalid::SameAddress,

@@ -131,9 +131,7 @@ impl Aggregates {
             .collect();
         let errors = &self.errors;
         let mut all_errors = ErrorCounts::default();
-        errors
-            .values()
-            .for_each(|counts| all_errors.extend(&counts.texts()));
+        errors.values().for_each(|counts| all_errors.extend(&counts.texts()));
         let failures = ess_ratios.failures;
         let mut total = self.load(self.total_counts(), ess_ratios.total, failures, |_| true);
         total.errors = all_errors.texts();
@@ -146,16 +144,11 @@ impl Aggregates {
             load.ok_in_time = Some(self.ok_in_time[operation as usize]);
             if operation == Operation::Rmw {
                 let parts = ["read", "write"].into_iter().zip(&self.parts);
-                load.parts = parts
-                    .map(|(name, part)| (name.to_owned(), part.percentiles()))
-                    .collect();
+                load.parts = parts.map(|(name, part)| (name.to_owned(), part.percentiles())).collect();
             }
             (operation, load)
         });
-        Summary {
-            operations: operations.collect(),
-            total,
-        }
+        Summary { operations: operations.collect(), total }
     }
 
     /// Operations that succeeded during the load, also those begun in the warm-up.

@@ -45,18 +45,12 @@ impl EssRatios {
         intervals: &[Interval],
     ) -> EssRatios {
         // Both numbers are by planned start.
-        let failures = intervals.iter().map(|interval| {
-            (
-                interval.planned.saturating_sub(interval.latency.count),
-                interval.planned,
-            )
-        });
+        let failures = intervals
+            .iter()
+            .map(|interval| (interval.planned.saturating_sub(interval.latency.count), interval.planned));
         EssRatios {
             total: valid(total),
-            operations: operations
-                .into_iter()
-                .map(|(operation, ratio)| (operation, valid(ratio)))
-                .collect(),
+            operations: operations.into_iter().map(|(operation, ratio)| (operation, valid(ratio))).collect(),
             failures: share_ess_ratio(&failures.collect::<Vec<_>>()),
         }
     }
@@ -101,11 +95,5 @@ impl EssRatios {
 
 /// Clamps a ratio to the range from 0 to 1: another process may send any number.
 fn valid(ratio: EssRatio) -> EssRatio {
-    ratio.map(|ratio| {
-        if ratio.is_finite() {
-            ratio.clamp(0.0, 1.0)
-        } else {
-            0.0
-        }
-    })
+    ratio.map(|ratio| if ratio.is_finite() { ratio.clamp(0.0, 1.0) } else { 0.0 })
 }

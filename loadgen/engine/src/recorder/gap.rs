@@ -22,12 +22,7 @@ pub(super) struct WriteGapTracker {
 impl WriteGapTracker {
     /// The first gap starts at `begins`.
     pub(super) fn since(begins: Nanos) -> WriteGapTracker {
-        WriteGapTracker {
-            last: begins,
-            begins,
-            longest: None,
-            gaps: Vec::new(),
-        }
+        WriteGapTracker { last: begins, begins, longest: None, gaps: Vec::new() }
     }
 
     /// Ends a gap at `time`, because a write was acknowledged or the load ended.

@@ -76,9 +76,7 @@ impl SeriesTable {
 
     fn into_histograms(self) -> Vec<(Tag, Histogram<u64>)> {
         let filled = self.0.into_iter().enumerate();
-        filled
-            .filter_map(|(number, series)| Some((tag(number), series?.into_histogram())))
-            .collect()
+        filled.filter_map(|(number, series)| Some((tag(number), series?.into_histogram()))).collect()
     }
 }
 
@@ -139,11 +137,7 @@ impl OpenInterval {
 
 /// Records all latencies of an operation.
 pub(super) fn record_latencies(series: &mut SeriesTable, ended: &Ended, open_loop: bool) {
-    let tag = |measure| Tag {
-        operation: ended.operation,
-        outcome: ended.outcome,
-        measure,
-    };
+    let tag = |measure| Tag { operation: ended.operation, outcome: ended.outcome, measure };
     let unsent = ended.class == Class::Unsent;
     if open_loop {
         series.record(tag(Measure::Response), ended.done.saturating_sub(ended.planned));
@@ -158,10 +152,7 @@ pub(super) fn record_latencies(series: &mut SeriesTable, ended: &Ended, open_loo
         series.record(tag(Measure::Attempt), attempt);
     }
     for (outcome, attempt) in &ended.refused {
-        let refused = Tag {
-            outcome: *outcome,
-            ..tag(Measure::Attempt)
-        };
+        let refused = Tag { outcome: *outcome, ..tag(Measure::Attempt) };
         series.record(refused, *attempt);
     }
 }

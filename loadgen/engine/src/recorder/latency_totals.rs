@@ -30,12 +30,7 @@ impl LatencyTotals {
         queue: Latencies,
         ess_ratios: EssRatios,
     ) -> LatencyTotals {
-        LatencyTotals {
-            aggregates,
-            pacer,
-            queue,
-            ess_ratios,
-        }
+        LatencyTotals { aggregates, pacer, queue, ess_ratios }
     }
 
     /// Rebuilds the totals from the record of a run and its [`LatencyTotals::series`]. The error is the name of an
@@ -97,9 +92,7 @@ impl LatencyTotals {
 
     /// Latency of all successful operations: response time in an open loop, service time in a closed one.
     pub fn headline(&self) -> Percentiles {
-        self.aggregates
-            .headline()
-            .percentiles_with_intervals(self.ess_ratios.total)
+        self.aggregates.headline().percentiles_with_intervals(self.ess_ratios.total)
     }
 
     /// The values behind [`LatencyTotals::headline`].

@@ -234,11 +234,7 @@ impl Recorder {
             self.terms.answered(term, ended);
         }
         self.aggregates.ended(ended, in_time);
-        let headline = if self.open_loop {
-            ended.planned
-        } else {
-            ended.first
-        };
+        let headline = if self.open_loop { ended.planned } else { ended.first };
         let latency = ended.done.saturating_sub(headline);
         if ended.outcome.is_good() {
             self.all_latencies.record(latency);

@@ -38,14 +38,9 @@ impl TermCounter {
         }
         self.current = match self.others.remove(&term) {
             None if self.others.len() >= TERMS_MAX => None,
-            None => Some(TermLoad {
-                term,
-                ok: 0,
-                redirected: 0,
-                retried: 0,
-                first: ended.done,
-                last: ended.done,
-            }),
+            None => {
+                Some(TermLoad { term, ok: 0, redirected: 0, retried: 0, first: ended.done, last: ended.done })
+            }
             known => known,
         };
     }

@@ -34,12 +34,7 @@ pub(crate) fn ended(planned: Nanos, first: Nanos, done: Nanos, outcome: OutcomeK
 #[test]
 fn every_planned_operation_is_in_exactly_one_count_one_outcome_and_one_interval() {
     let mut recorder = Recorder::new(true, S, S);
-    let outcomes = [
-        OutcomeKind::Ok,
-        OutcomeKind::Ok,
-        OutcomeKind::Unavailable,
-        OutcomeKind::TimeoutClient,
-    ];
+    let outcomes = [OutcomeKind::Ok, OutcomeKind::Ok, OutcomeKind::Unavailable, OutcomeKind::TimeoutClient];
     for n in 0..4000_u64 {
         let at = S + n * MS;
         recorder.planned(at, 0);
@@ -56,11 +51,7 @@ fn every_planned_operation_is_in_exactly_one_count_one_outcome_and_one_interval(
     let put = &totals.summary.operations[&Operation::Put];
     assert_eq!(put.counts, totals.counts);
     assert_eq!(put.errors["no answer"], 1960);
-    let outcomes: Vec<_> = put
-        .outcomes
-        .iter()
-        .map(|(kind, load)| (*kind, load.count))
-        .collect();
+    let outcomes: Vec<_> = put.outcomes.iter().map(|(kind, load)| (*kind, load.count)).collect();
     assert_eq!(
         outcomes,
         [
@@ -71,22 +62,14 @@ fn every_planned_operation_is_in_exactly_one_count_one_outcome_and_one_interval(
         ]
     );
     assert_eq!(totals.summary.total.outcomes, put.outcomes);
-    let sum = totals
-        .intervals
-        .iter()
-        .fold((0, 0), |(planned, ended), interval| {
-            (planned + interval.planned, ended + interval.counts.total())
-        });
+    let sum = totals.intervals.iter().fold((0, 0), |(planned, ended), interval| {
+        (planned + interval.planned, ended + interval.counts.total())
+    });
     assert_eq!(sum, (4000, 4000));
     assert_eq!(totals.intervals.len(), 4, "the 20 ms tail joins the last second");
     assert_eq!(totals.intervals[0].start, S);
     assert_eq!(totals.intervals[3].end, 5 * S + 20 * MS);
-    assert!(
-        totals
-            .intervals
-            .windows(2)
-            .all(|pair| pair[0].end == pair[1].start)
-    );
+    assert!(totals.intervals.windows(2).all(|pair| pair[0].end == pair[1].start));
 }
 
 #[test]
@@ -125,10 +108,7 @@ fn each_operation_has_its_own_effective_sample_size() {
             _ => (Operation::Put, slow),
         };
         recorder.planned(at, 0);
-        recorder.ended(&Ended {
-            operation,
-            ..ended(at, at, at + took, OutcomeKind::Ok)
-        });
+        recorder.ended(&Ended { operation, ..ended(at, at, at + took, OutcomeKind::Ok) });
     }
     let totals = recorder.finish(20 * S, 20 * S + 30 * MS);
     let effective = |load: &record::OperationLoad| {
@@ -153,22 +133,11 @@ fn an_interval_is_kept_open_until_its_last_operation_ended() {
     assert_eq!(closed.len(), 1);
     assert_eq!(closed[0].all.len(), 2);
     let tags: Vec<String> = closed[0].tagged.iter().map(|(tag, _)| tag.to_string()).collect();
-    assert_eq!(
-        tags,
-        [
-            "put.ok.response",
-            "put.ok.service",
-            "put.ok.attempt",
-            "put.ok.lag"
-        ]
-    );
+    assert_eq!(tags, ["put.ok.response", "put.ok.service", "put.ok.attempt", "put.ok.lag"]);
     let totals = recorder.finish(3 * S, 3 * S);
     assert_eq!(totals.intervals[0].counts.ok, 1);
     assert_eq!(totals.intervals[2].counts.ok, 1, "counted where it ended");
-    assert_eq!(
-        totals.intervals[0].latency.count, 2,
-        "measured where it was planned"
-    );
+    assert_eq!(totals.intervals[0].latency.count, 2, "measured where it was planned");
     assert!(totals.histograms.is_empty());
     assert_eq!(totals.all.count, 2);
 }
@@ -228,19 +197,9 @@ fn refused_attempts_are_recorded_separately_from_the_answered_one() {
     recorder.ended(&operation);
     let mut totals = recorder.finish(S, S);
     let closed = totals.histograms.remove(0);
-    let counts: Vec<_> = closed
-        .tagged
-        .iter()
-        .map(|(tag, h)| (tag.to_string(), h.len()))
-        .collect();
-    assert!(
-        counts.contains(&("put.not_leader.attempt".into(), 1)),
-        "{counts:?}"
-    );
-    assert!(
-        counts.contains(&("put.overloaded.attempt".into(), 1)),
-        "{counts:?}"
-    );
+    let counts: Vec<_> = closed.tagged.iter().map(|(tag, h)| (tag.to_string(), h.len())).collect();
+    assert!(counts.contains(&("put.not_leader.attempt".into(), 1)), "{counts:?}");
+    assert!(counts.contains(&("put.overloaded.attempt".into(), 1)), "{counts:?}");
     let put = &totals.summary.operations[&Operation::Put];
     assert_eq!(put.attempt.as_ref().unwrap().max, Some(2 * MS));
     assert_eq!(put.service.as_ref().unwrap().max, Some(9 * MS));
@@ -273,16 +232,8 @@ fn terms_are_sorted() {
         operation.term = Some(term);
         recorder.ended(&operation);
     }
-    let terms: Vec<_> = recorder
-        .finish(S, S)
-        .terms
-        .iter()
-        .map(|t| (t.term, t.ok, t.first, t.last))
-        .collect();
-    assert_eq!(
-        terms,
-        [(4, 1, 2 * MS, 2 * MS), (5, 2, MS, 3 * MS), (6, 1, 4 * MS, 4 * MS)]
-    );
+    let terms: Vec<_> = recorder.finish(S, S).terms.iter().map(|t| (t.term, t.ok, t.first, t.last)).collect();
+    assert_eq!(terms, [(4, 1, 2 * MS, 2 * MS), (5, 2, MS, 3 * MS), (6, 1, 4 * MS, 4 * MS)]);
 }
 
 #[test]

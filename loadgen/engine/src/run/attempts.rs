@@ -45,8 +45,7 @@ impl Attempts {
     /// Records that `node` has refused the open attempt, and opens the next one.
     pub(super) fn renew(&mut self, failure: &Failure, node: Option<&str>) -> Call {
         let (refused, by) = (Outcome::Failed(failure.clone()), (node.map(str::to_owned), None));
-        self.history
-            .append(self.template.completion_of(&refused, by, &self.workload).0);
+        self.history.append(self.template.completion_of(&refused, by, &self.workload).0);
         self.refusals += 1;
         if let Call::Put { key, value } | Call::Cas { key, value, .. } = &mut self.call {
             *value = self.workload.value_after(self.refusals, self.number, key);

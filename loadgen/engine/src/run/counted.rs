@@ -32,9 +32,7 @@ pub fn duration_for(
         Arrivals::Burst { size, every } => ((operations / *size as f64).ceil() + 1.0) * every.as_secs_f64(),
         _ => (operations + DEVIATIONS * (operations.sqrt() + DEVIATIONS)) / arrivals.rate()?.as_f64(),
     };
-    Duration::try_from_secs_f64(seconds)
-        .ok()
-        .filter(|duration| *duration <= LENGTH_MAX)
+    Duration::try_from_secs_f64(seconds).ok().filter(|duration| *duration <= LENGTH_MAX)
 }
 
 impl Driver {

@@ -146,23 +146,16 @@ impl Driver {
         let open_loop = config.arrivals.is_open();
         let history = Arc::new(history_for(&mut outputs, clock));
         let writer = Writer::start(outputs, clock, Measure::main(open_loop), interval_count(&config))
-            .map_err(|source| LoadError::Thread {
-                what: "writer",
-                source,
-            })?;
+            .map_err(|source| LoadError::Thread { what: "writer", source })?;
         let mut first_process = 0;
         if config.preload {
             let writing = preload(&client, &workload, &history, first_process);
             first_process = unless_stopped(writing, stop).await??;
-            writer
-                .events(history.take())
-                .map_err(|_| LoadError::OutputBehind)?;
+            writer.events(history.take()).map_err(|_| LoadError::OutputBehind)?;
         }
         // Created before the clock starts, because it is slow for many keys.
-        let (source, keys) = (
-            Source::from_config(&config),
-            KnownKeys::new(&workload).for_target(&**client.target()),
-        );
+        let (source, keys) =
+            (Source::from_config(&config), KnownKeys::new(&workload).for_target(&**client.target()));
         let mut origin = Instant::now();
         if let Some(at) = config.begin_at {
             origin = clock.instant_of(at);
@@ -209,13 +202,7 @@ impl Driver {
     /// Makes these groups the clients of the run.
     pub(super) fn with_groups(mut self, load: GroupLoad) -> Driver {
         let seed = self.config.seed;
-        self.grouped = Some(Grouped::new(
-            load,
-            &self.workload,
-            &self.client,
-            seed,
-            self.begins,
-        ));
+        self.grouped = Some(Grouped::new(load, &self.workload, &self.client, seed, self.begins));
         self
     }
 
@@ -303,9 +290,7 @@ impl Driver {
             Phase::Running => self.clock.instant_of(self.plan_end()),
             Phase::Draining { until } => until,
         };
-        self.in_flight
-            .next_deadline()
-            .map_or(end, |deadline| deadline.min(end))
+        self.in_flight.next_deadline().map_or(end, |deadline| deadline.min(end))
     }
 
     /// Notices the arrivals that are due. Returns false if it stopped early to let other tasks run.
@@ -369,9 +354,7 @@ impl Driver {
     /// Ends the plan now, without waiting for open operations.
     fn halt(&mut self) {
         self.stop();
-        self.phase = Phase::Draining {
-            until: Instant::now(),
-        };
+        self.phase = Phase::Draining { until: Instant::now() };
         self.aborted = Some("stopped by the history checker".to_owned());
     }
 
@@ -419,11 +402,7 @@ impl Driver {
                 self.queued += u64::from(measured && due.position < self.limited_below);
                 self.begin(due.number, planned, due.noticed_at, measured);
             }
-            Source::Closed {
-                clients,
-                next,
-                stride,
-            } => {
+            Source::Closed { clients, next, stride } => {
                 if !running || is_counted || in_flight >= *clients {
                     return false;
                 }
@@ -495,8 +474,7 @@ impl Driver {
         if let Some(grouped) = &mut self.grouped {
             grouped.follow_leader();
         }
-        self.writer
-            .events(self.history.exchange(self.writer.empty_batch()))?;
+        self.writer.events(self.history.exchange(self.writer.empty_batch()))?;
         let closed = self.recorder.close_intervals(self.noticed_until);
         self.unwritten.extend(closed);
         // One slow operation can hold back many intervals, which then complete all at once.

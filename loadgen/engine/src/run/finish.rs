@@ -86,9 +86,7 @@ impl Driver {
         };
         let of_program = |pid: u32| {
             let mut known = baseline.into_iter().flat_map(|baseline| &baseline.programs);
-            let before = known
-                .find(|(known, _)| *known == pid)
-                .map_or(0, |(_, before)| *before);
+            let before = known.find(|(known, _)| *known == pid).map_or(0, |(_, before)| *before);
             Some(tree_cpu(pid)?.saturating_sub(before))
         };
         let programs = self.client.target().client_processes().into_iter();
@@ -186,10 +184,7 @@ impl Driver {
             max_in_flight: config.max_in_flight,
             waits_are_expected: config.waits_are_expected,
             client_cores: config.client_cores,
-            cpu: cpu
-                .by_plan
-                .map(|used| (used, wall))
-                .filter(|_| wall >= CPU_SPAN_MIN),
+            cpu: cpu.by_plan.map(|used| (used, wall)).filter(|_| wall >= CPU_SPAN_MIN),
             stall: Some(Stall {
                 length: stalled,
                 from: since.saturating_sub(from),

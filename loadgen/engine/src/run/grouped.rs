@@ -167,9 +167,7 @@ impl Driver {
             began,
             deadline: pending.deadline.max(began),
         };
-        let attempt = self
-            .client
-            .start_attempt_at(spec, &pending.call, token, &self.completions);
+        let attempt = self.client.start_attempt_at(spec, &pending.call, token, &self.completions);
         pending.first_attempt = Some(attempt);
     }
 
@@ -186,10 +184,7 @@ impl Driver {
             // The store file may be wrong. Then a write that is sent again would take effect twice.
             part.started.forbid_retries();
         }
-        match grouped
-            .groups
-            .failed(&mut part.started, error.disposition, error.leader, now)
-        {
+        match grouped.groups.failed(&mut part.started, error.disposition, error.leader, now) {
             Next::Retry(pause) => {
                 if error.leader == Some(part.started.node) {
                     (part.reason, part.redirects) = (AttemptReason::Redirect, part.redirects + 1);

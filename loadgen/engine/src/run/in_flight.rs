@@ -121,11 +121,7 @@ impl InFlight {
     /// The operation with this token, unless it has ended.
     pub(super) fn get_mut(&mut self, token: u64) -> Option<&mut Pending> {
         let slot = self.slots.get_mut(index(token))?;
-        if slot.generation == generation(token) {
-            slot.pending.as_deref_mut()
-        } else {
-            None
-        }
+        if slot.generation == generation(token) { slot.pending.as_deref_mut() } else { None }
     }
 
     /// Removes an operation and invalidates its token.
@@ -164,14 +160,8 @@ impl InFlight {
 
     /// The tokens of all operations in flight.
     pub(super) fn tokens(&self) -> Vec<u64> {
-        let filled = self
-            .slots
-            .iter()
-            .enumerate()
-            .filter(|(_, slot)| slot.pending.is_some());
-        filled
-            .map(|(index, slot)| token(index as u32, slot.generation))
-            .collect()
+        let filled = self.slots.iter().enumerate().filter(|(_, slot)| slot.pending.is_some());
+        filled.map(|(index, slot)| token(index as u32, slot.generation)).collect()
     }
 }
 
@@ -222,10 +212,7 @@ mod tests {
             in_flight.insert(token, pending(number, now + Duration::from_secs(seconds)));
         }
         let order: Vec<u64> = in_flight.deadlines.iter().map(|(_, token)| *token).collect();
-        let numbers: Vec<u64> = order
-            .iter()
-            .map(|token| in_flight.get_mut(*token).unwrap().number)
-            .collect();
+        let numbers: Vec<u64> = order.iter().map(|token| in_flight.get_mut(*token).unwrap().number).collect();
         assert_eq!(numbers, [1, 4, 3, 2]);
     }
 

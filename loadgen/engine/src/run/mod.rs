@@ -131,9 +131,7 @@ impl Default for LoadConfig {
     fn default() -> Self {
         LoadConfig {
             workload: WorkloadConfig::default(),
-            arrivals: Arrivals::Poisson {
-                rate: crate::schedule::Rate::per_second(1000),
-            },
+            arrivals: Arrivals::Poisson { rate: crate::schedule::Rate::per_second(1000) },
             duration: Duration::from_secs(30),
             warmup: Duration::ZERO,
             drain: Duration::from_secs(5),
@@ -269,11 +267,7 @@ pub async fn run(
     mut progress: impl FnMut(&Progress) + Send,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
-    let load = LimitedLoad {
-        config,
-        operations_max: None,
-        ends_at_stop: false,
-    };
+    let load = LimitedLoad { config, operations_max: None, ends_at_stop: false };
     // Boxed, because the future holds the whole driver.
     let measured = Box::pin(measure(load, client, clock, outputs, None, &mut progress, stop)).await?;
     Ok(set_verdict(measured))
@@ -303,11 +297,7 @@ pub async fn measure(
     progress: &mut OnProgress<'_>,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
-    let LimitedLoad {
-        config,
-        operations_max,
-        ends_at_stop,
-    } = load;
+    let LimitedLoad { config, operations_max, ends_at_stop } = load;
     // Boxed, because the driver would overflow the stack of a thread in a debug build.
     Box::pin(async move {
         let mut stop = pin!(stop);
@@ -364,10 +354,7 @@ fn checked_workload(config: &LoadConfig, client: &Client) -> Result<Arc<Workload
     let workload = Arc::new(Workload::new(config.workload.clone(), config.seed)?);
     for operation in config.workload.mix.weights().keys() {
         if !client.target().supports(*operation) {
-            return Err(LoadError::Unsupported {
-                target: client.target().scheme(),
-                operation: *operation,
-            });
+            return Err(LoadError::Unsupported { target: client.target().scheme(), operation: *operation });
         }
     }
     Ok(workload)
@@ -411,11 +398,7 @@ pub async fn stop_signal(stop: oneshot::Receiver<()>) {
 pub fn check(config: &LoadConfig) -> Result<(), LoadError> {
     let zero = |setting| Err(LoadError::Zero { setting });
     if config.duration.is_zero() {
-        return if config.warmup.is_zero() {
-            zero("the duration")
-        } else {
-            Err(LoadError::OnlyWarmUp)
-        };
+        return if config.warmup.is_zero() { zero("the duration") } else { Err(LoadError::OnlyWarmUp) };
     }
     if config.timeout.is_zero() {
         return zero("the timeout");

@@ -104,8 +104,7 @@ impl Driver {
             Part::Whole | Part::Read => self.config.timeout,
         };
         pending.first_attempt =
-            self.client
-                .start_attempt(&pending.call, timeout, began, token, &self.completions);
+            self.client.start_attempt(&pending.call, timeout, began, token, &self.completions);
         let is_sent = pending.first_attempt.is_some();
         self.in_flight.insert(token, pending);
         if !is_sent {
@@ -123,10 +122,7 @@ impl Driver {
         let Some(first_attempt) = pending.first_attempt.take() else {
             return;
         };
-        match self
-            .client
-            .finish_attempt(first_attempt, &pending.call, completion)
-        {
+        match self.client.finish_attempt(first_attempt, &pending.call, completion) {
             AttemptOutcome::Ended(result) => self.ended(token, result),
             AttemptOutcome::Failed(failed) => self.retry(token, Some(failed)),
         }
@@ -228,18 +224,8 @@ impl Driver {
 
     fn is_intact(&self, call: &Call, result: &OperationResult) -> bool {
         let value = match (result.answer(), call) {
-            (
-                Some(Answer::Read {
-                    value: Some(value), ..
-                }),
-                Call::Get { key },
-            )
-            | (
-                Some(Answer::Mismatch {
-                    current: Some(value), ..
-                }),
-                Call::Cas { key, .. },
-            ) => (key, value),
+            (Some(Answer::Read { value: Some(value), .. }), Call::Get { key })
+            | (Some(Answer::Mismatch { current: Some(value), .. }), Call::Cas { key, .. }) => (key, value),
             _ => return true,
         };
         Workload::name_of(value.0, value.1).is_some()
@@ -252,9 +238,7 @@ impl Driver {
             outcome: read.answer().map_or(OutcomeKind::Ok, Answer::kind),
             result: read,
         };
-        let call = self
-            .keys
-            .call(&self.workload, pending.operation, pending.number, pending.key);
+        let call = self.keys.call(&self.workload, pending.operation, pending.number, pending.key);
         let began = Instant::now();
         let next = Pending {
             template: self.template(pending.process, &call),
@@ -293,10 +277,7 @@ impl Driver {
             redirects: result.redirects,
             retries: result.retries,
             answered_after: result.answered_after.map(nanos),
-            refused: refused
-                .into_iter()
-                .map(|(kind, took)| (kind, nanos(took)))
-                .collect(),
+            refused: refused.into_iter().map(|(kind, took)| (kind, nanos(took))).collect(),
             parts,
         }
     }
@@ -315,8 +296,7 @@ impl Driver {
         let planned = self.begins + due.at;
         if planned >= self.measured_from() {
             let operation = self.workload.kind(due.number);
-            self.recorder
-                .unsent(operation, planned, self.clock.now().max(planned));
+            self.recorder.unsent(operation, planned, self.clock.now().max(planned));
             self.queued += u64::from(due.position < self.limited_below);
         } else {
             self.warmup.unsent += 1;
@@ -340,10 +320,7 @@ impl Driver {
             let now = Instant::now();
             let age = Duration::from_nanos(self.clock.nanos_of(now).saturating_sub(pending.first));
             let failure = Failure::new(OutcomeKind::Unfinished, format!("open for {age:?}"));
-            self.ended(
-                token,
-                OperationResult::without_answer(Outcome::Unknown(failure), now),
-            );
+            self.ended(token, OperationResult::without_answer(Outcome::Unknown(failure), now));
         }
         for number in 1.. {
             let Source::Planned(plan) = &mut self.source else {
@@ -360,13 +337,7 @@ impl Driver {
 
 /// Adds the attempts of the read to the result of a read-modify-write; they come before those of the write.
 fn add_read_attempts(write: &mut OperationResult, read: &ReadPart) {
-    let OperationResult {
-        redirects,
-        retries,
-        answered_after,
-        refused,
-        ..
-    } = &read.result;
+    let OperationResult { redirects, retries, answered_after, refused, .. } = &read.result;
     write.redirects += redirects;
     write.retries += retries;
     let answered = answered_after.map(|took| (read.outcome, took));

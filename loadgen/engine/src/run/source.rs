@@ -75,10 +75,7 @@ impl Source {
                 started: plan,
                 notices: VecDeque::new(),
                 ends_early: None,
-                catch_up: CatchUp {
-                    factor: config.catch_up,
-                    since: None,
-                },
+                catch_up: CatchUp { factor: config.catch_up, since: None },
             })),
             None => Source::Closed {
                 clients: match config.arrivals {
@@ -171,12 +168,7 @@ impl Plan {
             self.notices.pop_front();
         }
         let noticed_at = self.notices.front().map_or(0, |(_, noticed_at)| *noticed_at);
-        Some(DueArrival {
-            number: arrival.number,
-            position,
-            at: arrival.at,
-            noticed_at,
-        })
+        Some(DueArrival { number: arrival.number, position, at: arrival.at, noticed_at })
     }
 
     /// Records that the limit was reached: arrivals that wait now are a backlog.
@@ -203,12 +195,7 @@ impl CatchUp {
 
 /// Length of the plan, warm-up included.
 pub(super) fn plan_length(config: &LoadConfig) -> Nanos {
-    nanos(
-        config
-            .warmup
-            .saturating_add(config.duration)
-            .min(Duration::from_nanos(u64::MAX / 4)),
-    )
+    nanos(config.warmup.saturating_add(config.duration).min(Duration::from_nanos(u64::MAX / 4)))
 }
 
 #[cfg(test)]
@@ -222,9 +209,7 @@ mod tests {
 
     fn plan(catch_up: f64) -> Plan {
         let config = LoadConfig {
-            arrivals: Arrivals::Constant {
-                rate: Rate::per_second(1000),
-            },
+            arrivals: Arrivals::Constant { rate: Rate::per_second(1000) },
             duration: Duration::from_secs(10),
             catch_up,
             ..LoadConfig::default()
@@ -249,9 +234,7 @@ mod tests {
         });
         plan.notice(5 * MS, 300, |_| panic!("nothing is due"));
         assert_eq!(planned, [0, MS, 2 * MS, 3 * MS, 4 * MS, 5 * MS]);
-        let noticed_at: Vec<_> = std::iter::from_fn(|| plan.take_paced())
-            .map(|due| due.noticed_at)
-            .collect();
+        let noticed_at: Vec<_> = std::iter::from_fn(|| plan.take_paced()).map(|due| due.noticed_at).collect();
         assert_eq!(noticed_at, [100, 100, 100, 100, 200, 200]);
         assert_eq!(plan.backlog(), 0);
     }
@@ -269,11 +252,7 @@ mod tests {
         while plan.take_paced().is_some() {}
         assert_eq!(plan.backlog(), 0);
         plan.notice(300 * MS, 0, |_| true);
-        assert_eq!(
-            std::iter::from_fn(|| plan.take_paced()).count(),
-            101,
-            "no backlog: starts as planned"
-        );
+        assert_eq!(std::iter::from_fn(|| plan.take_paced()).count(), 101, "no backlog: starts as planned");
     }
 
     #[test]

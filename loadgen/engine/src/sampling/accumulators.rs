@@ -102,31 +102,19 @@ impl Accumulators {
         let watched = self.entries.iter().enumerate().map(|(index, entry)| {
             while self.pages.take_result(index).is_some() {}
             let pid = entry.process.pids.last().copied();
-            Watched {
-                pid: pid.or(entry.watched.pid),
-                ..entry.watched.clone()
-            }
+            Watched { pid: pid.or(entry.watched.pid), ..entry.watched.clone() }
         });
         let accumulators = Accumulators::open(watched.collect(), Arc::clone(&self.pages));
         let notes = std::mem::take(&mut self.notes);
-        *self = Accumulators {
-            notes,
-            ..accumulators
-        };
+        *self = Accumulators { notes, ..accumulators };
     }
 
     /// Samples all processes and the machine.
     pub(super) fn sample(&mut self, time: Nanos) {
         let cpu_before = thread_cpu(&mut self.reader);
-        let processes = (0..self.entries.len())
-            .map(|index| self.sample_process(index, time))
-            .collect();
+        let processes = (0..self.entries.len()).map(|index| self.sample_process(index, time)).collect();
         let machine = self.sample_machine(time);
-        self.samples.push(ResourceSample {
-            time,
-            processes,
-            machine,
-        });
+        self.samples.push(ResourceSample { time, processes, machine });
         if let Some((before, after)) = cpu_before.zip(thread_cpu(&mut self.reader)) {
             *self.sampling_cpu.get_or_insert(0) += after.saturating_sub(before);
         }
@@ -142,10 +130,7 @@ impl Accumulators {
             match result {
                 Ok(page) => entry.fsync.update(page, from_zero),
                 Err(why) => self.notes.add(index, "page", || {
-                    format!(
-                        "the Prometheus page of {} could not always be read: {why}",
-                        entry.watched.name
-                    )
+                    format!("the Prometheus page of {} could not always be read: {why}", entry.watched.name)
                 }),
             }
         }
@@ -191,8 +176,7 @@ impl Accumulators {
                 // A process that has ended needs no note: `pids` and the samples show it.
                 Err(_) if !first_time => return,
                 Err((topic, why)) => {
-                    self.notes
-                        .add(index, topic, || format!("{name} could not be sampled: {why}"));
+                    self.notes.add(index, topic, || format!("{name} could not be sampled: {why}"));
                     return;
                 }
             },
@@ -209,15 +193,12 @@ impl Accumulators {
         match entry.process.attach(&mut self.reader, pid, self.since) {
             Ok(()) => {}
             Err(Missing::Ended) => {
-                self.notes.add(index, "gone", || {
-                    format!("{name} could not be sampled: there is no process {pid}")
-                });
+                self.notes
+                    .add(index, "gone", || format!("{name} could not be sampled: there is no process {pid}"));
                 return;
             }
             Err(Missing::Unreadable(why)) => {
-                self.notes.add(index, "unreadable", || {
-                    format!("process {name} could not be read: {why}")
-                });
+                self.notes.add(index, "unreadable", || format!("process {name} could not be read: {why}"));
                 return;
             }
         }
@@ -225,8 +206,7 @@ impl Accumulators {
             && let Ok(text) = self.reader.read(format_args!("/proc/{pid}/cmdline"))
         {
             let words: Vec<&str> = text.split('\0').collect();
-            self.pages
-                .set_address(index, metrics_address(&words, entry.watched.listens));
+            self.pages.set_address(index, metrics_address(&words, entry.watched.listens));
         }
     }
 
@@ -246,10 +226,7 @@ impl Accumulators {
             (Some(least), Some(now)) => Some(least.min(now)),
             (least, now) => least.or(now),
         };
-        let stat = reader
-            .read(format_args!("/proc/stat"))
-            .ok()
-            .and_then(MachineStat::parse);
+        let stat = reader.read(format_args!("/proc/stat")).ok().and_then(MachineStat::parse);
         if let Some(stat) = stat {
             self.first.get_or_insert((time, stat));
             self.last = Some((time, stat));
@@ -285,10 +262,7 @@ impl Accumulators {
             .enumerate()
             .map(|(index, entry)| process_use(entry, index, &samples, span, ok_operations))
             .collect();
-        let shares = self
-            .first
-            .zip(self.last)
-            .map(|((_, first), (_, last))| (first, last));
+        let shares = self.first.zip(self.last).map(|((_, first), (_, last))| (first, last));
         Resources {
             period,
             period_kept: period.saturating_mul(stride),
@@ -319,9 +293,7 @@ fn find_server(reader: &mut Reader, address: SocketAddr) -> Result<u32, (&'stati
         let why = format!("{address} is a port of this process, which forwards to the server");
         return Err(("own", why));
     }
-    let name = reader
-        .read(format_args!("/proc/{pid}/comm"))
-        .map_or("", str::trim);
+    let name = reader.read(format_args!("/proc/{pid}/comm")).map_or("", str::trim);
     if is_proxy(name) {
         let why = format!("{address} is a port of {name}, which forwards to the server");
         return Err(("proxy", why));
@@ -378,9 +350,7 @@ fn process_use(
     summary.write_bytes = counters.write_bytes;
     summary.cpu_limit_share = counters.periods.throttled_share();
     if totals.delay_known {
-        summary.busiest_thread = busiest
-            .and_then(|(cpu, _)| share(cpu))
-            .map(|share| share.min(1.0));
+        summary.busiest_thread = busiest.and_then(|(cpu, _)| share(cpu)).map(|share| share.min(1.0));
         summary.run_queue_share = busiest.and_then(|(_, delay)| share(delay));
         summary.run_queue_delay = Some(threads.values().map(|thread| thread.delay).sum());
         summary.threads = busiest_threads(threads);
@@ -391,11 +361,7 @@ fn process_use(
 fn busiest_threads(threads: HashMap<String, ThreadTotal>) -> Vec<ThreadUse> {
     let mut all: Vec<ThreadUse> = threads
         .into_iter()
-        .map(|(name, total)| ThreadUse {
-            name,
-            cpu: total.cpu,
-            run_queue_delay: total.delay,
-        })
+        .map(|(name, total)| ThreadUse { name, cpu: total.cpu, run_queue_delay: total.delay })
         .collect();
     all.sort_by(|a, b| b.cpu.cmp(&a.cpu).then_with(|| a.name.cmp(&b.name)));
     all.truncate(THREADS_LISTED_MAX);
@@ -426,15 +392,8 @@ mod tests {
     use super::*;
 
     fn sample(time: Nanos, cpu: Option<Nanos>) -> ResourceSample {
-        let process = cpu.map(|cpu_user| ProcessSample {
-            cpu_user,
-            ..ProcessSample::default()
-        });
-        ResourceSample {
-            time,
-            processes: vec![process],
-            ..ResourceSample::default()
-        }
+        let process = cpu.map(|cpu_user| ProcessSample { cpu_user, ..ProcessSample::default() });
+        ResourceSample { time, processes: vec![process], ..ResourceSample::default() }
     }
 
     #[test]
@@ -456,26 +415,11 @@ mod tests {
 
     #[test]
     fn machine_shares_are_differences() {
-        let first = MachineStat {
-            total: 1000,
-            idle: 500,
-            iowait: 100,
-            steal: 50,
-            cores: 2,
-            context_switches: None,
-        };
-        let last = MachineStat {
-            total: 2000,
-            idle: 700,
-            iowait: 90,
-            steal: 150,
-            ..first
-        };
+        let first =
+            MachineStat { total: 1000, idle: 500, iowait: 100, steal: 50, cores: 2, context_switches: None };
+        let last = MachineStat { total: 2000, idle: 700, iowait: 90, steal: 150, ..first };
         let used = machine_use(&first, &last);
-        assert_eq!(
-            (used.busy_share, used.steal_share, used.iowait_share),
-            (Some(0.8), Some(0.1), Some(0.0))
-        );
+        assert_eq!((used.busy_share, used.steal_share, used.iowait_share), (Some(0.8), Some(0.1), Some(0.0)));
         assert_eq!(machine_use(&first, &first).busy_share, None);
     }
 
@@ -492,16 +436,10 @@ mod tests {
 
     #[test]
     fn threads_are_sorted_by_cpu_time() {
-        let thread = |cpu| ThreadTotal {
-            cpu,
-            ..ThreadTotal::default()
-        };
+        let thread = |cpu| ThreadTotal { cpu, ..ThreadTotal::default() };
         let threads: HashMap<String, ThreadTotal> = (0..20).map(|n| (format!("t{n}"), thread(n))).collect();
         let busiest_threads = busiest_threads(threads);
         assert_eq!(busiest_threads.len(), THREADS_LISTED_MAX);
-        assert_eq!(
-            (busiest_threads[0].name.as_str(), busiest_threads[0].cpu),
-            ("t19", 19)
-        );
+        assert_eq!((busiest_threads[0].name.as_str(), busiest_threads[0].cpu), ("t19", 19));
     }
 }

@@ -14,13 +14,7 @@ impl<T> BoundedSeries<T> {
     /// `limit` is the maximum number of entries, at least two.
     pub(super) fn new(limit: usize) -> BoundedSeries<T> {
         assert!(limit >= 2, "a list of {limit} entries cannot be thinned");
-        BoundedSeries {
-            entries: Vec::new(),
-            limit,
-            stride: 1,
-            pushed: 0,
-            newest: None,
-        }
+        BoundedSeries { entries: Vec::new(), limit, stride: 1, pushed: 0, newest: None }
     }
 
     pub(super) fn push(&mut self, entry: T) {

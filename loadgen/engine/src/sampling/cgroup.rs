@@ -24,10 +24,7 @@ impl ThrottlingStats {
     }
 
     pub(super) fn and(self, more: ThrottlingStats) -> ThrottlingStats {
-        ThrottlingStats {
-            all: self.all + more.all,
-            throttled: self.throttled + more.throttled,
-        }
+        ThrottlingStats { all: self.all + more.all, throttled: self.throttled + more.throttled }
     }
 
     /// `None` if there was no limit.
@@ -58,9 +55,7 @@ impl LimitedGroup {
                 _ => return None,
             };
             let group = hierarchy.join(path.trim_start_matches('/'));
-            let around = group
-                .ancestors()
-                .take_while(|group| group.starts_with(&hierarchy));
+            let around = group.ancestors().take_while(|group| group.starts_with(&hierarchy));
             let limited = around.into_iter().find(|group| has_limit(group))?;
             Some(LimitedGroup(limited.join("cpu.stat")))
         })
@@ -72,10 +67,7 @@ impl LimitedGroup {
             let mut lines = text.lines().filter_map(|line| line.split_once(' '));
             lines.find(|(key, _)| *key == name)?.1.trim().parse().ok()
         };
-        Some(ThrottlingStats {
-            all: number("nr_periods")?,
-            throttled: number("nr_throttled")?,
-        })
+        Some(ThrottlingStats { all: number("nr_periods")?, throttled: number("nr_throttled")? })
     }
 }
 
@@ -108,13 +100,7 @@ mod tests {
         write(&container.join("inner/cpu.max"), "max 100000\n");
         let found = LimitedGroup::parse("0::/system.slice/docker-1.scope/inner\n", root.path()).unwrap();
         let periods = found.periods().unwrap();
-        assert_eq!(
-            periods,
-            ThrottlingStats {
-                all: 40,
-                throttled: 12
-            }
-        );
+        assert_eq!(periods, ThrottlingStats { all: 40, throttled: 12 });
         assert_eq!(periods.throttled_share(), Some(0.3));
     }
 

@@ -67,24 +67,14 @@ impl FsyncTotals {
 
 /// Subtracts an earlier state of a cumulative histogram, which may be empty.
 fn subtract(now: &[(u64, u64)], base: &[(u64, u64)]) -> Vec<(u64, u64)> {
-    let before = |edge| {
-        base.iter()
-            .find(|(of, _)| *of == edge)
-            .map_or(0, |(_, count)| *count)
-    };
-    now.iter()
-        .map(|&(edge, count)| (edge, count.saturating_sub(before(edge))))
-        .collect()
+    let before = |edge| base.iter().find(|(of, _)| *of == edge).map_or(0, |(_, count)| *count);
+    now.iter().map(|&(edge, count)| (edge, count.saturating_sub(before(edge)))).collect()
 }
 
 /// Adds two cumulative histograms; if their bounds differ, returns only the newer one.
 fn add(older: &[(u64, u64)], newer: &[(u64, u64)]) -> Vec<(u64, u64)> {
     let same = older.len() == newer.len() && older.iter().zip(newer).all(|(a, b)| a.0 == b.0);
-    if same {
-        older.iter().zip(newer).map(|(a, b)| (a.0, a.1 + b.1)).collect()
-    } else {
-        newer.to_vec()
-    }
+    if same { older.iter().zip(newer).map(|(a, b)| (a.0, a.1 + b.1)).collect() } else { newer.to_vec() }
 }
 
 /// The bucket bound of a quantile in millionths; `None` if it is infinite.

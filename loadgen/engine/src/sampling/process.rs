@@ -83,11 +83,7 @@ impl Default for ProcessTotals {
             is_tree: false,
             running: None,
             pids: Vec::new(),
-            ended: Counters {
-                read_bytes: Some(0),
-                write_bytes: Some(0),
-                ..Counters::default()
-            },
+            ended: Counters { read_bytes: Some(0), write_bytes: Some(0), ..Counters::default() },
             threads_ended: HashMap::new(),
             rss_max: None,
             switches_known: true,
@@ -161,23 +157,12 @@ impl ProcessTotals {
         if stat.started != running.started {
             return Err(Missing::Ended);
         }
-        let processes = if self.is_tree {
-            sampled_tree(reader, pid, stat)
-        } else {
-            vec![(pid, stat)]
-        };
-        let each = processes
-            .iter()
-            .map(|(pid, stat)| Counters::read(reader, *pid, stat));
+        let processes = if self.is_tree { sampled_tree(reader, pid, stat) } else { vec![(pid, stat)] };
+        let each = processes.iter().map(|(pid, stat)| Counters::read(reader, *pid, stat));
         let group = running.limited_group.as_ref();
         let counters = Counters {
-            periods: group
-                .and_then(LimitedGroup::periods)
-                .unwrap_or(running.last.periods),
-            ..each
-                .reduce(Counters::and)
-                .unwrap_or_default()
-                .at_least(running.last)
+            periods: group.and_then(LimitedGroup::periods).unwrap_or(running.last.periods),
+            ..each.reduce(Counters::and).unwrap_or_default().at_least(running.last)
         };
         if running.first {
             // The control group may be older than the process.
@@ -255,10 +240,7 @@ impl ProcessTotals {
         pid: u32,
         tid: u32,
     ) -> Option<u32> {
-        let Ok(times) = reader
-            .read(format_args!("/proc/{pid}/task/{tid}/schedstat"))
-            .map(schedstat)
-        else {
+        let Ok(times) = reader.read(format_args!("/proc/{pid}/task/{tid}/schedstat")).map(schedstat) else {
             // This thread exists as long as the sampled process, so the kernel lacks schedstat.
             self.delay_known &= tid != running.pid;
             return None;
@@ -283,11 +265,7 @@ impl ProcessTotals {
         let thread = running.threads.entry(tid).or_insert_with(|| Thread {
             name: String::new(),
             // A thread that appeared after the first sample counts from its start.
-            base: if old_process {
-                total.clone()
-            } else {
-                ThreadTotal::default()
-            },
+            base: if old_process { total.clone() } else { ThreadTotal::default() },
             last: ThreadTotal::default(),
         });
         if total.cpu < thread.last.cpu {
@@ -330,23 +308,15 @@ impl ProcessTotals {
     pub(super) fn busiest(&self) -> Option<(u64, u64)> {
         let running = self.running.as_ref()?;
         let used = running.threads.values().map(Thread::used);
-        used.map(|used| (used.cpu, used.delay))
-            .reduce(|a, b| (a.0.max(b.0), a.1.max(b.1)))
+        used.map(|used| (used.cpu, used.delay)).reduce(|a, b| (a.0.max(b.0), a.1.max(b.1)))
     }
 
     fn sum_of_threads(&self, running: Option<&RunningProcess>) -> ThreadTotal {
-        let living = running
-            .into_iter()
-            .flat_map(|running| running.threads.values())
-            .map(Thread::used);
-        self.threads_ended
-            .values()
-            .cloned()
-            .chain(living)
-            .fold(ThreadTotal::default(), |mut sum, used| {
-                sum.add(&used);
-                sum
-            })
+        let living = running.into_iter().flat_map(|running| running.threads.values()).map(Thread::used);
+        self.threads_ended.values().cloned().chain(living).fold(ThreadTotal::default(), |mut sum, used| {
+            sum.add(&used);
+            sum
+        })
     }
 }
 
@@ -410,10 +380,7 @@ mod tests {
 
     /// A process that waits for input forever.
     fn waiting() -> KilledOnDrop {
-        let child = Command::new("cat")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .spawn();
+        let child = Command::new("cat").stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
         KilledOnDrop(child.unwrap())
     }
 
@@ -489,10 +456,7 @@ mod tests {
             limited_group: None,
             first: true,
         };
-        let used = |cpu| ThreadTotal {
-            cpu,
-            ..ThreadTotal::default()
-        };
+        let used = |cpu| ThreadTotal { cpu, ..ThreadTotal::default() };
         totals.thread(&mut running, 7, "wal", used(100));
         running.first = false;
         totals.thread(&mut running, 7, "wal", used(150));
@@ -512,10 +476,7 @@ mod tests {
             let thread = Thread {
                 name: format!("t{number}"),
                 base: ThreadTotal::default(),
-                last: ThreadTotal {
-                    cpu: 1,
-                    ..ThreadTotal::default()
-                },
+                last: ThreadTotal { cpu: 1, ..ThreadTotal::default() },
             };
             add(&mut totals, &thread);
         }

@@ -55,13 +55,8 @@ impl Sampler {
         }
         let mut sampler = Sampler::without_pages(watched, clock, period)?;
         let (pages, scrape_every) = (Arc::clone(&sampler.pages), SCRAPE_EVERY.max(period));
-        sampler.scraper = Some(Worker::start(
-            "page-scraper",
-            (),
-            scrape_every,
-            true,
-            move |(), _| pages.refresh(),
-        )?);
+        sampler.scraper =
+            Some(Worker::start("page-scraper", (), scrape_every, true, move |(), _| pages.refresh())?);
         Ok(sampler)
     }
 
@@ -89,25 +84,13 @@ impl Sampler {
         let pages = Arc::new(Pages::new(watched.len()));
         let mut accumulators = Accumulators::open(watched, Arc::clone(&pages));
         accumulators.sample(clock.now());
-        let proc = Worker::start(
-            "proc-sampler",
-            accumulators,
-            period,
-            false,
-            move |accumulators, reset| {
-                if reset {
-                    accumulators.reset();
-                }
-                accumulators.sample(clock.now());
-            },
-        )?;
-        Ok(Sampler {
-            proc,
-            scraper: None,
-            pages,
-            clock,
-            period,
-        })
+        let proc = Worker::start("proc-sampler", accumulators, period, false, move |accumulators, reset| {
+            if reset {
+                accumulators.reset();
+            }
+            accumulators.sample(clock.now());
+        })?;
+        Ok(Sampler { proc, scraper: None, pages, clock, period })
     }
 
     /// Resets all totals: the run begins now. Does not block.
@@ -229,10 +212,7 @@ pub(super) type PageResult = Result<Fsyncs, String>;
 
 impl Pages {
     pub(super) fn new(count: usize) -> Pages {
-        Pages {
-            pages: Mutex::new(vec![Page::default(); count]),
-            cpu: AtomicU64::new(0),
-        }
+        Pages { pages: Mutex::new(vec![Page::default(); count]), cpu: AtomicU64::new(0) }
     }
 
     /// Sets the address of the page of process `index`.
@@ -271,8 +251,7 @@ impl Pages {
             }
         }
         if let Some((before, after)) = before.zip(thread_cpu(&mut reader)) {
-            self.cpu
-                .fetch_add(after.saturating_sub(before), Ordering::Relaxed);
+            self.cpu.fetch_add(after.saturating_sub(before), Ordering::Relaxed);
         }
     }
 
@@ -388,14 +367,11 @@ mod tests {
         let mut accumulators = sampler.proc.stop();
         (0..5).for_each(|_| accumulators.sample(sampler.clock.now()));
         let clock = sampler.clock;
-        sampler.proc = Worker::start(
-            "proc-sampler",
-            accumulators,
-            PERIOD_MIN,
-            false,
-            move |accumulators, _| accumulators.sample(clock.now()),
-        )
-        .unwrap();
+        sampler.proc =
+            Worker::start("proc-sampler", accumulators, PERIOD_MIN, false, move |accumulators, _| {
+                accumulators.sample(clock.now())
+            })
+            .unwrap();
         let resources = sampler.finish(10);
         assert_eq!(resources.notes.len(), 2, "{:?}", resources.notes);
         assert!(resources.notes[0].contains("far") && resources.notes[0].contains("another machine"));
@@ -404,12 +380,7 @@ mod tests {
             assert_eq!((process.cpu, process.cpu_us_per_ok), (None, None));
             assert!(process.pids.is_empty());
         }
-        assert!(
-            resources
-                .samples
-                .iter()
-                .all(|sample| sample.processes == [None, None])
-        );
+        assert!(resources.samples.iter().all(|sample| sample.processes == [None, None]));
         assert_eq!(resources.cpu_us_per_ok(ProcessRole::Server), None);
     }
 
@@ -438,11 +409,7 @@ mod tests {
         let watched = vec![Watched::this_process(), Watched::server("n1", &address)];
         let resources = start(watched).finish(1);
         assert!(resources.processes[1].pids.is_empty());
-        assert!(
-            resources.notes[0].contains("this process"),
-            "{:?}",
-            resources.notes
-        );
+        assert!(resources.notes[0].contains("this process"), "{:?}", resources.notes);
     }
 
     /// Serves a page whose counters increase with every request, until it is dropped.
@@ -474,11 +441,7 @@ mod tests {
                     stream.write_all(page.as_bytes()).unwrap();
                 }
             });
-            MetricsServer {
-                address,
-                stopped,
-                thread: Some(thread),
-            }
+            MetricsServer { address, stopped, thread: Some(thread) }
         }
     }
 
@@ -495,29 +458,20 @@ mod tests {
     #[test]
     fn pages_are_read_at_the_start_and_at_the_end() {
         let server = MetricsServer::start();
-        let watched = Watched {
-            metrics: Some(server.address),
-            ..Watched::this_process()
-        };
+        let watched = Watched { metrics: Some(server.address), ..Watched::this_process() };
         let resources = start(vec![watched]).finish(1);
         assert_eq!(resources.notes, Vec::<String>::new());
         let fsync = resources.processes[0].fsync.as_ref().unwrap();
         assert!(fsync.count >= 8 && fsync.count.is_multiple_of(8), "{fsync:?}");
         assert_eq!((fsync.mean, fsync.p99), (Some(62_500_000), None));
         let last = resources.samples.last().unwrap().processes[0].as_ref().unwrap();
-        assert_eq!(
-            (last.fsyncs, last.fsync_time),
-            (Some(fsync.count), Some(fsync.total))
-        );
+        assert_eq!((last.fsyncs, last.fsync_time), (Some(fsync.count), Some(fsync.total)));
     }
 
     #[test]
     fn a_missing_page_is_noted_once() {
         let (_taken, address) = unused_address();
-        let watched = Watched {
-            metrics: Some(address),
-            ..Watched::this_process()
-        };
+        let watched = Watched { metrics: Some(address), ..Watched::this_process() };
         let resources = start(vec![watched]).finish(1);
         assert_eq!(resources.notes.len(), 1, "{:?}", resources.notes);
         assert!(resources.notes[0].contains("Prometheus page of loadgen"));

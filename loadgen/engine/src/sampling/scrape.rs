@@ -16,10 +16,7 @@ pub(super) const SCRAPE_TIMEOUT: Duration = Duration::from_millis(500);
 const BUCKETS_MAX: usize = 256;
 
 /// Names of the fsync histograms of Whitewater and etcd.
-const HISTOGRAMS: [&str; 2] = [
-    "wal_fsync_duration_seconds",
-    "etcd_disk_wal_fsync_duration_seconds",
-];
+const HISTOGRAMS: [&str; 2] = ["wal_fsync_duration_seconds", "etcd_disk_wal_fsync_duration_seconds"];
 
 /// Fsync counters of a server since its start.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -66,12 +63,7 @@ fn fsyncs(page: &str) -> Option<Fsyncs> {
     if !whole_histogram || buckets.windows(2).any(|pair| pair[0].1 > pair[1].1) {
         buckets.clear();
     }
-    Some(Fsyncs {
-        count: count?,
-        total: total?,
-        max,
-        buckets,
-    })
+    Some(Fsyncs { count: count?, total: total?, max, buckets })
 }
 
 /// Splits a line into the name with its labels and the value; ignores a timestamp.
@@ -148,10 +140,7 @@ mod tests {
     #[test]
     fn the_pages_of_both_stores_are_parsed() {
         let ours = fsyncs(OURS).unwrap();
-        assert_eq!(
-            (ours.count, ours.total, ours.max),
-            (40, 62_500_000, Some(5_000_000))
-        );
+        assert_eq!((ours.count, ours.total, ours.max), (40, 62_500_000, Some(5_000_000)));
         assert_eq!(ours.buckets, [(1_600_000, 30), (u64::MAX, 40)]);
         let etcd = fsyncs(ETCD).unwrap();
         assert_eq!((etcd.count, etcd.total, etcd.max), (20, 250_000_000, None));
@@ -188,11 +177,7 @@ mod tests {
 
     #[test]
     fn other_responses_are_descriptive_errors() {
-        let long = [
-            b"HTTP/1.0 200 OK\r\n\r\n".to_vec(),
-            vec![b'x'; PAGE_BYTES_MAX + 1],
-        ]
-        .concat();
+        let long = [b"HTTP/1.0 200 OK\r\n\r\n".to_vec(), vec![b'x'; PAGE_BYTES_MAX + 1]].concat();
         for (answer, words) in [
             (b"HTTP/1.1 404 Not Found\r\n\r\n".to_vec(), "404"),
             (b"\x00\x00\x12\x04\x00".to_vec(), "not HTTP"),
@@ -212,9 +197,6 @@ mod tests {
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
         let soon = Duration::from_millis(20);
         let error = fetch(silent.local_addr().unwrap(), soon).unwrap_err();
-        assert!(
-            matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut),
-            "{error}"
-        );
+        assert!(matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut), "{error}");
     }
 }

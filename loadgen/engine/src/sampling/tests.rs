@@ -50,20 +50,13 @@ struct Server {
 
 impl Server {
     fn start(program: &Program, address: &str) -> Server {
-        let mut child = program
-            .command(&[address])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let mut child =
+            program.command(&[address]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let address = lines
             .map(Result::unwrap)
             .find_map(|line| Some(line.strip_prefix("listens at ")?.parse().unwrap()));
-        Server {
-            child,
-            address: address.unwrap(),
-        }
+        Server { child, address: address.unwrap() }
     }
 }
 
@@ -106,15 +99,7 @@ fn a_server_is_found_by_its_port_even_after_a_restart() {
     };
     assert_eq!(
         (0..7).map(pid).collect::<Vec<_>>(),
-        [
-            Some(first_pid),
-            Some(first_pid),
-            None,
-            None,
-            None,
-            Some(second_pid),
-            Some(second_pid)
-        ]
+        [Some(first_pid), Some(first_pid), None, None, None, Some(second_pid), Some(second_pid)]
     );
     // The first process was older than the sampling, so its earlier usage does not count. All usage of the second one
     // counts.
@@ -148,23 +133,15 @@ fn a_late_process_is_sampled_from_its_start() {
 fn a_process_without_a_port_is_not_searched_again() {
     let program = Program::new(listen);
     let one = Server::start(&program, "127.0.0.1:0");
-    let watched = Watched {
-        name: "node1".into(),
-        pid: Some(one.child.id()),
-        listens: None,
-        ..Watched::server("", "")
-    };
+    let watched =
+        Watched { name: "node1".into(), pid: Some(one.child.id()), listens: None, ..Watched::server("", "") };
     let mut accumulators = open(vec![watched]);
     accumulators.sample(0);
     drop(one);
     (1..5).for_each(|second| accumulators.sample(second * S));
     let resources = accumulators.close(S, 0);
     assert_eq!(resources.processes[0].pids.len(), 1);
-    assert!(
-        resources.samples[1..]
-            .iter()
-            .all(|sample| sample.processes == [None])
-    );
+    assert!(resources.samples[1..].iter().all(|sample| sample.processes == [None]));
     assert_eq!(resources.notes, Vec::<String>::new());
 }
 
@@ -172,22 +149,14 @@ fn a_process_without_a_port_is_not_searched_again() {
 #[test]
 fn processes_that_a_server_has_started_are_part_of_it() {
     let program = Program::new(work);
-    let script = format!(
-        "read start; ({}); ({}); exit",
-        program.exec("ends"),
-        program.exec("stays")
-    );
+    let script = format!("read start; ({}); ({}); exit", program.exec("ends"), program.exec("stays"));
     let mut server = Command::new("sh")
         .args(["-c", &script])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let watched = Watched {
-        pid: Some(server.id()),
-        listens: None,
-        ..Watched::server("postgres", "")
-    };
+    let watched = Watched { pid: Some(server.id()), listens: None, ..Watched::server("postgres", "") };
     let mut accumulators = open(vec![Watched::this_process(), watched]);
     accumulators.sample(0);
     let mut input = server.stdin.take().unwrap();
@@ -203,10 +172,7 @@ fn processes_that_a_server_has_started_are_part_of_it() {
     let postgres = &resources.processes[1];
     assert_eq!(postgres.pids, [server.id()]);
     assert!(postgres.cpu >= Some(60_000_000), "{postgres:?}");
-    assert!(
-        postgres.threads.iter().any(|thread| thread.cpu > 0),
-        "{postgres:?}"
-    );
+    assert!(postgres.threads.iter().any(|thread| thread.cpu > 0), "{postgres:?}");
     let last = resources.samples.last().unwrap().processes[1].as_ref().unwrap();
     assert!(last.threads > 1 && last.rss_bytes > 0, "{last:?}");
 }
@@ -218,10 +184,7 @@ fn a_sample_costs_little() {
     const SAMPLES: u64 = 200;
     let program = Program::new(listen);
     let server = Server::start(&program, "127.0.0.1:0");
-    let watched = vec![
-        Watched::this_process(),
-        Watched::server("node1", &server.address.to_string()),
-    ];
+    let watched = vec![Watched::this_process(), Watched::server("node1", &server.address.to_string())];
     let mut accumulators = open(watched);
     (0..SAMPLES).for_each(|second| accumulators.sample(second * S));
     let resources = accumulators.close(S, 0);

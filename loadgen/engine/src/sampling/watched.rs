@@ -49,10 +49,7 @@ impl Watched {
     ///
     /// Resolves the host name, which may block.
     pub fn server(name: impl Into<String>, endpoint: &str) -> Watched {
-        let address = endpoint
-            .split_once("://")
-            .map_or(endpoint, |(_, rest)| rest)
-            .trim_end_matches('/');
+        let address = endpoint.split_once("://").map_or(endpoint, |(_, rest)| rest).trim_end_matches('/');
         let addresses = address.to_socket_addrs().ok().into_iter().flatten();
         Watched {
             name: name.into(),
@@ -97,11 +94,7 @@ mod tests {
     #[test]
     fn endpoints_may_have_a_scheme() {
         let expected = Some("127.0.0.1:50051".parse().unwrap());
-        for endpoint in [
-            "127.0.0.1:50051",
-            "http://127.0.0.1:50051",
-            "https://127.0.0.1:50051/",
-        ] {
+        for endpoint in ["127.0.0.1:50051", "http://127.0.0.1:50051", "https://127.0.0.1:50051/"] {
             assert_eq!(Watched::server("n1", endpoint).listens, expected, "{endpoint}");
         }
         // Reserved for documentation (RFC 5737), so not local.
@@ -117,20 +110,11 @@ mod tests {
             at(&["/x/server", "--port", "50051", "--metrics-port", "9100"]).as_deref(),
             Some("127.0.0.1:9100")
         );
-        assert_eq!(
-            at(&["server", "--metrics-port=9100"]).as_deref(),
-            Some("127.0.0.1:9100")
-        );
-        assert_eq!(
-            at(&["/usr/bin/etcd", "--name", "a"]).as_deref(),
-            Some("127.0.0.1:50051")
-        );
-        for without in [
-            &["server"][..],
-            &["server", "--metrics-port"],
-            &["server", "--metrics-port", "x"],
-            &[],
-        ] {
+        assert_eq!(at(&["server", "--metrics-port=9100"]).as_deref(), Some("127.0.0.1:9100"));
+        assert_eq!(at(&["/usr/bin/etcd", "--name", "a"]).as_deref(), Some("127.0.0.1:50051"));
+        for without in
+            [&["server"][..], &["server", "--metrics-port"], &["server", "--metrics-port", "x"], &[]]
+        {
             assert_eq!(at(without), None, "{without:?}");
         }
         assert_eq!(metrics_address(&["etcd"], None), None);

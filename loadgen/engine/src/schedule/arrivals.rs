@@ -76,9 +76,7 @@ impl Arrivals {
             Arrivals::Burst { size, every } => {
                 let thousandths = u128::from(*size) * 1_000_000_000_000;
                 let thousandths = thousandths.checked_div(every.as_nanos()).unwrap_or(0);
-                Some(Rate::per_1000_seconds(
-                    u64::try_from(thousandths).unwrap_or(u64::MAX),
-                ))
+                Some(Rate::per_1000_seconds(u64::try_from(thousandths).unwrap_or(u64::MAX)))
             }
             Arrivals::Replay(replay) => Some(replay.mean_rate()),
             Arrivals::Closed { .. } => None,

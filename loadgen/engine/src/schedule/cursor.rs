@@ -61,10 +61,7 @@ impl Schedule {
     /// The next arrival, without removing it.
     #[inline]
     pub fn peek(&self) -> Option<Arrival> {
-        (self.next_at < self.end).then_some(Arrival {
-            number: self.next_number,
-            at: self.next_at,
-        })
+        (self.next_at < self.end).then_some(Arrival { number: self.next_number, at: self.next_at })
     }
 
     /// Number of arrivals taken from this cursor.
@@ -74,11 +71,7 @@ impl Schedule {
 
     /// Takes the next arrival if it is due at `elapsed`.
     pub fn pop_due(&mut self, elapsed: Nanos) -> Option<Arrival> {
-        if self.next_at <= elapsed {
-            self.next()
-        } else {
-            None
-        }
+        if self.next_at <= elapsed { self.next() } else { None }
     }
 
     /// Shortens the plan: arrivals at `at` or later are dropped.
@@ -147,14 +140,7 @@ impl Schedule {
             Generator::Poisson(poisson) => poisson.draw(1),
             other => other.time_of(0),
         };
-        Schedule {
-            generator,
-            end,
-            next_number: 0,
-            next_at,
-            stride: 1,
-            taken: 0,
-        }
+        Schedule { generator, end, next_number: 0, next_at, stride: 1, taken: 0 }
     }
 
     /// Advances by `steps` operation numbers.
@@ -195,10 +181,9 @@ impl Generator {
             Generator::Burst { size, every } if *size > 0 && *every > 0 => {
                 (number / *size).checked_mul(*every).unwrap_or(NEVER)
             }
-            Generator::Replay { offsets } => usize::try_from(number)
-                .ok()
-                .and_then(|number| offsets.get(number).copied())
-                .unwrap_or(NEVER),
+            Generator::Replay { offsets } => {
+                usize::try_from(number).ok().and_then(|number| offsets.get(number).copied()).unwrap_or(NEVER)
+            }
             Generator::Burst { .. } | Generator::Poisson(_) => NEVER,
         }
     }
@@ -217,9 +202,7 @@ impl Poisson {
                 }
             }
         }
-        self.curve
-            .piece(self.piece)
-            .map_or(NEVER, |piece| piece.time_after(self.position))
+        self.curve.piece(self.piece).map_or(NEVER, |piece| piece.time_after(self.position))
     }
 
     #[cold]

@@ -44,21 +44,12 @@ impl Curve {
         let pieces = segments.into_iter().map(|(length, from, to)| {
             let (from, to) = (from.thousandths(), to.thousandths());
             let area = (u128::from(from) + u128::from(to)).saturating_mul(u128::from(length));
-            let piece = Piece {
-                starts,
-                length,
-                from,
-                to,
-                before,
-                area,
-            };
+            let piece = Piece { starts, length, from, to, before, area };
             starts = starts.saturating_add(length);
             before = before.saturating_add(area);
             piece
         });
-        Curve {
-            pieces: pieces.collect(),
-        }
+        Curve { pieces: pieces.collect() }
     }
 
     pub(super) fn piece(&self, index: usize) -> Option<&Piece> {
@@ -67,17 +58,13 @@ impl Curve {
 
     /// The area under the whole curve, in units of [`AREA_OF_ONE`].
     pub(super) fn area(&self) -> u128 {
-        self.pieces
-            .last()
-            .map_or(0, |last| last.before.saturating_add(last.area))
+        self.pieces.last().map_or(0, |last| last.before.saturating_add(last.area))
     }
 
     /// Number of operations before `time`.
     pub(super) fn operations_before(&self, time: Nanos) -> f64 {
         let begun = self.pieces.iter().take_while(|piece| piece.starts < time);
-        begun
-            .map(|piece| piece.operations_within(time - piece.starts))
-            .sum()
+        begun.map(|piece| piece.operations_within(time - piece.starts)).sum()
     }
 
     /// The start of operation `number` in an equally spaced plan, rounded down; `None` after the end. The search begins
@@ -193,10 +180,8 @@ mod tests {
     #[test]
     fn a_tiny_slope_is_almost_constant() {
         let flat = one(86_400 * SECOND, 7_000_000, 7_000_000);
-        for steep in [
-            one(86_400 * SECOND, 7_000_000, 7_000_001),
-            one(86_400 * SECOND, 7_000_001, 7_000_000),
-        ] {
+        for steep in [one(86_400 * SECOND, 7_000_000, 7_000_001), one(86_400 * SECOND, 7_000_001, 7_000_000)]
+        {
             for number in [1, 1_000, 10_000_000, 600_000_000] {
                 let expected = flat.time_of(number, &mut 0).unwrap();
                 let got = steep.time_of(number, &mut 0).unwrap();

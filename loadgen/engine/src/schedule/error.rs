@@ -50,17 +50,10 @@ pub enum PlanError {
 
 impl PlanError {
     pub(super) fn text(text: &str, reason: impl Into<String>) -> PlanError {
-        PlanError::Text {
-            text: text.into(),
-            reason: reason.into(),
-        }
+        PlanError::Text { text: text.into(), reason: reason.into() }
     }
 
     pub(super) fn line(file: &Path, line: u64, reason: impl Into<String>) -> PlanError {
-        PlanError::Line {
-            file: file.into(),
-            line,
-            reason: reason.into(),
-        }
+        PlanError::Line { file: file.into(), line, reason: reason.into() }
     }
 }

@@ -12,10 +12,9 @@ use super::{Arrivals, PlanError, Rate, Replay, STAGES_MAX, Stage, Stages};
 /// which do not accept one. Reads the replay file.
 pub fn parse_arrival(text: &str, rate: Option<Rate>) -> Result<Arrivals, PlanError> {
     let required_rate = || match rate {
-        Some(rate) if rate.is_zero() => Err(PlanError::text(
-            text,
-            "at rate zero would never start an operation",
-        )),
+        Some(rate) if rate.is_zero() => {
+            Err(PlanError::text(text, "at rate zero would never start an operation"))
+        }
         Some(rate) => Ok(rate),
         None => Err(PlanError::text(text, "needs a rate, such as 5k")),
     };
@@ -24,12 +23,8 @@ pub fn parse_arrival(text: &str, rate: Option<Rate>) -> Result<Arrivals, PlanErr
         None => Ok(()),
     };
     match text.split_once(':') {
-        None if text == "poisson" => Ok(Arrivals::Poisson {
-            rate: required_rate()?,
-        }),
-        None if text == "constant" => Ok(Arrivals::Constant {
-            rate: required_rate()?,
-        }),
+        None if text == "poisson" => Ok(Arrivals::Poisson { rate: required_rate()? }),
+        None if text == "constant" => Ok(Arrivals::Constant { rate: required_rate()? }),
         Some(("burst", shape)) => {
             reject_rate("already defines a rate")?;
             burst(text, shape)
@@ -52,16 +47,11 @@ pub fn parse_stages(text: &str) -> Result<Stages, PlanError> {
     let mut stages: Vec<Stage> = Vec::new();
     for (index, part) in text.split(',').enumerate() {
         if index == STAGES_MAX {
-            return Err(PlanError::text(
-                part,
-                format!("is one stage too many; the limit is {STAGES_MAX}"),
-            ));
+            return Err(PlanError::text(part, format!("is one stage too many; the limit is {STAGES_MAX}")));
         }
         let before = stages.last().map_or(Rate::ZERO, |stage| stage.to);
-        let stage = stage(part.trim(), before).map_err(|source| PlanError::Stage {
-            number: index + 1,
-            source: Box::new(source),
-        })?;
+        let stage = stage(part.trim(), before)
+            .map_err(|source| PlanError::Stage { number: index + 1, source: Box::new(source) })?;
         stages.push(stage);
     }
     Stages::new(stages)
@@ -79,25 +69,17 @@ fn stage(text: &str, before: Rate) -> Result<Stage, PlanError> {
             }
         }
     } else {
-        return Err(PlanError::text(
-            text,
-            "is not a stage: write 30s@5k, 10s@1k..5k or 10s->8k",
-        ));
+        return Err(PlanError::text(text, "is not a stage: write 30s@5k, 10s@1k..5k or 10s->8k"));
     };
-    Ok(Stage {
-        length: duration(length.trim())?,
-        from,
-        to,
-    })
+    Ok(Stage { length: duration(length.trim())?, from, to })
 }
 
 fn burst(text: &str, shape: &str) -> Result<Arrivals, PlanError> {
     let (size, every) = shape
         .split_once('@')
         .ok_or_else(|| PlanError::text(text, "has no time between bursts; write burst:100@1s"))?;
-    let size: u64 = size
-        .parse()
-        .map_err(|_| PlanError::text(size, "is not a whole number of operations per burst"))?;
+    let size: u64 =
+        size.parse().map_err(|_| PlanError::text(size, "is not a whole number of operations per burst"))?;
     let every = duration(every)?;
     if size == 0 || every.is_zero() {
         return Err(PlanError::text(text, "needs a size and a time above zero"));
@@ -130,11 +112,8 @@ mod tests {
     fn stages_are_parsed_in_order() {
         let stages = parse_stages("10s@1k, 30s@5k/s,10s->8k,1m@2k..0").unwrap();
         let expected = [(10, 1, 1), (30, 5, 5), (10, 5, 8), (60, 2, 0)];
-        let got: Vec<_> = stages
-            .stages()
-            .iter()
-            .map(|stage| (stage.length.as_secs(), stage.from, stage.to))
-            .collect();
+        let got: Vec<_> =
+            stages.stages().iter().map(|stage| (stage.length.as_secs(), stage.from, stage.to)).collect();
         assert_eq!(got, expected.map(|(length, from, to)| (length, k(from), k(to))));
         assert_eq!(parse_stages("5s->2k").unwrap().stages()[0].from, Rate::ZERO);
         assert_eq!(parse_stages("5s->2k").unwrap().mean_rate(), k(1));
@@ -165,19 +144,10 @@ mod tests {
     #[test]
     fn arrivals_are_parsed_by_name() {
         let rate = Some(k(5));
-        assert_eq!(
-            parse_arrival("poisson", rate).unwrap(),
-            Arrivals::Poisson { rate: k(5) }
-        );
-        assert_eq!(
-            parse_arrival("constant", rate).unwrap(),
-            Arrivals::Constant { rate: k(5) }
-        );
+        assert_eq!(parse_arrival("poisson", rate).unwrap(), Arrivals::Poisson { rate: k(5) });
+        assert_eq!(parse_arrival("constant", rate).unwrap(), Arrivals::Constant { rate: k(5) });
         let every = Duration::from_secs(1);
-        assert_eq!(
-            parse_arrival("burst:100@1s", None).unwrap(),
-            Arrivals::Burst { size: 100, every }
-        );
+        assert_eq!(parse_arrival("burst:100@1s", None).unwrap(), Arrivals::Burst { size: 100, every });
     }
 
     #[test]
@@ -188,25 +158,13 @@ mod tests {
             ("uniform", Some(k(1)), "`uniform` is not an arrival process"),
             ("burst:100", None, "`burst:100` has no time"),
             ("burst:many@1s", None, "`many` is not a whole number"),
-            (
-                "burst:0@1s",
-                None,
-                "`burst:0@1s` needs a size and a time above zero",
-            ),
-            (
-                "burst:5@0s",
-                None,
-                "`burst:5@0s` needs a size and a time above zero",
-            ),
+            ("burst:0@1s", None, "`burst:0@1s` needs a size and a time above zero"),
+            ("burst:5@0s", None, "`burst:5@0s` needs a size and a time above zero"),
             ("burst:5@7", None, "`7` has no unit"),
             ("burst:5@1s", Some(k(1)), "`burst:5@1s` already defines a rate"),
             ("burst:5000000000@1s", None, "`burst:5000000000@1s` is above one"),
             ("replay:", None, "`replay:` names no file"),
-            (
-                "replay:/nowhere/p",
-                Some(k(1)),
-                "`replay:/nowhere/p` takes its times from the file",
-            ),
+            ("replay:/nowhere/p", Some(k(1)), "`replay:/nowhere/p` takes its times from the file"),
             ("replay:/nowhere/p", None, "cannot read the plan /nowhere/p:1:"),
         ] {
             let got = parse_arrival(text, rate).unwrap_err().to_string();

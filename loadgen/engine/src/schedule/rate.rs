@@ -25,16 +25,12 @@ impl Rate {
 
     /// A rate in whole operations per second.
     pub const fn per_second(operations: u64) -> Rate {
-        Rate {
-            per_1000_seconds: operations * 1000,
-        }
+        Rate { per_1000_seconds: operations * 1000 }
     }
 
     /// A rate in operations per thousand seconds: 2500 is 2.5 per second.
     pub const fn per_1000_seconds(operations: u64) -> Rate {
-        Rate {
-            per_1000_seconds: operations,
-        }
+        Rate { per_1000_seconds: operations }
     }
 
     /// Operations per second.
@@ -71,10 +67,7 @@ impl FromStr for Rate {
         if rate <= RATE_MAX {
             Ok(rate)
         } else {
-            Err(PlanError::text(
-                text,
-                format!("is above the highest rate, {RATE_MAX} (m is a million)"),
-            ))
+            Err(PlanError::text(text, format!("is above the highest rate, {RATE_MAX} (m is a million)")))
         }
     }
 }

@@ -71,11 +71,8 @@ impl Replay {
     /// Reads a plan. Fails if the file is unreadable, empty, unsorted or longer than [`ARRIVALS_MAX`], or if an offset
     /// is negative or beyond 292 years.
     pub fn read(file: &Path) -> Result<Replay, PlanError> {
-        let opened = File::open(file).map_err(|source| PlanError::Read {
-            file: file.into(),
-            line: 1,
-            source,
-        })?;
+        let opened =
+            File::open(file).map_err(|source| PlanError::Read { file: file.into(), line: 1, source })?;
         let text = text_file::reader(opened);
         Replay::read_from(BufReader::with_capacity(1 << 16, text), file, ARRIVALS_MAX)
     }
@@ -103,15 +100,8 @@ impl Replay {
         for line in 1.. {
             let refuse = |reason: String| PlanError::line(file, line, reason);
             bytes.clear();
-            let read = input
-                .by_ref()
-                .take(LINE_BYTES_MAX + 1)
-                .read_until(b'\n', &mut bytes);
-            let read = read.map_err(|source| PlanError::Read {
-                file: file.into(),
-                line,
-                source,
-            })?;
+            let read = input.by_ref().take(LINE_BYTES_MAX + 1).read_until(b'\n', &mut bytes);
+            let read = read.map_err(|source| PlanError::Read { file: file.into(), line, source })?;
             if read == 0 {
                 break;
             }
@@ -124,9 +114,7 @@ impl Replay {
                 continue;
             }
             if offsets.len() as u64 >= limit {
-                return Err(refuse(format!(
-                    "more than {limit} arrivals; split the plan into several runs"
-                )));
+                return Err(refuse(format!("more than {limit} arrivals; split the plan into several runs")));
             }
             let at = offset(&bytes).map_err(refuse)?;
             if let Some(last) = offsets.last().filter(|last| at < **last) {
@@ -135,24 +123,15 @@ impl Replay {
             offsets.push(at);
         }
         if offsets.is_empty() {
-            return Err(PlanError::line(
-                file,
-                1,
-                "no arrivals; write one offset in nanoseconds per line",
-            ));
+            return Err(PlanError::line(file, 1, "no arrivals; write one offset in nanoseconds per line"));
         }
-        Ok(Replay {
-            file: file.into(),
-            offsets: offsets.into(),
-        })
+        Ok(Replay { file: file.into(), offsets: offsets.into() })
     }
 }
 
 /// Parses one line.
 fn offset(bytes: &[u8]) -> Result<Nanos, String> {
-    let text = std::str::from_utf8(bytes)
-        .map_err(|_| "not text".to_string())?
-        .trim();
+    let text = std::str::from_utf8(bytes).map_err(|_| "not text".to_string())?.trim();
     let at = if text.starts_with('{') {
         serde_json::from_str::<JsonLine>(text)
             .map_err(|error| format!("{error}; write {{\"at\":1500000}}, whole nanoseconds after the start"))?
@@ -184,10 +163,7 @@ mod tests {
     #[test]
     fn both_notations_are_parsed_and_may_be_mixed() {
         let expected = Ok(vec![0, 5, 5, 1_000]);
-        assert_eq!(
-            read("0\n5\n{\"at\":5}\r\n{\"key\":\"k\",\"at\": 1000}", 10),
-            expected
-        );
+        assert_eq!(read("0\n5\n{\"at\":5}\r\n{\"key\":\"k\",\"at\": 1000}", 10), expected);
         assert_eq!(read("0\n5\n5\n1000\n", 4), expected);
         assert_eq!(read("\n0\n 5\t\n5\n\n1000\n\n", 4), expected, "empty lines");
     }
@@ -204,11 +180,7 @@ mod tests {
             ("1.5\n", 9, "plan.txt:1: `1.5` is not an offset"),
             ("{\"at\":1.5}\n", 9, "plan.txt:1: invalid type"),
             ("{\"to\":1}\n", 9, "plan.txt:1: missing field `at`"),
-            (
-                "99999999999999999999\n",
-                9,
-                "plan.txt:1: `99999999999999999999` is not",
-            ),
+            ("99999999999999999999\n", 9, "plan.txt:1: `99999999999999999999` is not"),
             ("1\n2\n3\n", 2, "plan.txt:3: more than 2 arrivals"),
             (long.as_str(), 9, "plan.txt:1: longer than 4096 bytes"),
         ] {
@@ -221,22 +193,14 @@ mod tests {
     fn a_plan_may_come_from_powershell() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("plan.txt");
-        let saved: Vec<u8> = "\u{feff}0\r\n5\r\n"
-            .encode_utf16()
-            .flat_map(u16::to_le_bytes)
-            .collect();
+        let saved: Vec<u8> = "\u{feff}0\r\n5\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         std::fs::write(&path, saved).unwrap();
         assert_eq!(Replay::read(&path).unwrap().offsets.to_vec(), [0, 5]);
     }
 
     #[test]
     fn a_missing_file_is_named() {
-        let error = Replay::read(Path::new("/nowhere/plan.txt"))
-            .unwrap_err()
-            .to_string();
-        assert!(
-            error.starts_with("cannot read the plan /nowhere/plan.txt:1: "),
-            "{error}"
-        );
+        let error = Replay::read(Path::new("/nowhere/plan.txt")).unwrap_err().to_string();
+        assert!(error.starts_with("cannot read the plan /nowhere/plan.txt:1: "), "{error}");
     }
 }

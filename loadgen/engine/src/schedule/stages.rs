@@ -79,10 +79,7 @@ impl Stages {
             };
             let length = humantime::format_duration(stage.length).to_string();
             if stage.length.is_zero() {
-                return Err(refuse(
-                    length,
-                    "is not a valid length; a stage must be longer than zero",
-                ));
+                return Err(refuse(length, "is not a valid length; a stage must be longer than zero"));
             }
             let highest = stage.from.max(stage.to);
             if highest > RATE_MAX {
@@ -145,10 +142,6 @@ impl Stages {
     }
 
     pub(super) fn curve(&self) -> Curve {
-        Curve::new(
-            self.stages
-                .iter()
-                .map(|stage| (nanos(stage.length), stage.from, stage.to)),
-        )
+        Curve::new(self.stages.iter().map(|stage| (nanos(stage.length), stage.from, stage.to)))
     }
 }

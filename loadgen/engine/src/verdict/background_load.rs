@@ -78,11 +78,7 @@ fn other_cores(resources: &Resources) -> Option<f64> {
     let machine = &resources.machine;
     // The kernel counts steal time as busy, but no process of this machine used it.
     let busy = (machine.busy_share? - machine.steal_share.unwrap_or(0.0)) * f64::from(machine.cores?);
-    let run_cores: f64 = resources
-        .processes
-        .iter()
-        .filter_map(|process| process.cores_used)
-        .sum();
+    let run_cores: f64 = resources.processes.iter().filter_map(|process| process.cores_used).sum();
     Some(busy - run_cores)
 }
 
@@ -127,11 +123,7 @@ mod tests {
     use super::*;
 
     fn resources(busy: f64, server: Option<f64>) -> Resources {
-        let process = |role, cores_used| ProcessUse {
-            role,
-            cores_used,
-            ..ProcessUse::default()
-        };
+        let process = |role, cores_used| ProcessUse { role, cores_used, ..ProcessUse::default() };
         Resources {
             span: 5 * SPAN_MIN,
             machine: MachineUse {
@@ -140,10 +132,7 @@ mod tests {
                 steal_share: Some(0.05),
                 ..MachineUse::default()
             },
-            processes: vec![
-                process(ProcessRole::Client, Some(0.1)),
-                process(ProcessRole::Server, server),
-            ],
+            processes: vec![process(ProcessRole::Client, Some(0.1)), process(ProcessRole::Server, server)],
             ..Resources::default()
         }
     }
@@ -159,11 +148,7 @@ mod tests {
         assert_eq!(judged(0.449, Some(0.2)), LoadVerdict::Valid);
         assert!(matches!(judged(0.451, Some(0.2)), LoadVerdict::Noisy(_)));
         assert_eq!(judged(1.0, None), LoadVerdict::Valid, "they may be the server");
-        assert_eq!(
-            judged(1.0, Some(1.7)),
-            LoadVerdict::Valid,
-            "the server's own work"
-        );
+        assert_eq!(judged(1.0, Some(1.7)), LoadVerdict::Valid, "the server's own work");
     }
 
     #[test]
@@ -193,18 +178,12 @@ mod tests {
         // The generator had time to spare, or waited for the servers only: 2·0.3 - 0.3 = 0.3 and 2·0.2 - 0.3 = 0.1 cores, without the steal
         // time.
         assert_eq!(judged(0.1, 0.65, 1.0, &overloaded, false), overloaded);
-        assert!(matches!(
-            judged(0.1, 0.75, 0.35, &overloaded, false),
-            LoadVerdict::GeneratorBound(_)
-        ));
+        assert!(matches!(judged(0.1, 0.75, 0.35, &overloaded, false), LoadVerdict::GeneratorBound(_)));
         assert_eq!(judged(0.1, 0.75, 0.25, &overloaded, false), overloaded);
         // An open loop was on time, a closed one has no plan.
         let valid = LoadVerdict::Valid;
         assert_eq!(judged(0.4, 0.59, 1.0, &valid, false), valid);
-        assert!(matches!(
-            judged(0.4, 0.59, 1.0, &valid, true),
-            LoadVerdict::GeneratorBound(_)
-        ));
+        assert!(matches!(judged(0.4, 0.59, 1.0, &valid, true), LoadVerdict::GeneratorBound(_)));
         let thin = LoadVerdict::TooThin("few".into());
         assert_eq!(judged(0.4, 0.59, 1.0, &thin, true), thin);
     }

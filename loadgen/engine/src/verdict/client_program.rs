@@ -13,15 +13,10 @@ const PARALLEL_CORES: f64 = 1.2;
 /// The reason if a process of the client program was almost always running or waiting for a core. The first client of the `resources` is
 /// the generator itself.
 pub fn busy_client_program(resources: &Resources) -> Option<String> {
-    let clients = resources
-        .processes
-        .iter()
-        .filter(|one| one.role == ProcessRole::Client);
+    let clients = resources.processes.iter().filter(|one| one.role == ProcessRole::Client);
     let program = clients.skip(1);
     let cores: f64 = program.clone().filter_map(|process| process.cores_used).sum();
-    let busiest = program
-        .filter_map(|process| busy_share(process, resources))
-        .reduce(f64::max)?;
+    let busiest = program.filter_map(|process| busy_share(process, resources)).reduce(f64::max)?;
     (resources.span >= SPAN_MIN && cores >= CORES_MIN && busiest > CPU_SHARE_MAX).then(|| {
         format!(
             "the client program used {cores:.2} cores, and one of its processes ran or waited for a core {:.0} % of the time \
@@ -56,11 +51,7 @@ mod tests {
             run_queue_delay: Some((waited * SPAN_MIN as f64) as u64),
             ..ProcessUse::default()
         });
-        let resources = Resources {
-            span: SPAN_MIN,
-            processes: processes.collect(),
-            ..Resources::default()
-        };
+        let resources = Resources { span: SPAN_MIN, processes: processes.collect(), ..Resources::default() };
         busy_client_program(&resources).is_some()
     }
 

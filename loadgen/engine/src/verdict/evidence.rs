@@ -23,9 +23,7 @@ impl Evidence {
         Evidence {
             ok: load.counts.ok,
             measured: diagnostics.planned_length,
-            lateness: lag
-                .map(|lag| if scheduler_only { &lag.pacer } else { &lag.total })
-                .cloned(),
+            lateness: lag.map(|lag| if scheduler_only { &lag.pacer } else { &lag.total }).cloned(),
             late: lag.map(|_| {
                 if scheduler_only {
                     data.latency_totals.noticed_later_than(limit)
@@ -124,18 +122,10 @@ mod tests {
 
     /// Two cores, of which the processes of the run used only a small part.
     fn busy_machine() -> Resources {
-        let process = |role| ProcessUse {
-            role,
-            cores_used: Some(0.1),
-            ..ProcessUse::default()
-        };
+        let process = |role| ProcessUse { role, cores_used: Some(0.1), ..ProcessUse::default() };
         Resources {
             span: 5000 * MS,
-            machine: MachineUse {
-                cores: Some(2),
-                busy_share: Some(0.9),
-                ..MachineUse::default()
-            },
+            machine: MachineUse { cores: Some(2), busy_share: Some(0.9), ..MachineUse::default() },
             processes: vec![process(ProcessRole::Client), process(ProcessRole::Server)],
             ..Resources::default()
         }
@@ -235,10 +225,7 @@ mod tests {
             let mut data = puts(count, MS, took);
             data.diagnostics.pace = ArrivalPace::Constant(1000.0);
             let confidence = data.latency.confidence.as_ref();
-            assert_eq!(
-                confidence.is_some_and(|confidence| confidence.p50.is_some()),
-                has_interval
-            );
+            assert_eq!(confidence.is_some_and(|confidence| confidence.p50.is_some()), has_interval);
             let verdict = set_verdict(data).load.verdict;
             assert!(
                 matches!(&verdict, LoadVerdict::Noisy(why) if why.starts_with(words)),
@@ -260,11 +247,8 @@ mod tests {
     #[test]
     fn planned_outages_and_interrupts_do_not_affect_the_verdict() {
         let stalled = |data: &mut RunData| {
-            data.diagnostics.stall = Some(crate::run_data::Stall {
-                length: 1900 * MS,
-                from: 0,
-                measured: 2000 * MS,
-            });
+            data.diagnostics.stall =
+                Some(crate::run_data::Stall { length: 1900 * MS, from: 0, measured: 2000 * MS });
         };
         assert!(matches!(verdict(stalled), LoadVerdict::Noisy(why) if why.contains("no response for")));
         let on_purpose = verdict(|data| {

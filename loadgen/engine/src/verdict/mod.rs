@@ -149,9 +149,8 @@ pub fn judge(evidence: &Evidence) -> LoadVerdict {
             MEASURED_MIN.as_millis()
         ));
     }
-    if let Some(reason) = too_late(evidence)
-        .or_else(|| too_busy(evidence))
-        .or_else(|| never_sent(evidence.waits.as_ref()?))
+    if let Some(reason) =
+        too_late(evidence).or_else(|| too_busy(evidence)).or_else(|| never_sent(evidence.waits.as_ref()?))
     {
         return LoadVerdict::GeneratorBound(reason);
     }
@@ -196,13 +195,7 @@ fn too_late(evidence: &Evidence) -> Option<String> {
 
 /// The reason if operations were never sent although slots were free.
 fn never_sent(waits: &Waits) -> Option<String> {
-    let Waits {
-        planned,
-        unsent,
-        waited,
-        stopped,
-        ..
-    } = *waits;
+    let Waits { planned, unsent, waited, stopped, .. } = *waits;
     (unsent > waited && !stopped).then(|| {
         format!(
             "{unsent} of {planned} operations were never sent, although slots were free: lower the rate, or give the \
@@ -239,13 +232,7 @@ fn too_busy(evidence: &Evidence) -> Option<String> {
 }
 
 fn overloaded(waits: &Waits) -> Option<String> {
-    let Waits {
-        planned,
-        waited,
-        unsent,
-        stopped,
-        max_in_flight,
-    } = *waits;
+    let Waits { planned, waited, unsent, stopped, max_in_flight } = *waits;
     let what = if unsent > 0 && !stopped {
         format!("{unsent} of {planned} operations were never sent, and {waited} arrivals")
     } else if waits.exceed_limit() {
@@ -271,22 +258,13 @@ mod tests {
 
     const MS: Nanos = 1_000_000;
 
-    const WAITS: Waits = Waits {
-        planned: 5000,
-        waited: 50,
-        unsent: 0,
-        stopped: false,
-        max_in_flight: 64,
-    };
+    const WAITS: Waits = Waits { planned: 5000, waited: 50, unsent: 0, stopped: false, max_in_flight: 64 };
 
     fn evidence() -> Evidence {
         Evidence {
             ok: 5000,
             measured: Some(Duration::from_secs(5)),
-            lateness: Some(Percentiles {
-                p99: Some(MS / 2),
-                ..Percentiles::default()
-            }),
+            lateness: Some(Percentiles { p99: Some(MS / 2), ..Percentiles::default() }),
             late: Some(0),
             lateness_limit: LATENESS_LIMIT,
             service_p50: Some(2 * MS),
@@ -299,10 +277,7 @@ mod tests {
 
     fn late(p99: Nanos, service_p50: Option<Nanos>) -> Evidence {
         Evidence {
-            lateness: Some(Percentiles {
-                p99: Some(p99),
-                ..Percentiles::default()
-            }),
+            lateness: Some(Percentiles { p99: Some(p99), ..Percentiles::default() }),
             service_p50,
             ..evidence()
         }
@@ -315,19 +290,13 @@ mod tests {
         assert!(!bound(&late(MS, Some(2 * MS))) && bound(&late(MS + 1, Some(2 * MS))));
         assert!(!bound(&late(4 * MS, Some(40 * MS))) && bound(&late(4 * MS + 1, Some(40 * MS))));
         assert!(bound(&late(MS + 1, None)));
-        let cpu = |used| Evidence {
-            cpu: Some((used, 10 * MS, 2)),
-            ..evidence()
-        };
+        let cpu = |used| Evidence { cpu: Some((used, 10 * MS, 2)), ..evidence() };
         assert!(!bound(&cpu(16 * MS)) && bound(&cpu(16 * MS + 1)));
     }
 
     #[test]
     fn the_lateness_limit_is_configurable() {
-        let generous = |p99| Evidence {
-            lateness_limit: Duration::from_millis(20),
-            ..late(p99, None)
-        };
+        let generous = |p99| Evidence { lateness_limit: Duration::from_millis(20), ..late(p99, None) };
         assert_eq!(judge(&generous(20 * MS)), LoadVerdict::Valid);
         assert!(matches!(
             judge(&generous(20 * MS + 1)),
@@ -337,12 +306,7 @@ mod tests {
 
     #[test]
     fn waiting_and_unsent_operations_are_reported_with_their_numbers() {
-        let verdict = |waits| {
-            judge(&Evidence {
-                waits: Some(waits),
-                ..evidence()
-            })
-        };
+        let verdict = |waits| judge(&Evidence { waits: Some(waits), ..evidence() });
         let says = |waits, words: &[&str]| match verdict(waits) {
             LoadVerdict::Overloaded(reason) => {
                 assert!(words.iter().all(|word| reason.contains(word)), "{reason}");
@@ -352,11 +316,7 @@ mod tests {
         let advice = "valid for an overloaded store";
         says(
             Waits { waited: 51, ..WAITS },
-            &[
-                "51 of 5000 arrivals had to wait",
-                "because of 64 operations in flight",
-                advice,
-            ],
+            &["51 of 5000 arrivals had to wait", "because of 64 operations in flight", advice],
         );
         let never_sent = Waits { unsent: 51, ..WAITS };
         assert!(matches!(
@@ -364,30 +324,15 @@ mod tests {
             LoadVerdict::GeneratorBound(reason) if reason.contains("although slots were free")
         ));
         let unsent = Waits { unsent: 1, ..WAITS };
-        says(
-            unsent,
-            &["1 of 5000 operations were never sent", "50 arrivals", advice],
-        );
-        let stopped = Waits {
-            stopped: true,
-            ..unsent
-        };
+        says(unsent, &["1 of 5000 operations were never sent", "50 arrivals", advice]);
+        let stopped = Waits { stopped: true, ..unsent };
         assert_eq!(verdict(stopped), LoadVerdict::Valid);
-        says(
-            Waits {
-                waited: 51,
-                ..stopped
-            },
-            &["51 of 5000 arrivals"],
-        );
+        says(Waits { waited: 51, ..stopped }, &["51 of 5000 arrivals"]);
     }
 
     #[test]
     fn a_very_short_load_is_too_thin() {
-        let short = Evidence {
-            measured: Some(Duration::from_millis(1)),
-            ..evidence()
-        };
+        let short = Evidence { measured: Some(Duration::from_millis(1)), ..evidence() };
         assert!(matches!(judge(&short), LoadVerdict::TooThin(reason) if reason.contains("lasted 1.00 ms")));
     }
 
@@ -406,43 +351,25 @@ mod tests {
 
     #[test]
     fn too_few_operations_take_precedence() {
-        let thin = Evidence {
-            ok: OK_MIN - 1,
-            ..late(100 * MS, None)
-        };
+        let thin = Evidence { ok: OK_MIN - 1, ..late(100 * MS, None) };
         assert!(matches!(judge(&thin), LoadVerdict::TooThin(_)));
-        let enough = Evidence {
-            ok: OK_MIN,
-            ..evidence()
-        };
+        let enough = Evidence { ok: OK_MIN, ..evidence() };
         assert_eq!(judge(&enough), LoadVerdict::Valid);
     }
 
     #[test]
     fn missing_measurements_do_not_affect_the_verdict() {
-        let bare = Evidence {
-            lateness: None,
-            late: None,
-            service_p50: None,
-            cpu: None,
-            waits: None,
-            ..evidence()
-        };
+        let bare =
+            Evidence { lateness: None, late: None, service_p50: None, cpu: None, waits: None, ..evidence() };
         assert_eq!(judge(&bare), LoadVerdict::Valid);
-        let few = Evidence {
-            lateness: Some(Percentiles::default()),
-            ..evidence()
-        };
+        let few = Evidence { lateness: Some(Percentiles::default()), ..evidence() };
         assert_eq!(judge(&few), LoadVerdict::Valid);
     }
 
     #[test]
     fn a_stalled_generator_is_detected_with_few_arrivals() {
         let few = |late| Evidence {
-            lateness: Some(Percentiles {
-                count: 500,
-                ..Percentiles::default()
-            }),
+            lateness: Some(Percentiles { count: 500, ..Percentiles::default() }),
             late: Some(late),
             ..evidence()
         };
@@ -457,11 +384,7 @@ mod tests {
     #[test]
     fn a_long_stall_is_reported_in_every_loop() {
         let stalled = |length, measured| Evidence {
-            stall: Some(Stall {
-                length,
-                from: 1500 * MS,
-                measured,
-            }),
+            stall: Some(Stall { length, from: 1500 * MS, measured }),
             waits: None,
             lateness: None,
             ..evidence()
@@ -472,14 +395,9 @@ mod tests {
             LoadVerdict::Noisy(reason) if reason.contains("stall: no response for")
         ));
         assert_eq!(judge(&stalled(3000 * MS, 30_000 * MS)), LoadVerdict::Valid);
-        assert!(matches!(
-            judge(&stalled(3001 * MS, 30_000 * MS)),
-            LoadVerdict::Noisy(_)
-        ));
-        let overloaded = Evidence {
-            waits: Some(Waits { waited: 500, ..WAITS }),
-            ..stalled(2000 * MS, 5000 * MS)
-        };
+        assert!(matches!(judge(&stalled(3001 * MS, 30_000 * MS)), LoadVerdict::Noisy(_)));
+        let overloaded =
+            Evidence { waits: Some(Waits { waited: 500, ..WAITS }), ..stalled(2000 * MS, 5000 * MS) };
         assert!(matches!(
             judge(&overloaded),
             LoadVerdict::Overloaded(reason) if reason.contains("overloaded store") && reason.contains("no response for")

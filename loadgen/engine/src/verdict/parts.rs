@@ -11,13 +11,7 @@ pub(super) fn worst(combined: LoadVerdict, parts: &[(String, LoadVerdict)], ok: 
     let thin = ok < OK_MIN;
     let each = each.filter(|verdict| thin || !matches!(verdict, LoadVerdict::TooThin(_)));
     // On a tie, the combined verdict wins.
-    each.fold(combined, |worst, next| {
-        if severity(&next) > severity(&worst) {
-            next
-        } else {
-            worst
-        }
-    })
+    each.fold(combined, |worst, next| if severity(&next) > severity(&worst) { next } else { worst })
 }
 
 fn severity(verdict: &LoadVerdict) -> u8 {

@@ -52,9 +52,7 @@ pub struct Steadiness {
 
 /// The reason why the results are not reproducible, if any.
 pub(super) fn noise(steadiness: &Steadiness) -> Option<String> {
-    high_steal_time(steadiness)
-        .or_else(|| varying_throughput(steadiness))
-        .or_else(|| wide_median(steadiness))
+    high_steal_time(steadiness).or_else(|| varying_throughput(steadiness)).or_else(|| wide_median(steadiness))
 }
 
 /// The reason why the load never reached a steady state, if any.
@@ -180,17 +178,12 @@ mod tests {
             start: n * S,
             end: (n + 1) * S,
             planned: 1000,
-            counts: Counts {
-                ok: 990 + n % 3 * 10,
-                ..Counts::default()
-            },
+            counts: Counts { ok: 990 + n % 3 * 10, ..Counts::default() },
             latency: Percentiles::default(),
         };
         Steadiness {
             slices: (0..10).map(slice).collect(),
-            backlog: (0..100_u32)
-                .map(|n| (f64::from(n) / 10.0, f64::from(3 + n % 4)))
-                .collect(),
+            backlog: (0..100_u32).map(|n| (f64::from(n) / 10.0, f64::from(3 + n % 4))).collect(),
             latency: Percentiles {
                 p50: Some(2_000_000),
                 confidence: Some(Box::new(Confidence {
@@ -242,10 +235,7 @@ mod tests {
     #[test]
     fn each_kind_of_unsteadiness_is_reported() {
         assert_reason(|s| s.steal = Some(0.021), "steal time was 2.1 %");
-        assert_reason(
-            |s| s.backlog.iter_mut().for_each(|(at, open)| *open += *at * 50.0),
-            "grew",
-        );
+        assert_reason(|s| s.backlog.iter_mut().for_each(|(at, open)| *open += *at * 50.0), "grew");
         assert_reason(|s| s.slices[4].counts.ok = 3000, "between intervals");
         assert_reason(
             |s| {
@@ -266,15 +256,9 @@ mod tests {
         };
         let mut waves = steady();
         waves.backlog = (0..100).map(|n| (f64::from(n) / 10.0, wave(n))).collect();
-        let low = |points: &[(f64, f64)]| {
-            theil_sen(points)
-                .and_then(|slope| slope.interval)
-                .map(|slope| slope.low)
-        };
-        assert!(
-            low(&waves.backlog) > Some(0.0),
-            "single samples seem to show growth"
-        );
+        let low =
+            |points: &[(f64, f64)]| theil_sen(points).and_then(|slope| slope.interval).map(|slope| slope.low);
+        assert!(low(&waves.backlog) > Some(0.0), "single samples seem to show growth");
         assert_eq!(judge(&waves), None);
     }
 
@@ -291,10 +275,7 @@ mod tests {
         let mut short = steady();
         short.slices.truncate(4);
         short.slices[0].counts.ok = 1;
-        short.backlog = short.backlog[..40]
-            .iter()
-            .map(|(at, _)| (*at, at * 1e4))
-            .collect();
+        short.backlog = short.backlog[..40].iter().map(|(at, _)| (*at, at * 1e4)).collect();
         assert_eq!(judge(&short), None);
     }
 }

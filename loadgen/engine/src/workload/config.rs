@@ -104,10 +104,7 @@ impl WorkloadConfig {
             return Err(WorkloadError::KeyTooLong { longest });
         }
         if longest < needed {
-            return Err(WorkloadError::KeyTooSmall {
-                asked: longest,
-                needed,
-            });
+            return Err(WorkloadError::KeyTooSmall { asked: longest, needed });
         }
         Ok(longest)
     }
@@ -195,10 +192,7 @@ fn check_text(what: &'static str, text: &str, reserved: &str) -> Result<(), Work
     if text.chars().all(allowed) {
         Ok(())
     } else {
-        Err(WorkloadError::BadText {
-            what,
-            text: text.to_owned(),
-        })
+        Err(WorkloadError::BadText { what, text: text.to_owned() })
     }
 }
 
@@ -218,10 +212,7 @@ mod tests {
         type Change = fn(&mut WorkloadConfig);
         let cases: [(Change, &str); 15] = [
             (|c| c.value_size = 8.into(), "at least 26"),
-            (
-                |c| c.value_size = (65 << 20).into(),
-                "exceeds the limit of the load generator",
-            ),
+            (|c| c.value_size = (65 << 20).into(), "exceeds the limit of the load generator"),
             (|c| c.value_size = ValueSize::Range(64, 32), "smaller size"),
             (|c| c.keys = 0, "at least one key"),
             (|c| c.keys = (1 << 53) + 1, "use at most"),
@@ -232,15 +223,9 @@ mod tests {
             (|c| c.key_prefix = "p".repeat(5000), "shorten"),
             (|c| c.key_size = Some(3), "which need 4: shorten the key prefix"),
             (|c| c.key_size = Some(4097), "the load generator is 4096"),
-            (
-                |c| c.key_choice = KeyChoice::Zipfian { theta: 0.0 },
-                "skew above zero",
-            ),
+            (|c| c.key_choice = KeyChoice::Zipfian { theta: 0.0 }, "skew above zero"),
             (|c| c.entropy = f64::NAN, "entropy `NaN` must be from 0"),
-            (
-                |c| c.scan_length_max = 0,
-                "longest scan `0` must be from 1 to 10000",
-            ),
+            (|c| c.scan_length_max = 0, "longest scan `0` must be from 1 to 10000"),
         ];
         for (change, reason) in cases {
             let mut config = WorkloadConfig::default();

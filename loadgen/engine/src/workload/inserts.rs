@@ -26,13 +26,7 @@ pub struct Inserts {
 impl Inserts {
     /// No inserts yet; their key numbers follow the `records`.
     pub fn beyond(records: u64) -> Inserts {
-        Inserts {
-            records,
-            started: 0,
-            ended_below: 0,
-            ended_out_of_order: BTreeMap::new(),
-            gaps: Vec::new(),
-        }
+        Inserts { records, started: 0, ended_below: 0, ended_out_of_order: BTreeMap::new(), gaps: Vec::new() }
     }
 
     /// Starts an insert and returns the number of its key, which is unique.
@@ -143,14 +137,7 @@ mod tests {
             let key = inserts.start();
             inserts.end(key, true);
         }
-        assert_eq!(
-            (
-                inserts.known(),
-                inserts.gaps.len(),
-                inserts.ended_out_of_order.len()
-            ),
-            (1, GAPS_MAX, 0)
-        );
+        assert_eq!((inserts.known(), inserts.gaps.len(), inserts.ended_out_of_order.len()), (1, GAPS_MAX, 0));
     }
 
     proptest! {

@@ -164,11 +164,7 @@ impl Serialize for KeyChoice {
 }
 
 fn bad_setting(text: &str, problem: &str) -> WorkloadError {
-    WorkloadError::BadSetting {
-        what: "choice of keys",
-        text: text.to_owned(),
-        problem: problem.to_owned(),
-    }
+    WorkloadError::BadSetting { what: "choice of keys", text: text.to_owned(), problem: problem.to_owned() }
 }
 
 #[cfg(test)]
@@ -243,10 +239,7 @@ mod tests {
             ("exponential:95,0", "fraction above zero"),
         ] {
             let error = text.parse::<KeyChoice>().unwrap_err().to_string();
-            assert!(
-                error.contains(reason) && error.contains("choice of keys"),
-                "{text}: {error}"
-            );
+            assert!(error.contains(reason) && error.contains("choice of keys"), "{text}: {error}");
         }
     }
 }

@@ -59,9 +59,7 @@ impl Mix {
 impl Default for Mix {
     /// Half reads, half writes.
     fn default() -> Mix {
-        Mix {
-            weights: BTreeMap::from([(Operation::Get, 50), (Operation::Put, 50)]),
-        }
+        Mix { weights: BTreeMap::from([(Operation::Get, 50), (Operation::Put, 50)]) }
     }
 }
 
@@ -108,17 +106,10 @@ mod tests {
 
     #[test]
     fn weights_are_added_and_zeros_removed() {
-        let mix = Mix::new([
-            (Operation::Get, 3),
-            (Operation::Put, 0),
-            (Operation::Get, 4),
-            (Operation::Scan, 1),
-        ]);
+        let mix =
+            Mix::new([(Operation::Get, 3), (Operation::Put, 0), (Operation::Get, 4), (Operation::Scan, 1)]);
         let mix = mix.unwrap();
-        assert_eq!(
-            mix.weights(),
-            &BTreeMap::from([(Operation::Get, 7), (Operation::Scan, 1)])
-        );
+        assert_eq!(mix.weights(), &BTreeMap::from([(Operation::Get, 7), (Operation::Scan, 1)]));
         assert!(!mix.writes() && mix.has(Operation::Scan) && !mix.has(Operation::Put));
         assert!(Mix::default().writes());
         assert_eq!(Mix::new([(Operation::Get, 0)]), Err(WorkloadError::EmptyMix));
@@ -159,10 +150,7 @@ mod tests {
     #[test]
     fn the_largest_weights_do_not_overflow() {
         let table = MixTable::new(&Mix::new(Operation::ALL.map(|one| (one, u32::MAX))).unwrap());
-        assert_eq!(
-            (table.pick(0), table.pick(u64::MAX)),
-            (Operation::Get, Operation::Rmw)
-        );
+        assert_eq!((table.pick(0), table.pick(u64::MAX)), (Operation::Get, Operation::Rmw));
         let same = Mix::new([(Operation::Get, u32::MAX), (Operation::Get, 1)]).unwrap();
         assert_eq!(same.weights()[&Operation::Get], u32::MAX);
     }

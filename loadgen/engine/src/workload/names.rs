@@ -27,9 +27,7 @@ impl KeyNames {
             cached: Vec::new(),
         };
         let cached_max = CACHE_BYTES / (NAME_BYTES + prefix.len() + names.digits);
-        names.cached = (0..records.min(cached_max as u64))
-            .map(|number| names.format_name(number))
-            .collect();
+        names.cached = (0..records.min(cached_max as u64)).map(|number| names.format_name(number)).collect();
         names
     }
 
@@ -62,15 +60,9 @@ mod tests {
     #[test]
     fn numbers_are_padded_to_the_key_size() {
         let plain = KeyNames::new("k", None, 3);
-        assert_eq!(
-            (&*plain.name(0), &*plain.name(2), &*plain.name(1234)),
-            ("k0", "k2", "k1234")
-        );
+        assert_eq!((&*plain.name(0), &*plain.name(2), &*plain.name(1234)), ("k0", "k2", "k1234"));
         let padded = KeyNames::new("k", Some(8), 3);
-        assert_eq!(
-            (&*padded.name(2), &*padded.name(9_999_999)),
-            ("k0000002", "k9999999")
-        );
+        assert_eq!((&*padded.name(2), &*padded.name(9_999_999)), ("k0000002", "k9999999"));
         // The name of an inserted key is never truncated.
         assert_eq!(&*padded.name(10_000_000), "k10000000");
         let mut buffer = String::from("something else");

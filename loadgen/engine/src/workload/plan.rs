@@ -86,16 +86,9 @@ impl Workload {
         let operation = self.kind(number);
         let key = match operation {
             Operation::Insert => None,
-            _ => Some(
-                self.sampler
-                    .key(number, self.random.word(Stream::Key, number), known),
-            ),
+            _ => Some(self.sampler.key(number, self.random.word(Stream::Key, number), known)),
         };
-        Planned {
-            number,
-            operation,
-            key,
-        }
+        Planned { number, operation, key }
     }
 
     /// The number of keys that operation `number` reads if it is a scan.
@@ -141,9 +134,7 @@ impl Workload {
     /// for the history, with which the value starts.
     #[inline]
     pub fn value_into<'a>(&self, buffer: &'a mut String, number: u64, key: &str) -> &'a str {
-        let name = self
-            .value_format
-            .write(buffer, "", number, key, self.value_size(number));
+        let name = self.value_format.write(buffer, "", number, key, self.value_size(number));
         &buffer[..name]
     }
 
@@ -157,8 +148,7 @@ impl Workload {
     /// The value that operation `number` writes to `key` after this many `refusals`. It differs from all other values.
     pub(crate) fn value_after(&self, refusals: u32, number: u64, key: &str) -> String {
         let (mut value, kind) = (String::new(), format!("r{refusals}-"));
-        self.value_format
-            .write(&mut value, &kind, number, key, self.value_size(number));
+        self.value_format.write(&mut value, &kind, number, key, self.value_size(number));
         value
     }
 
@@ -168,9 +158,7 @@ impl Workload {
         let random = &self.random;
         let one = random.word(Stream::Record, number);
         let size = self.sizes.draw(one, || random.word(Stream::RecordSecond, number));
-        let name = self
-            .value_format
-            .write(buffer, RECORD, number, &self.key(number), size);
+        let name = self.value_format.write(buffer, RECORD, number, &self.key(number), size);
         &buffer[..name]
     }
 

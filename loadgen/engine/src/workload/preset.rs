@@ -198,11 +198,7 @@ mod tests {
             assert_eq!(config.mix, Mix::new(weights).unwrap(), "{preset}");
             assert_eq!(config.key_choice.to_string(), choice, "{preset}");
             assert_eq!((config.keys, config.scan_length_max), (1000, 100), "{preset}");
-            assert_eq!(
-                (config.value_size, config.key_size),
-                (ValueSize::Fixed(1000), None),
-                "{preset}"
-            );
+            assert_eq!((config.value_size, config.key_size), (ValueSize::Fixed(1000), None), "{preset}");
             assert!(preset.needs_records());
         }
     }
@@ -213,12 +209,7 @@ mod tests {
         assert_eq!((put.keys, put.key_size), (100_000, Some(8)));
         assert_eq!(put.key_choice, KeyChoice::Sequential);
         assert_eq!(put.value_size, ValueSize::Fixed(256));
-        assert_eq!(
-            put.mix,
-            Mix::new([(Operation::Put, 1000)])
-                .map(|_| put.mix.clone())
-                .unwrap()
-        );
+        assert_eq!(put.mix, Mix::new([(Operation::Put, 1000)]).map(|_| put.mix.clone()).unwrap());
         assert_eq!(put.mix.weights().keys().collect::<Vec<_>>(), [&Operation::Put]);
         let range = configured(Preset::EtcdRange);
         assert_eq!((range.keys, range.key_size), (1, Some(8)));
@@ -230,20 +221,14 @@ mod tests {
     fn every_preset_is_a_valid_workload_even_with_a_long_prefix() {
         for preset in Preset::ALL {
             for prefix in ["", "k", "kmabc1234-", "ääääää"] {
-                let mut config = WorkloadConfig {
-                    key_prefix: prefix.into(),
-                    ..WorkloadConfig::default()
-                };
+                let mut config = WorkloadConfig { key_prefix: prefix.into(), ..WorkloadConfig::default() };
                 preset.apply(&mut config);
                 if prefix.is_ascii() {
                     config.check().unwrap();
                 }
             }
         }
-        let mut config = WorkloadConfig {
-            key_prefix: "kmabc1234-".into(),
-            ..WorkloadConfig::default()
-        };
+        let mut config = WorkloadConfig { key_prefix: "kmabc1234-".into(), ..WorkloadConfig::default() };
         Preset::EtcdPut.apply(&mut config);
         assert_eq!(config.key_prefix, "34-");
     }
@@ -255,9 +240,6 @@ mod tests {
             assert!(!preset.about().is_empty());
         }
         let error = "ycsb-g".parse::<Preset>().unwrap_err().to_string();
-        assert!(
-            error.contains("preset `ycsb-g` is not known: use ycsb-a, "),
-            "{error}"
-        );
+        assert!(error.contains("preset `ycsb-g` is not known: use ycsb-a, "), "{error}");
     }
 }

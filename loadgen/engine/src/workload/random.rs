@@ -46,9 +46,7 @@ impl Random {
             state = state.wrapping_add(GOLDEN_GAMMA);
             finalise(state)
         };
-        Random {
-            streams: std::array::from_fn(|_| (next(), odd_gamma(next()))),
-        }
+        Random { streams: std::array::from_fn(|_| (next(), odd_gamma(next()))) }
     }
 
     /// Word `number` of a stream.
@@ -62,11 +60,7 @@ impl Random {
 /// Derives an odd step with enough bit transitions (section 5 of the paper).
 fn odd_gamma(word: u64) -> u64 {
     let gamma = word | 1;
-    if (gamma ^ (gamma >> 1)).count_ones() < 24 {
-        gamma ^ 0xaaaa_aaaa_aaaa_aaaa
-    } else {
-        gamma
-    }
+    if (gamma ^ (gamma >> 1)).count_ones() < 24 { gamma ^ 0xaaaa_aaaa_aaaa_aaaa } else { gamma }
 }
 
 #[inline]
@@ -128,14 +122,7 @@ mod tests {
                 word
             })
             .collect();
-        assert_eq!(
-            words,
-            [
-                6_457_827_717_110_365_317,
-                3_203_168_211_198_807_973,
-                9_817_491_932_198_370_423
-            ]
-        );
+        assert_eq!(words, [6_457_827_717_110_365_317, 3_203_168_211_198_807_973, 9_817_491_932_198_370_423]);
     }
 
     #[test]
@@ -183,15 +170,9 @@ mod tests {
             );
         }
         for (at, one) in ALL.into_iter().enumerate() {
-            assert_unrelated(
-                "seeds",
-                (0..20_000).map(|n| (random.word(one, n), next_seed.word(one, n))),
-            );
+            assert_unrelated("seeds", (0..20_000).map(|n| (random.word(one, n), next_seed.word(one, n))));
             for two in ALL.into_iter().skip(at + 1) {
-                assert_unrelated(
-                    "streams",
-                    (0..20_000).map(|n| (random.word(one, n), random.word(two, n))),
-                );
+                assert_unrelated("streams", (0..20_000).map(|n| (random.word(one, n), random.word(two, n))));
             }
         }
         let mut seeds = Vec::new();

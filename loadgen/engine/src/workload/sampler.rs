@@ -35,20 +35,14 @@ impl Sampler {
                 scramble: Scramble::below(records),
             },
             KeyChoice::ZipfianYcsb => Kind::ZipfianYcsb(ScrambledZipfian::over(records)),
-            KeyChoice::Latest { theta } => Kind::Latest {
-                ages: Box::new(Zipf::new(theta, records)),
-            },
-            KeyChoice::Hotspot { keys, operations } => Kind::Hotspot {
-                hot: ((records as f64 * keys) as u64).clamp(1, records),
-                operations,
-            },
+            KeyChoice::Latest { theta } => Kind::Latest { ages: Box::new(Zipf::new(theta, records)) },
+            KeyChoice::Hotspot { keys, operations } => {
+                Kind::Hotspot { hot: ((records as f64 * keys) as u64).clamp(1, records), operations }
+            }
             KeyChoice::Sequential => Kind::Sequential,
             KeyChoice::Exponential { percentile, fraction } => {
                 let gamma = -(-percentile / 100.0).ln_1p() / (records as f64 * fraction);
-                Kind::Exponential {
-                    gamma,
-                    records_mass: mass_below(gamma, records),
-                }
+                Kind::Exponential { gamma, records_mass: mass_below(gamma, records) }
             }
         };
         Sampler { records, kind }
@@ -74,11 +68,7 @@ impl Sampler {
             }
             Kind::Sequential => number % self.records,
             Kind::Exponential { gamma, records_mass } => {
-                let mass = if known == self.records {
-                    *records_mass
-                } else {
-                    mass_below(*gamma, known)
-                };
+                let mass = if known == self.records { *records_mass } else { mass_below(*gamma, known) };
                 // A truncated exponential sample. YCSB repeats sampling until the result is in range, which is
                 // equivalent.
                 let age = -(1.0 - unit(word) * mass).ln() / gamma;
@@ -129,9 +119,7 @@ mod tests {
     #[test]
     fn uniform_keys_are_uniform() {
         for records in [2, 16, 1000] {
-            assert_fits("uniform", &counts("uniform", records, records), |_| {
-                1.0 / records as f64
-            });
+            assert_fits("uniform", &counts("uniform", records, records), |_| 1.0 / records as f64);
         }
         let skewed = chi_square_z(&counts("zipfian:0.05", 1000, 1000), |_| 1.0 / 1000.0);
         assert!(skewed > 5.0, "a slight skew must be detected: {skewed}");
@@ -142,9 +130,7 @@ mod tests {
         for theta in [0.5, 0.99, 1.2] {
             let seen = counts(&format!("zipfian:{theta}"), 1000, 1000);
             let scramble = Scramble::below(1000);
-            let by_rank: Vec<u64> = (0..1000)
-                .map(|rank| seen[scramble.apply(rank) as usize])
-                .collect();
+            let by_rank: Vec<u64> = (0..1000).map(|rank| seen[scramble.apply(rank) as usize]).collect();
             let expected = zipf(theta, 1000);
             assert_fits("zipfian", &by_rank, |rank| expected[rank]);
         }
@@ -184,10 +170,9 @@ mod tests {
 
     #[test]
     fn exponential_keys_fall_off_back_from_the_newest() {
-        for (choice, percentile, fraction) in [
-            ("exponential", 95.0, 0.857_142_857_1),
-            ("exponential:90,0.1", 90.0, 0.1),
-        ] {
+        for (choice, percentile, fraction) in
+            [("exponential", 95.0, 0.857_142_857_1), ("exponential:90,0.1", 90.0, 0.1)]
+        {
             let mut seen = counts(choice, 1000, 1200);
             seen.reverse();
             let gamma = -f64::ln(1.0 - percentile / 100.0) / (1000.0 * fraction);

@@ -9,11 +9,7 @@
 
 /// Odd, so that multiplication modulo a power of two is invertible. The bits are those of the square roots of 2, 3 and
 /// 5.
-const MULTIPLIERS: [u64; 3] = [
-    0x6a09_e667_f3bc_c909,
-    0xbb67_ae85_84ca_a73b,
-    0x3c6e_f372_fe94_f82b,
-];
+const MULTIPLIERS: [u64; 3] = [0x6a09_e667_f3bc_c909, 0xbb67_ae85_84ca_a73b, 0x3c6e_f372_fe94_f82b];
 
 /// A permutation of the numbers below a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,11 +23,7 @@ impl Scramble {
     /// The permutation of the numbers below `limit`, which must be at least one.
     pub(super) fn below(limit: u64) -> Scramble {
         let bits = (64 - (limit - 1).leading_zeros()).max(1);
-        Scramble {
-            limit,
-            mask: u64::MAX >> (64 - bits),
-            shift: bits.div_ceil(2),
-        }
+        Scramble { limit, mask: u64::MAX >> (64 - bits), shift: bits.div_ceil(2) }
     }
 
     /// Permutes a `number` below the limit.

@@ -128,10 +128,7 @@ impl FromStr for ValueSize {
             let (median, sigma) = parts
                 .ok_or_else(|| bad_setting(text, "needs median and deviation, as in lognormal:256,1.0"))?;
             let wrong = |_| bad_setting(text, &format!("contains `{sigma}` instead of a number"));
-            ValueSize::LogNormal {
-                median: bytes(median)?,
-                sigma: sigma.trim().parse().map_err(wrong)?,
-            }
+            ValueSize::LogNormal { median: bytes(median)?, sigma: sigma.trim().parse().map_err(wrong)? }
         } else if let Some((low, high)) = text.split_once("..") {
             ValueSize::Range(bytes(low)?, bytes(high)?)
         } else if text.contains(':') {
@@ -143,10 +140,7 @@ impl FromStr for ValueSize {
                     )
                 })?;
                 let wrong = |_| {
-                    bad_setting(
-                        text,
-                        &format!("contains the weight `{weight}`, which is not an integer"),
-                    )
+                    bad_setting(text, &format!("contains the weight `{weight}`, which is not an integer"))
                 };
                 Ok((bytes(size)?, weight.trim().parse().map_err(wrong)?))
             });
@@ -188,31 +182,16 @@ impl Serialize for ValueSize {
 }
 
 fn bad_setting(text: &str, problem: &str) -> WorkloadError {
-    WorkloadError::BadSetting {
-        what: "value size",
-        text: text.to_owned(),
-        problem: problem.to_owned(),
-    }
+    WorkloadError::BadSetting { what: "value size", text: text.to_owned(), problem: problem.to_owned() }
 }
 
 /// A size distribution in the form used for sampling.
 #[derive(Debug, Clone)]
 pub(super) enum SizeTable {
     Fixed(usize),
-    Range {
-        low: usize,
-        count: u64,
-    },
-    Weighted {
-        cumulative: Vec<(u64, usize)>,
-        total: u64,
-    },
-    LogNormal {
-        log_median: f64,
-        sigma: f64,
-        smallest: f64,
-        largest: f64,
-    },
+    Range { low: usize, count: u64 },
+    Weighted { cumulative: Vec<(u64, usize)>, total: u64 },
+    LogNormal { log_median: f64, sigma: f64, smallest: f64, largest: f64 },
 }
 
 impl SizeTable {
@@ -220,10 +199,7 @@ impl SizeTable {
     pub(super) fn new(size: &ValueSize, needed: usize) -> SizeTable {
         match size {
             ValueSize::Fixed(size) => SizeTable::Fixed(*size),
-            ValueSize::Range(low, high) => SizeTable::Range {
-                low: *low,
-                count: (high - low) as u64 + 1,
-            },
+            ValueSize::Range(low, high) => SizeTable::Range { low: *low, count: (high - low) as u64 + 1 },
             ValueSize::Weighted(list) => {
                 let mut total = 0;
                 let cumulative = list.iter().map(|(size, weight)| {
@@ -257,12 +233,7 @@ impl SizeTable {
                 let at = cumulative.partition_point(|(until, _)| *until <= point);
                 cumulative[at].1
             }
-            SizeTable::LogNormal {
-                log_median,
-                sigma,
-                smallest,
-                largest,
-            } => {
+            SizeTable::LogNormal { log_median, sigma, smallest, largest } => {
                 let drawn = (log_median + sigma * normal(one, two())).exp();
                 drawn.round().clamp(*smallest, *largest) as usize
             }
@@ -285,11 +256,7 @@ mod tests {
         size.check(30).unwrap();
         let table = SizeTable::new(&size, 30);
         let random = Random::new(4);
-        let draw = |n| {
-            table.draw(random.word(Stream::Size, n), || {
-                random.word(Stream::SizeSecond, n)
-            })
-        };
+        let draw = |n| table.draw(random.word(Stream::Size, n), || random.word(Stream::SizeSecond, n));
         (0..DRAWS).map(draw).collect()
     }
 
@@ -303,11 +270,7 @@ mod tests {
             ("64:70,1024:30", "64:70,1024:30", "\"64:70,1024:30\""),
             ("64:1, 1m:2", "64:1,1048576:2", "\"64:1,1048576:2\""),
             ("lognormal:256,1.0", "lognormal:256,1", "\"lognormal:256,1\""),
-            (
-                "lognormal:1k,0.25",
-                "lognormal:1024,0.25",
-                "\"lognormal:1024,0.25\"",
-            ),
+            ("lognormal:1k,0.25", "lognormal:1024,0.25", "\"lognormal:1024,0.25\""),
         ] {
             let size: ValueSize = text.parse().unwrap();
             assert_eq!(size.to_string(), shown);
@@ -335,43 +298,21 @@ mod tests {
             ("lognormal:256,NaN", "needs a deviation from 0 to 10"),
         ] {
             let error = text.parse::<ValueSize>().unwrap_err().to_string();
-            assert!(
-                error.contains(reason) && error.contains("value size"),
-                "{text}: {error}"
-            );
+            assert!(error.contains(reason) && error.contains("value size"), "{text}: {error}");
         }
         let long = vec!["64:1"; WEIGHTED_MAX + 1].join(",");
-        assert!(
-            long.parse::<ValueSize>()
-                .is_err_and(|error| error.to_string().contains("1000 entries"))
-        );
+        assert!(long.parse::<ValueSize>().is_err_and(|error| error.to_string().contains("1000 entries")));
     }
 
     #[test]
     fn impossible_sizes_are_refused() {
         for text in ["29", "29..64", "64:1,29:1", "lognormal:29,1"] {
             let error = text.parse::<ValueSize>().unwrap().check(30).unwrap_err();
-            assert_eq!(
-                error,
-                WorkloadError::ValueTooSmall {
-                    asked: 29,
-                    needed: 30
-                },
-                "{text}"
-            );
+            assert_eq!(error, WorkloadError::ValueTooSmall { asked: 29, needed: 30 }, "{text}");
         }
-        for text in [
-            "67108865",
-            "64..67108865",
-            "64:1,67108865:1",
-            "lognormal:67108865,1",
-        ] {
+        for text in ["67108865", "64..67108865", "64:1,67108865:1", "lognormal:67108865,1"] {
             let error = text.parse::<ValueSize>().unwrap().check(30).unwrap_err();
-            assert_eq!(
-                error,
-                WorkloadError::ValueTooLarge { asked: 67_108_865 },
-                "{text}"
-            );
+            assert_eq!(error, WorkloadError::ValueTooLarge { asked: 67_108_865 }, "{text}");
         }
         assert!(
             ValueSize::Range(64, 30).check(30).is_err() && ValueSize::Weighted(vec![]).check(30).is_err()
@@ -406,15 +347,9 @@ mod tests {
         }
         // The mean of the distribution is median * exp(sigma^2 / 2); its standard deviation is 0.533 of that.
         let mean = sizes.iter().sum::<usize>() as f64 / DRAWS as f64;
-        assert!(
-            (mean / 1133.15 - 1.0).abs() < 5.0 * 0.533 / (DRAWS as f64).sqrt(),
-            "{mean}"
-        );
+        assert!((mean / 1133.15 - 1.0).abs() < 5.0 * 0.533 / (DRAWS as f64).sqrt(), "{mean}");
         let wide = draws("lognormal:256,6");
-        assert_eq!(
-            (wide.iter().min(), wide.iter().max()),
-            (Some(&30), Some(&TAIL_BYTES_MAX))
-        );
+        assert_eq!((wide.iter().min(), wide.iter().max()), (Some(&30), Some(&TAIL_BYTES_MAX)));
         assert!(draws("lognormal:256,0").iter().all(|size| *size == 256));
     }
 }

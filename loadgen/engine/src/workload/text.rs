@@ -30,11 +30,7 @@ pub(super) struct ValueFormat {
 impl ValueFormat {
     /// `entropy` is the share of random bytes in the padding, from zero to one.
     pub(super) fn new(tag: &str, entropy: f64, random: &Random) -> ValueFormat {
-        ValueFormat {
-            tag: tag.to_owned(),
-            entropy,
-            random: random.clone(),
-        }
+        ValueFormat { tag: tag.to_owned(), entropy, random: random.clone() }
     }
 
     /// Writes the value of operation `number` for `key`, with `size` bytes or as many as its header needs. Returns the
@@ -108,9 +104,7 @@ fn letters(word: u64) -> [u8; 8] {
 pub(super) fn inspect<'a>(key: &str, value: &'a str) -> Option<&'a str> {
     let bytes = value.as_bytes();
     let name = bytes.iter().position(|byte| *byte == b':')?;
-    let rest = bytes[name + 1..]
-        .strip_prefix(key.as_bytes())?
-        .strip_prefix(b":")?;
+    let rest = bytes[name + 1..].strip_prefix(key.as_bytes())?.strip_prefix(b":")?;
     let (written, rest) = rest.split_at_checked(CHECKSUM_DIGITS)?;
     let padding = rest.strip_prefix(b":")?;
     let head = &bytes[..name + key.len() + 2];
@@ -186,17 +180,9 @@ mod tests {
         for key in ["", "k", "k33", "k4", "k3:"] {
             assert_eq!(inspect(key, &buffer), None, "{key}");
         }
-        for value in [
-            "",
-            ":",
-            "::",
-            "bar",
-            "a:k3:",
-            "a:k3:0000000",
-            "a:k3:00000000",
-            "a:k3:00000000:",
-            "ä:k3:ö:",
-        ] {
+        for value in
+            ["", ":", "::", "bar", "a:k3:", "a:k3:0000000", "a:k3:00000000", "a:k3:00000000:", "ä:k3:ö:"]
+        {
             assert_eq!(inspect("k3", value), None, "{value}");
         }
         for end in 0..buffer.len() {
@@ -244,14 +230,8 @@ mod tests {
             let h = |share: f64| if share > 0.0 { -share * share.log2() } else { 0.0 };
             // Six bits for each random byte, plus the entropy of the choice between both kinds.
             let expected = 6.0 * entropy + h(entropy) + h(1.0 - entropy);
-            assert!(
-                (bits - expected).abs() < 0.05,
-                "{entropy}: {bits} bits, not {expected}"
-            );
-            assert!(
-                (in_runs - (1.0 - entropy)).abs() < 0.02,
-                "{entropy}: {in_runs} in runs"
-            );
+            assert!((bits - expected).abs() < 0.05, "{entropy}: {bits} bits, not {expected}");
+            assert!((in_runs - (1.0 - entropy)).abs() < 0.02, "{entropy}: {in_runs} in runs");
         }
     }
 
@@ -273,10 +253,7 @@ mod tests {
         let words =
             (0..8_u8).map(|word| u64::from_le_bytes(std::array::from_fn(|at| 0xc0 | (8 * word + at as u8))));
         let all = Vec::from_iter(words.flat_map(letters));
-        assert_eq!(
-            all,
-            b"-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz"
-        );
+        assert_eq!(all, b"-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz");
     }
 
     /// A compressor with a long window finds text that is repeated anywhere, as in a snapshot or a backup.

@@ -81,11 +81,7 @@ impl Zipf {
     /// Samples a rank below another number of items, at least one.
     #[inline]
     pub(super) fn rank_over(&self, items: u64, word: u64) -> u64 {
-        if items == self.items {
-            self.rank(word)
-        } else {
-            self.draw(word, items, self.end_of(items))
-        }
+        if items == self.items { self.rank(word) } else { self.draw(word, items, self.end_of(items)) }
     }
 
     /// After a rejection, the next word is derived from the last one.
@@ -168,12 +164,7 @@ mod tests {
     #[test]
     fn ranks_follow_the_law_for_few_and_for_a_million_items() {
         for theta in [0.1, 0.5, 0.99, 0.99995, 1.0, 1.2, 3.0] {
-            for (items, draws) in [
-                (2, 200_000),
-                (10, 200_000),
-                (1000, 300_000),
-                (1_000_000, 1_000_000),
-            ] {
+            for (items, draws) in [(2, 200_000), (10, 200_000), (1000, 300_000), (1_000_000, 1_000_000)] {
                 let z = deviation(theta, theta, items, draws);
                 assert!(z.abs() < 5.0, "theta {theta} over {items}: z = {z}");
             }
@@ -216,21 +207,9 @@ mod tests {
     #[test]
     fn extremes_stay_in_range() {
         let random = Random::new(5);
-        let words = (0..2000)
-            .map(|n| random.word(Stream::Key, n))
-            .chain([0, u64::MAX, 1 << 63]);
+        let words = (0..2000).map(|n| random.word(Stream::Key, n)).chain([0, u64::MAX, 1 << 63]);
         for word in words {
-            for theta in [
-                1e-6,
-                0.99,
-                1.0 - 1e-10,
-                1.0,
-                1.0 + 1e-10,
-                1.0 + 1e-8,
-                2.0,
-                40.0,
-                1e6,
-            ] {
+            for theta in [1e-6, 0.99, 1.0 - 1e-10, 1.0, 1.0 + 1e-10, 1.0 + 1e-8, 2.0, 40.0, 1e6] {
                 for items in [1, 2, 3, 1 << 20, 1 << 53] {
                     assert!(Zipf::new(theta, items).rank(word) < items, "{theta} {items}");
                 }

@@ -111,11 +111,8 @@ mod tests {
     #[test]
     fn a_program_that_does_not_run_there_has_its_own_advice() {
         let error = |code: i32, stderr: &str| {
-            let output = Output {
-                status: ExitStatus::from_raw(code << 8),
-                stdout: Vec::new(),
-                stderr: stderr.into(),
-            };
+            let output =
+                Output { status: ExitStatus::from_raw(code << 8), stdout: Vec::new(), stderr: stderr.into() };
             failed("db1", &output, "check the options").to_string()
         };
         let expected = "cannot use db1: 2 | 3 | 4; check the options";
@@ -138,20 +135,14 @@ mod tests {
             125,
             "Error: unable to start container 69bc: netavark: No such file or directory (os error 2)",
         );
-        assert!(
-            network.starts_with("cannot use db1: unable to start"),
-            "{network}"
-        );
+        assert!(network.starts_with("cannot use db1: unable to start"), "{network}");
         assert!(network.contains("`iptables` is installed"), "{network}");
     }
 
     #[test]
     fn a_missing_library_is_named() {
         for (library, expected) in [
-            (
-                "libssl.so.3",
-                "library libssl.so.3 (OpenSSL; Debian: libssl3), which",
-            ),
+            ("libssl.so.3", "library libssl.so.3 (OpenSSL; Debian: libssl3), which"),
             ("libgcc_s.so.1", "library libgcc_s.so.1, which"),
         ] {
             let stderr = format!(
@@ -159,10 +150,7 @@ mod tests {
                  or directory"
             );
             let advice = incompatibility_advice(Some(127), &stderr).unwrap_or_default();
-            assert!(
-                advice.contains(expected) && !advice.contains("C library"),
-                "{advice}"
-            );
+            assert!(advice.contains(expected) && !advice.contains("C library"), "{advice}");
         }
     }
 }

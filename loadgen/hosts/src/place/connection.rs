@@ -59,10 +59,7 @@ impl HostProcess {
     /// Starts the command, and returns its standard input and output, for [`connect`].
     pub fn start(mut command: Command) -> io::Result<(HostProcess, Pipes)> {
         // Ctrl-C in the terminal must not end the connection before this process has finished the run.
-        detached(&mut command)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
+        detached(&mut command).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().map_err(|error| {
             let program = command.as_std().get_program().display();
             io::Error::new(error.kind(), format!("{program}: {error}"))
@@ -221,10 +218,7 @@ mod tests {
         for text in ["Welcome!\n", "\n", "no line break", "whitewater "] {
             assert_eq!(after(&format!("{text}{AGENT_LINE}")).await, Ok(()), "{text}");
         }
-        assert_eq!(
-            after("password: ").await,
-            Err(NoAgent::Printed("password:".to_owned()))
-        );
+        assert_eq!(after("password: ").await, Err(NoAgent::Printed("password:".to_owned())));
         let endless = "=".repeat(LOGIN_BYTES_MAX + 1);
         let expected = endless[..QUOTED_BYTES_MAX].to_owned();
         assert_eq!(after(&endless).await, Err(NoAgent::Printed(expected)));

@@ -44,10 +44,7 @@ impl Restart {
 impl ExternalNodes {
     /// `ports` are the ports in the inventory file.
     pub(super) fn new(restart: Restart, ports: Option<&[Spanned<u16>]>) -> ExternalNodes {
-        ExternalNodes {
-            restart,
-            ports: ports.map(|ports| ports.iter().map(|port| port.value).collect()),
-        }
+        ExternalNodes { restart, ports: ports.map(|ports| ports.iter().map(|port| port.value).collect()) }
     }
 
     /// The ports of each node. `usual` are the store's default ports, for a file that names none.
@@ -64,9 +61,7 @@ pub(super) fn read_login(
 ) -> Result<Security, Problem> {
     let files = SecurityFiles {
         token: Some(folder.join(&file.value)),
-        ..tls
-            .map(|tls| SecurityFiles::from(tls.security.clone()))
-            .unwrap_or_default()
+        ..tls.map(|tls| SecurityFiles::from(tls.security.clone())).unwrap_or_default()
     };
     Security::try_from(files).map_err(|error| {
         Problem::error(file.location(), error.to_string())

@@ -277,12 +277,7 @@ impl Inventory {
                     });
                 let login = login.and_then(|read| read.map_err(|problem| problems.push(problem)).ok());
                 if problems.is_empty() {
-                    return Ok(Inventory {
-                        file: parsed,
-                        text,
-                        tls,
-                        login,
-                    });
+                    return Ok(Inventory { file: parsed, text, tls, login });
                 }
                 problems
             }
@@ -325,9 +320,8 @@ impl Inventory {
     /// What using this number of hosts would do. This starts no program, and connects to nothing.
     pub fn preview(&self, hosts: usize) -> Preview {
         let mut preview = self.file.preview(hosts);
-        let port = self
-            .port()
-            .map(|port| format!("accept the connections of the other hosts at port {port}"));
+        let port =
+            self.port().map(|port| format!("accept the connections of the other hosts at port {port}"));
         preview.steps.extend(port);
         preview.steps.extend(self.file.tls().map(Tls::preview));
         let token = self.file.token_file();
@@ -446,32 +440,17 @@ mod tests {
             ),
             ("\nssh: { hosts: [] }\n", "lab.yaml:2:"),
             ("ssh: { options: [-4] }\n", "missing field `hosts`"),
-            (
-                "ssh: { hosts: [{ host: db1, adress: 10.0.0.1 }] }\n",
-                "did you mean `address`?",
-            ),
-            (
-                "ssh: { hosts: [{ host: db1, address: db1.lan }] }\n",
-                "lab.yaml:1:",
-            ),
+            ("ssh: { hosts: [{ host: db1, adress: 10.0.0.1 }] }\n", "did you mean `address`?"),
+            ("ssh: { hosts: [{ host: db1, address: db1.lan }] }\n", "lab.yaml:1:"),
             ("ssh: { hosts: [5] }\n", "expected a host, such as `db1`"),
             ("shh: { hosts: [db1] }\n", "allowed: ssh, containers"),
             ("name: leader-kill\nduration: 5s\n", "allowed: ssh, containers"),
-            (
-                "ssh: { hosts: [db1] }\ncontainers: { image: x }\n",
-                "only one entry is possible here",
-            ),
-            (
-                "containers: { image: x, engine: dokcer }\n",
-                "allowed: podman, docker",
-            ),
+            ("ssh: { hosts: [db1] }\ncontainers: { image: x }\n", "only one entry is possible here"),
+            ("containers: { image: x, engine: dokcer }\n", "allowed: podman, docker"),
         ] {
             let error = Inventory::parse("lab.yaml", text).unwrap_err().to_string();
             assert!(error.contains(expected), "{text}{error}");
-            assert!(
-                error.starts_with("error: ") && error.contains("┌ lab.yaml"),
-                "{error}"
-            );
+            assert!(error.starts_with("error: ") && error.contains("┌ lab.yaml"), "{error}");
         }
     }
 
@@ -493,10 +472,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lab.yaml");
         let error = Inventory::load(&path).unwrap_err().to_string();
-        assert!(
-            error.starts_with("error: cannot read ") && error.contains("lab.yaml"),
-            "{error}"
-        );
+        assert!(error.starts_with("error: cannot read ") && error.contains("lab.yaml"), "{error}");
         // As saved by an editor on Windows, and copied from a web page.
         std::fs::write(&path, "\u{feff}ssh:\r\n\u{a0}\u{a0}hosts: [db1]\r\n").unwrap();
         let place = Inventory::load(&path).unwrap();

@@ -27,10 +27,7 @@ pub fn open() -> io::Result<Join<Pipe, Pipe>> {
     if io::stdin().is_terminal() || io::stdout().is_terminal() {
         return Err(io::Error::other("they are a terminal"));
     }
-    Ok(join(
-        Pipe::new(io::stdin().as_fd())?,
-        Pipe::new(io::stdout().as_fd())?,
-    ))
+    Ok(join(Pipe::new(io::stdin().as_fd())?, Pipe::new(io::stdout().as_fd())?))
 }
 
 /// One end of a pipe or socket, used without blocking: a blocked read would keep this process from exiting.
@@ -40,10 +37,7 @@ impl Pipe {
     fn new(end: BorrowedFd<'_>) -> io::Result<Pipe> {
         let end = File::from(end.try_clone_to_owned()?);
         fcntl(&end, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-        #[allow(
-            deprecated,
-            reason = "the replacement needs unsafe code, and a `File` keeps its descriptor"
-        )]
+        #[allow(deprecated, reason = "the replacement needs unsafe code, and a `File` keeps its descriptor")]
         let end = AsyncFd::new(end)?;
         Ok(Pipe(end))
     }
@@ -120,15 +114,8 @@ impl<T> Connection<T> {
     pub fn new(stream: T) -> (Connection<T>, End) {
         let (open, closed) = oneshot::channel();
         let was_heard = Arc::new(AtomicBool::new(true));
-        let end = End {
-            closed,
-            was_heard: Arc::clone(&was_heard),
-        };
-        let connection = Connection {
-            stream,
-            was_heard,
-            open: Some(open),
-        };
+        let end = End { closed, was_heard: Arc::clone(&was_heard) };
+        let connection = Connection { stream, was_heard, open: Some(open) };
         (connection, end)
     }
 }

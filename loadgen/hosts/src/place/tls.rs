@@ -38,10 +38,9 @@ impl Tls {
     /// The line about TLS for [`Preview::steps`](super::Preview::steps).
     pub(super) fn preview(&self) -> String {
         match &self.cert {
-            Some(cert) => format!(
-                "connect to the nodes with TLS, and the client certificate `{}`",
-                cert.value
-            ),
+            Some(cert) => {
+                format!("connect to the nodes with TLS, and the client certificate `{}`", cert.value)
+            }
             None => "connect to the nodes with TLS".to_owned(),
         }
     }
@@ -128,12 +127,7 @@ mod tests {
             assert!(tls.security.uses_tls());
             assert_eq!(tls.server_name, Some("etcd.internal".try_into().unwrap()));
         }
-        assert!(
-            parse("ssh: { hosts: [db1], running: {} }")
-                .unwrap()
-                .tls()
-                .is_none()
-        );
+        assert!(parse("ssh: { hosts: [db1], running: {} }").unwrap().tls().is_none());
     }
 
     #[test]
@@ -143,23 +137,14 @@ mod tests {
             ("ca: node.key", "it contains none"),
             ("ca: node.pem, cert: node.pem", "`cert` and `key` need each other"),
             ("ca: node.pem, key: node.key", "`cert` and `key` need each other"),
-            (
-                "ca: node.pem, cert: node.pem, key: node.pem",
-                "is not a private key",
-            ),
-            (
-                "ca: node.pem, cert: node.pem, key: other.key",
-                "cannot set up TLS",
-            ),
+            ("ca: node.pem, cert: node.pem, key: node.pem", "is not a private key"),
+            ("ca: node.pem, cert: node.pem, key: other.key", "cannot set up TLS"),
             ("ca: node.pem, server_name: 'a b'", "`a b` is neither the name"),
             ("ca: node.pem, name: db1", "allowed: ca, cert, key, server_name"),
         ] {
             let text = format!("ssh:\n  hosts: [db1]\n  running:\n    tls: {{ {tls} }}\n");
             let error = parse(&text).unwrap_err();
-            assert!(
-                error.contains(expected) && error.contains("lab.yaml:4:"),
-                "{tls}: {error}"
-            );
+            assert!(error.contains(expected) && error.contains("lab.yaml:4:"), "{tls}: {error}");
         }
         let error = parse("containers: { image: x, tls: { ca: node.pem } }").unwrap_err();
         assert!(error.contains("`tls` has no effect on new containers"), "{error}");

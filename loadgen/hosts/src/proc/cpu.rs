@@ -34,9 +34,7 @@ mod tests {
         let at = |line: &str| super::MachineStat::parse(line);
         let before = at("cpu  10 0 10 70 0 0 0 10 0 0\ncpu0 1");
         let after = at("cpu  60 0 60 140 0 0 0 40 9 9");
-        let stolen = before
-            .zip(after)
-            .and_then(|(before, after)| super::steal_share(before, after));
+        let stolen = before.zip(after).and_then(|(before, after)| super::steal_share(before, after));
         assert_eq!(stolen, Some(0.15));
         assert_eq!(at("cpu  1 2 3"), None);
         assert_eq!(at(""), None);

@@ -24,10 +24,8 @@ pub fn limit() -> Option<(u64, LimitedBy)> {
         (soft.filter(|soft| *soft != u64::MAX), LimitedBy::ResourceLimit)
     });
     let of_group = of_groups(&read("/proc/self/cgroup"), Path::new("/sys/fs/cgroup"));
-    let others = [
-        (of_machine(&read("/proc/meminfo")), LimitedBy::Machine),
-        (of_group, LimitedBy::ControlGroup),
-    ];
+    let others =
+        [(of_machine(&read("/proc/meminfo")), LimitedBy::Machine), (of_group, LimitedBy::ControlGroup)];
     let limits = others.into_iter().chain(of_process);
     limits.filter_map(|(bytes, by)| Some((bytes?, by))).min()
 }
@@ -74,10 +72,7 @@ mod tests {
         }
         assert_eq!(of_groups("0::/pod/app\n", root.path()), Some(2000));
         // A container of version 1 sees its own group as the root.
-        assert_eq!(
-            of_groups("5:cpu:/pod\n4:memory:/docker/1\n", root.path()),
-            Some(3000)
-        );
+        assert_eq!(of_groups("5:cpu:/pod\n4:memory:/docker/1\n", root.path()), Some(3000));
         assert_eq!(of_groups("0::/\n", root.path()), None);
     }
 

@@ -28,13 +28,9 @@ impl Reader {
     /// The text of a file. Bytes that are not ASCII, which occur only in program names, become question marks.
     pub fn read(&mut self, path: Arguments<'_>) -> io::Result<&str> {
         self.path.clear();
-        self.path
-            .write_fmt(path)
-            .expect("a path of text and numbers can be written into a string");
+        self.path.write_fmt(path).expect("a path of text and numbers can be written into a string");
         self.bytes.clear();
-        File::open(&self.path)?
-            .take(FILE_BYTES_MAX)
-            .read_to_end(&mut self.bytes)?;
+        File::open(&self.path)?.take(FILE_BYTES_MAX).read_to_end(&mut self.bytes)?;
         for byte in &mut self.bytes {
             if !byte.is_ascii() {
                 *byte = b'?';
@@ -239,21 +235,10 @@ mod tests {
         };
         assert_eq!(stat, expected);
         let all = stat.with_ended_children();
-        assert_eq!(
-            (all.major_faults, all.cpu_user, all.cpu_system),
-            (19, 1_800_000_000, 700_000_000)
-        );
-        assert!(
-            ProcessStat::parse(&line.replace(") S ", ") Z "))
-                .unwrap()
-                .has_ended()
-        );
-        for torn in [
-            "",
-            "42 (x",
-            "42 (x) S 1 2",
-            "42 (x) S 1 2 3 -1 -1 6 7 8 9 10 many 50 0 0 20 0 5 0 777",
-        ] {
+        assert_eq!((all.major_faults, all.cpu_user, all.cpu_system), (19, 1_800_000_000, 700_000_000));
+        assert!(ProcessStat::parse(&line.replace(") S ", ") Z ")).unwrap().has_ended());
+        for torn in ["", "42 (x", "42 (x) S 1 2", "42 (x) S 1 2 3 -1 -1 6 7 8 9 10 many 50 0 0 20 0 5 0 777"]
+        {
             assert_eq!(ProcessStat::parse(torn), None, "{torn:?}");
         }
     }
@@ -263,10 +248,7 @@ mod tests {
         let text = "cpu  10 20 30 400 50 6 7 80 9 9\ncpu0 1 1 1 1 1 1 1 1 0 0\ncpu1 1 1 1 1 1 1 1 1 0 0\nintr 5 5\nctxt 246\n";
         let stat = MachineStat::parse(text).unwrap();
         assert_eq!(stat.total, 603 * TICK_NS);
-        assert_eq!(
-            (stat.idle, stat.iowait, stat.steal),
-            (450 * TICK_NS, 50 * TICK_NS, 80 * TICK_NS)
-        );
+        assert_eq!((stat.idle, stat.iowait, stat.steal), (450 * TICK_NS, 50 * TICK_NS, 80 * TICK_NS));
         assert_eq!((stat.cores, stat.context_switches), (2, Some(246)));
         for torn in ["", "cpu  1 2 3\n", "intr 1\n", "cpu  1 2 3 4 5 6 7 x\n"] {
             assert_eq!(MachineStat::parse(torn), None, "{torn:?}");

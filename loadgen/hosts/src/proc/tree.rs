@@ -20,8 +20,7 @@ pub fn process_tree(root: i32) -> Vec<i32> {
 pub fn sampled_tree(reader: &mut Reader, root: u32, stat: ProcessStat) -> Vec<(u32, ProcessStat)> {
     let root = root.cast_signed();
     let tree = std::iter::once((root, stat)).chain(descendants(reader, root, SAMPLED_MAX - 1));
-    tree.map(|(pid, stat)| (pid.cast_unsigned(), stat.with_ended_children()))
-        .collect()
+    tree.map(|(pid, stat)| (pid.cast_unsigned(), stat.with_ended_children())).collect()
 }
 
 /// At most `limit` descendants of `root`, parents before their children. This process is left out, with its own descendants: a program
@@ -37,11 +36,7 @@ fn descendants(reader: &mut Reader, root: i32, limit: usize) -> Vec<(i32, Proces
             Some(scanned) => scanned.remove(&parent).unwrap_or_default(),
             None => listed_children(reader, parent),
         };
-        for child in children
-            .into_iter()
-            .filter(|child| *child != own)
-            .take(limit - found.len())
-        {
+        for child in children.into_iter().filter(|child| *child != own).take(limit - found.len()) {
             let stat = reader.read(format_args!("/proc/{child}/stat"));
             // The child may have been reaped meanwhile.
             found.extend(stat.ok().and_then(ProcessStat::parse).map(|stat| (child, stat)));
@@ -59,10 +54,7 @@ fn listed_children(reader: &mut Reader, parent: i32) -> Vec<i32> {
     let threads = fs::read_dir(format!("/proc/{parent}/task"));
     for thread in threads.into_iter().flatten().flatten() {
         if let Ok(text) = reader.read(format_args!("{}/children", thread.path().display())) {
-            children.extend(
-                text.split_ascii_whitespace()
-                    .filter_map(|pid| pid.parse::<i32>().ok()),
-            );
+            children.extend(text.split_ascii_whitespace().filter_map(|pid| pid.parse::<i32>().ok()));
         }
     }
     children
@@ -90,15 +82,9 @@ mod tests {
     #[test]
     fn children_of_children_belong_to_a_process() {
         let script = "sh -c 'sleep 60 & echo $!; wait' & wait";
-        let mut root = Command::new("sh")
-            .args(["-c", script])
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let mut root = Command::new("sh").args(["-c", script]).stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
-        BufReader::new(root.stdout.take().unwrap())
-            .read_line(&mut line)
-            .unwrap();
+        BufReader::new(root.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let tree = process_tree(root.id() as i32);
         let others = process_tree(std::process::id() as i32);
         let scanned = children_by_parent();

@@ -32,11 +32,7 @@ pub struct Processes {
 impl Processes {
     /// The PIDs of the processes, the root first.
     pub fn pids(self) -> Vec<i32> {
-        if self.is_tree {
-            process_tree(self.root.as_raw())
-        } else {
-            vec![self.root.as_raw()]
-        }
+        if self.is_tree { process_tree(self.root.as_raw()) } else { vec![self.root.as_raw()] }
     }
 
     /// Sends a signal to all processes, and returns their PIDs, the root first. Except for SIGCONT, a tree is suspended before, so that
@@ -115,11 +111,7 @@ impl Child {
         let child = command.process_group(0).spawn()?;
         let pid = child.id().expect("it has not been reaped yet");
         let root = Pid::from_raw(pid.cast_signed());
-        Ok(Child {
-            child,
-            processes: Processes { root, is_tree },
-            is_reaping: false,
-        })
+        Ok(Child { child, processes: Processes { root, is_tree }, is_reaping: false })
     }
 
     /// The PID of the child, also after it was reaped.
@@ -139,11 +131,7 @@ impl Child {
     }
 
     fn exit(&self, status: ExitStatus) -> Exit {
-        if self.is_reaping {
-            Exit::from_raw(Signal::SIGKILL as i32)
-        } else {
-            status.into()
-        }
+        if self.is_reaping { Exit::from_raw(Signal::SIGKILL as i32) } else { status.into() }
     }
 
     /// Waits for the child to exit, and reaps it. This closes its standard input, unless that was taken.
@@ -158,12 +146,7 @@ impl Child {
     pub async fn kill(&mut self) -> Result<Exit, ChildError> {
         let pids = self.send_kill()?;
         // The root is reaped last, so that a caller who cancels this future does not keep a PID that is free again.
-        let survivor = || {
-            pids[1..]
-                .iter()
-                .copied()
-                .find(|pid| ProcessStat::of(*pid).is_some())
-        };
+        let survivor = || pids[1..].iter().copied().find(|pid| ProcessStat::of(*pid).is_some());
         wait_for_none(&survivor).await.map_err(ChildError::Survivor)?;
         if self.is_reaping && self.wait(REAP_TIMEOUT).await.is_err() {
             self.signal(Signal::SIGKILL)?;
@@ -198,10 +181,7 @@ impl Child {
     }
 
     fn root(&self) -> Processes {
-        Processes {
-            is_tree: false,
-            ..self.processes
-        }
+        Processes { is_tree: false, ..self.processes }
     }
 
     /// Sends SIGTERM to the root only, which shuts down the others, and waits for its exit.
@@ -222,8 +202,7 @@ impl Child {
 
     /// Sends SIGCONT, and waits until no process of the child is stopped. Accepts that one has exited.
     pub async fn resume(&self) -> Result<(), ChildError> {
-        self.change_state(Signal::SIGCONT, &['R', 'S', 'D', 'I', 't', 'Z', 'X'])
-            .await
+        self.change_state(Signal::SIGCONT, &['R', 'S', 'D', 'I', 't', 'Z', 'X']).await
     }
 
     /// Sends a signal, and waits until the kernel reports one of these states for all processes of the child.
@@ -241,8 +220,7 @@ impl Child {
 
     fn send(&self, to: Processes, signal: Signal) -> Result<Vec<i32>, ChildError> {
         self.child.id().ok_or(ChildError::NotRunning(signal))?;
-        to.signal(signal)
-            .map_err(|error| ChildError::Signal(signal, error))
+        to.signal(signal).map_err(|error| ChildError::Signal(signal, error))
     }
 }
 
@@ -304,13 +282,7 @@ mod tests {
         let mut child = Child::spawn(Command::new("sleep").arg("60"), false).unwrap();
         let waited = child.wait(Duration::from_millis(1)).await;
         assert!(matches!(waited, Err(ChildError::StillRunning(_))), "{waited:?}");
-        assert!(
-            child
-                .terminate(SIGNAL_TIMEOUT)
-                .await
-                .unwrap()
-                .is_due_to(Signal::SIGTERM)
-        );
+        assert!(child.terminate(SIGNAL_TIMEOUT).await.unwrap().is_due_to(Signal::SIGTERM));
         let killed = child.kill().await;
         assert!(matches!(killed, Err(ChildError::NotRunning(_))), "{killed:?}");
     }

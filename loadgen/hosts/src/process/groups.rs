@@ -41,10 +41,7 @@ impl ProcessGroups {
         let Some(stat) = ProcessStat::of(pid) else {
             return Ok(());
         };
-        let mut file = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(nodes.join(FILE))?;
+        let mut file = OpenOptions::new().create(true).append(true).open(nodes.join(FILE))?;
         file.write_all(format!("{pid} {} {}\n", stat.session, stat.started).as_bytes())
     }
 
@@ -107,16 +104,10 @@ impl ProcessGroups {
 
 /// The nodes below this directory, and what they have started.
 fn processes_of(nodes: &Path) -> Vec<i32> {
-    let variable = [
-        NODES_VARIABLE.as_bytes(),
-        b"=",
-        nodes.as_os_str().as_encoded_bytes(),
-    ]
-    .concat();
+    let variable = [NODES_VARIABLE.as_bytes(), b"=", nodes.as_os_str().as_encoded_bytes()].concat();
     let groups = ProcessGroups::of(nodes);
     let pids = all_processes().into_iter();
-    pids.filter(|pid| has_variable(*pid, &variable) || groups.contain(*pid))
-        .collect()
+    pids.filter(|pid| has_variable(*pid, &variable) || groups.contain(*pid)).collect()
 }
 
 /// Whether the environment of a process contains this `NAME=value`.

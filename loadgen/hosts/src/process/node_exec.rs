@@ -32,9 +32,7 @@ pub struct ExecArgs {
 /// ends, even if it is suspended (`PR_SET_PDEATHSIG`).
 pub fn exec_command(executable: &Path, program: &Path) -> Command {
     let mut command = own_command(executable);
-    command
-        .args(["node-exec", "--parent", &std::process::id().to_string(), "--"])
-        .arg(program);
+    command.args(["node-exec", "--parent", &std::process::id().to_string(), "--"]).arg(program);
     command
 }
 
@@ -86,8 +84,5 @@ fn replace_process(args: &ExecArgs) -> io::Result<Infallible> {
         }
         None => error.to_string(),
     };
-    Err(io::Error::other(format!(
-        "cannot run {}: {why}",
-        program.display()
-    )))
+    Err(io::Error::other(format!("cannot run {}: {why}", program.display())))
 }

@@ -85,9 +85,7 @@ pub struct GroupArgs {
 pub fn group_command(executable: &Path, programs: &[Vec<String>]) -> Command {
     let mut command = Supervised::Node.command(executable, &[] as &[String]);
     let written = programs.iter().map(serde_json::to_string);
-    command
-        .arg("--")
-        .args(written.map(|text| text.expect("texts can be written as JSON")));
+    command.arg("--").args(written.map(|text| text.expect("texts can be written as JSON")));
     command
 }
 
@@ -172,11 +170,7 @@ impl Group {
             let words = (0..).map(word_variable).map_while(std::env::var_os);
             programs.push(vec![start(args.kind, words)?]);
         }
-        Ok(Group {
-            kind: args.kind,
-            programs,
-            ends: reap(),
-        })
+        Ok(Group { kind: args.kind, programs, ends: reap() })
     }
 
     /// Waits until a program has ended. It is cancel safe.
@@ -279,14 +273,9 @@ fn children() -> Vec<Pid> {
 
 /// Starts a program that ends with this process.
 fn start(kind: Supervised, mut words: impl Iterator<Item = OsString>) -> io::Result<Pid> {
-    let program = words
-        .next()
-        .ok_or_else(|| io::Error::other("a program without a name"))?;
+    let program = words.next().ok_or_else(|| io::Error::other("a program without a name"))?;
     let mut command = exec_command(&std::env::current_exe()?, Path::new(&program));
-    for variable in (0..)
-        .map(word_variable)
-        .take_while(|name| std::env::var_os(name).is_some())
-    {
+    for variable in (0..).map(word_variable).take_while(|name| std::env::var_os(name).is_some()) {
         command.env_remove(variable);
     }
     if kind == Supervised::Fault {

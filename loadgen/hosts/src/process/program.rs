@@ -22,9 +22,7 @@ pub fn find_program(name: &OsStr, search_path: Option<&OsStr>) -> Option<PathBuf
 /// Why the file that this name stands for cannot be run, and what to do. `None` if it can, or if there is no such file.
 pub fn why_not_runnable(name: &OsStr, search_path: Option<&OsStr>) -> Option<String> {
     let Some(program) = find_program(name, search_path) else {
-        let file = candidates(name, search_path)
-            .into_iter()
-            .find(|file| file.is_file())?;
+        let file = candidates(name, search_path).into_iter().find(|file| file.is_file())?;
         return Some(format!(
             "the file {} is not executable; use `chmod +x`, or put its interpreter before it",
             file.display()
@@ -36,11 +34,7 @@ pub fn why_not_runnable(name: &OsStr, search_path: Option<&OsStr>) -> Option<Str
         return Some(why.to_owned());
     }
     let mut start = Vec::new();
-    File::open(&program)
-        .ok()?
-        .take(FIRST_LINE_BYTES_MAX)
-        .read_to_end(&mut start)
-        .ok()?;
+    File::open(&program).ok()?.take(FIRST_LINE_BYTES_MAX).read_to_end(&mut start).ok()?;
     let line = str::from_utf8(start.strip_prefix(b"#!")?.split(|byte| *byte == b'\n').next()?).ok()?;
     let interpreter = line.split([' ', '\t']).find(|word| !word.is_empty())?;
     if interpreter.ends_with('\r') || (interpreter.ends_with("/env") && line.ends_with('\r')) {
@@ -81,15 +75,9 @@ mod tests {
         ] {
             fs::write(&file, text).unwrap();
             fs::set_permissions(&file, fs::Permissions::from_mode(mode)).unwrap();
-            for why in [
-                why_not_runnable(file.as_ref(), None),
-                why_not_runnable("a".as_ref(), search_path),
-            ] {
+            for why in [why_not_runnable(file.as_ref(), None), why_not_runnable("a".as_ref(), search_path)] {
                 assert_eq!(why.is_some(), expected.is_some(), "{text}: {why:?}");
-                assert!(
-                    why.unwrap_or_default().contains(expected.unwrap_or_default()),
-                    "{text}"
-                );
+                assert!(why.unwrap_or_default().contains(expected.unwrap_or_default()), "{text}");
             }
         }
     }

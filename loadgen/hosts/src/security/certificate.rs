@@ -33,10 +33,7 @@ impl<'a> Certificate<'a> {
     }
 
     pub(super) fn check_time(&self, now: UnixTime) -> Result<(), CertificateError> {
-        let (now, validity) = (
-            i64::try_from(now.as_secs()).unwrap_or(i64::MAX),
-            self.0.validity(),
-        );
+        let (now, validity) = (i64::try_from(now.as_secs()).unwrap_or(i64::MAX), self.0.validity());
         if now < validity.not_before.timestamp() {
             Err(CertificateError::NotValidYet)
         } else if now > validity.not_after.timestamp() {
@@ -74,9 +71,7 @@ impl<'a> Certificate<'a> {
                 let keys = named.key_identifier.as_ref().zip(own_key);
                 let mut issuers = named.authority_cert_issuer.iter().flatten();
                 keys.is_none_or(|(named, own)| named.0 == own)
-                    && named
-                        .authority_cert_serial
-                        .is_none_or(|serial| serial == self.0.raw_serial())
+                    && named.authority_cert_serial.is_none_or(|serial| serial == self.0.raw_serial())
                     && issuers.all(|issuer| match issuer {
                         GeneralName::DirectoryName(name) => name.as_raw() == self.0.issuer().as_raw(),
                         _ => true,
@@ -117,9 +112,7 @@ impl<'a> Certificate<'a> {
     ) -> bool {
         let key = self.0.public_key();
         is_algorithm(&key.algorithm, &algorithm.public_key_alg_id())
-            && algorithm
-                .verify_signature(&key.subject_public_key.data, message, signature)
-                .is_ok()
+            && algorithm.verify_signature(&key.subject_public_key.data, message, signature).is_ok()
     }
 }
 

@@ -75,10 +75,7 @@ impl TryFrom<SecurityFiles> for Security {
     type Error = WireSecurityError;
 
     fn try_from(files: SecurityFiles) -> Result<Security, WireSecurityError> {
-        Security::try_from(Sources {
-            files,
-            ..Sources::default()
-        })
+        Security::try_from(Sources { files, ..Sources::default() })
     }
 }
 

@@ -34,11 +34,7 @@ impl Token {
             None if !password.contains(':') => password.to_owned(),
             user => format!("{}:{password}", user.unwrap_or_default()),
         };
-        Token {
-            user: None,
-            file: None,
-            last: Mutex::new(Secret::new(text)),
-        }
+        Token { user: None, file: None, last: Mutex::new(Secret::new(text)) }
     }
 
     /// The current token, read from its file again. While the file is missing or empty, as during a rotation, the last token is used.
@@ -76,10 +72,7 @@ impl Renewal {
 
 /// Reads one line. It has no control characters, so it cannot end the header or the command in which it is sent.
 fn read(file: &Path, user: Option<&str>) -> Result<Secret, WireSecurityError> {
-    let invalid = |reason: String| WireSecurityError::Token {
-        file: file.to_owned(),
-        reason,
-    };
+    let invalid = |reason: String| WireSecurityError::Token { file: file.to_owned(), reason };
     let text = text_file::read(file).map_err(|error| invalid(error.to_string()))?;
     // The `.creds` file of NATS has several lines.
     if text.contains("NKEY SEED-----") {
@@ -87,9 +80,7 @@ fn read(file: &Path, user: Option<&str>) -> Result<Secret, WireSecurityError> {
     }
     let line = text.trim();
     if line.is_empty() || line.contains(char::is_control) {
-        return Err(invalid(
-            "expected one line with a token, a password or user:password".to_owned(),
-        ));
+        return Err(invalid("expected one line with a token, a password or user:password".to_owned()));
     }
     edges::secrets::remember(super::secret::split_login(line).1);
     Ok(Secret::new(match user.map(|user| format!("{user}:")) {
@@ -113,11 +104,7 @@ mod tests {
             (None, "me:a:b", (Some("me"), "a:b")),
             (None, ":a:b", (None, "a:b")),
             (None, "grüne Wiese", (None, "grüne Wiese")),
-            (
-                None,
-                "-----BEGIN USER NKEY SEED-----\nSU\n",
-                (None, "-----BEGIN USER NKEY SEED----- SU"),
-            ),
+            (None, "-----BEGIN USER NKEY SEED-----\nSU\n", (None, "-----BEGIN USER NKEY SEED----- SU")),
             (Some("me"), "Xy7:rest", (Some("me"), "Xy7:rest")),
             (Some("me"), "me:word", (Some("me"), "word")),
         ] {

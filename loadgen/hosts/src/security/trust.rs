@@ -208,44 +208,16 @@ mod tests {
         assert!(Certificate::read(&certificate(VERSION_1)).unwrap().is_version_1());
         for (own, verify, shown, name, year, expected) in [
             (SELF_SIGNED, Full, SELF_SIGNED, "DB.example", 2040, "accepted"),
-            (
-                SELF_SIGNED,
-                Full,
-                SELF_SIGNED,
-                "other.example",
-                2040,
-                "NotValidForName",
-            ),
+            (SELF_SIGNED, Full, SELF_SIGNED, "other.example", 2040, "NotValidForName"),
             (SELF_SIGNED, Authority, SELF_SIGNED, "other", 2040, "accepted"),
             (SELF_SIGNED, Full, SELF_SIGNED, "db.example", 2200, "Expired"),
             (SELF_SIGNED, Full, SELF_SIGNED, "db.example", 2000, "NotValidYet"),
-            (
-                AUTHORITY,
-                Authority,
-                SELF_SIGNED,
-                "db.example",
-                2040,
-                "UnknownIssuer",
-            ),
+            (AUTHORITY, Authority, SELF_SIGNED, "db.example", 2040, "UnknownIssuer"),
             (AUTHORITY, Nothing, SELF_SIGNED, "other", 2200, "accepted"),
             (AUTHORITY, Full, VERSION_1, "db.example", 2040, "accepted"),
-            (
-                AUTHORITY,
-                Full,
-                VERSION_1,
-                "a.db.example",
-                2040,
-                "NotValidForName",
-            ),
+            (AUTHORITY, Full, VERSION_1, "a.db.example", 2040, "NotValidForName"),
             (AUTHORITY, Full, VERSION_1, "db.example", 2200, "Expired"),
-            (
-                IMPOSTOR,
-                Authority,
-                VERSION_1,
-                "db.example",
-                2040,
-                "UnknownIssuer",
-            ),
+            (IMPOSTOR, Authority, VERSION_1, "db.example", 2040, "UnknownIssuer"),
         ] {
             let verifier = Verifier::with_certificates(vec![certificate(own)], verify).unwrap();
             let found = verdict(&verifier, &certificate(shown), name, year);
@@ -256,12 +228,8 @@ mod tests {
     #[test]
     fn alternative_names_replace_the_common_name() {
         let mut parameters = rcgen::CertificateParams::new(["db1".to_owned()]).unwrap();
-        parameters
-            .distinguished_name
-            .push(rcgen::DnType::CommonName, "db2");
-        let issued = parameters
-            .self_signed(&rcgen::KeyPair::generate().unwrap())
-            .unwrap();
+        parameters.distinguished_name.push(rcgen::DnType::CommonName, "db2");
+        let issued = parameters.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
         let verifier = Verifier::with_certificates(vec![issued.der().clone()], Verify::Full).unwrap();
         assert_eq!(verdict(&verifier, issued.der(), "db1", 2040), "accepted");
         assert!(verdict(&verifier, issued.der(), "db2", 2040).contains("NotValidForName"));
@@ -271,26 +239,15 @@ mod tests {
     fn no_damaged_certificate_is_accepted() {
         let verifier = Verifier::with_certificates(vec![certificate(AUTHORITY)], Verify::Full).unwrap();
         let whole = certificate(VERSION_1).to_vec();
-        let signed = Certificate::read(&whole)
-            .unwrap()
-            .key_info()
-            .as_ptr_range()
-            .end
-            .addr()
-            - whole.as_ptr().addr();
+        let signed =
+            Certificate::read(&whole).unwrap().key_info().as_ptr_range().end.addr() - whole.as_ptr().addr();
         for at in 0..whole.len() {
-            assert_ne!(
-                verdict(&verifier, &whole[..at].into(), "db.example", 2040),
-                "accepted"
-            );
+            assert_ne!(verdict(&verifier, &whole[..at].into(), "db.example", 2040), "accepted");
             let mut flipped = whole.clone();
             flipped[at] ^= 0x81;
             let found = verdict(&verifier, &flipped.into(), "db.example", 2040);
             // The tags outside of the signed part carry no meaning: those of the certificate, of its algorithm, and of that one's name.
-            assert!(
-                found != "accepted" || [0, signed, signed + 2].contains(&at),
-                "{at}"
-            );
+            assert!(found != "accepted" || [0, signed, signed + 2].contains(&at), "{at}");
         }
     }
 }

@@ -188,9 +188,5 @@ fn private_key(file: &Path) -> Result<PrivateKeyDer<'static>, WireSecurityError>
 }
 
 fn invalid_file(file: &Path, what: &'static str, reason: &dyn fmt::Display) -> WireSecurityError {
-    WireSecurityError::File {
-        file: file.to_owned(),
-        what,
-        reason: reason.to_string(),
-    }
+    WireSecurityError::File { file: file.to_owned(), what, reason: reason.to_string() }
 }

@@ -39,11 +39,7 @@ impl SocketKind {
             SocketKind::Tcp => (AddressFamily::INET, SocketType::STREAM, None),
             SocketKind::Tcp6 => (AddressFamily::INET6, SocketType::STREAM, None),
             SocketKind::Udp => (AddressFamily::INET, SocketType::DGRAM, None),
-            SocketKind::Diagnosis => (
-                AddressFamily::NETLINK,
-                SocketType::DGRAM,
-                Some(netlink::SOCK_DIAG),
-            ),
+            SocketKind::Diagnosis => (AddressFamily::NETLINK, SocketType::DGRAM, Some(netlink::SOCK_DIAG)),
             SocketKind::RawTcp => (AddressFamily::INET, SocketType::RAW, Some(ipproto::TCP)),
             SocketKind::RawIcmp => (AddressFamily::INET, SocketType::RAW, Some(ipproto::ICMP)),
         };

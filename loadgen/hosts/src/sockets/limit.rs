@@ -51,11 +51,7 @@ impl Place {
         setsockopt(&socket, sockopt::TcpKeepIdle, &1)?;
         setsockopt(&socket, sockopt::TcpKeepInterval, &1)?;
         setsockopt(&socket, sockopt::TcpUserTimeout, &SILENCE_MS_MAX)?;
-        let Place {
-            limit,
-            address,
-            token,
-        } = self;
+        let Place { limit, address, token } = self;
         let wait = async move {
             let _token = token;
             if let Ok(stream) = TcpStream::from_std(socket.into()) {
@@ -71,10 +67,7 @@ impl Place {
 impl ConnectionLimit {
     /// The clients themselves have to keep no more than `per_address` connections in use.
     pub fn new(per_address: usize) -> ConnectionLimit {
-        ConnectionLimit {
-            per_address,
-            addresses: Arc::default(),
-        }
+        ConnectionLimit { per_address, addresses: Arc::default() }
     }
 
     /// The place for a new connection. Fails if abandoned ones have taken the last.
@@ -86,11 +79,7 @@ impl ConnectionLimit {
                     "the server has not answered the statements on earlier connections",
                 ));
             }
-            Ok(Place {
-                limit: self.clone(),
-                address: address.to_owned(),
-                token: Arc::clone(&at.token),
-            })
+            Ok(Place { limit: self.clone(), address: address.to_owned(), token: Arc::clone(&at.token) })
         })
     }
 

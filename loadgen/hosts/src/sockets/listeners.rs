@@ -34,10 +34,7 @@ pub fn listeners(pids: &[i32]) -> Vec<Listener> {
         // Listeners come first in a table of TCP, and the rest is long beside a busy store.
         let waiting = sockets.take_while(|socket| is_udp || socket.state == Socket::LISTENING);
         let waiting = waiting.filter(|socket| socket.remote.port() == 0 && own.contains(&socket.inode));
-        found.extend(waiting.map(|socket| Listener {
-            address: socket.local,
-            is_udp,
-        }));
+        found.extend(waiting.map(|socket| Listener { address: socket.local, is_udp }));
     }
     found.into_iter().collect()
 }

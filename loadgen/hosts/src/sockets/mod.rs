@@ -62,9 +62,7 @@ fn has_socket(process: i32, inode: u64) -> bool {
 
 /// The TCP socket with these two ends.
 fn find(local: SocketAddrV4, remote: SocketAddrV4) -> Option<FoundSocket> {
-    find_by_netlink(local, remote)
-        .ok()
-        .or_else(|| find_in_proc(local, remote))
+    find_by_netlink(local, remote).ok().or_else(|| find_in_proc(local, remote))
 }
 
 /// The message type for requests and replies.
@@ -93,10 +91,7 @@ impl Listeners {
     /// The loopback address at which a TCP port is open, preferably 127.0.0.1. The kernel looks the listener up as it does for a
     /// connection, so this also finds one at `0.0.0.0` or `::`.
     pub fn address(&self, port: u16) -> Option<SocketAddr> {
-        let addresses = [
-            (Ipv4Addr::LOCALHOST, port).into(),
-            (Ipv6Addr::LOCALHOST, port).into(),
-        ];
+        let addresses = [(Ipv4Addr::LOCALHOST, port).into(), (Ipv6Addr::LOCALHOST, port).into()];
         addresses.into_iter().find(|address| self.accepts(*address))
     }
 
@@ -114,11 +109,7 @@ impl Listeners {
 }
 
 fn find_by_netlink(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<FoundSocket> {
-    query(
-        &SocketKind::Diagnosis.create()?.into(),
-        local.into(),
-        remote.into(),
-    )
+    query(&SocketKind::Diagnosis.create()?.into(), local.into(), remote.into())
 }
 
 /// Looks up one socket. The read need not wait: the kernel has replied by the time the write returns.
@@ -151,11 +142,7 @@ fn request(local: SocketAddr, remote: SocketAddr) -> Vec<u8> {
     request.extend(NLM_F_REQUEST.to_ne_bytes());
     // No sequence number and no sender: there is only one reply.
     request.extend([0; 8]);
-    let family = if local.is_ipv4() {
-        AddressFamily::Inet
-    } else {
-        AddressFamily::Inet6
-    };
+    let family = if local.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
     request.extend([family as u8, TCP, 0, 0]);
     request.extend(ANY_STATE.to_ne_bytes());
     request.extend(local.port().to_be_bytes());
@@ -177,11 +164,7 @@ fn find_in_proc(local: SocketAddrV4, remote: SocketAddrV4) -> Option<FoundSocket
     let ends = (SocketAddr::from(local), SocketAddr::from(remote));
     let entry =
         table::entries("/proc/net/tcp").find(|entry| (entry.local_address, entry.remote_address) == ends)?;
-    Some(FoundSocket {
-        inode: entry.inode,
-        user: entry.uid,
-        unacknowledged_bytes: entry.tx_queue,
-    })
+    Some(FoundSocket { inode: entry.inode, user: entry.uid, unacknowledged_bytes: entry.tx_queue })
 }
 
 #[cfg(test)]
@@ -195,12 +178,9 @@ mod tests {
     #[test]
     fn a_listener_is_found_at_every_usual_address() {
         let listeners = Listeners::new(SocketKind::Diagnosis.create().unwrap());
-        for (bound, reached) in [
-            ("127.0.0.1", "127.0.0.1"),
-            ("0.0.0.0", "127.0.0.1"),
-            ("::", "127.0.0.1"),
-            ("::1", "::1"),
-        ] {
+        for (bound, reached) in
+            [("127.0.0.1", "127.0.0.1"), ("0.0.0.0", "127.0.0.1"), ("::", "127.0.0.1"), ("::1", "::1")]
+        {
             // The system may have no IPv6.
             let Ok(listener) = TcpListener::bind((bound, 0)) else {
                 continue;
@@ -223,22 +203,11 @@ mod tests {
             panic!("127.0.0.1 is an IPv4 address");
         };
         let socket = find_by_netlink(local, remote).unwrap();
-        assert_eq!(
-            find_in_proc(local, remote),
-            Some(socket),
-            "both sources return the same inode and user"
-        );
+        assert_eq!(find_in_proc(local, remote), Some(socket), "both sources return the same inode and user");
         let from = dialled.local_addr().unwrap();
-        assert_eq!(
-            connection_owner(from, address, &[vec![], vec![1], vec![1, own]]),
-            Some(2)
-        );
+        assert_eq!(connection_owner(from, address, &[vec![], vec![1], vec![1, own]]), Some(2));
         assert_eq!(connection_owner(from, address, &[vec![], vec![1]]), None);
-        assert_eq!(
-            connection_owner(address, address, &[vec![own]]),
-            None,
-            "there is no such connection"
-        );
+        assert_eq!(connection_owner(address, address, &[vec![own]]), None, "there is no such connection");
         drop(listener);
         assert!(!listens(own, address.port()));
     }

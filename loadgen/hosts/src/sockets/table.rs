@@ -67,13 +67,8 @@ pub fn tcp_sockets(state: u8) -> Vec<Socket> {
 
 /// The sockets in a table, read only as far as they are used; none if it cannot be read.
 pub(super) fn entries(table: &'static str) -> impl Iterator<Item = TcpNetEntry> {
-    let lines = File::open(table)
-        .into_iter()
-        .flat_map(|file| BufReader::new(file).lines());
-    lines
-        .map_while(Result::ok)
-        .skip(1)
-        .filter_map(|line| parse_entry(&line))
+    let lines = File::open(table).into_iter().flat_map(|file| BufReader::new(file).lines());
+    lines.map_while(Result::ok).skip(1).filter_map(|line| parse_entry(&line))
 }
 
 fn parse_entry(line: &str) -> Option<TcpNetEntry> {
@@ -109,15 +104,7 @@ mod tests {
         assert_eq!(loopback.as_deref(), Some("[::1]:80"));
         let mapped = parsed("0000000000000000FFFF00000100007F:0050");
         assert_eq!(mapped.as_deref(), Some("[::ffff:127.0.0.1]:80"));
-        for wrong in [
-            "",
-            ":",
-            "0100007F",
-            "0100007F:",
-            "0100007G:0001",
-            "01:0001",
-            "0100007F:10000",
-        ] {
+        for wrong in ["", ":", "0100007F", "0100007F:", "0100007G:0001", "01:0001", "0100007F:10000"] {
             assert_eq!(parsed(wrong), None, "{wrong:?}");
         }
     }

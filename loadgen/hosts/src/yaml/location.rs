@@ -19,11 +19,7 @@ pub struct Location {
 
 impl Location {
     /// The location of a value that the command line has overridden.
-    pub(crate) const COMMAND_LINE: Location = Location {
-        line: 0,
-        column: 0,
-        length: 0,
-    };
+    pub(crate) const COMMAND_LINE: Location = Location { line: 0, column: 0, length: 0 };
 
     /// Converts the YAML parser's location; `None` if it is unknown.
     pub(crate) fn of(location: serde_saphyr::Location) -> Option<Location> {
@@ -50,19 +46,13 @@ impl<T> Spanned<T> {
     /// Another value with the location of this one.
     #[doc(hidden)]
     pub fn with_value<U>(&self, value: U) -> Spanned<U> {
-        Spanned {
-            value,
-            location: self.location,
-        }
+        Spanned { value, location: self.location }
     }
 
     /// A value from a command line. It is no default, so it has a location, which is on no line of the file.
     #[doc(hidden)]
     pub fn from_command_line(value: T) -> Self {
-        Self {
-            value,
-            location: Some(Location::COMMAND_LINE),
-        }
+        Self { value, location: Some(Location::COMMAND_LINE) }
     }
 
     /// The location of the value; `None` for a default.
@@ -73,10 +63,7 @@ impl<T> Spanned<T> {
 
 impl<T> From<T> for Spanned<T> {
     fn from(value: T) -> Self {
-        Self {
-            value,
-            location: None,
-        }
+        Self { value, location: None }
     }
 }
 
@@ -109,10 +96,7 @@ impl<T: Serialize> Serialize for Spanned<T> {
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Spanned<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let spanned = serde_saphyr::Spanned::<T>::deserialize(deserializer)?;
-        Ok(Self {
-            value: spanned.value,
-            location: Location::of(spanned.referenced),
-        })
+        Ok(Self { value: spanned.value, location: Location::of(spanned.referenced) })
     }
 }
 

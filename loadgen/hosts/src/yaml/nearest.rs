@@ -30,14 +30,7 @@ mod tests {
 
     #[test]
     fn a_mistyped_name_has_a_nearest_one() {
-        let names = [
-            "alone",
-            "bit-flip",
-            "clock-jump",
-            "leader-isolated",
-            "leader-kill",
-            "leader-pauses",
-        ];
+        let names = ["alone", "bit-flip", "clock-jump", "leader-isolated", "leader-kill", "leader-pauses"];
         for (word, expected) in [
             ("leader-kil", Some("leader-kill")),
             ("kill-leader", Some("leader-kill")),

@@ -28,10 +28,7 @@ pub fn read_yaml<T, E>(path: &Path, parse: impl Fn(&str) -> Result<T, E>) -> io:
 /// Parses YAML of any type. Only its syntax and types are checked.
 pub fn parse_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     // A final `---` begins no document that matters.
-    let body = text
-        .trim_end()
-        .strip_suffix("---")
-        .filter(|body| body.ends_with('\n'));
+    let body = text.trim_end().strip_suffix("---").filter(|body| body.ends_with('\n'));
     let mut text = Cow::Borrowed(body.unwrap_or(text));
     loop {
         let error = match parse_file(&text) {
@@ -87,10 +84,7 @@ fn without_emptied_section(error: &YamlError, text: &str) -> Option<String> {
         YamlError::SerdeInvalidType { expected, .. } => expected.starts_with("a list"),
         _ => false,
     };
-    let place = error
-        .location()
-        .and_then(Location::of)
-        .filter(|_| wants_entries)?;
+    let place = error.location().and_then(Location::of).filter(|_| wants_entries)?;
     let lines = Vec::from_iter(text.split_inclusive('\n'));
     let (before, rest) = lines.split_at_checked(place.line.checked_sub(1)?)?;
     let (heading, after) = rest.split_first()?;
@@ -125,25 +119,17 @@ fn problem(error: &YamlError, text: &str, error_of: ErrorOf<'_>) -> Problem {
     match error {
         YamlError::AliasError { error, .. } => {
             let problem = problem(error, text, &|_| None);
-            Problem {
-                place: problem.place.or(location),
-                ..problem
-            }
+            Problem { place: problem.place.or(location), ..problem }
         }
         YamlError::SerdeUnknownField { field, expected, .. } => {
             unknown_word(location, format!("unknown field `{field}`"), field, expected)
         }
-        YamlError::SerdeUnknownVariant {
-            variant, expected, ..
-        } => {
+        YamlError::SerdeUnknownVariant { variant, expected, .. } => {
             let message = format!("`{variant}` is unknown");
             unknown_word(locate_value(location, variant, text), message, variant, expected)
         }
         YamlError::SerdeMissingField { field, .. } => {
-            let location = location.map(|location| Location {
-                length: 0,
-                ..location
-            });
+            let location = location.map(|location| Location { length: 0, ..location });
             Problem::error(location, format!("missing field `{field}`"))
         }
         YamlError::DuplicateMappingKey { key, .. } => {
@@ -164,10 +150,9 @@ fn problem(error: &YamlError, text: &str, error_of: ErrorOf<'_>) -> Problem {
         YamlError::Budget { .. }
         | YamlError::AliasReplayLimitExceeded { .. }
         | YamlError::AliasExpansionLimitExceeded { .. }
-        | YamlError::AliasReplayStackDepthExceeded { .. } => Problem::error(
-            location,
-            "the file has too many values or aliases, or nests them too deeply",
-        ),
+        | YamlError::AliasReplayStackDepthExceeded { .. } => {
+            Problem::error(location, "the file has too many values or aliases, or nests them too deeply")
+        }
         other => {
             let message = other.render_with_formatter(&serde_saphyr::UserMessageFormatter);
             // Cut off the position at the end: the next line shows it anyway.
@@ -187,9 +172,7 @@ fn problem(error: &YamlError, text: &str, error_of: ErrorOf<'_>) -> Problem {
 }
 
 fn line_of(location: Location, text: &str) -> &str {
-    text.lines()
-        .nth(location.line.saturating_sub(1))
-        .unwrap_or_default()
+    text.lines().nth(location.line.saturating_sub(1)).unwrap_or_default()
 }
 
 /// The text at a location.
@@ -197,9 +180,7 @@ fn text_at(location: Option<Location>, text: &str) -> String {
     let Some(location) = location else {
         return String::from("a value");
     };
-    let rest = line_of(location, text)
-        .chars()
-        .skip(location.column.saturating_sub(1));
+    let rest = line_of(location, text).chars().skip(location.column.saturating_sub(1));
     match location.length {
         0 => rest.take_while(|c| c.is_alphanumeric() || *c == '_').collect(),
         length => rest.take(length).collect(),
@@ -210,19 +191,12 @@ fn text_at(location: Option<Location>, text: &str) -> String {
 /// the key.
 fn locate_value(location: Option<Location>, value: &str, text: &str) -> Option<Location> {
     let location = location?;
-    let rest: String = line_of(location, text)
-        .chars()
-        .skip(location.column.saturating_sub(1))
-        .collect();
+    let rest: String = line_of(location, text).chars().skip(location.column.saturating_sub(1)).collect();
     let Some(bytes) = rest.find(value) else {
         return Some(location);
     };
     let column = location.column + rest[..bytes].chars().count();
-    Some(Location {
-        column,
-        length: value.chars().count(),
-        ..location
-    })
+    Some(Location { column, length: value.chars().count(), ..location })
 }
 
 #[cfg(test)]
@@ -279,24 +253,14 @@ mod tests {
         let file: File = parse_yaml(&text).unwrap();
         assert_eq!((file.part.size, file.sizes), (2, vec![1; 300]));
         assert_eq!(file.size.unwrap().location().unwrap().line, 3);
-        assert_eq!(
-            refusal("x-a: 1\nsise: 2\n"),
-            (2, "unknown field `sise`".to_owned())
-        );
-        assert_eq!(
-            refusal("part:\n  x-a: 1\n"),
-            (2, "unknown field `x-a`".to_owned())
-        );
+        assert_eq!(refusal("x-a: 1\nsise: 2\n"), (2, "unknown field `sise`".to_owned()));
+        assert_eq!(refusal("part:\n  x-a: 1\n"), (2, "unknown field `x-a`".to_owned()));
     }
 
     #[test]
     fn aliases_cannot_expand_without_bound() {
-        let levels = (1..12).map(|level| {
-            format!(
-                "x-{level}: &{level} [{}]\n",
-                format!("*{}, ", level - 1).repeat(9)
-            )
-        });
+        let levels =
+            (1..12).map(|level| format!("x-{level}: &{level} [{}]\n", format!("*{}, ", level - 1).repeat(9)));
         let text = format!("x-0: &0 1\n{}", String::from_iter(levels));
         let problem = parse_yaml::<File>(&text).unwrap_err();
         assert!(problem.message.contains("too many values"), "{problem:?}");

@@ -53,10 +53,7 @@ impl Problem {
 
     /// A warning at this location.
     pub fn warning(place: Option<Location>, message: impl Into<String>) -> Self {
-        Self {
-            severity: Severity::Warning,
-            ..Self::error(place, message)
-        }
+        Self { severity: Severity::Warning, ..Self::error(place, message) }
     }
 
     /// Adds a suggestion, instead of an earlier one.
@@ -120,16 +117,11 @@ pub fn show_problems(problems: &[Problem], separator: &str, show: impl Fn(&Probl
     let is_error = |problem: &Problem| problem.severity == Severity::Error;
     let errors = problems.iter().filter(|problem| is_error(problem)).count();
     let mut warnings = 0..PROBLEMS_SHOWN_MAX.saturating_sub(errors);
-    let chosen = problems
-        .iter()
-        .filter(|problem| is_error(problem) || warnings.next().is_some());
+    let chosen = problems.iter().filter(|problem| is_error(problem) || warnings.next().is_some());
     let shown: Vec<String> = chosen.take(PROBLEMS_SHOWN_MAX).map(show).collect();
     let mut text = shown.join(separator);
     if shown.len() < problems.len() {
-        text += &format!(
-            "\nand {} in this file",
-            count(problems.len() - shown.len(), "more problem")
-        );
+        text += &format!("\nand {} in this file", count(problems.len() - shown.len(), "more problem"));
     }
     text.trim_end().to_owned()
 }
@@ -139,15 +131,10 @@ fn excerpt(line: &str, place: Location) -> (String, String) {
     let line = line.trim_end();
     let length = line.chars().count();
     let before = place.column.saturating_sub(1).min(length + 1);
-    let start = before
-        .saturating_sub(LINE_CHARS_MAX / 2)
-        .min(length.saturating_sub(LINE_CHARS_MAX));
+    let start = before.saturating_sub(LINE_CHARS_MAX / 2).min(length.saturating_sub(LINE_CHARS_MAX));
     let end = length.min(start + LINE_CHARS_MAX);
     let part: String = line.chars().take(end).skip(start).collect();
-    let (head, tail) = (
-        if start > 0 { "…" } else { "" },
-        if end < length { "…" } else { "" },
-    );
+    let (head, tail) = (if start > 0 { "…" } else { "" }, if end < length { "…" } else { "" });
     // For a value of several lines, mark only the first.
     let carets = "^".repeat(place.length.min(end.saturating_sub(before)).max(1));
     (
@@ -166,36 +153,18 @@ mod tests {
     use super::*;
 
     fn at(column: usize, length: usize) -> Option<Location> {
-        Some(Location {
-            line: 1,
-            column,
-            length,
-        })
+        Some(Location { line: 1, column, length })
     }
 
     #[test]
     fn the_carets_are_below_the_mistake_wherever_it_is_in_a_long_line() {
-        for (before, after) in [
-            (0, 0),
-            (3, 70_000),
-            (70_000, 3),
-            (70_000, 70_000),
-            (100, 70),
-            (70, 100),
-        ] {
+        for (before, after) in [(0, 0), (3, 70_000), (70_000, 3), (70_000, 70_000), (100, 70), (70, 100)] {
             let line = format!("{}XYZ{}", "ä".repeat(before), "\u{1b}".repeat(after));
             let text = Problem::error(at(before + 1, 3), &line).describe("a.yaml", &line);
             assert!(text.len() < 3000 && !text.contains('\u{1b}'), "{before} {after}");
             let lines: Vec<&str> = text.lines().collect();
-            let marked = lines[2]
-                .chars()
-                .zip(lines[3].chars())
-                .filter(|(_, caret)| *caret == '^');
-            assert_eq!(
-                marked.map(|(letter, _)| letter).collect::<String>(),
-                "XYZ",
-                "{text}"
-            );
+            let marked = lines[2].chars().zip(lines[3].chars()).filter(|(_, caret)| *caret == '^');
+            assert_eq!(marked.map(|(letter, _)| letter).collect::<String>(), "XYZ", "{text}");
         }
         let beyond = Problem::error(at(usize::MAX, usize::MAX), "wrong").describe("a.yaml", "short");
         assert!(beyond.ends_with("^\n") && beyond.len() < 100, "{beyond}");
@@ -206,9 +175,6 @@ mod tests {
         let mut problems = vec![Problem::warning(None, "w"); 30];
         problems.extend([Problem::error(None, "e"), Problem::error(None, "e")]);
         let text = show_problems(&problems, "", |problem| problem.message.clone());
-        assert_eq!(
-            text,
-            format!("{}ee\nand 12 more problems in this file", "w".repeat(18))
-        );
+        assert_eq!(text, format!("{}ee\nand 12 more problems in this file", "w".repeat(18)));
     }
 }

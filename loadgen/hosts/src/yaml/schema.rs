@@ -21,11 +21,7 @@ fn allow_emptied_sections(schema: &mut Value, definitions: &Value) {
             }
         }
         Value::Object(keywords) => {
-            let required = keywords
-                .get("required")
-                .and_then(Value::as_array)
-                .cloned()
-                .unwrap_or_default();
+            let required = keywords.get("required").and_then(Value::as_array).cloned().unwrap_or_default();
             for (keyword, part) in keywords.iter_mut() {
                 allow_emptied_sections(part, definitions);
                 match (keyword.as_str(), part) {
@@ -59,15 +55,9 @@ fn allow_null_if_section(field: &mut Value, definitions: &Value) {
     // A type with several forms is a section if one is a list of named types, as for `faults`, and not just of words or numbers.
     let mut forms = definition["anyOf"].as_array().into_iter().flatten();
     let is_list = forms.any(|form| form["items"]["$ref"].is_string());
-    if let Some(keywords) = field
-        .as_object_mut()
-        .filter(|_| is_list || is_map_or_list(definition))
-    {
+    if let Some(keywords) = field.as_object_mut().filter(|_| is_list || is_map_or_list(definition)) {
         keywords.retain(|keyword, _| keyword != "$ref" && keyword != "allOf");
-        keywords.insert(
-            "anyOf".to_owned(),
-            json!([{ "$ref": reference }, { "type": "null" }]),
-        );
+        keywords.insert("anyOf".to_owned(), json!([{ "$ref": reference }, { "type": "null" }]));
     }
 }
 

@@ -25,12 +25,8 @@ pub(super) fn wrong_shape(
     error_of: ErrorOf<'_>,
 ) -> Option<Problem> {
     let wanted = match error {
-        YamlError::SerdeInvalidType {
-            unexpected, expected, ..
-        }
-        | YamlError::SerdeInvalidValue {
-            unexpected, expected, ..
-        } => {
+        YamlError::SerdeInvalidType { unexpected, expected, .. }
+        | YamlError::SerdeInvalidValue { unexpected, expected, .. } => {
             let message = format!(
                 "found {}, expected {}",
                 translate_serde_term(unexpected),
@@ -38,14 +34,8 @@ pub(super) fn wrong_shape(
             );
             return Some(Problem::error(location, message));
         }
-        YamlError::Unexpected {
-            expected: "mapping start",
-            ..
-        } => Wanted::Pairs,
-        YamlError::Unexpected {
-            expected: "sequence start",
-            ..
-        } => Wanted::List,
+        YamlError::Unexpected { expected: "mapping start", .. } => Wanted::Pairs,
+        YamlError::Unexpected { expected: "sequence start", .. } => Wanted::List,
         YamlError::Unexpected { .. }
         | YamlError::Eof { .. }
         | YamlError::InvalidScalar { .. }
@@ -60,10 +50,7 @@ pub(super) fn wrong_shape(
         return Some(problem);
     }
     let value = location.and_then(|location| Value::at(location, text));
-    let probe = Probe {
-        path: value.as_ref().map(|value| &value.path[..]),
-        error_of,
-    };
+    let probe = Probe { path: value.as_ref().map(|value| &value.path[..]), error_of };
     let (expected, notes) = match wanted {
         Wanted::Pairs => probe.pairs(value.as_ref()),
         Wanted::List => list(value.as_ref()),
@@ -73,10 +60,7 @@ pub(super) fn wrong_shape(
         Some(value) => format!("found {}{}, expected {expected}", value.shown(), value.field()),
         None => format!("expected {expected} here"),
     };
-    Some(Problem {
-        notes,
-        ..Problem::error(location, message)
-    })
+    Some(Problem { notes, ..Problem::error(location, message) })
 }
 
 /// A word that needs fields, as in `faults: [kill]`. The parser only notices at whatever follows it.
@@ -85,22 +69,11 @@ fn without_fields(location: Location, text: &str, error_of: ErrorOf<'_>) -> Opti
     let mut value = Value::find(text, |start, next| start < at && at <= next)?;
     let word = value.text()?.to_owned();
     value.path.push(Step::Field(word.clone()));
-    let probe = Probe {
-        path: Some(&value.path),
-        error_of,
-    };
+    let probe = Probe { path: Some(&value.path), error_of };
     let allowed = probe.allowed(format!("{{ '{UNKNOWN}': 0 }}"))?;
-    let location = Location {
-        line: value.start.0,
-        column: value.start.1,
-        length: word.chars().count(),
-    };
+    let location = Location { line: value.start.0, column: value.start.1, length: word.chars().count() };
     let problem = Problem::error(Some(location), format!("`{word}` has no fields"));
-    Some(
-        problem
-            .note(allowed)
-            .note(format!("write `{word}: {{ field: value, … }}`")),
-    )
+    Some(problem.note(allowed).note(format!("write `{word}: {{ field: value, … }}`")))
 }
 
 enum Wanted {
@@ -114,9 +87,7 @@ type Advice = (String, Vec<String>);
 
 /// Translates the names that `serde` has for values.
 fn translate_serde_term(text: &str) -> String {
-    let quoted = text
-        .strip_prefix("string \"")
-        .and_then(|rest| rest.strip_suffix('"'));
+    let quoted = text.strip_prefix("string \"").and_then(|rest| rest.strip_suffix('"'));
     let kinds = ["boolean ", "integer ", "floating point "];
     match (text, quoted) {
         (_, Some("")) => "an empty text".to_owned(),
@@ -126,11 +97,7 @@ fn translate_serde_term(text: &str) -> String {
         ("unit value" | "Option value" | "null", _) => NOTHING.to_owned(),
         ("a string", _) => "a text".to_owned(),
         _ if text.starts_with("struct ") => PAIRS.to_owned(),
-        _ => kinds
-            .iter()
-            .find_map(|kind| text.strip_prefix(kind))
-            .unwrap_or(text)
-            .to_owned(),
+        _ => kinds.iter().find_map(|kind| text.strip_prefix(kind)).unwrap_or(text).to_owned(),
     }
 }
 
@@ -146,13 +113,9 @@ fn list(value: Option<&Value>) -> Advice {
         }
         // Only a shell could split a text with quotes.
         Some(text) if !text.contains(['"', '\'']) => {
-            let words = text.split_whitespace().map(|word| {
-                if word.contains(',') {
-                    format!("'{word}'")
-                } else {
-                    entry(word)
-                }
-            });
+            let words = text
+                .split_whitespace()
+                .map(|word| if word.contains(',') { format!("'{word}'") } else { entry(word) });
             Vec::from_iter(words).join(", ")
         }
         _ => "first, second, …".to_owned(),
@@ -164,13 +127,9 @@ fn list(value: Option<&Value>) -> Advice {
 /// Whether a text is a command that sets a variable, or has a pipe or a redirection.
 fn needs_shell(text: &str) -> bool {
     let is_variable = |name: &str| name.chars().all(|c| c.is_ascii_uppercase() || c == '_');
-    let sets_variable = text
-        .split_once('=')
-        .is_some_and(|(name, rest)| is_variable(name) && rest.contains(' '));
-    sets_variable
-        || [" >", " 2>", " <", " |", " &", "; "]
-            .iter()
-            .any(|sign| text.contains(sign))
+    let sets_variable =
+        text.split_once('=').is_some_and(|(name, rest)| is_variable(name) && rest.contains(' '));
+    sets_variable || [" >", " 2>", " <", " |", " &", "; "].iter().any(|sign| text.contains(sign))
 }
 
 /// Asks the type of a field what it allows.
@@ -193,16 +152,12 @@ impl Probe<'_> {
     /// The note that lists the allowed words or fields, if `value` is refused because it contains [`UNKNOWN`].
     fn allowed(&self, value: String) -> Option<String> {
         match *self.error_with(value)? {
-            YamlError::SerdeUnknownField {
-                field: word,
-                expected,
-                ..
+            YamlError::SerdeUnknownField { field: word, expected, .. }
+            | YamlError::SerdeUnknownVariant { variant: word, expected, .. }
+                if word == UNKNOWN =>
+            {
+                Some(format!("allowed: {}", expected.join(", ")))
             }
-            | YamlError::SerdeUnknownVariant {
-                variant: word,
-                expected,
-                ..
-            } if word == UNKNOWN => Some(format!("allowed: {}", expected.join(", "))),
             _ => None,
         }
     }
@@ -231,10 +186,7 @@ impl Probe<'_> {
             .filter(|_| !matches!(error, YamlError::InvalidScalar { .. }))
             .unwrap_or(error)
         {
-            YamlError::InvalidScalar {
-                ty: "bool" | "boolean",
-                ..
-            } => "true or false".to_owned(),
+            YamlError::InvalidScalar { ty: "bool" | "boolean", .. } => "true or false".to_owned(),
             YamlError::InvalidScalar { .. } if value.and_then(Value::text).is_some_and(has_unit) => {
                 "a number without a unit".to_owned()
             }
@@ -337,11 +289,7 @@ impl Value {
                     Open::List => Step::Entry,
                     Open::Pairs(key) => Step::Field(key.unwrap_or_default()),
                 });
-                return Some(Value {
-                    path: path.collect(),
-                    found,
-                    start,
-                });
+                return Some(Value { path: path.collect(), found, start });
             }
             match found {
                 Found::List => open.push(Open::List),

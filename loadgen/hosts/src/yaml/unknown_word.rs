@@ -9,10 +9,7 @@ use super::{Location, Problem, nearest};
 /// applies where our word is allowed, and the first one that does counts.
 const SYNONYMS: &[(&str, &str)] = &[
     ("about", "description desc summary title comment doc"),
-    (
-        "faults",
-        "nemesis nemeses toxics chaos experiments method actions failures injections attacks",
-    ),
+    ("faults", "nemesis nemeses toxics chaos experiments method actions failures injections attacks"),
     ("workload", "load traffic generator client"),
     (
         "checks",
@@ -24,18 +21,9 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("at", "start start-at start-time after offset delay begin"),
     ("every", "interval period repeat-every frequency schedule cron"),
     ("times", "repeat repeats count repetitions iterations"),
-    (
-        "nodes",
-        "replicas size members node-count count servers instances",
-    ),
-    (
-        "target",
-        "node nodes selector victim host pod store db database type",
-    ),
-    (
-        "with",
-        "settings config configuration options args flags parameters",
-    ),
+    ("nodes", "replicas size members node-count count servers instances"),
+    ("target", "node nodes selector victim host pod store db database type"),
+    ("with", "settings config configuration options args flags parameters"),
     ("rate", "rps qps tps throughput ops arrival-rate bandwidth"),
     ("clients", "concurrency threads users vus workers connections"),
     ("keys", "key-count key-space keyspace record-count records"),
@@ -45,10 +33,7 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("put", "write writes set update insert"),
     ("cas", "compare-and-set compare-and-swap"),
     ("delete", "del remove"),
-    (
-        "latency",
-        "delay lag network-delay slow-network response-time http-req-duration percentiles",
-    ),
+    ("latency", "delay lag network-delay slow-network response-time http-req-duration percentiles"),
     ("delay", "latency time"),
     ("p50", "median med"),
     ("p99.9", "p999"),
@@ -56,18 +41,12 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("kill", "crash sigkill pod-failure terminate"),
     ("stop", "restart shutdown sigterm graceful-stop"),
     ("pause", "freeze suspend sigstop hang hammer-time"),
-    (
-        "partition",
-        "isolate split-brain netsplit blackhole disconnect network-chaos timeout down",
-    ),
+    ("partition", "isolate split-brain netsplit blackhole disconnect network-chaos timeout down"),
     ("bandwidth", "throttle rate rate-limit"),
     ("reset", "abort"),
     ("slice", "slicer"),
     ("clock", "time time-chaos time-skew skew time-travel"),
-    (
-        "disk",
-        "io io-chaos io-delay io-fault io-error bit-flip bitflip corrupt-file file-corruption",
-    ),
+    ("disk", "io io-chaos io-delay io-fault io-error bit-flip bitflip corrupt-file file-corruption"),
     ("power-loss", "power-off power-cut power-failure reboot"),
     ("transfer", "step-down switchover failover move-leader"),
     ("leader", "primary primaries master"),
@@ -94,11 +73,7 @@ const UNSUPPORTED: &[(&str, &str, &str)] = &[
         "stress stress-chaos cpu cpu-stress cpu-hog cpu-pressure cpu-burn memory memory-stress memory-hog memory-pressure oom",
         "there is no such fault. Closest are `pause` for a node that gets no CPU, and `kill` for one that runs out of memory",
     ),
-    (
-        "partition",
-        "dns dns-chaos dns-error",
-        "there is no such fault. `move` gives a node another address",
-    ),
+    ("partition", "dns dns-chaos dns-error", "there is no such fault. `move` gives a node another address"),
     (
         "faults",
         "nodes replicas target store with",
@@ -140,12 +115,7 @@ pub(super) fn unknown_word(
         return problem.note(*advice);
     }
     let respelt = || allowed.iter().copied().find(|one| normalized(one) == word);
-    let synonym = || {
-        SYNONYMS
-            .iter()
-            .find(|(ours, theirs)| applies(ours, theirs))
-            .map(|(ours, _)| *ours)
-    };
+    let synonym = || SYNONYMS.iter().find(|(ours, theirs)| applies(ours, theirs)).map(|(ours, _)| *ours);
     let alike = || nearest(found, allowed.iter().copied().filter(|one| may_mean(found, one)));
     match respelt().or_else(synonym).or_else(alike) {
         Some(meant) => problem.hint(format!("did you mean `{meant}`?")),
@@ -168,10 +138,7 @@ fn may_mean(found: &str, ours: &str) -> bool {
     let stem = one.chars().zip(other.chars()).take_while(|(a, b)| a == b).count();
     let has_parts_of = |long: &str, short: &str| {
         let mut parts = short.split(['-', '_']);
-        parts.all(|part| {
-            long.split(['-', '_'])
-                .any(|known| known.eq_ignore_ascii_case(part))
-        })
+        parts.all(|part| long.split(['-', '_']).any(|known| known.eq_ignore_ascii_case(part)))
     };
     strsim::osa_distance(&one, &other) <= (other.len() / 4).max(1)
         || stem >= STEM_LETTERS_MIN.min(one.len()).min(other.len()).max(3)
@@ -185,16 +152,8 @@ mod tests {
 
     #[test]
     fn a_guess_has_the_same_meaning_or_is_left_out() {
-        let allowed = [
-            "duration",
-            "times",
-            "power-loss",
-            "slow-close",
-            "bit-flip",
-            "kill",
-            "election",
-            "value_size",
-        ];
+        let allowed =
+            ["duration", "times", "power-loss", "slow-close", "bit-flip", "kill", "election", "value_size"];
         for (found, meant) in [
             ("durtion", Some("duration")),
             ("Kil", Some("kill")),
@@ -212,11 +171,7 @@ mod tests {
             ("", None),
         ] {
             let hint = unknown_word(None, String::new(), found, &allowed).hint;
-            assert_eq!(
-                hint,
-                meant.map(|meant| format!("did you mean `{meant}`?")),
-                "{found}"
-            );
+            assert_eq!(hint, meant.map(|meant| format!("did you mean `{meant}`?")), "{found}");
         }
     }
 }

@@ -24,11 +24,7 @@ type Rule<'a> = &'a dyn Fn(&[&str], Option<Location>) -> Variables;
 
 /// The mistakes with variables in a file. `advice` says where it takes them. A file that is not YAML has none.
 pub fn misplaced_variables(text: &str, rule: Rule<'_>, advice: &str) -> Vec<Problem> {
-    let mut search = Search {
-        rule,
-        advice,
-        problems: Vec::new(),
-    };
+    let mut search = Search { rule, advice, problems: Vec::new() };
     if text.contains("{env.")
         && let Ok(root) = parse_yaml::<Spanned<Value>>(text)
     {
@@ -68,9 +64,8 @@ impl Search<'_> {
     fn require(&mut self, text: &str, place: Option<Location>) {
         if let Some(name) = variables::first_unset(text) {
             let problem = Problem::error(place, format!("the environment variable {name} is not set"));
-            self.problems.push(problem.note(format!(
-                "export it, or write `\\{{env.{name}}}` for the text itself"
-            )));
+            self.problems
+                .push(problem.note(format!("export it, or write `\\{{env.{name}}}` for the text itself")));
         }
     }
 
@@ -143,11 +138,8 @@ mod tests {
             _ => Variables::Refused,
         };
         let found = misplaced_variables(text, &rule, "");
-        let found = Vec::from_iter(
-            found
-                .iter()
-                .map(|one| (one.place.map(|at| at.line), one.message.as_str())),
-        );
+        let found =
+            Vec::from_iter(found.iter().map(|one| (one.place.map(|at| at.line), one.message.as_str())));
         let expected = [
             (Some(3), "the environment variable NOBODY_SETS_THIS is not set"),
             (Some(5), "`{env.A}` is not replaced in `plain.c`"),

@@ -84,10 +84,7 @@ impl LoadArgs {
     }
 
     pub(in super::super) fn in_flight(&self) -> Result<usize, String> {
-        check_limit(
-            self.max_in_flight.unwrap_or(IN_FLIGHT_DEFAULT),
-            "operations in flight",
-        )
+        check_limit(self.max_in_flight.unwrap_or(IN_FLIGHT_DEFAULT), "operations in flight")
     }
 
     pub(in super::super) fn overflow(&self) -> Overflow {

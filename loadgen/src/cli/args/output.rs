@@ -96,6 +96,5 @@ pub(in super::super) struct OutputArgs {
 }
 
 fn threshold(text: &str) -> Result<Threshold, String> {
-    text.parse()
-        .map_err(|error: crate::threshold::ThresholdError| error.to_string())
+    text.parse().map_err(|error: crate::threshold::ThresholdError| error.to_string())
 }

@@ -36,12 +36,7 @@ pub(in super::super) struct PaceArgs {
     /// Arrival process: `poisson` (exponential gaps, like independent users) or `constant` (equal gaps). Without a
     /// rate: `burst:100@1s` (100 operations every second) or `replay:FILE` (one time in nanoseconds per line) [default:
     /// poisson]
-    #[arg(
-        long,
-        conflicts_with = "closed",
-        value_name = "ARRIVAL",
-        hide_short_help = true
-    )]
+    #[arg(long, conflicts_with = "closed", value_name = "ARRIVAL", hide_short_help = true)]
     pub(in super::super) arrival: Option<String>,
     /// Closed loop: each client waits for a response before its next operation.
     #[arg(long)]
@@ -60,9 +55,7 @@ impl PaceArgs {
                 None | Some("poisson") => Spacing::Poisson,
                 Some("constant") => Spacing::Constant,
                 Some(other) => {
-                    return Err(format!(
-                        "`{other}` is not valid with --stages: use poisson or constant"
-                    ));
+                    return Err(format!("`{other}` is not valid with --stages: use poisson or constant"));
                 }
             };
             let stages = stages.clone();

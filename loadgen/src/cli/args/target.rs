@@ -34,12 +34,7 @@ pub(in super::super) struct TargetArgs {
     #[arg(long, hide_short_help = true)]
     pub(in super::super) dedicated_cores: bool,
     /// Extra argument for every node of a local cluster; repeatable.
-    #[arg(
-        long = "node-arg",
-        value_name = "ARG",
-        allow_hyphen_values = true,
-        hide_short_help = true
-    )]
+    #[arg(long = "node-arg", value_name = "ARG", allow_hyphen_values = true, hide_short_help = true)]
     pub(in super::super) node_arguments: Vec<String>,
     /// Most connections per node [default: 2 for gRPC, and as many as needed up to 48 for other protocols]
     #[arg(short = 'C', long, value_parser = connections, value_name = "N", hide_short_help = true)]
@@ -111,9 +106,7 @@ impl TargetArgs {
             ("--nodes", self.nodes.is_some()),
             ("--dedicated-cores", self.dedicated_cores),
         ];
-        flags
-            .into_iter()
-            .find_map(|(flag, is_given)| is_given.then_some(flag))
+        flags.into_iter().find_map(|(flag, is_given)| is_given.then_some(flag))
     }
 
     pub(in super::super) fn endpoints(&self) -> Result<Endpoints, InvalidEndpoints> {
@@ -179,9 +172,7 @@ fn route(text: &str) -> Result<RouteArg, String> {
         _ => match text.strip_prefix("endpoint=").map(str::parse) {
             Some(Ok(number)) => Route::Endpoint(number),
             _ => {
-                return Err(format!(
-                    "`{text}` is not a route: use leader, round-robin or endpoint=N"
-                ));
+                return Err(format!("`{text}` is not a route: use leader, round-robin or endpoint=N"));
             }
         },
     };

@@ -76,12 +76,7 @@ impl WorkArgs {
         if let Some(preset) = self.preset {
             preset.apply(&mut config);
         }
-        let WorkArgs {
-            mix,
-            keys,
-            value_size,
-            ..
-        } = self.clone();
+        let WorkArgs { mix, keys, value_size, .. } = self.clone();
         config.mix = mix.unwrap_or(config.mix);
         config.key_choice = keys.unwrap_or(config.key_choice);
         config.keys = self.key_space.unwrap_or(config.keys);
@@ -108,8 +103,7 @@ fn preset_help() -> String {
 }
 
 fn preset(text: &str) -> Result<Preset, String> {
-    text.parse()
-        .map_err(|error: crate::WorkloadError| error.to_string())
+    text.parse().map_err(|error: crate::WorkloadError| error.to_string())
 }
 
 fn key_choice(text: &str) -> Result<KeyChoice, String> {
@@ -118,13 +112,11 @@ fn key_choice(text: &str) -> Result<KeyChoice, String> {
             "`{text}` is a number: --keys takes a distribution; use --key-space {text} for the number of keys"
         ));
     }
-    text.parse()
-        .map_err(|error: crate::WorkloadError| error.to_string())
+    text.parse().map_err(|error: crate::WorkloadError| error.to_string())
 }
 
 fn value_size(text: &str) -> Result<ValueSize, String> {
-    text.parse()
-        .map_err(|error: crate::WorkloadError| error.to_string())
+    text.parse().map_err(|error: crate::WorkloadError| error.to_string())
 }
 
 #[cfg(test)]
@@ -145,11 +137,7 @@ mod tests {
     fn only_a_run_without_preload_shares_the_keys_of_loadgen_load() {
         let prefix = |arguments: &[&str]| {
             let arguments = ["loadgen"].iter().chain(arguments);
-            TestArgs::try_parse_from(arguments)
-                .unwrap()
-                .work
-                .workload("tag")
-                .key_prefix
+            TestArgs::try_parse_from(arguments).unwrap().work.workload("tag").key_prefix
         };
         assert_eq!(prefix(&["--preset", "ycsb-c"]), "ktag-");
         assert_eq!(prefix(&["--preset", "ycsb-c", "--no-preload"]), LOADED_PREFIX);

@@ -35,9 +35,7 @@ pub(super) fn is_repeatable(option: &Arg) -> bool {
 fn settings(file: &str, text: &str, given: &Given<'_>) -> Result<Vec<Setting>, Problem> {
     let mut entries = parse_yaml::<BTreeMap<String, Spanned<Value>>>(text)?;
     entries.retain(|key, _| !key.starts_with(EXTENSION_PREFIX));
-    let preloads = ["preset", "ycsb"]
-        .iter()
-        .any(|name| given.has(name) || entries.contains_key(*name));
+    let preloads = ["preset", "ycsb"].iter().any(|name| given.has(name) || entries.contains_key(*name));
     let mut settings = Vec::new();
     for (key, value) in entries {
         let refuse = |message: String| Problem::error(value.location(), message);
@@ -58,10 +56,7 @@ fn settings(file: &str, text: &str, given: &Given<'_>) -> Result<Vec<Setting>, P
         };
         // An alias stands for its option.
         let name = option.get_long().unwrap_or(name);
-        if value
-            .as_object()
-            .is_some_and(|map| map.keys().any(|key| key.starts_with("env.")))
-        {
+        if value.as_object().is_some_and(|map| map.keys().any(|key| key.starts_with("env."))) {
             return Err(refuse(format!(
                 "put the value of `{key}` in quotes, or YAML takes its braces for a map"
             )));
@@ -73,10 +68,7 @@ fn settings(file: &str, text: &str, given: &Given<'_>) -> Result<Vec<Setting>, P
                 texts.map_err(|shape| refuse(format!("`{key}` takes {shape} on the command line")))?;
             for text in fill(&texts)? {
                 // A value with a secret is left to the parser of the whole command line, whose errors mask it.
-                if !variables::shown(name, slice::from_ref(&text))[0]
-                    .to_string_lossy()
-                    .contains(MASK)
-                {
+                if !variables::shown(name, slice::from_ref(&text))[0].to_string_lossy().contains(MASK) {
                     check(option, &text).map_err(|why| refuse(format!("`{key}` is not valid: {why}")))?;
                 }
                 settings.push((name.to_owned(), Some(text)));
@@ -114,11 +106,7 @@ fn texts(
         Value::String(text) => Some(vec![text.clone()]),
         single => scalar(single).map(|single| vec![as_written().unwrap_or(single)]),
     };
-    let parts = parts.ok_or(if is_list || has_commas {
-        LIST
-    } else {
-        "a single value, as"
-    })?;
+    let parts = parts.ok_or(if is_list || has_commas { LIST } else { "a single value, as" })?;
     Ok(if has_commas { vec![parts.join(",")] } else { parts })
 }
 
@@ -132,9 +120,7 @@ fn scalar(value: &Value) -> Option<String> {
 
 /// The spelling of a number or a switch that has a line of its own.
 fn as_written(text: &str, key: &str) -> Option<String> {
-    let line = text
-        .lines()
-        .find(|line| line.strip_prefix(key).is_some_and(|rest| rest.starts_with(':')))?;
+    let line = text.lines().find(|line| line.strip_prefix(key).is_some_and(|rest| rest.starts_with(':')))?;
     let mut parsed = parse_yaml::<BTreeMap<String, Option<Written>>>(line).ok()?;
     let Written(written) = parsed.remove(key)??;
     Some(written)
@@ -142,20 +128,12 @@ fn as_written(text: &str, key: &str) -> Option<String> {
 
 /// Parses a value alone, so that an error can name its line.
 fn check(option: &Arg, text: &str) -> Result<(), String> {
-    let alone = Arg::new("value")
-        .long("value")
-        .value_parser(option.get_value_parser().clone());
-    let command = Command::new("file")
-        .no_binary_name(true)
-        .arg(alone.value_delimiter(option.get_value_delimiter()));
-    command
-        .try_get_matches_from([format!("--value={text}")])
-        .map(drop)
-        .map_err(|error| {
-            let words = option.get_possible_values();
-            let words = Vec::from_iter(words.iter().map(|word| word.get_name()));
-            error
-                .source()
-                .map_or_else(|| format!("use one of {}", words.join(", ")), ToString::to_string)
-        })
+    let alone = Arg::new("value").long("value").value_parser(option.get_value_parser().clone());
+    let command =
+        Command::new("file").no_binary_name(true).arg(alone.value_delimiter(option.get_value_delimiter()));
+    command.try_get_matches_from([format!("--value={text}")]).map(drop).map_err(|error| {
+        let words = option.get_possible_values();
+        let words = Vec::from_iter(words.iter().map(|word| word.get_name()));
+        error.source().map_or_else(|| format!("use one of {}", words.join(", ")), ToString::to_string)
+    })
 }

@@ -54,9 +54,7 @@ impl<'c> Given<'c> {
             dashes => (words[1].to_str()?, 1..dashes.unwrap_or(words.len())),
         };
         let command = PROGRAM.find_subcommand(name)?;
-        let own = part
-            .filter(|at| !is_for_nodes(words, *at))
-            .filter_map(|at| words[at].to_str());
+        let own = part.filter(|at| !is_for_nodes(words, *at)).filter_map(|at| words[at].to_str());
         // `compare` has the targets of its trials before the `--`.
         let all = own.chain((words[1] == "compare").then_some("--target"));
         let options = all.flat_map(|word| options_in(command, word)).collect();
@@ -75,8 +73,7 @@ impl<'c> Given<'c> {
     fn overriding(&self, long: &str) -> Option<&str> {
         let option = named(self.command, long)?;
         let mut all = self.options.iter();
-        all.find(|given| precedence::overrides(self.command, given, option))?
-            .get_long()
+        all.find(|given| precedence::overrides(self.command, given, option))?.get_long()
     }
 
     /// Whether the command has this option, and nothing overrides it.
@@ -113,10 +110,7 @@ struct CommandLine {
 
 impl CommandLine {
     fn expanded(words: Vec<OsString>) -> Result<CommandLine, String> {
-        let mut line = CommandLine {
-            words,
-            warnings: Vec::new(),
-        };
+        let mut line = CommandLine { words, warnings: Vec::new() };
         // A command that takes no files is left to the parser, which refuses the flag.
         let given = |words: &[OsString], at| {
             Given::at(words, at).filter(|given| named(given.command, "config").is_some())
@@ -131,9 +125,7 @@ impl CommandLine {
             let settings = config::read(&path, &given)?;
             let dropped = line.insert(first, &given, &path.display().to_string(), settings)?;
             let replaced = dropped.into_iter().filter(|(name, _)| name == "ycsb");
-            workloads
-                .replaced
-                .splice(..0, replaced.filter_map(|(_, path)| path.map(PathBuf::from)));
+            workloads.replaced.splice(..0, replaced.filter_map(|(_, path)| path.map(PathBuf::from)));
         }
         // These are read together, because a default applies only to a property that none of them has.
         while let Some((place, path)) = last_file(&line.words, "--ycsb")
@@ -166,10 +158,7 @@ impl CommandLine {
                  remove `operations` or `operationcount` there, and use --duration"
             ));
         }
-        let kept = merged
-            .kept
-            .iter()
-            .map(|(name, value)| word(name, value.as_deref()));
+        let kept = merged.kept.iter().map(|(name, value)| word(name, value.as_deref()));
         self.words.splice(at..at, kept.map(OsString::from));
         if merged.renames_clients {
             self.rename_clients(given.command);
@@ -203,9 +192,7 @@ pub(in crate::cli) fn with_default_load(
     options: &[String],
     defaults: &[(&str, Option<&str>)],
 ) -> Vec<String> {
-    let line = ["loadgen", "run"]
-        .into_iter()
-        .chain(options.iter().map(String::as_str));
+    let line = ["loadgen", "run"].into_iter().chain(options.iter().map(String::as_str));
     let given = Given::at(&Vec::from_iter(line.map(OsString::from)), 1);
     let given = given.filter(|given| !given.chooses_loop());
     let applies = |name: &str| {
@@ -214,10 +201,7 @@ pub(in crate::cli) fn with_default_load(
             .is_some_and(|given| given.takes(name) && !(name == "duration" && given.has("operations")))
     };
     let defaults = defaults.iter().filter(|(name, _)| applies(name));
-    defaults
-        .map(|(name, value)| word(name, *value))
-        .chain(options.iter().cloned())
-        .collect()
+    defaults.map(|(name, value)| word(name, *value)).chain(options.iter().cloned()).collect()
 }
 
 /// The words of the last use of a flag, and its value.
@@ -242,30 +226,20 @@ fn is_for_nodes(words: &[OsString], at: usize) -> bool {
 fn named<'c>(command: &'c Command, long: &str) -> Option<&'c Arg> {
     command.get_arguments().find(|option| {
         option.get_long() == Some(long)
-            || option
-                .get_all_aliases()
-                .is_some_and(|aliases| aliases.contains(&long))
+            || option.get_all_aliases().is_some_and(|aliases| aliases.contains(&long))
     })
 }
 
 /// The options in a word of a command line, such as `--rate=5` or `-qd2s`.
 fn options_in<'c>(command: &'c Command, word: &str) -> Vec<&'c Arg> {
     if let Some(long) = word.strip_prefix("--") {
-        return Vec::from_iter(named(
-            command,
-            long.split_once('=').map_or(long, |(name, _)| name),
-        ));
+        return Vec::from_iter(named(command, long.split_once('=').map_or(long, |(name, _)| name)));
     }
     let letters = word.strip_prefix('-').unwrap_or_default().chars();
-    let mut options = Vec::from_iter(letters.map_while(|letter| {
-        command
-            .get_arguments()
-            .find(|option| option.get_short() == Some(letter))
-    }));
-    if let Some(last) = options
-        .iter()
-        .position(|option| option.get_action().takes_values())
-    {
+    let mut options = Vec::from_iter(
+        letters.map_while(|letter| command.get_arguments().find(|option| option.get_short() == Some(letter))),
+    );
+    if let Some(last) = options.iter().position(|option| option.get_action().takes_values()) {
         options.truncate(last + 1);
     }
     options

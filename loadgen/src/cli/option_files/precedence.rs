@@ -95,11 +95,7 @@ pub(super) fn merge(given: &Given<'_>, file: &str, settings: Vec<Setting>) -> Re
             "with {file}, the loop is open and keeps its rate, so --clients applies as --max-in-flight"
         ));
     }
-    for (own, other) in [
-        ("operations", "duration"),
-        ("operations", "stages"),
-        ("duration", "operations"),
-    ] {
+    for (own, other) in [("operations", "duration"), ("operations", "stages"), ("duration", "operations")] {
         if has(&merged.kept, own) && given.has(other) {
             merged.warnings.push(format!(
                 "--{own} of {file} holds beside --{other}: the first limit that is reached ends the run"
@@ -139,8 +135,7 @@ impl Merged {
                     ));
                 }
             }
-            self.warnings
-                .push(format!("--{name} of {file} applies as --{option} {circumstance}"));
+            self.warnings.push(format!("--{name} of {file} applies as --{option} {circumstance}"));
             return Ok(());
         }
         let consequence = if limits.contains(&Limit::Rate) && (command == "load" || given.has("closed")) {
@@ -148,9 +143,7 @@ impl Merged {
         } else {
             ""
         };
-        self.warnings.push(format!(
-            "--{name} of {file} has no effect {circumstance}{consequence}"
-        ));
+        self.warnings.push(format!("--{name} of {file} has no effect {circumstance}{consequence}"));
         Ok(())
     }
 }

@@ -9,13 +9,10 @@ fn command_line(line: &str, texts: [&str; 2]) -> Result<CommandLine, String> {
         let text = text.replace("ycsb: B", &format!("ycsb: {}/B", folder.path().display()));
         std::fs::write(folder.path().join(name), text).unwrap();
     }
-    let words = ["loadgen"]
-        .into_iter()
-        .chain(line.split(' '))
-        .map(|word| match word {
-            "A" | "B" => folder.path().join(word).into(),
-            word => word.into(),
-        });
+    let words = ["loadgen"].into_iter().chain(line.split(' ')).map(|word| match word {
+        "A" | "B" => folder.path().join(word).into(),
+        word => word.into(),
+    });
     CommandLine::expanded(words.collect())
 }
 
@@ -30,33 +27,13 @@ fn expanded(line: &str, texts: [&str; 2]) -> Result<String, String> {
 #[test]
 fn a_file_of_options_is_read_as_people_write_it() {
     for (line, text, expected) in [
-        (
-            "run --config A",
-            "x-a: &a 200\nrate: *a\nthresholds:\n  # - a\n",
-            "run --rate=200",
-        ),
-        (
-            "run --config A",
-            "stages: [1s@5, 2s@9]\nmix: { get: '9' }",
-            "run --mix=get=9 --stages=1s@5,2s@9",
-        ),
+        ("run --config A", "x-a: &a 200\nrate: *a\nthresholds:\n  # - a\n", "run --rate=200"),
+        ("run --config A", "stages: [1s@5, 2s@9]\nmix: { get: '9' }", "run --mix=get=9 --stages=1s@5,2s@9"),
         ("run --config A -qd2s", "duration: 1m", "run -qd2s"),
-        (
-            "run --config A --preset ycsb-c",
-            "mix: put=1\npreload: false",
-            "run --no-preload --preset ycsb-c",
-        ),
+        ("run --config A --preset ycsb-c", "mix: put=1\npreload: false", "run --no-preload --preset ycsb-c"),
         ("run --config A", "preload: false", "run"),
-        (
-            "load --config A",
-            "duration: 1m\nkey-space: 5",
-            "load --key-space=5",
-        ),
-        (
-            "compare -- --config A",
-            "target: raft://\nrate: 5",
-            "compare -- --rate=5",
-        ),
+        ("load --config A", "duration: 1m\nkey-space: 5", "load --key-space=5"),
+        ("compare -- --config A", "target: raft://\nrate: 5", "compare -- --rate=5"),
     ] {
         assert_eq!(expanded(line, [text, ""]).as_deref(), Ok(expected), "{text}");
     }
@@ -73,19 +50,12 @@ fn a_later_file_of_ycsb_overrides_only_its_own_properties() {
         ("scanlengthdistribution=zipfian", "", "--key-space=9 "),
         ("fieldlengthdistribution=uniform", "", "--value-size=64..1000 "),
         ("fieldcount=1\nfieldlength=8", "", "--value-size=64 "),
-        (
-            "fieldlengthdistribution=zipfian",
-            " --value-size 99",
-            "--value-size 99",
-        ),
+        ("fieldlengthdistribution=zipfian", " --value-size 99", "--value-size 99"),
         ("target=500\nthreadcount=8", " --closed", "--clients=8 "),
         ("operationcount=0", "", "--until-stopped"),
     ] {
         let line = expanded(&format!("run --ycsb A --ycsb B{flags}"), [workload, second]).unwrap();
-        assert!(
-            line.contains("--mix=get=500000,put=500000 ") && line.contains(expected),
-            "{line}"
-        );
+        assert!(line.contains("--mix=get=500000,put=500000 ") && line.contains(expected), "{line}");
     }
     let error = expanded("run --ycsb A --preset ycsb-c", [workload, ""]).unwrap_err();
     assert!(error.ends_with("leave one out"), "{error}");
@@ -105,75 +75,28 @@ fn only_options_without_a_loop_get_the_default_load() {
 #[test]
 fn a_limit_holds_under_another_option_or_the_command_is_refused() {
     for (line, texts, expected) in [
-        (
-            "run --ycsb A --clients 4",
-            ["target=100", ""],
-            "--rate=100 … --max-in-flight 4",
-        ),
-        (
-            "run --ycsb A -qc4",
-            ["target=100", ""],
-            "--rate=100 … --max-in-flight=4 -q",
-        ),
-        (
-            "run --concurrency=4 --config A",
-            ["qps: 100", ""],
-            "--max-in-flight=4 --rate=100",
-        ),
-        (
-            "run --ycsb A --config B",
-            ["target=100", "clients: 4"],
-            "--rate=100 … --max-in-flight=4",
-        ),
-        (
-            "run --ycsb A",
-            ["target=100\nthreadcount=8", ""],
-            "--rate=100 … --max-in-flight=8",
-        ),
+        ("run --ycsb A --clients 4", ["target=100", ""], "--rate=100 … --max-in-flight 4"),
+        ("run --ycsb A -qc4", ["target=100", ""], "--rate=100 … --max-in-flight=4 -q"),
+        ("run --concurrency=4 --config A", ["qps: 100", ""], "--max-in-flight=4 --rate=100"),
+        ("run --ycsb A --config B", ["target=100", "clients: 4"], "--rate=100 … --max-in-flight=4"),
+        ("run --ycsb A", ["target=100\nthreadcount=8", ""], "--rate=100 … --max-in-flight=8"),
         ("run --ycsb A", ["warmuptime=3", ""], "--warmup=3s"),
-        (
-            "run --config A -r5",
-            ["clients: 8\nmax-in-flight: 1k", ""],
-            "run --max-in-flight=8 -r5",
-        ),
-        (
-            "run --config A -r5",
-            ["clients: 1k\nmax-in-flight: 8", ""],
-            "run --max-in-flight=8 -r5",
-        ),
-        (
-            "run --config A -r5",
-            ["stages: 2s@9", ""],
-            "limits the duration … add --duration",
-        ),
+        ("run --config A -r5", ["clients: 8\nmax-in-flight: 1k", ""], "run --max-in-flight=8 -r5"),
+        ("run --config A -r5", ["clients: 1k\nmax-in-flight: 8", ""], "run --max-in-flight=8 -r5"),
+        ("run --config A -r5", ["stages: 2s@9", ""], "limits the duration … add --duration"),
         ("run --config A -r5 -d1s", ["stages: 2s@9", ""], "run -r5 -d1s"),
-        (
-            "run --config A -c4 --max-in-flight 9",
-            ["rate: 5", ""],
-            "leave one out",
-        ),
+        ("run --config A -c4 --max-in-flight 9", ["rate: 5", ""], "leave one out"),
         (
             "run --config A --preset ycsb-c",
             ["ycsb: B", "target=100\nrecordcount=9"],
             "run --rate=100 --preset",
         ),
         ("search --config A", ["rate: 100", ""], "search --max-rate=100"),
-        (
-            "search --config A",
-            ["stages: 2s@9", ""],
-            "limits the rate … add --max-rate",
-        ),
-        (
-            "coordinate -- --ycsb A -d1s",
-            ["operationcount=9", ""],
-            "agents end together",
-        ),
+        ("search --config A", ["stages: 2s@9", ""], "limits the rate … add --max-rate"),
+        ("coordinate -- --ycsb A -d1s", ["operationcount=9", ""], "agents end together"),
     ] {
         let result = expanded(line, texts).unwrap_or_else(|error| error);
-        assert!(
-            expected.split(" … ").all(|part| result.contains(part)),
-            "{line}: {result}"
-        );
+        assert!(expected.split(" … ").all(|part| result.contains(part)), "{line}: {result}");
     }
 }
 
@@ -188,11 +111,7 @@ fn no_flag_drops_a_limit_that_it_does_not_replace() {
     let limits = [
         ("--config A", "rate: 77", RATE),
         ("--config A", "stages: 77s@77", "stages rates max-rate"),
-        (
-            "--config A",
-            "arrival: burst:77@1s",
-            "arrival closed rates max-rate",
-        ),
+        ("--config A", "arrival: burst:77@1s", "arrival closed rates max-rate"),
         ("--config A", "arrival: replay:77", "arrival rates max-rate"),
         ("--config A", "closed: true\nclients: 77", IN_FLIGHT),
         ("--config A", "max-in-flight: 77", IN_FLIGHT),
@@ -205,23 +124,13 @@ fn no_flag_drops_a_limit_that_it_does_not_replace() {
         ("--ycsb A", "operationcount=77", OPERATIONS),
         ("--ycsb A", "maxexecutiontime=77", DURATION),
     ];
-    let takers = PROGRAM
-        .get_subcommands()
-        .filter(|command| named(command, "config").is_some());
+    let takers = PROGRAM.get_subcommands().filter(|command| named(command, "config").is_some());
     let (mut kept, mut refused) = (0, 0);
     for command in takers {
         let name = command.get_name();
         for flag in command.get_arguments().filter_map(Arg::get_long) {
-            let value = if ["config", "ycsb"].contains(&flag) {
-                " B"
-            } else {
-                ""
-            };
-            let other = if flag == "config" {
-                "seed: 1"
-            } else {
-                "recordcount=9"
-            };
+            let value = if ["config", "ycsb"].contains(&flag) { " B" } else { "" };
+            let other = if flag == "config" { "seed: 1" } else { "recordcount=9" };
             for (file, text, replacing) in limits {
                 let line = format!("{name} {file} --{flag}{value}");
                 match command_line(&line, [text, other]) {
@@ -262,10 +171,7 @@ fn a_setting_that_another_option_drops_is_named() {
                 Ok(merged) => merged.warnings.concat(),
                 Err(error) => error,
             };
-            assert!(
-                said.contains(&format!("--{name} of A")),
-                "--{flag} drops {name}: {said}"
-            );
+            assert!(said.contains(&format!("--{name} of A")), "--{flag} drops {name}: {said}");
         }
     }
 }

@@ -52,9 +52,7 @@ impl Files {
     pub(super) fn read(&self, given: &Given<'_>) -> Result<Vec<Setting>, String> {
         let (mut properties, files) = (Properties::default(), self.names());
         self.replaced.iter().try_for_each(|path| properties.add(path))?;
-        properties
-            .unread
-            .retain(|name, _| LIMITS.contains(&name.as_str()));
+        properties.unread.retain(|name, _| LIMITS.contains(&name.as_str()));
         if self.chosen.is_empty() {
             properties.has_only_limits = true;
             return properties.load(given);
@@ -65,17 +63,12 @@ impl Files {
         self.chosen.iter().try_for_each(|path| properties.add(path))?;
         let settings = [properties.load(given)?, properties.workload(given, &files)?].concat();
         if !properties.is_workload {
-            return Err(format!(
-                "{files} has no property of a YCSB workload, such as recordcount=1000"
-            ));
+            return Err(format!("{files} has no property of a YCSB workload, such as recordcount=1000"));
         }
         let unread = properties.unread.keys().map(String::as_str);
         let unused = Vec::from_iter(unread.filter(|name| !CONDITIONAL.contains(name)));
         if !unused.is_empty() {
-            edges::say!(
-                "warning: these properties of {files} have no effect: {}",
-                unused.join(", ")
-            );
+            edges::say!("warning: these properties of {files} have no effect: {}", unused.join(", "));
         }
         Ok(settings)
     }
@@ -109,8 +102,7 @@ impl Properties {
             let (name, rest) = line.split_at(line.find(['=', ':', ' ', '\t']).unwrap_or(line.len()));
             let rest = rest.trim_start();
             let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim();
-            self.unread
-                .insert(name.to_owned(), (format!("{file}:{number}"), value.to_owned()));
+            self.unread.insert(name.to_owned(), (format!("{file}:{number}"), value.to_owned()));
         }
         Ok(())
     }
@@ -125,9 +117,7 @@ impl Properties {
             return Ok(None);
         };
         self.is_workload = true;
-        parse(&text)
-            .map(Some)
-            .ok_or_else(|| format!("{place}: {name} is `{text}`; use {expected}"))
+        parse(&text).map(Some).ok_or_else(|| format!("{place}: {name} is `{text}`; use {expected}"))
     }
 
     fn count(&mut self, name: &str) -> Result<Option<u64>, String> {
@@ -141,9 +131,7 @@ impl Properties {
 
     fn number(&mut self, name: &str, default: f64) -> Result<f64, String> {
         let parse = |text: &str| text.parse().ok().filter(|number| (0.0..=1000.0).contains(number));
-        Ok(self
-            .take(name, "a number from 0 to 1000", parse)?
-            .unwrap_or(default))
+        Ok(self.take(name, "a number from 0 to 1000", parse)?.unwrap_or(default))
     }
 
     /// The first of `words` is the default.
@@ -157,16 +145,10 @@ impl Properties {
         let (rate, seconds) = (self.positive("target")?, self.positive("maxexecutiontime")?);
         let operations = self.count("operationcount")?;
         let is_closed = given.has("closed") || (rate.is_none() && given.takes("closed"));
-        let clients = self
-            .positive("threadcount")?
-            .or((is_closed && !self.has_only_limits).then_some(1));
-        let switches = [
-            ("closed", is_closed),
-            ("until-stopped", operations == Some(0) && seconds.is_none()),
-        ];
-        let switches = switches
-            .into_iter()
-            .filter(|(name, is_on)| *is_on && !self.has_only_limits && given.takes(name));
+        let clients = self.positive("threadcount")?.or((is_closed && !self.has_only_limits).then_some(1));
+        let switches = [("closed", is_closed), ("until-stopped", operations == Some(0) && seconds.is_none())];
+        let switches =
+            switches.into_iter().filter(|(name, is_on)| *is_on && !self.has_only_limits && given.takes(name));
         let mut settings = Vec::from_iter(switches.map(|(name, _)| (name.to_owned(), None)));
         for (name, number, unit) in [
             ("operations", operations.filter(|count| *count > 0), ""),
@@ -199,44 +181,22 @@ impl Properties {
             }
         }
         if weights.is_empty() {
-            return Err(format!(
-                "{files}: all proportions are 0; raise one, such as readproportion"
-            ));
+            return Err(format!("{files}: all proportions are 0; raise one, such as readproportion"));
         }
         let values = [
             ("mix", Some(weights.join(","))),
-            (
-                "key-space",
-                self.positive("recordcount")?.map(|keys| keys.to_string()),
-            ),
-            (
-                "scan-length-max",
-                Some(self.positive("maxscanlength")?.unwrap_or(1000).to_string()),
-            ),
+            ("key-space", self.positive("recordcount")?.map(|keys| keys.to_string())),
+            ("scan-length-max", Some(self.positive("maxscanlength")?.unwrap_or(1000).to_string())),
             ("keys", Some(self.key_choice()?)),
-            (
-                "value-size",
-                (!given.has("value-size"))
-                    .then(|| self.value_size())
-                    .transpose()?,
-            ),
+            ("value-size", (!given.has("value-size")).then(|| self.value_size()).transpose()?),
         ];
-        let values = values
-            .into_iter()
-            .filter_map(|(name, value)| Some((name.to_owned(), Some(value?))));
+        let values = values.into_iter().filter_map(|(name, value)| Some((name.to_owned(), Some(value?))));
         let preload = given.takes("preload").then(|| ("preload".to_owned(), None));
         Ok(values.chain(preload).collect())
     }
 
     fn key_choice(&mut self) -> Result<String, String> {
-        let distributions = [
-            "uniform",
-            "zipfian",
-            "latest",
-            "sequential",
-            "hotspot",
-            "exponential",
-        ];
+        let distributions = ["uniform", "zipfian", "latest", "sequential", "hotspot", "exponential"];
         Ok(match self.word("requestdistribution", &distributions)? {
             "zipfian" => "zipfian-ycsb".to_owned(),
             "hotspot" => format!(
@@ -266,10 +226,6 @@ impl Properties {
             );
         }
         let [shortest, longest] = [shortest, longest].map(|bytes| bytes.max(VALUE_BYTES_MIN));
-        Ok(if shortest == longest {
-            longest.to_string()
-        } else {
-            format!("{shortest}..{longest}")
-        })
+        Ok(if shortest == longest { longest.to_string() } else { format!("{shortest}..{longest}") })
     }
 }

@@ -71,14 +71,9 @@ pub enum RatiosError {
 impl Ratios {
     /// Reads recorded ratios. Unknown versions and fields are errors.
     pub fn read(path: &Path) -> Result<Ratios, RatiosError> {
-        let text = text_file::read(path).map_err(|source| RatiosError::Read {
-            path: path.to_owned(),
-            source,
-        })?;
-        parse(text.as_bytes()).map_err(|reason| RatiosError::Malformed {
-            path: path.to_owned(),
-            reason,
-        })
+        let text =
+            text_file::read(path).map_err(|source| RatiosError::Read { path: path.to_owned(), source })?;
+        parse(text.as_bytes()).map_err(|reason| RatiosError::Malformed { path: path.to_owned(), reason })
     }
 
     /// Checks that [`Ratios::write`] could write to `path`, without leaving anything behind. Fails if another kind of
@@ -110,12 +105,7 @@ impl Ratios {
     pub(super) fn text(&self) -> io::Result<String> {
         let mut rounded = self.clone();
         for ratio in &mut rounded.ratios {
-            let numbers = [
-                &mut ratio.ratio,
-                &mut ratio.low,
-                &mut ratio.high,
-                &mut ratio.confidence,
-            ];
+            let numbers = [&mut ratio.ratio, &mut ratio.low, &mut ratio.high, &mut ratio.confidence];
             numbers.into_iter().for_each(|number| *number = round(*number));
         }
         Ok(serde_json::to_string_pretty(&rounded)? + "\n")
@@ -134,21 +124,13 @@ fn folder(path: &Path) -> PathBuf {
 }
 
 fn or_current_dir(folder: &Path) -> &Path {
-    if folder.as_os_str().is_empty() {
-        Path::new(".")
-    } else {
-        folder
-    }
+    if folder.as_os_str().is_empty() { Path::new(".") } else { folder }
 }
 
 /// Fails if something other than a file of ratios, of any version, is there.
 fn check_replaceable(path: &Path) -> Result<(), RatiosError> {
-    let occupied = |reason: &str| {
-        Err(RatiosError::Occupied {
-            path: path.to_owned(),
-            reason: reason.to_owned(),
-        })
-    };
+    let occupied =
+        |reason: &str| Err(RatiosError::Occupied { path: path.to_owned(), reason: reason.to_owned() });
     match fs::metadata(path) {
         Ok(found) if found.is_dir() => return occupied("it is a directory"),
         Ok(_) if Destination::of(path).is_ok_and(|there| !there.is_file()) => return Ok(()),
@@ -165,10 +147,7 @@ fn check_replaceable(path: &Path) -> Result<(), RatiosError> {
     let mut text = Vec::new();
     let read = File::open(path)
         .and_then(|file| text_file::reader(file.take(SNIFF_BYTES_MAX)).read_to_end(&mut text));
-    read.map_err(|source| RatiosError::Read {
-        path: path.to_owned(),
-        source,
-    })?;
+    read.map_err(|source| RatiosError::Read { path: path.to_owned(), source })?;
     let document: Value = serde_json::from_slice(&text).unwrap_or_default();
     match document.get("schema").and_then(Value::as_str) {
         Some(SCHEMA) => Ok(()),
@@ -177,9 +156,7 @@ fn check_replaceable(path: &Path) -> Result<(), RatiosError> {
 }
 
 fn round(number: f64) -> f64 {
-    format!("{number:.*e}", SIGNIFICANT_DIGITS - 1)
-        .parse()
-        .unwrap_or(number)
+    format!("{number:.*e}", SIGNIFICANT_DIGITS - 1).parse().unwrap_or(number)
 }
 
 pub(super) fn parse(text: &[u8]) -> Result<Ratios, String> {
@@ -212,22 +189,14 @@ pub(super) fn parse(text: &[u8]) -> Result<Ratios, String> {
 }
 
 fn check(ratio: &Ratio) -> Result<(), String> {
-    let Ratio {
-        quantity,
-        ratio,
-        low,
-        high,
-        confidence,
-    } = *ratio;
+    let Ratio { quantity, ratio, low, high, confidence } = *ratio;
     if !(low > 0.0 && high.is_finite() && low <= ratio && ratio <= high) {
         return Err(format!(
             "{quantity} is {ratio} within {low} to {high}: a ratio must be above zero and within its interval"
         ));
     }
     if !(0.0..1.0).contains(&confidence) {
-        return Err(format!(
-            "the confidence of {quantity} is {confidence}, not between 0 and 1"
-        ));
+        return Err(format!("the confidence of {quantity} is {confidence}, not between 0 and 1"));
     }
     Ok(())
 }
@@ -239,9 +208,6 @@ pub(super) fn quantity<'de, D: Deserializer<'de>>(from: D) -> Result<Metric, D::
     let found = known().find(|metric| metric.to_string() == name);
     found.ok_or_else(|| {
         let known: Vec<String> = known().map(|metric| metric.to_string()).collect();
-        serde::de::Error::custom(format!(
-            "`{name}` is not a quantity; use one of {}",
-            known.join(", ")
-        ))
+        serde::de::Error::custom(format!("`{name}` is not a quantity; use one of {}", known.join(", ")))
     })
 }

@@ -55,14 +55,12 @@ impl Quantity {
     fn metrics(self) -> &'static [Metric] {
         match self {
             Quantity::Throughput => &[Metric::Throughput],
-            Quantity::P50 => &[
-                Metric::Latency(Measure::Response, 500),
-                Metric::Latency(Measure::Service, 500),
-            ],
-            Quantity::P99 => &[
-                Metric::Latency(Measure::Response, 990),
-                Metric::Latency(Measure::Service, 990),
-            ],
+            Quantity::P50 => {
+                &[Metric::Latency(Measure::Response, 500), Metric::Latency(Measure::Service, 500)]
+            }
+            Quantity::P99 => {
+                &[Metric::Latency(Measure::Response, 990), Metric::Latency(Measure::Service, 990)]
+            }
             Quantity::Cpu => &[Metric::ServerCpu],
         }
     }
@@ -100,11 +98,7 @@ impl Setup {
     /// Reads the setup from the configuration in a manifest; `None` if it is not a target.
     pub fn of(configuration: &Value, nodes: Option<usize>) -> Option<Setup> {
         let (target, _) = configuration.get("target")?.as_str()?.split_once("://")?;
-        Some(Setup {
-            target: target.to_owned(),
-            options: options(configuration),
-            nodes,
-        })
+        Some(Setup { target: target.to_owned(), options: options(configuration), nodes })
     }
 }
 
@@ -208,10 +202,9 @@ impl Ratios {
         let changed =
             |name: &str, recorded: &str, now: &str| format!("{name}: {recorded} recorded, {now} now");
         let mut found = Vec::new();
-        for (side, recorded, now) in [
-            ("first", &self.first, &now.first),
-            ("second", &self.second, &now.second),
-        ] {
+        for (side, recorded, now) in
+            [("first", &self.first, &now.first), ("second", &self.second, &now.second)]
+        {
             if recorded.target != now.target {
                 found.push(changed(&format!("{side} target"), &recorded.target, &now.target));
             } else if let (Some(recorded), Some(nodes)) = (recorded.nodes, now.nodes)
@@ -253,9 +246,7 @@ pub fn doubts<'a>(first: &'a [Trial], second: &'a [Trial]) -> Vec<(SideName, &'a
         let doubts = trials.iter().flat_map(|trial| &trial.doubts);
         doubts.map(move |doubt| (side, doubt))
     };
-    of(SideName::Base, first)
-        .chain(of(SideName::New, second))
-        .collect()
+    of(SideName::Base, first).chain(of(SideName::New, second)).collect()
 }
 
 /// The ratio of one metric, if all trials have it.

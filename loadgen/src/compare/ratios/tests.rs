@@ -58,25 +58,13 @@ fn measured(first: &[f64], second: &[f64]) -> Ratios {
 
 /// Ratios with a single entry.
 fn only(quantity: Metric, ratio: f64, low: f64, high: f64) -> Ratios {
-    let ratio = Ratio {
-        quantity,
-        ratio,
-        low,
-        high,
-        confidence: 0.95,
-    };
-    Ratios {
-        ratios: vec![ratio],
-        ..blank()
-    }
+    let ratio = Ratio { quantity, ratio, low, high, confidence: 0.95 };
+    Ratios { ratios: vec![ratio], ..blank() }
 }
 
 fn verdict_of(quantity: Metric, recorded: f64, low: f64, high: f64) -> (RatioVerdict, RatiosVerdict) {
     let middle = (low + high) / 2.0;
-    let (recorded, now) = (
-        only(quantity, recorded, recorded, recorded),
-        only(quantity, middle, low, high),
-    );
+    let (recorded, now) = (only(quantity, recorded, recorded, recorded), only(quantity, middle, low, high));
     let judgement = judge(&recorded, &now, &[], &Quantity::GATES, 0.25);
     (judgement.ratios[0].verdict, judgement.verdict)
 }
@@ -84,9 +72,7 @@ fn verdict_of(quantity: Metric, recorded: f64, low: f64, high: f64) -> (RatioVer
 #[test]
 fn a_ratio_is_the_first_targets_number_divided_by_the_seconds() {
     let ratios = measured(&[40.0, 41.0, 42.0, 43.0], &[80.0, 82.0, 84.0, 86.0]);
-    let [throughput, p50, p99, cpu] = ratios.ratios[..] else {
-        panic!("{ratios:?}")
-    };
+    let [throughput, p50, p99, cpu] = ratios.ratios[..] else { panic!("{ratios:?}") };
     assert_eq!(
         [throughput, p50, p99, cpu].map(|ratio| ratio.quantity),
         [Metric::Throughput, P50, P99, Metric::ServerCpu]
@@ -94,10 +80,7 @@ fn a_ratio_is_the_first_targets_number_divided_by_the_seconds() {
     assert!((throughput.ratio - 0.5).abs() < 0.01, "{throughput:?}");
     for twice in [p50, p99, cpu] {
         assert!((twice.ratio - 2.0).abs() < 0.04, "{twice:?}");
-        assert!(
-            twice.low < 2.0 && twice.high > 2.0 && twice.confidence == 0.95,
-            "{twice:?}"
-        );
+        assert!(twice.low < 2.0 && twice.high > 2.0 && twice.confidence == 0.95, "{twice:?}");
     }
     assert_eq!(ratios.trials, [4, 4]);
     assert_eq!(ratios.pair(), "raft / echo");
@@ -132,13 +115,7 @@ fn the_whole_interval_of_a_regression_exceeds_the_tolerance() {
     let (held, open) = (RatiosVerdict::Held, RatiosVerdict::NoConclusion);
     for (quantity, low, high, verdict, all) in [
         // More throughput is better: for 0.4, less than 0.3 is a regression and more than 0.5 an improvement.
-        (
-            Metric::Throughput,
-            0.2,
-            0.29,
-            Regression,
-            RatiosVerdict::Regression,
-        ),
+        (Metric::Throughput, 0.2, 0.29, Regression, RatiosVerdict::Regression),
         (Metric::Throughput, 0.2, 0.31, Unsure, open),
         (Metric::Throughput, 0.2, 0.41, Ok, held),
         (Metric::Throughput, 0.49, 0.7, Ok, held),
@@ -149,23 +126,13 @@ fn the_whole_interval_of_a_regression_exceeds_the_tolerance() {
         (P50, 0.29, 0.7, Ok, held),
         (P50, 0.2, 0.31, Ok, held),
         (P50, 0.2, 0.29, Better, held),
-        (
-            Metric::ServerCpu,
-            0.51,
-            0.7,
-            Regression,
-            RatiosVerdict::Regression,
-        ),
+        (Metric::ServerCpu, 0.51, 0.7, Regression, RatiosVerdict::Regression),
         (Metric::ServerCpu, 0.2, 0.29, Better, held),
         // Not a gate.
         (P99, 0.51, 0.7, Regression, held),
         (P99, 0.49, 0.7, Unsure, held),
     ] {
-        assert_eq!(
-            verdict_of(quantity, 0.4, low, high),
-            (verdict, all),
-            "{quantity} {low} {high}"
-        );
+        assert_eq!(verdict_of(quantity, 0.4, low, high), (verdict, all), "{quantity} {low} {high}");
     }
     // A bound that equals the limit does not exceed it.
     assert_eq!(verdict_of(Metric::Throughput, 1.0, 0.5, 0.75).0, Unsure);
@@ -207,19 +174,10 @@ fn tolerance_and_gates_are_configurable() {
         (judgement.ratios[0].verdict, judgement.verdict)
     };
     let gates = [Quantity::P99];
-    assert_eq!(
-        verdict(&gates, 0.1),
-        (RatioVerdict::Regression, RatiosVerdict::Regression)
-    );
-    assert_eq!(
-        verdict(&gates, 0.25),
-        (RatioVerdict::Unsure, RatiosVerdict::NoConclusion)
-    );
+    assert_eq!(verdict(&gates, 0.1), (RatioVerdict::Regression, RatiosVerdict::Regression));
+    assert_eq!(verdict(&gates, 0.25), (RatioVerdict::Unsure, RatiosVerdict::NoConclusion));
     assert_eq!(verdict(&gates, 0.35), (RatioVerdict::Ok, RatiosVerdict::Held));
-    assert_eq!(
-        verdict(&Quantity::GATES, 0.1),
-        (RatioVerdict::Regression, RatiosVerdict::Held)
-    );
+    assert_eq!(verdict(&Quantity::GATES, 0.1), (RatioVerdict::Regression, RatiosVerdict::Held));
     // Gates that are missing in the file are reported.
     let judgement = judge(&recorded, &now, &[], &Quantity::GATES, 0.1);
     assert_eq!(judgement.notes.len(), 3, "{:?}", judgement.notes);
@@ -266,14 +224,8 @@ fn invalid_trials_allow_no_conclusion() {
     let judgement = of(&recorded, bound(), SideName::New, 1.0);
     assert_eq!(judgement.verdict, RatiosVerdict::Held);
     assert!(judgement.notes[0].contains("as when it was recorded"));
-    assert_eq!(
-        of(&recorded, bound(), SideName::New, 2.0).verdict,
-        RatiosVerdict::Regression
-    );
-    assert_eq!(
-        of(&recorded, bound(), SideName::Base, 1.0).verdict,
-        RatiosVerdict::NoConclusion
-    );
+    assert_eq!(of(&recorded, bound(), SideName::New, 2.0).verdict, RatiosVerdict::Regression);
+    assert_eq!(of(&recorded, bound(), SideName::Base, 1.0).verdict, RatiosVerdict::NoConclusion);
 }
 
 #[test]
@@ -283,10 +235,7 @@ fn a_generator_bottleneck_is_recorded_for_its_side() {
     let first = trials(&[40.0, 41.0]);
     let ratios = blank().measured(&first, &second);
     assert!(!ratios.first.generator_bound && ratios.second.generator_bound);
-    assert_eq!(
-        doubts(&first, &second),
-        [(SideName::New, &Doubt::GeneratorBound("busy".into()))]
-    );
+    assert_eq!(doubts(&first, &second), [(SideName::New, &Doubt::GeneratorBound("busy".into()))]);
 }
 
 #[test]
@@ -364,11 +313,7 @@ fn only_recorded_ratios_are_overwritten_and_atomically() {
     assert!(!root.join("kept").exists());
     ratios.write(&path).unwrap();
     // A file of any version is replaced, and a symbolic link is kept.
-    std::fs::write(
-        &path,
-        format!("{{\"schema\": \"{}\", \"version\": 9}}", file::SCHEMA),
-    )
-    .unwrap();
+    std::fs::write(&path, format!("{{\"schema\": \"{}\", \"version\": 9}}", file::SCHEMA)).unwrap();
     let link = root.join("link.json");
     std::os::unix::fs::symlink(&path, &link).unwrap();
     Ratios::check_writable(&link).unwrap();
@@ -405,10 +350,7 @@ fn differences_in_targets_and_options_are_listed() {
     raft.nodes = None;
     raft.options = blank().options;
     let early = Ratios::between(&raft, &raft).unwrap();
-    assert_eq!(
-        blank().differences(&early),
-        ["second target: echo recorded, raft now"]
-    );
+    assert_eq!(blank().differences(&early), ["second target: echo recorded, raft now"]);
     assert_eq!(
         Ratios::between(&raft, &etcd).unwrap_err(),
         ["overflow: not given and shed", "value_size: 256 and 1024"]
@@ -430,34 +372,16 @@ fn invalid_files_are_refused_with_a_reason() {
         ("[]".to_owned(), "no schema"),
         (edited(&|d| d["schema"] = json!("other")), "its schema is `other`"),
         (edited(&|d| d["version"] = json!(2)), "its version is 2"),
-        (
-            edited(&|d| drop(d.as_object_mut().unwrap().remove("version"))),
-            "no version",
-        ),
+        (edited(&|d| drop(d.as_object_mut().unwrap().remove("version"))), "no version"),
         (edited(&|d| d["ratios"] = json!([])), "no ratio"),
         (edited(&|d| d["ratios"][0]["ratio"] = json!(0.0)), "above zero"),
         (edited(&|d| d["ratios"][0]["low"] = json!(-1)), "above zero"),
-        (
-            edited(&|d| d["ratios"][0]["high"] = json!(0.1)),
-            "within its interval",
-        ),
-        (
-            edited(&|d| d["ratios"][0]["confidence"] = json!(95)),
-            "between 0 and 1",
-        ),
-        (
-            edited(&|d| d["ratios"][0]["quantity"] = json!("speed")),
-            "`speed` is not a quantity",
-        ),
-        (
-            edited(&|d| d["ratios"][1] = d["ratios"][0].clone()),
-            "throughput twice",
-        ),
+        (edited(&|d| d["ratios"][0]["high"] = json!(0.1)), "within its interval"),
+        (edited(&|d| d["ratios"][0]["confidence"] = json!(95)), "between 0 and 1"),
+        (edited(&|d| d["ratios"][0]["quantity"] = json!("speed")), "`speed` is not a quantity"),
+        (edited(&|d| d["ratios"][1] = d["ratios"][0].clone()), "throughput twice"),
         (edited(&|d| d["surprise"] = json!(1)), "surprise"),
-        (
-            edited(&|d| drop(d.as_object_mut().unwrap().remove("options"))),
-            "options",
-        ),
+        (edited(&|d| drop(d.as_object_mut().unwrap().remove("options"))), "options"),
     ] {
         let refused = parse(text.as_bytes()).unwrap_err();
         assert!(refused.contains(reason), "{reason}: {refused}");
@@ -484,29 +408,15 @@ fn unreachable_nodes_are_compared_as_far_as_both_sides_know_them() {
         (&earlier, unreachable(1), None),
         (&earlier, usual.clone(), Some("allow_unreachable: true recorded")),
         (&usual, unreachable(0), None),
-        (
-            &usual,
-            unreachable(1),
-            Some("unreachable_nodes: not given recorded, 1 now"),
-        ),
-        (
-            &unreachable(1),
-            unreachable(0),
-            Some("unreachable_nodes: 1 recorded, 0 now"),
-        ),
+        (&usual, unreachable(1), Some("unreachable_nodes: not given recorded, 1 now")),
+        (&unreachable(1), unreachable(0), Some("unreachable_nodes: 1 recorded, 0 now")),
     ] {
         let found = recorded.differences(&now);
         assert_eq!(found.len(), usize::from(differing.is_some()), "{found:?}");
-        assert!(
-            differing.is_none_or(|words| found[0].starts_with(words)),
-            "{found:?}"
-        );
+        assert!(differing.is_none_or(|words| found[0].starts_with(words)), "{found:?}");
         // Before the trials, the number is unknown.
         for allowed in [false, true] {
-            assert_eq!(
-                recorded.differences(&ratios(allowed, None, None)),
-                Vec::<String>::new()
-            );
+            assert_eq!(recorded.differences(&ratios(allowed, None, None)), Vec::<String>::new());
         }
     }
 }

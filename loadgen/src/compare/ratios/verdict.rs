@@ -103,12 +103,7 @@ pub fn judge(
     let trials_are_valid = reasons.is_empty();
     let any = |verdict| ratios.iter().any(|line| line.decides && line.verdict == verdict);
     let damaged = doubts.iter().any(|(_, doubt)| matches!(doubt, Doubt::Damaged(_)));
-    reasons.extend(
-        ratios
-            .iter()
-            .filter(|line| line.decides)
-            .filter_map(undecided_reason),
-    );
+    reasons.extend(ratios.iter().filter(|line| line.decides).filter_map(undecided_reason));
     for gate in gates {
         if !recorded.has(*gate) {
             notes.push(format!("no {gate} is recorded: record it again to compare it"));
@@ -121,12 +116,7 @@ pub fn judge(
         _ if any(RatioVerdict::Missing) || any(RatioVerdict::Unsure) => RatiosVerdict::NoConclusion,
         _ => RatiosVerdict::Held,
     };
-    Judgement {
-        verdict,
-        ratios,
-        reasons,
-        notes,
-    }
+    Judgement { verdict, ratios, reasons, notes }
 }
 
 /// Why a single ratio prevents a conclusion, if it does.

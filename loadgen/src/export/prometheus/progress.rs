@@ -19,26 +19,14 @@ pub fn render_progress(progress: &Progress, labels: &Labels) -> String {
     page.family(planned, "counter", "Operations that the plan wanted to start.");
     page.count(planned, &[], progress.planned);
     for (name, help, value) in [
-        (
-            "whitewater_in_flight_operations",
-            "Operations in flight.",
-            progress.in_flight as f64,
-        ),
-        (
-            "whitewater_queued_operations",
-            "Arrivals waiting for a free slot.",
-            progress.queued as f64,
-        ),
+        ("whitewater_in_flight_operations", "Operations in flight.", progress.in_flight as f64),
+        ("whitewater_queued_operations", "Arrivals waiting for a free slot.", progress.queued as f64),
         (
             "whitewater_ok_operations_per_second",
             "Successful operations per second, recently.",
             progress.ok_per_second,
         ),
-        (
-            "whitewater_elapsed_seconds",
-            "Time since the start of the load.",
-            progress.elapsed.as_secs_f64(),
-        ),
+        ("whitewater_elapsed_seconds", "Time since the start of the load.", progress.elapsed.as_secs_f64()),
         (
             "whitewater_planned_seconds",
             "Length of the planned load, including the warm-up.",
@@ -64,12 +52,7 @@ mod tests {
             elapsed: Duration::from_millis(2500),
             total: Duration::from_secs(30),
             planned: 100,
-            counts: Counts {
-                ok: 70,
-                failed: 1,
-                unknown: 2,
-                unsent: 3,
-            },
+            counts: Counts { ok: 70, failed: 1, unknown: 2, unsent: 3 },
             in_flight: 7,
             queued: 17,
             ok_per_second: 28.5,
@@ -88,10 +71,7 @@ mod tests {
             "whitewater_planned_seconds 30",
             "# TYPE whitewater_elapsed_seconds gauge",
         ] {
-            assert!(
-                text.lines().any(|found| found == line),
-                "{line} is not in\n{text}"
-            );
+            assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
         }
     }
 }

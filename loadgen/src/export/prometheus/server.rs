@@ -23,10 +23,7 @@ pub const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
 /// Parses a listen address. `9100`, `:9100` and `localhost:9100` mean loopback (127.0.0.1); other interfaces must be named, as in
 /// `0.0.0.0:9100`. Port 0 picks a free port.
 pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
-    let port = text
-        .strip_prefix("localhost:")
-        .or(text.strip_prefix(':'))
-        .unwrap_or(text);
+    let port = text.strip_prefix("localhost:").or(text.strip_prefix(':')).unwrap_or(text);
     if let Ok(port) = port.parse::<u16>() {
         return Ok(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port));
     }
@@ -100,15 +97,9 @@ mod tests {
         let client = async {
             let ok = ask(address, b"GET /metrics?x=1 HTTP/1.1\r\nHost: a\r\n\r\n").await;
             assert!(ok.starts_with("HTTP/1.1 200 OK\r\n"), "{ok}");
-            assert!(
-                ok.contains("Content-Length: 4\r\n") && ok.ends_with("\r\n\r\na 1\n"),
-                "{ok}"
-            );
+            assert!(ok.contains("Content-Length: 4\r\n") && ok.ends_with("\r\n\r\na 1\n"), "{ok}");
             let head = ask(address, b"HEAD /metrics HTTP/1.0\n\n").await;
-            assert!(
-                head.contains("Content-Length: 4\r\n") && head.ends_with("\r\n\r\n"),
-                "{head}"
-            );
+            assert!(head.contains("Content-Length: 4\r\n") && head.ends_with("\r\n\r\n"), "{head}");
             for (request, status) in [
                 (&b"GET / HTTP/1.1\r\n\r\n"[..], "404"),
                 (b"POST /metrics HTTP/1.1\r\n\r\n", "405"),

@@ -95,10 +95,7 @@ impl Evidence {
     /// write. Data that the record lacks (client cores, round trip, lateness limit, waits) keeps its default.
     pub fn of_load(load: &Load, measured: Duration) -> Evidence {
         let service = |operation: &OperationLoad| operation.service.as_ref().and_then(|times| times.p50);
-        let writes = load
-            .operations
-            .iter()
-            .filter(|(operation, _)| operation.is_write());
+        let writes = load.operations.iter().filter(|(operation, _)| operation.is_write());
         let most_frequent = writes.max_by_key(|(_, write)| write.counts.ok);
         let total = load.total.as_ref();
         Evidence {
@@ -123,10 +120,7 @@ pub(crate) fn bottleneck_of(data: &RunData) -> Option<Bottleneck> {
     let evidence = Evidence {
         client_cores: diagnostics.client_cores,
         lateness_limit: diagnostics.lateness_limit,
-        waited: load.lag.as_ref().map(|_| Waited {
-            planned: load.planned,
-            waited: data.queued,
-        }),
+        waited: load.lag.as_ref().map(|_| Waited { planned: load.planned, waited: data.queued }),
         ..Evidence::of_load(load, measured)
     };
     let found = bottleneck(data.resources.as_ref()?, &evidence);
@@ -138,19 +132,8 @@ pub(crate) fn bottleneck_of(data: &RunData) -> Option<Bottleneck> {
 fn refusals(load: &Load) -> Option<Bottleneck> {
     use OutcomeKind::{NotLeader, Refused, Rejected, Transport, Unavailable, Unlabelled, Unsure};
     let outcomes = &load.total.as_ref()?.outcomes;
-    let kinds = [
-        NotLeader,
-        Refused,
-        Rejected,
-        Transport,
-        Unavailable,
-        Unlabelled,
-        Unsure,
-    ];
-    let count: u64 = kinds
-        .iter()
-        .filter_map(|kind| Some(outcomes.get(kind)?.count))
-        .sum();
+    let kinds = [NotLeader, Refused, Rejected, Transport, Unavailable, Unlabelled, Unsure];
+    let count: u64 = kinds.iter().filter_map(|kind| Some(outcomes.get(kind)?.count)).sum();
     (count as f64 > load.planned as f64 * (1.0 - PLAN_MET_SHARE)).then(|| Bottleneck {
         kind: BottleneckKind::Unknown,
         sentence: "unknown: errors kept the store from the planned rate".to_owned(),

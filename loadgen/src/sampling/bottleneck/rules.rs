@@ -37,10 +37,7 @@ pub(super) const ORDER: [Rule; 17] = [
 ];
 
 fn found(kind: BottleneckKind, sentence: impl Into<String>) -> Option<Bottleneck> {
-    Some(Bottleneck {
-        kind,
-        sentence: sentence.into(),
-    })
+    Some(Bottleneck { kind, sentence: sentence.into() })
 }
 
 fn too_short(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
@@ -55,57 +52,32 @@ fn too_short(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
 }
 
 fn steal(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
-    let share = resources
-        .machine
-        .steal_share
-        .filter(|share| *share > STEAL_SHARE)?;
-    let text = format!(
-        "steal: steal time was {} of the machine's CPU time",
-        percent(share)
-    );
+    let share = resources.machine.steal_share.filter(|share| *share > STEAL_SHARE)?;
+    let text = format!("steal: steal time was {} of the machine's CPU time", percent(share));
     found(BottleneckKind::Steal, text)
 }
 
 fn client_program(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
-    found(
-        BottleneckKind::Client,
-        format!("client: {}", busy_client_program(resources)?),
-    )
+    found(BottleneckKind::Client, format!("client: {}", busy_client_program(resources)?))
 }
 
 fn machine_cpu(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
-    let busy = resources
-        .machine
-        .busy_share
-        .filter(|share| *share > MACHINE_BUSY_SHARE)?;
+    let busy = resources.machine.busy_share.filter(|share| *share > MACHINE_BUSY_SHARE)?;
     let cores = resources.machine.cores?;
     let mut text = match cores {
         1 => format!("cpu: the one core of this machine was {} busy", percent(busy)),
-        _ => format!(
-            "cpu: the {cores} cores of this machine were {} busy",
-            percent(busy)
-        ),
+        _ => format!("cpu: the {cores} cores of this machine were {} busy", percent(busy)),
     };
-    let used = |role| {
-        of_role(resources, role)
-            .filter_map(|process| process.cores_used)
-            .reduce(|a, b| a + b)
-    };
+    let used = |role| of_role(resources, role).filter_map(|process| process.cores_used).reduce(|a, b| a + b);
     let (client, servers) = (used(ProcessRole::Client), used(ProcessRole::Server));
     // The kernel counts steal time as busy, but no process of this machine used it.
     let used_share = busy - resources.machine.steal_share.unwrap_or(0.0);
     let other_cores = used_share * f64::from(cores) - client.unwrap_or(0.0) - servers.unwrap_or(0.0);
     // This includes processes of the run that were not sampled.
     let other_cores = (other_cores >= OTHER_CORES_MIN).then_some(other_cores);
-    let parts = [
-        ("the client", client),
-        ("the servers", servers),
-        ("other processes", other_cores),
-    ];
-    let parts: Vec<String> = parts
-        .into_iter()
-        .filter_map(|(who, cores)| Some(format!("{who} {:.2}", cores?)))
-        .collect();
+    let parts = [("the client", client), ("the servers", servers), ("other processes", other_cores)];
+    let parts: Vec<String> =
+        parts.into_iter().filter_map(|(who, cores)| Some(format!("{who} {:.2}", cores?))).collect();
     if !parts.is_empty() {
         text += &format!(": {}", parts.join(", "));
     }
@@ -119,11 +91,7 @@ fn cpu_limit(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
         Some(client) => (BottleneckKind::Client, client),
         None => (BottleneckKind::Cpu, of(ProcessRole::Server).filter(over)?),
     };
-    let what = if kind == BottleneckKind::Client {
-        "client"
-    } else {
-        "cpu"
-    };
+    let what = if kind == BottleneckKind::Client { "client" } else { "cpu" };
     let text = format!(
         "{what}: the container of {name} was throttled by its CPU limit in {} of the periods",
         percent(share)
@@ -134,10 +102,7 @@ fn cpu_limit(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
 fn client_late(_: &Resources, evidence: &Evidence) -> Option<Bottleneck> {
     let limit = lateness_allowed(evidence.lateness_limit, evidence.service_p50);
     let late = evidence.lateness_p99.filter(|late| *late > limit)?;
-    let text = format!(
-        "client: 1 % of the arrivals were scheduled more than {} late",
-        time(late)
-    );
+    let text = format!("client: 1 % of the arrivals were scheduled more than {} late", time(late));
     found(BottleneckKind::Client, text)
 }
 
@@ -146,15 +111,8 @@ fn client_cpu(resources: &Resources, evidence: &Evidence) -> Option<Bottleneck> 
     // A client program comes after the generator, and has cores of its own.
     let share = of_role(resources, ProcessRole::Client).next()?.cores_used? / cores;
     (share > CPU_SHARE_MAX).then_some(())?;
-    let its_cores = if cores == 1.0 {
-        "core".to_owned()
-    } else {
-        format!("{cores} cores")
-    };
-    let text = format!(
-        "client: the load generator used {} of its {its_cores}",
-        percent(share)
-    );
+    let its_cores = if cores == 1.0 { "core".to_owned() } else { format!("{cores} cores") };
+    let text = format!("client: the load generator used {} of its {its_cores}", percent(share));
     found(BottleneckKind::Client, text)
 }
 
@@ -163,10 +121,7 @@ fn client_thread(resources: &Resources, evidence: &Evidence) -> Option<Bottlenec
     evidence.client_cores?;
     let busiest = maximum(resources, ProcessRole::Client, |process| process.busiest_thread)?;
     (busiest.1 > THREAD_SHARE).then_some(())?;
-    let text = format!(
-        "client: one thread of the load generator used {} of a core",
-        percent(busiest.1)
-    );
+    let text = format!("client: one thread of the load generator used {} of a core", percent(busiest.1));
     found(BottleneckKind::Client, text)
 }
 
@@ -180,10 +135,7 @@ fn server_thread(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
 fn run_queue(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
     let (name, share) = maximum(resources, ProcessRole::Server, |process| process.run_queue_share)?;
     (share > RUN_QUEUE_SHARE).then_some(())?;
-    let text = format!(
-        "cpu: a thread of {name} waited {} of the time for a core",
-        percent(share)
-    );
+    let text = format!("cpu: a thread of {name} waited {} of the time for a core", percent(share));
     found(BottleneckKind::Cpu, text)
 }
 
@@ -191,18 +143,14 @@ fn memory_left(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
     let all = resources.machine.memory_bytes.filter(|bytes| *bytes > 0)?;
     let left = resources.machine.memory_available_min_bytes? as f64 / all as f64;
     (left < MEMORY_LEFT_SHARE).then_some(())?;
-    let text = format!(
-        "memory: available memory fell to {} of this machine's memory",
-        percent(left)
-    );
+    let text = format!("memory: available memory fell to {} of this machine's memory", percent(left));
     found(BottleneckKind::Memory, text)
 }
 
 fn page_faults(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
     let seconds = resources.span as f64 / 1e9;
-    let (name, rate) = maximum(resources, ProcessRole::Server, |process| {
-        Some(process.major_faults? as f64 / seconds)
-    })?;
+    let (name, rate) =
+        maximum(resources, ProcessRole::Server, |process| Some(process.major_faults? as f64 / seconds))?;
     (rate > MAJOR_FAULTS_PER_SECOND).then_some(())?;
     let text = format!("memory: {name} had {rate:.0} major page faults per second");
     found(BottleneckKind::Memory, text)
@@ -213,11 +161,7 @@ fn fsync_of_write(resources: &Resources, evidence: &Evidence) -> Option<Bottlene
     let fsync = of_majority(resources, |fsync| fsync.mean)?;
     (fsync as f64 >= write as f64 * FSYNC_SHARE).then_some(())?;
     let text = if fsync <= write {
-        format!(
-            "disk: an fsync takes {} of the {} of a write",
-            time(fsync),
-            time(write)
-        )
+        format!("disk: an fsync takes {} of the {} of a write", time(fsync), time(write))
     } else {
         // The mean may exceed the median, and a write may share an fsync that is already running.
         format!("disk: an fsync takes {}, a write {}", time(fsync), time(write))
@@ -229,18 +173,12 @@ fn fsync_busy(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
     let busy = of_majority(resources, |fsync| Some(fsync.total))?;
     let share = busy as f64 / resources.span as f64;
     (share > FSYNC_BUSY_SHARE).then_some(())?;
-    let text = format!(
-        "disk: the servers spent {} of the time in fsync",
-        percent(share.min(1.0))
-    );
+    let text = format!("disk: the servers spent {} of the time in fsync", percent(share.min(1.0)));
     found(BottleneckKind::Disk, text)
 }
 
 fn network(_: &Resources, evidence: &Evidence) -> Option<Bottleneck> {
-    let (trip, operation) = (
-        evidence.round_trip?,
-        evidence.service_p50.filter(|time| *time > 0)?,
-    );
+    let (trip, operation) = (evidence.round_trip?, evidence.service_p50.filter(|time| *time > 0)?);
     (trip as f64 >= operation as f64 * ROUND_TRIP_SHARE).then_some(())?;
     let text = format!(
         "network: a round trip takes {} of the {} of an operation",
@@ -266,10 +204,9 @@ fn no_bottleneck(resources: &Resources, evidence: &Evidence) -> Option<Bottlenec
     let text = match (open_loop, unknown_causes.is_empty()) {
         (true, true) => "none: the store met the planned rate, and no resource was near its limit".into(),
         // The store met the plan, whatever data is missing.
-        (true, false) => format!(
-            "none: the store met the planned rate (data is missing: {})",
-            unknown_causes.join("; ")
-        ),
+        (true, false) => {
+            format!("none: the store met the planned rate (data is missing: {})", unknown_causes.join("; "))
+        }
         (false, true) => "none: no resource was near its limit; more clients may raise the throughput".into(),
         (false, false) => return None,
     };
@@ -279,10 +216,7 @@ fn no_bottleneck(resources: &Resources, evidence: &Evidence) -> Option<Bottlenec
 /// The result if no rule applies.
 pub(super) fn unknown(resources: &Resources, evidence: &Evidence) -> Bottleneck {
     let sentence = format!("unknown: {}", missing_data(resources, evidence).join("; "));
-    Bottleneck {
-        kind: BottleneckKind::Unknown,
-        sentence,
-    }
+    Bottleneck { kind: BottleneckKind::Unknown, sentence }
 }
 
 /// How the store missed the plan, if it did.
@@ -304,11 +238,8 @@ fn missing_data(resources: &Resources, evidence: &Evidence) -> Vec<String> {
     let mut missing_data = Vec::new();
     let servers: Vec<&ProcessUse> = of_role(resources, ProcessRole::Server).collect();
     let names = |of: &dyn Fn(&ProcessUse) -> bool| -> Option<String> {
-        let names: Vec<&str> = servers
-            .iter()
-            .filter(|server| of(server))
-            .map(|server| server.name.as_str())
-            .collect();
+        let names: Vec<&str> =
+            servers.iter().filter(|server| of(server)).map(|server| server.name.as_str()).collect();
         (!names.is_empty()).then(|| names.join(", "))
     };
     if servers.is_empty() {
@@ -318,10 +249,7 @@ fn missing_data(resources: &Resources, evidence: &Evidence) -> Vec<String> {
         missing_data.push(format!("no CPU time of {names}"));
     }
     // Without writes, a server need not have called fsync.
-    if let (Some(names), true) = (
-        names(&|server| server.fsync.is_none()),
-        evidence.write_p50.is_some(),
-    ) {
+    if let (Some(names), true) = (names(&|server| server.fsync.is_none()), evidence.write_p50.is_some()) {
         missing_data.push(format!("no fsync times of {names}"));
     }
     if resources.machine.busy_share.is_none() {
@@ -334,10 +262,7 @@ fn missing_data(resources: &Resources, evidence: &Evidence) -> Vec<String> {
 }
 
 fn of_role(resources: &Resources, role: ProcessRole) -> impl Iterator<Item = &ProcessUse> {
-    resources
-        .processes
-        .iter()
-        .filter(move |process| process.role == role)
+    resources.processes.iter().filter(move |process| process.role == role)
 }
 
 /// The process with the largest value, among those of a role.

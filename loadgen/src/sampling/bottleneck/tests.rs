@@ -24,12 +24,7 @@ fn process(name: &str, role: ProcessRole) -> ProcessUse {
 }
 
 fn fsync(mean: Nanos, count: u64) -> FsyncUse {
-    FsyncUse {
-        count,
-        total: mean * count,
-        mean: Some(mean),
-        ..FsyncUse::default()
-    }
+    FsyncUse { count, total: mean * count, mean: Some(mean), ..FsyncUse::default() }
 }
 
 /// Ten seconds with an idle client and three idle servers.
@@ -66,10 +61,7 @@ fn plan_met() -> Evidence {
         lateness_limit: crate::verdict::LATENESS_LIMIT,
         client_cores: Some(1),
         round_trip: Some(MS / 10),
-        waited: Some(Waited {
-            planned: 10_000,
-            waited: 0,
-        }),
+        waited: Some(Waited { planned: 10_000, waited: 0 }),
     }
 }
 
@@ -278,11 +270,7 @@ fn the_disk_of_the_majority() {
         BottleneckKind::Disk,
         "disk: an fsync takes 1.9 ms of the 3.9 ms of a write",
     );
-    check(
-        set([5 * MS, 5 * MS, 5 * MS]),
-        BottleneckKind::Disk,
-        "disk: an fsync takes 5.0 ms, a write 3.9 ms",
-    );
+    check(set([5 * MS, 5 * MS, 5 * MS]), BottleneckKind::Disk, "disk: an fsync takes 5.0 ms, a write 3.9 ms");
     // The rule needs writes.
     check_no_bottleneck(|resources, evidence| {
         set([5 * MS, 5 * MS, 5 * MS])(resources, evidence);
@@ -291,9 +279,7 @@ fn the_disk_of_the_majority() {
     // Nine fsyncs are too few.
     check_no_bottleneck(|resources, evidence| {
         set([5 * MS, 5 * MS, 5 * MS])(resources, evidence);
-        resources.processes[1..]
-            .iter_mut()
-            .for_each(|process| process.fsync = Some(fsync(5 * MS, 9)));
+        resources.processes[1..].iter_mut().for_each(|process| process.fsync = Some(fsync(5 * MS, 9)));
     });
 }
 
@@ -302,17 +288,11 @@ fn a_disk_that_is_never_idle() {
     let set = |count: u64| {
         move |resources: &mut Resources, evidence: &mut Evidence| {
             evidence.write_p50 = Some(20 * MS);
-            resources.processes[1..]
-                .iter_mut()
-                .for_each(|process| process.fsync = Some(fsync(MS, count)));
+            resources.processes[1..].iter_mut().for_each(|process| process.fsync = Some(fsync(MS, count)));
         }
     };
     check_no_bottleneck(set(9000));
-    check(
-        set(9400),
-        BottleneckKind::Disk,
-        "disk: the servers spent 94 % of the time in fsync",
-    );
+    check(set(9400), BottleneckKind::Disk, "disk: the servers spent 94 % of the time in fsync");
 }
 
 #[test]
@@ -346,12 +326,7 @@ fn a_queue_inside_the_store() {
         "queue: the store completed 900 of 1000 planned operations per second, although no CPU, disk, memory \
          or network was near its limit",
     );
-    let waited = |waited| {
-        Some(Waited {
-            planned: 10_000,
-            waited,
-        })
-    };
+    let waited = |waited| Some(Waited { planned: 10_000, waited });
     check_no_bottleneck(|_, evidence| evidence.waited = waited(100));
     check(
         |_, evidence| evidence.waited = waited(1200),
@@ -397,9 +372,7 @@ fn causes_take_precedence_over_their_effects() {
         resources.machine.memory_available_min_bytes = Some(1);
         resources.processes[0].cores_used = Some(1.0);
         resources.processes[1].busiest_thread = Some(1.0);
-        resources.processes[1..]
-            .iter_mut()
-            .for_each(|process| process.fsync = Some(fsync(4 * MS, 100)));
+        resources.processes[1..].iter_mut().for_each(|process| process.fsync = Some(fsync(4 * MS, 100)));
         evidence.round_trip = Some(3 * MS);
         evidence.ok_per_second = 1.0;
     };
@@ -414,9 +387,7 @@ fn causes_take_precedence_over_their_effects() {
             2 => resources.processes[0].cores_used = Some(0.1),
             3 => resources.processes[1].busiest_thread = Some(0.1),
             4 => resources.machine.memory_available_min_bytes = Some(600),
-            5 => resources.processes[1..]
-                .iter_mut()
-                .for_each(|process| process.fsync = Some(fsync(MS, 100))),
+            5 => resources.processes[1..].iter_mut().for_each(|process| process.fsync = Some(fsync(MS, 100))),
             _ => evidence.round_trip = Some(1),
         }
     }
@@ -426,28 +397,15 @@ fn causes_take_precedence_over_their_effects() {
 
 #[test]
 fn evidence_is_extracted_from_the_record_of_a_load() {
-    let median = |p50| {
-        Some(Percentiles {
-            p50: Some(p50),
-            p99: Some(p50 * 10),
-            ..Percentiles::default()
-        })
-    };
+    let median = |p50| Some(Percentiles { p50: Some(p50), p99: Some(p50 * 10), ..Percentiles::default() });
     let operation = |ok, p50| OperationLoad {
-        counts: Counts {
-            ok,
-            ..Counts::default()
-        },
+        counts: Counts { ok, ..Counts::default() },
         service: median(p50),
         ..OperationLoad::default()
     };
     let load = Load {
         rate: Some(500.0),
-        counts: Counts {
-            ok: 1000,
-            failed: 50,
-            ..Counts::default()
-        },
+        counts: Counts { ok: 1000, failed: 50, ..Counts::default() },
         operations: [
             (Operation::Get, operation(900, MS)),
             (Operation::Put, operation(90, 4 * MS)),
@@ -471,8 +429,5 @@ fn evidence_is_extracted_from_the_record_of_a_load() {
         ..Evidence::default()
     };
     assert_eq!(Evidence::of_load(&load, Duration::from_secs(2)), expected);
-    assert_eq!(
-        Evidence::of_load(&Load::default(), Duration::ZERO),
-        Evidence::default()
-    );
+    assert_eq!(Evidence::of_load(&Load::default(), Duration::ZERO), Evidence::default());
 }

@@ -59,11 +59,7 @@ pub(super) struct Palette(pub(super) bool);
 
 impl Palette {
     fn of(self, color: Color) -> Style {
-        if self.0 {
-            Style::new().fg(color)
-        } else {
-            Style::new()
-        }
+        if self.0 { Style::new().fg(color) } else { Style::new() }
     }
 
     fn count(self, number: u64, color: Color) -> Style {
@@ -91,15 +87,7 @@ fn draw(frame: &mut Frame<'_>, picture: &Picture, palette: Palette) {
         Constraint::Length(rows.keys),
     ])
     .areas(frame.area());
-    let [
-        head_area,
-        gauge_area,
-        counts_area,
-        charts_area,
-        operations_area,
-        lists_area,
-        keys_area,
-    ] = areas;
+    let [head_area, gauge_area, counts_area, charts_area, operations_area, lists_area, keys_area] = areas;
     head(frame, head_area, snapshot, picture.paused, palette);
     gauge(frame, gauge_area, snapshot, palette);
     frame.render_widget(counts_line(snapshot, palette), counts_area);
@@ -107,10 +95,7 @@ fn draw(frame: &mut Frame<'_>, picture: &Picture, palette: Palette) {
     operations(frame, operations_area, snapshot);
     lists(frame, lists_area, snapshot, palette);
     let keys = "q stop   p pause";
-    frame.render_widget(
-        Line::from(keys).style(Style::new().add_modifier(Modifier::DIM)),
-        keys_area,
-    );
+    frame.render_widget(Line::from(keys).style(Style::new().add_modifier(Modifier::DIM)), keys_area);
 }
 
 /// Height of each part.
@@ -136,9 +121,7 @@ impl Rows {
         };
         let operations = snapshot.operations.len().clamp(1, OPERATIONS_MAX) as u16;
         let longest_list = snapshot.outcomes.len().max(snapshot.endpoints.len()).max(2);
-        let lists = u16::try_from(longest_list + 2)
-            .unwrap_or(u16::MAX)
-            .min(LIST_ROWS_MAX);
+        let lists = u16::try_from(longest_list + 2).unwrap_or(u16::MAX).min(LIST_ROWS_MAX);
         let mut rows = Rows {
             head: take(1, 1),
             gauge: take(1, 1),
@@ -181,22 +164,10 @@ fn head(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot, paused: bool, pa
 
 fn gauge(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot, palette: Palette) {
     let (elapsed, total) = (snapshot.elapsed.as_secs_f64(), snapshot.total.as_secs_f64());
-    let ratio = if total > 0.0 {
-        (elapsed / total).clamp(0.0, 1.0)
-    } else {
-        0.0
-    };
-    let draining = if elapsed > total {
-        ", waiting for operations in flight"
-    } else {
-        ""
-    };
+    let ratio = if total > 0.0 { (elapsed / total).clamp(0.0, 1.0) } else { 0.0 };
+    let draining = if elapsed > total { ", waiting for operations in flight" } else { "" };
     let label = if snapshot.total < engine::clock::LENGTH_MAX {
-        format!(
-            "{} of {} s{draining}",
-            snapshot.elapsed.as_secs(),
-            snapshot.total.as_secs()
-        )
+        format!("{} of {} s{draining}", snapshot.elapsed.as_secs(), snapshot.total.as_secs())
     } else {
         format!("{} s, until it is stopped", snapshot.elapsed.as_secs())
     };
@@ -214,15 +185,9 @@ fn counts_line(snapshot: &Snapshot, palette: Palette) -> Line<'static> {
     let counts = snapshot.counts;
     let mut parts = vec![
         Span::raw(format!("{} planned  ", count(snapshot.planned))),
-        Span::styled(
-            format!("{} ok", count(counts.ok)),
-            palette.count(counts.ok, Color::Green),
-        ),
+        Span::styled(format!("{} ok", count(counts.ok)), palette.count(counts.ok, Color::Green)),
         Span::raw("  "),
-        Span::styled(
-            format!("{} failed", count(counts.failed)),
-            palette.count(counts.failed, Color::Red),
-        ),
+        Span::styled(format!("{} failed", count(counts.failed)), palette.count(counts.failed, Color::Red)),
         Span::raw("  "),
         Span::styled(
             format!("{} unknown", count(counts.unknown)),
@@ -240,25 +205,9 @@ fn counts_line(snapshot: &Snapshot, palette: Palette) -> Line<'static> {
 fn charts(frame: &mut Frame<'_>, area: Rect, history: &History, palette: Palette) {
     let [left, right] = Layout::horizontal([Constraint::Ratio(1, 2); 2]).areas(area);
     let rate = |second: &Second| second.ok_per_second.map(|rate| rate.round() as u64);
-    chart(
-        frame,
-        left,
-        history,
-        palette.of(Color::Green),
-        "ok/s",
-        rate,
-        count,
-    );
+    chart(frame, left, history, palette.of(Color::Green), "ok/s", rate, count);
     let p99 = |second: &Second| second.p99;
-    chart(
-        frame,
-        right,
-        history,
-        palette.of(Color::Magenta),
-        "p99",
-        p99,
-        |nanos| time(Some(nanos)),
-    );
+    chart(frame, right, history, palette.of(Color::Magenta), "p99", p99, |nanos| time(Some(nanos)));
 }
 
 /// One column per complete second, with the latest one on the right.
@@ -281,11 +230,8 @@ fn chart(
         _ => format!(" {title}: no data yet "),
     };
     let bars: Vec<SparklineBar> = values.into_iter().map(SparklineBar::from).collect();
-    let sparkline = Sparkline::default()
-        .block(framed(title))
-        .data(bars)
-        .style(style)
-        .absent_value_symbol(" ");
+    let sparkline =
+        Sparkline::default().block(framed(title)).data(bars).style(style).absent_value_symbol(" ");
     frame.render_widget(sparkline, area);
 }
 
@@ -317,11 +263,7 @@ fn operations(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot) {
     let mut widths = vec![Constraint::Min(9), Constraint::Length(12)];
     widths.extend(titles.clone().skip(2).map(|_| Constraint::Length(8)));
     let header = titles.enumerate().map(|(index, title)| {
-        let alignment = if index == 0 {
-            Alignment::Left
-        } else {
-            Alignment::Right
-        };
+        let alignment = if index == 0 { Alignment::Left } else { Alignment::Right };
         Line::from(title).alignment(alignment)
     });
     let table = Table::new(rows, widths)
@@ -331,18 +273,11 @@ fn operations(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot) {
 }
 
 fn lists(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot, palette: Palette) {
-    let [left, middle, right] = Layout::horizontal([
-        Constraint::Ratio(1, 3),
-        Constraint::Ratio(1, 3),
-        Constraint::Fill(1),
-    ])
-    .areas(area);
+    let [left, middle, right] =
+        Layout::horizontal([Constraint::Ratio(1, 3), Constraint::Ratio(1, 3), Constraint::Fill(1)])
+            .areas(area);
     let outcomes = snapshot.outcomes.iter().map(|row| {
-        let style = if row.has_failures() {
-            palette.of(Color::Yellow)
-        } else {
-            Style::new()
-        };
+        let style = if row.has_failures() { palette.of(Color::Yellow) } else { Style::new() };
         (name(&row.name), count(row.count), style)
     });
     list(frame, left, " outcomes ", outcomes.collect());
@@ -358,16 +293,8 @@ fn lists(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot, palette: Palett
         .endpoints
         .iter()
         .map(|row| {
-            let style = if row.ok < row.attempts {
-                palette.of(Color::Yellow)
-            } else {
-                Style::new()
-            };
-            (
-                name(&row.name),
-                format!("{} of {}", count(row.ok), count(row.attempts)),
-                style,
-            )
+            let style = if row.ok < row.attempts { palette.of(Color::Yellow) } else { Style::new() };
+            (name(&row.name), format!("{} of {}", count(row.ok), count(row.attempts)), style)
         })
         .collect();
     if endpoints.is_empty() {

@@ -28,30 +28,14 @@ fn latency(p50: u64) -> LatencyRow {
 
 fn snapshot(second: u64) -> Snapshot {
     let ok = second * 1000 + (second % 7) * 150;
-    let operation = |name: &str, ok, p50| OperationRow {
-        name: name.into(),
-        ok,
-        latency: latency(p50),
-    };
-    let outcome = |name: &str, count| OutcomeRow {
-        name: name.into(),
-        count,
-    };
-    let endpoint = |name: &str, attempts, ok| EndpointRow {
-        name: name.into(),
-        attempts,
-        ok,
-    };
+    let operation = |name: &str, ok, p50| OperationRow { name: name.into(), ok, latency: latency(p50) };
+    let outcome = |name: &str, count| OutcomeRow { name: name.into(), count };
+    let endpoint = |name: &str, attempts, ok| EndpointRow { name: name.into(), attempts, ok };
     Snapshot {
         elapsed: Duration::from_secs(second),
         total: Duration::from_secs(60),
         planned: ok + 40,
-        counts: Counts {
-            ok,
-            failed: 3,
-            unknown: 12,
-            unsent: 0,
-        },
+        counts: Counts { ok, failed: 3, unknown: 12, unsent: 0 },
         in_flight: 25,
         queued: 4,
         ok_per_second: 1000.0,
@@ -67,10 +51,7 @@ fn snapshot(second: u64) -> Snapshot {
             outcome("no answer before the deadline", 12),
             outcome("rejected", 3),
         ],
-        lag: Some(LagRow {
-            pacer_p99: Some(70_000),
-            queue_p99: Some(0),
-        }),
+        lag: Some(LagRow { pacer_p99: Some(70_000), queue_p99: Some(0) }),
         endpoints: vec![
             endpoint("node1", 20_400, 20_385),
             endpoint("node2", 12, 12),
@@ -107,20 +88,13 @@ fn text(picture: &Picture, width: u16, height: u16) -> String {
 }
 
 fn golden(name: &str, found: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("src/screen/golden")
-        .join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/screen/golden").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, found).unwrap();
     }
     let expected = fs::read_to_string(&path).unwrap_or_default();
-    assert_eq!(
-        found,
-        expected,
-        "{} differs; if that is meant, run with UPDATE_GOLDEN=1",
-        path.display()
-    );
+    assert_eq!(found, expected, "{} differs; if that is meant, run with UPDATE_GOLDEN=1", path.display());
 }
 
 #[test]
@@ -132,14 +106,9 @@ fn the_usual_terminal() {
 fn every_statistic_for_the_screen_has_a_column() {
     let text = text(&running(), 80, 24);
     let titles = text.lines().find(|line| line.starts_with("│operation ")).unwrap();
-    let labels: Vec<&str> = titles
-        .trim_matches(['│', ' '])
-        .split_whitespace()
-        .skip(2)
-        .collect();
-    let listed: Vec<&str> = statistic::latencies(Output::Screen)
-        .map(|(statistic, _)| statistic.label)
-        .collect();
+    let labels: Vec<&str> = titles.trim_matches(['│', ' ']).split_whitespace().skip(2).collect();
+    let listed: Vec<&str> =
+        statistic::latencies(Output::Screen).map(|(statistic, _)| statistic.label).collect();
     assert_eq!(labels, listed);
 }
 
@@ -151,10 +120,7 @@ fn a_large_terminal() {
 #[test]
 fn the_first_report_has_empty_charts() {
     let mut picture = Picture {
-        snapshot: Some(Snapshot {
-            total: Duration::from_secs(60),
-            ..Snapshot::default()
-        }),
+        snapshot: Some(Snapshot { total: Duration::from_secs(60), ..Snapshot::default() }),
         ..Picture::default()
     };
     golden("first-80x24.txt", &text(&picture, 80, 24));
@@ -209,21 +175,9 @@ fn external_names_are_sanitised() {
     let snapshot = picture.snapshot.as_mut().unwrap();
     let hostile = "\u{1b}[2J\u{1b}]0;owned\u{7}\u{202e}\r\n漢字🦀".repeat(50);
     snapshot.verdict = Some(hostile.clone());
-    snapshot
-        .endpoints
-        .iter_mut()
-        .for_each(|row| row.name = hostile.clone());
-    snapshot
-        .operations
-        .iter_mut()
-        .for_each(|row| row.name = hostile.clone());
-    snapshot.outcomes = vec![
-        OutcomeRow {
-            name: hostile,
-            count: u64::MAX,
-        };
-        500
-    ];
+    snapshot.endpoints.iter_mut().for_each(|row| row.name = hostile.clone());
+    snapshot.operations.iter_mut().for_each(|row| row.name = hostile.clone());
+    snapshot.outcomes = vec![OutcomeRow { name: hostile, count: u64::MAX }; 500];
     for (width, height) in [(80, 24), (120, 40), (20, 24), (7, 24)] {
         let terminal = drawn(&picture, width, height, Palette(true));
         for cell in terminal.backend().buffer().content() {
@@ -240,10 +194,7 @@ fn colours_can_be_turned_off() {
     let colours = |palette| {
         let terminal = drawn(&picture, 120, 40, palette);
         let cells = terminal.backend().buffer().content().to_vec();
-        cells
-            .iter()
-            .filter(|cell| cell.fg != Color::Reset || cell.bg != Color::Reset)
-            .count()
+        cells.iter().filter(|cell| cell.fg != Color::Reset || cell.bg != Color::Reset).count()
     };
     assert_eq!(colours(Palette(false)), 0);
     assert!(colours(Palette(true)) > 0);

@@ -47,10 +47,7 @@ fn run(server: &mut Server, config: &SearchConfig) -> SearchResult {
     let Ok(result) = result;
     assert_eq!((begun, ended), (server.probes, result.probes.len()));
     for probe in &result.probes {
-        println!(
-            "{:?} {} {:?} {:?}",
-            probe.purpose, probe.rate, probe.verdict, probe.reasons
-        );
+        println!("{:?} {} {:?} {:?}", probe.purpose, probe.rate, probe.verdict, probe.reasons);
     }
     println!("{:?} {:?}", result.capacity, result.notes);
     result
@@ -73,10 +70,8 @@ fn assert_capacity(result: &SearchResult, truth: f64, within: f64) {
     let sustained = result.sustained.as_ref().unwrap();
     assert!((sustained.rate / rate - 0.9).abs() < 0.001);
     assert_eq!(sustained.verdict, ProbeVerdict::Passed, "{:?}", sustained.reasons);
-    let confirmations = result
-        .probes
-        .iter()
-        .filter(|probe| probe.purpose == Purpose::Confirm && probe.rate == rate);
+    let confirmations =
+        result.probes.iter().filter(|probe| probe.purpose == Purpose::Confirm && probe.rate == rate);
     assert!(confirmations.count() >= CONFIRMATIONS);
 }
 
@@ -136,10 +131,7 @@ fn a_probe_disturbed_by_background_load_is_corrected() {
     let result = run(&mut server, &config(30));
     assert_capacity(&result, mm1_limit(3000.0, 0.01), 0.12);
     assert!(
-        result
-            .notes
-            .iter()
-            .any(|note| note.contains("1600/s failed once and then passed")),
+        result.notes.iter().any(|note| note.contains("1600/s failed once and then passed")),
         "{:?}",
         result.notes
     );
@@ -152,10 +144,7 @@ fn a_cliff_is_found_at_its_edge() {
     let result = run(&mut server, &config(30));
     assert_capacity(&result, 2500.0, 0.05);
     assert!(
-        result
-            .probes
-            .iter()
-            .any(|probe| probe.reasons.iter().any(|reason| reason.contains("backlog grew")))
+        result.probes.iter().any(|probe| probe.reasons.iter().any(|reason| reason.contains("backlog grew")))
     );
 }
 
@@ -165,12 +154,12 @@ fn errors_are_a_limit_too() {
     server.errors_above = Some((3000.0, 0.01));
     let result = run(&mut server, &config(30));
     assert_capacity(&result, 3000.0, 0.05);
-    assert!(result.probes.iter().any(|probe| {
-        probe
-            .reasons
+    assert!(
+        result
+            .probes
             .iter()
-            .any(|reason| reason.contains("failed (limit"))
-    }));
+            .any(|probe| { probe.reasons.iter().any(|reason| reason.contains("failed (limit")) })
+    );
 }
 
 #[test]
@@ -178,21 +167,14 @@ fn a_generator_limit_gives_only_a_lower_bound() {
     let mut server = Server::new(5000.0, true, seed());
     server.generator_limit = Some(1500.0);
     let result = run(&mut server, &config(30));
-    let Capacity::AtLeast { rate, because } = result.capacity else {
-        panic!("{:?}", result.capacity)
-    };
+    let Capacity::AtLeast { rate, because } = result.capacity else { panic!("{:?}", result.capacity) };
     assert_eq!(because, Unknown::GeneratorBound);
     assert!((1425.0..=1500.0).contains(&rate), "{rate}");
 
     let mut server = Server::new(5000.0, true, seed());
     server.generator_limit = Some(0.0);
     let result = run(&mut server, &config(30));
-    assert_eq!(
-        result.capacity,
-        Capacity::Unknown {
-            because: Unknown::GeneratorBound
-        }
-    );
+    assert_eq!(result.capacity, Capacity::Unknown { because: Unknown::GeneratorBound });
     assert!(result.sustained.is_none());
 }
 
@@ -202,28 +184,13 @@ fn a_search_waits_for_recovery_and_notes_if_it_fails() {
     server.recovery_probes = 3;
     let result = run(&mut server, &config(30));
     assert_capacity(&result, mm1_limit(3000.0, 0.01), 0.12);
-    assert!(
-        result
-            .probes
-            .iter()
-            .filter(|probe| probe.purpose == Purpose::Recovery)
-            .count()
-            >= 3
-    );
-    assert!(
-        !result.notes.iter().any(|note| note.contains("had not recovered")),
-        "{:?}",
-        result.notes
-    );
+    assert!(result.probes.iter().filter(|probe| probe.purpose == Purpose::Recovery).count() >= 3);
+    assert!(!result.notes.iter().any(|note| note.contains("had not recovered")), "{:?}", result.notes);
 
     let mut server = Server::new(3000.0, true, seed());
     server.recovery_probes = 1000;
     let result = run(&mut server, &config(30));
-    assert!(
-        result.notes.iter().any(|note| note.contains("had not recovered")),
-        "{:?}",
-        result.notes
-    );
+    assert!(result.notes.iter().any(|note| note.contains("had not recovered")), "{:?}", result.notes);
 }
 
 #[test]
@@ -236,10 +203,7 @@ fn recovery_checks_end_if_the_generator_is_the_limit() {
     let longest = longest.filter(|run| looks(&run[0])).map(<[_]>::len).max();
     assert_eq!(longest, Some(BLIND_LOOKS_MAX));
     assert!(
-        result
-            .notes
-            .iter()
-            .any(|note| note.contains("fell behind in the recovery checks")),
+        result.notes.iter().any(|note| note.contains("fell behind in the recovery checks")),
         "{:?}",
         result.notes
     );
@@ -248,10 +212,7 @@ fn recovery_checks_end_if_the_generator_is_the_limit() {
 #[test]
 fn searches_end_for_slow_and_fast_stores_and_small_budgets() {
     let mut slow = Server::new(50.0, true, seed());
-    let config = SearchConfig {
-        rate_min: 20.0,
-        ..config(30)
-    };
+    let config = SearchConfig { rate_min: 20.0, ..config(30) };
     let result = run(&mut slow, &config);
     assert!(
         matches!(result.capacity, Capacity::Below { rate } if (20.0..40.0).contains(&rate)),
@@ -260,29 +221,14 @@ fn searches_end_for_slow_and_fast_stores_and_small_budgets() {
     );
 
     let mut fast = Server::new(1e6, true, seed());
-    let limited = SearchConfig {
-        rate_max: 1000.0,
-        ..config.clone()
-    };
-    let expected = Capacity::AtLeast {
-        rate: 1000.0,
-        because: Unknown::RateMax,
-    };
+    let limited = SearchConfig { rate_max: 1000.0, ..config.clone() };
+    let expected = Capacity::AtLeast { rate: 1000.0, because: Unknown::RateMax };
     assert_eq!(run(&mut fast, &limited).capacity, expected);
 
     let mut server = Server::new(3000.0, true, seed());
-    let small_budget = SearchConfig {
-        probes_max: 3,
-        ..config
-    };
+    let small_budget = SearchConfig { probes_max: 3, ..config };
     let result = run(&mut server, &small_budget);
-    assert_eq!(
-        result.capacity,
-        Capacity::AtLeast {
-            rate: 800.0,
-            because: Unknown::ProbesUsed
-        }
-    );
+    assert_eq!(result.capacity, Capacity::AtLeast { rate: 800.0, because: Unknown::ProbesUsed });
     assert_eq!(server.probes, 4);
 }
 
@@ -299,37 +245,19 @@ fn short() -> SearchConfig {
 #[test]
 fn short_probes_start_at_a_rate_with_enough_operations() {
     let mut server = Server::new(1e6, true, seed());
-    let limited = SearchConfig {
-        rate_max: 8000.0,
-        probes_max: 6,
-        ..short()
-    };
+    let limited = SearchConfig { rate_max: 8000.0, probes_max: 6, ..short() };
     let result = run(&mut server, &limited);
-    let expected = Capacity::AtLeast {
-        rate: 8000.0,
-        because: Unknown::RateMax,
-    };
+    let expected = Capacity::AtLeast { rate: 8000.0, because: Unknown::RateMax };
     assert_eq!(result.capacity, expected);
-    assert!(
-        result
-            .probes
-            .iter()
-            .all(|probe| probe.verdict == ProbeVerdict::Passed)
-    );
+    assert!(result.probes.iter().all(|probe| probe.verdict == ProbeVerdict::Passed));
     assert!(result.notes.iter().any(|note| note.contains("--max-probes")));
 
     // The same applies to long probes with a low guess.
     let mut server = Server::new(1e6, true, seed());
-    let low = SearchConfig {
-        guess: 200.0,
-        rate_max: 100.0,
-        ..SearchConfig::new(config(30).limits.objectives)
-    };
+    let low =
+        SearchConfig { guess: 200.0, rate_max: 100.0, ..SearchConfig::new(config(30).limits.objectives) };
     let result = run(&mut server, &low);
-    let expected = Capacity::AtLeast {
-        rate: 100.0,
-        because: Unknown::RateMax,
-    };
+    let expected = Capacity::AtLeast { rate: 100.0, because: Unknown::RateMax };
     assert_eq!(result.capacity, expected);
 }
 
@@ -343,10 +271,7 @@ fn a_failure_at_the_lowest_conclusive_rate_is_an_upper_bound() {
     let failed = |probe: &ProbeRecord| probe.rate == rate && probe.verdict == ProbeVerdict::Failed;
     assert!(result.probes.iter().any(failed), "{rate} was measured");
     let note = result.notes.last().unwrap();
-    assert!(
-        note.contains("were not tried") && note.contains("--max-probe-length"),
-        "{note}"
-    );
+    assert!(note.contains("were not tried") && note.contains("--max-probe-length"), "{note}");
 }
 
 #[test]
@@ -356,18 +281,8 @@ fn rare_operations_need_longer_probes_and_higher_rates() {
     server.one_in = 10;
     let result = run(&mut server, &short());
     let thin = |probe: &&ProbeRecord| probe.verdict == ProbeVerdict::TooThin;
-    assert!(
-        result
-            .probes
-            .iter()
-            .any(|probe| thin(&probe) && probe.seconds == 2.0)
-    );
-    assert!(
-        result
-            .probes
-            .iter()
-            .all(|probe| probe.purpose != Purpose::Descend)
-    );
+    assert!(result.probes.iter().any(|probe| thin(&probe) && probe.seconds == 2.0));
+    assert!(result.probes.iter().all(|probe| probe.purpose != Purpose::Descend));
     let (Capacity::Exactly { rate, .. } | Capacity::Between { rate, .. } | Capacity::AtLeast { rate, .. }) =
         result.capacity
     else {
@@ -377,21 +292,12 @@ fn rare_operations_need_longer_probes_and_higher_rates() {
 
     let mut server = Server::new(20_000.0, true, seed());
     server.one_in = 10;
-    let limited = SearchConfig {
-        rate_max: 2000.0,
-        ..short()
-    };
+    let limited = SearchConfig { rate_max: 2000.0, ..short() };
     let result = run(&mut server, &limited);
-    let expected = Capacity::Unknown {
-        because: Unknown::TooThin,
-    };
+    let expected = Capacity::Unknown { because: Unknown::TooThin };
     assert_eq!(result.capacity, expected);
     assert!(result.sustained.is_none());
-    assert!(
-        result.notes.iter().any(|note| note.contains("1000 operations")),
-        "{:?}",
-        result.notes
-    );
+    assert!(result.notes.iter().any(|note| note.contains("1000 operations")), "{:?}", result.notes);
 }
 
 #[test]
@@ -403,9 +309,7 @@ fn an_objective_without_data_is_not_the_fault_of_the_store() {
             rate_max: 1000.0,
             ..config(30)
         };
-        let expected = Capacity::Unknown {
-            because: Unknown::TooThin,
-        };
+        let expected = Capacity::Unknown { because: Unknown::TooThin };
         assert_eq!(run(&mut server, &unmeasured).capacity, expected, "{objective}");
     }
 }
@@ -416,29 +320,14 @@ fn long_proof_the_budget_excludes_recovery_checks_and_the_final_probe() {
     for probes_max in 1..30 {
         let mut server = Server::new(3000.0, true, seed());
         server.generator_limit = Some(1500.0);
-        let result = run(
-            &mut server,
-            &SearchConfig {
-                probes_max,
-                ..config(30)
-            },
-        );
+        let result = run(&mut server, &SearchConfig { probes_max, ..config(30) });
         let apart = [Purpose::Recovery, Purpose::Sustained];
-        let made = result
-            .probes
-            .iter()
-            .filter(|probe| !apart.contains(&probe.purpose));
+        let made = result.probes.iter().filter(|probe| !apart.contains(&probe.purpose));
         assert!(made.count() <= probes_max, "{probes_max}");
         // 200, 400 and 800 pass; the fourth probe and its repetition reach the generator's limit.
         if probes_max >= 5 {
             assert!(
-                matches!(
-                    result.capacity,
-                    Capacity::AtLeast {
-                        because: Unknown::GeneratorBound,
-                        ..
-                    }
-                ),
+                matches!(result.capacity, Capacity::AtLeast { because: Unknown::GeneratorBound, .. }),
                 "{probes_max}: {:?}",
                 result.capacity
             );
@@ -452,11 +341,7 @@ fn a_search_ends_even_if_the_store_is_erratic() {
         let mut server = Server::new(2000.0, true, seed() + stream);
         server.noise = 0.9;
         server.recovery_probes = stream as usize;
-        let config = SearchConfig {
-            length_min: Duration::from_secs(2),
-            probes_max: 40,
-            ..config(30)
-        };
+        let config = SearchConfig { length_min: Duration::from_secs(2), probes_max: 40, ..config(30) };
         run(&mut server, &config);
         // A round of confirmations that began within the budget is completed: three, their repetitions, and the final
         // probe.
@@ -479,12 +364,7 @@ fn invalid_parameters_are_rejected() {
     assert!(wrong(|c| c.length_max = Duration::ZERO).contains("shortest probe"));
     assert!(wrong(|c| c.probes_max = 0).contains("probe"));
     let thin = wrong(|c| c.rate_max = 20.0);
-    for words in [
-        "needs 1000 operations",
-        "about 600 in 30 s",
-        "--max-probe-length",
-        "--max-rate",
-    ] {
+    for words in ["needs 1000 operations", "about 600 in 30 s", "--max-probe-length", "--max-rate"] {
         assert!(thin.contains(words), "{thin}");
     }
     let windows = wrong(|c| {
@@ -497,9 +377,7 @@ fn invalid_parameters_are_rejected() {
 #[test]
 fn only_significant_growth_of_a_backlog_counts() {
     let line = |slope: f64| -> Vec<(f64, f64)> {
-        (0..200)
-            .map(|i| (f64::from(i), slope * f64::from(i) + f64::from(i * 7 % 5)))
-            .collect()
+        (0..200).map(|i| (f64::from(i), slope * f64::from(i) + f64::from(i * 7 % 5))).collect()
     };
     assert!(backlog_growth(&line(2.0)).is_some_and(|growth| (1.9..2.1).contains(&growth)));
     assert_eq!(backlog_growth(&line(0.0)), None);
@@ -516,15 +394,8 @@ fn an_ascending_sweep_ends_after_two_rates_beyond_the_capacity() {
     let mut server = Server::new(2000.0, true, seed());
     let (rates, limits) = ([500.0, 1000.0, 4000.0, 8000.0, 16_000.0], config(30).limits);
     let (length, never) = (Duration::from_secs(5), std::future::pending());
-    let Ok(sweep) = poll_ready(sweep_while(
-        &mut server,
-        &rates,
-        length,
-        &limits,
-        |_| {},
-        never,
-        is_below_saturation,
-    ));
+    let Ok(sweep) =
+        poll_ready(sweep_while(&mut server, &rates, length, &limits, |_| {}, never, is_below_saturation));
     assert_eq!((sweep.probes.len(), sweep.interrupted), (4, false));
 }
 
@@ -534,17 +405,8 @@ fn a_sweep_gives_a_sorted_curve_and_its_knee() {
     let order = order(&rates, 3, seed());
     let mut server = Server::new(2000.0, true, seed());
     let limits = config(30).limits;
-    let Ok(sweep) = poll_ready(sweep(
-        &mut server,
-        &order,
-        Duration::from_secs(20),
-        &limits,
-        |_| {},
-    ));
-    assert_eq!(
-        sweep.points.iter().map(|point| point.rate).collect::<Vec<_>>(),
-        rates
-    );
+    let Ok(sweep) = poll_ready(sweep(&mut server, &order, Duration::from_secs(20), &limits, |_| {}));
+    assert_eq!(sweep.points.iter().map(|point| point.rate).collect::<Vec<_>>(), rates);
     assert_eq!((sweep.probes.len(), server.probes), (27, 27));
     for pair in sweep.points.windows(2) {
         assert!(pair[0].p99 < pair[1].p99 && pair[0].p50 < pair[1].p50, "{pair:?}");
@@ -568,11 +430,7 @@ fn a_sweep_gives_a_sorted_curve_and_its_knee() {
 fn each_repetition_is_shuffled_and_the_order_depends_only_on_the_seed() {
     let rates = geometric(1000.0, 20_000.0, 8);
     assert_eq!((rates.len(), rates[0], rates[7]), (8, 1000.0, 20_000.0));
-    assert!(
-        rates
-            .windows(2)
-            .all(|pair| (pair[1] / pair[0] - 20_f64.powf(1.0 / 7.0)).abs() < 1e-9)
-    );
+    assert!(rates.windows(2).all(|pair| (pair[1] / pair[0] - 20_f64.powf(1.0 / 7.0)).abs() < 1e-9));
     assert_eq!(geometric(5.0, 9.0, 1), vec![5.0]);
     let order = order(&rates, 2, 42);
     assert_eq!(order, super::order(&rates, 2, 42));

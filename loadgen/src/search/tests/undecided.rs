@@ -16,10 +16,7 @@ fn probe(rate: f64, length: Duration, slowest: u64, effective_size: f64) -> Prob
     let mut latencies = growing::<u64>();
     latencies.record_n(MS, planned - 1).unwrap();
     latencies.record(slowest).unwrap();
-    let mut evidence = Measurements::empty(TimeWindow {
-        start: 0,
-        end: length.as_nanos() as u64,
-    });
+    let mut evidence = Measurements::empty(TimeWindow { start: 0, end: length.as_nanos() as u64 });
     let response = Series::total(Metric::Response);
     let ess_ratio = effective_size / planned as f64;
     evidence.independence.insert(response.clone(), ess_ratio.into());
@@ -30,10 +27,7 @@ fn probe(rate: f64, length: Duration, slowest: u64, effective_size: f64) -> Prob
         achieved_rate: rate,
         errors: 0,
         length,
-        latency: Percentiles {
-            p50: Some(MS),
-            ..Percentiles::default()
-        },
+        latency: Percentiles { p50: Some(MS), ..Percentiles::default() },
         backlog: Vec::new(),
         generator_bound: None,
         evidence: Box::new(evidence),
@@ -106,10 +100,7 @@ fn an_undecided_rate_gets_the_time_that_it_needs() {
             capacity: f64::INFINITY,
         };
         let result = search_capacity(store, 4000.0, 1600.0);
-        let expected = Capacity::AtLeast {
-            rate: 1600.0,
-            because: Unknown::RateMax,
-        };
+        let expected = Capacity::AtLeast { rate: 1600.0, because: Unknown::RateMax };
         assert_eq!(result.capacity, expected);
         let probes = result.probes.iter().filter(|probe| probe.rate == 1600.0);
         let lengths: Vec<f64> = probes.map(|probe| probe.seconds).collect();
@@ -117,22 +108,15 @@ fn an_undecided_rate_gets_the_time_that_it_needs() {
         // The first probe, its repetition, and three confirmations.
         assert_eq!(lengths, [10.0, longest, longest, longest, longest]);
         let sustained = result.sustained.unwrap();
-        assert_eq!(
-            (sustained.verdict, sustained.seconds),
-            (ProbeVerdict::Passed, longest)
-        );
+        assert_eq!((sustained.verdict, sustained.seconds), (ProbeVerdict::Passed, longest));
         assert_eq!(result.notes, Vec::<String>::new());
     }
 }
 
 #[test]
 fn a_certain_failure_is_an_upper_bound_if_all_lower_rates_are_undecided() {
-    let store = Stalling {
-        stalls_from: 0.0,
-        decided_after: Duration::MAX,
-        undecided_size: OPEN,
-        capacity: 3000.0,
-    };
+    let store =
+        Stalling { stalls_from: 0.0, decided_after: Duration::MAX, undecided_size: OPEN, capacity: 3000.0 };
     let result = search_capacity(store, 64_000.0, 1e6);
     assert_eq!(result.capacity, Capacity::Below { rate: 3200.0 });
     assert!(result.sustained.is_none());
@@ -155,13 +139,7 @@ fn an_undecided_rate_neither_passes_nor_fails() {
         };
         let result = search_capacity(store, guess, 1e6);
         let rate = match (result.capacity, fails_at) {
-            (
-                Capacity::AtLeast {
-                    rate,
-                    because: Unknown::Undecided,
-                },
-                None,
-            ) => rate,
+            (Capacity::AtLeast { rate, because: Unknown::Undecided }, None) => rate,
             (Capacity::Between { rate, fails_at }, Some(expected)) if fails_at == expected => rate,
             (other, _) => panic!("{other:?}"),
         };

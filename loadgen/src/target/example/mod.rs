@@ -21,10 +21,7 @@ mod tests {
         let Some(launcher) = program::install() else {
             return;
         };
-        let options = LocalOptions {
-            executable: Some(launcher.into()),
-            ..LocalOptions::default()
-        };
+        let options = LocalOptions { executable: Some(launcher.into()), ..LocalOptions::default() };
         let cluster = LocalCluster::start(Arc::new(Lines), &options).await.unwrap();
         assert_eq!(cluster.description().software, "line-store");
         let client = Client::of(Arc::new(Lines), &cluster.endpoints(), ClientOptions::default()).unwrap();
@@ -34,10 +31,7 @@ mod tests {
         let (key, value) = (|| "k".into(), || "two words".to_owned());
 
         assert_eq!(execute(Call::Get { key: key() }).await, read(None));
-        let put = Call::Put {
-            key: key(),
-            value: value(),
-        };
+        let put = Call::Put { key: key(), value: value() };
         assert_eq!(execute(put).await, Outcome::Ok(Answer::Written { index: 0 }));
         assert_eq!(execute(Call::Get { key: key() }).await, read(Some(value())));
         // Without `disposition`, an error does not say whether a write was executed.

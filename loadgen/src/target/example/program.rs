@@ -44,11 +44,7 @@ pub(super) fn install() -> Option<String> {
 /// executed.
 fn write_script(path: &Path, line: &str) {
     let write = r#"printf '#!/bin/sh\n%s\n' "$1" > "$0" && chmod +x "$0""#;
-    let written = Command::new("sh")
-        .args(["-c", write])
-        .arg(path)
-        .arg(line)
-        .status();
+    let written = Command::new("sh").args(["-c", write]).arg(path).arg(line).status();
     assert!(written.unwrap().success());
 }
 
@@ -76,9 +72,7 @@ fn serve(mut stream: &TcpStream, store: &Mutex<Store>) -> Option<()> {
         let line = whole_line(&mut requests)?;
         let (number, request) = line.split_once(' ')?;
         let response = store.lock().unwrap().execute(request);
-        stream
-            .write_all(format!("{number} {response}\n").as_bytes())
-            .ok()?;
+        stream.write_all(format!("{number} {response}\n").as_bytes()).ok()?;
     }
 }
 

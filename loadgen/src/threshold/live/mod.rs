@@ -109,9 +109,7 @@ impl LiveThreshold {
                 self.series.operation.is_none_or(|wanted| wanted == *operation)
             });
             let is_hit = |outcome: &OutcomeKind| {
-                self.series
-                    .outcome
-                    .map_or(!outcome.is_good(), |wanted| wanted == *outcome)
+                self.series.outcome.map_or(!outcome.is_good(), |wanted| wanted == *outcome)
             };
             let (mut hits, mut all) = (0, 0);
             for ((_, outcome), count) in matching {
@@ -179,12 +177,7 @@ impl LiveEvidence {
             evidence,
             open_loop,
             wanted: wanted.collect(),
-            window: thresholds
-                .iter()
-                .filter_map(|threshold| threshold.over)
-                .map(nanos)
-                .max()
-                .unwrap_or(0),
+            window: thresholds.iter().filter_map(|threshold| threshold.over).map(nanos).max().unwrap_or(0),
             plan,
             warmup,
             counts: Counts::default(),
@@ -194,10 +187,7 @@ impl LiveEvidence {
             merged: 0,
             changed: false,
             thresholds: thresholds.iter().map(LiveThreshold::new).collect(),
-            uncertain: thresholds
-                .iter()
-                .filter(|threshold| has_interval(threshold))
-                .count(),
+            uncertain: thresholds.iter().filter(|threshold| has_interval(threshold)).count(),
         }
     }
 
@@ -239,9 +229,7 @@ impl LiveEvidence {
             }
         }
         count_outcomes(&mut self.evidence.slices[index], &ends);
-        let phase = self
-            .phase_of(index)
-            .map(|phase| self.evidence.phases[phase].0.as_str());
+        let phase = self.phase_of(index).map(|phase| self.evidence.phases[phase].0.as_str());
         for live in self.thresholds.iter_mut().filter(|live| live.covers(phase)) {
             live.add(&self.evidence.slices[index], &ends);
         }
@@ -255,10 +243,7 @@ impl LiveEvidence {
     /// Adds the operation counts of completed intervals, which arrive in order.
     pub(crate) fn intervals(&mut self, closed: &[Interval]) {
         for interval in closed {
-            let window = TimeWindow {
-                start: interval.start,
-                end: interval.end,
-            };
+            let window = TimeWindow { start: interval.start, end: interval.end };
             if self.evidence.phases.is_empty() {
                 self.begin(interval.start);
             }
@@ -278,16 +263,10 @@ impl LiveEvidence {
     }
 
     fn begin(&mut self, measured_from: Nanos) {
-        self.evidence.whole.stretch = TimeWindow {
-            start: measured_from,
-            end: measured_from,
-        };
+        self.evidence.whole.stretch = TimeWindow { start: measured_from, end: measured_from };
         let begins = measured_from.saturating_sub(self.warmup);
         let phases = self.plan.iter().map(|(name, start, end)| {
-            let window = TimeWindow {
-                start: (begins + start).max(measured_from),
-                end: begins + end,
-            };
+            let window = TimeWindow { start: (begins + start).max(measured_from), end: begins + end };
             (name.clone(), window)
         });
         self.evidence.phases = phases.filter(|(_, window)| window.length() > 0).collect();
@@ -306,10 +285,7 @@ impl LiveEvidence {
     fn slice_at(&mut self, window: TimeWindow) -> usize {
         let slices = &mut self.evidence.slices;
         let index = slices.partition_point(|slice| slice.stretch.start < window.start);
-        if slices
-            .get(index)
-            .is_none_or(|slice| slice.stretch.start != window.start)
-        {
+        if slices.get(index).is_none_or(|slice| slice.stretch.start != window.start) {
             slices.insert(index, Slice::empty(window));
         }
         index

@@ -31,10 +31,7 @@ fn slices(seconds: u64, how: impl Fn(u64) -> (Nanos, OutcomeKind)) -> Vec<(Inter
     all.iter().for_each(|one| recorder.ended(one));
     let closed = recorder.close_intervals(BEGINS + seconds * S);
     let intervals = recorder.closed_so_far().to_vec();
-    assert_eq!(
-        (closed.len(), intervals.len()),
-        (seconds as usize, seconds as usize)
-    );
+    assert_eq!((closed.len(), intervals.len()), (seconds as usize, seconds as usize));
     intervals.into_iter().zip(closed).collect()
 }
 
@@ -49,31 +46,25 @@ fn aborted_by(texts: &[&str], slices: &[(Interval, IntervalHistograms)]) -> Opti
     let plan = (0..3).map(|n| (format!("stage-{}", n + 1), n * 10 * S, (n + 1) * 10 * S));
     let mut live_evidence = LiveEvidence::new(&thresholds, true, plan.collect(), 0);
     let mut most = 0;
-    let ended = slices
-        .iter()
-        .enumerate()
-        .find_map(|(second, (interval, histograms))| {
-            let elapsed = Duration::from_secs(second as u64 + 1);
-            // Counts and histograms arrive in any order.
-            let mut aborted = None;
-            for first in [second % 2 == 0, second % 2 != 0] {
-                if first {
-                    live_evidence.intervals(std::slice::from_ref(interval));
-                } else {
-                    live_evidence.histograms(window_of(histograms), &histograms.tagged);
-                }
-                let found = live_evidence.aborting(elapsed);
-                aborted = aborted.or(found.map(|result| result.expression));
+    let ended = slices.iter().enumerate().find_map(|(second, (interval, histograms))| {
+        let elapsed = Duration::from_secs(second as u64 + 1);
+        // Counts and histograms arrive in any order.
+        let mut aborted = None;
+        for first in [second % 2 == 0, second % 2 != 0] {
+            if first {
+                live_evidence.intervals(std::slice::from_ref(interval));
+            } else {
+                live_evidence.histograms(window_of(histograms), &histograms.tagged);
             }
-            most = most.max(live_evidence.evidence.slices.len());
-            Some((second + 1, aborted?))
-        });
+            let found = live_evidence.aborting(elapsed);
+            aborted = aborted.or(found.map(|result| result.expression));
+        }
+        most = most.max(live_evidence.evidence.slices.len());
+        Some((second + 1, aborted?))
+    });
     let over = thresholds.iter().filter_map(|threshold| threshold.over).max();
     let over = over.map_or(0, |over| over.as_secs() as usize);
-    assert!(
-        most <= 3 * (over + 2) + 2,
-        "{most} intervals are kept for {texts:?}"
-    );
+    assert!(most <= 3 * (over + 2) + 2, "{most} intervals are kept for {texts:?}");
     ended
 }
 
@@ -82,10 +73,7 @@ fn parsed(texts: &[&str]) -> Vec<Threshold> {
 }
 
 fn window_of(histograms: &IntervalHistograms) -> TimeWindow {
-    TimeWindow {
-        start: histograms.start,
-        end: histograms.start + histograms.length,
-    }
+    TimeWindow { start: histograms.start, end: histograms.start + histograms.length }
 }
 
 #[test]
@@ -156,20 +144,20 @@ fn a_completely_bad_run_is_aborted_after_five_intervals() {
 #[test]
 fn a_bad_start_does_not_abort_a_run() {
     for seconds in [1, 4] {
-        let slow = slices(30, |second| {
-            if second < seconds {
-                (80 * MS, OutcomeKind::Ok)
-            } else {
-                (MS, OutcomeKind::Ok)
-            }
-        });
-        let failing = slices(30, |second| {
-            if second < seconds {
-                (MS, OutcomeKind::Unavailable)
-            } else {
-                (MS, OutcomeKind::Ok)
-            }
-        });
+        let slow =
+            slices(
+                30,
+                |second| {
+                    if second < seconds { (80 * MS, OutcomeKind::Ok) } else { (MS, OutcomeKind::Ok) }
+                },
+            );
+        let failing =
+            slices(
+                30,
+                |second| {
+                    if second < seconds { (MS, OutcomeKind::Unavailable) } else { (MS, OutcomeKind::Ok) }
+                },
+            );
         for (text, run) in [
             ("response:p50<50ms abort", &slow),
             ("response:p99<50ms abort", &slow),
@@ -188,17 +176,10 @@ fn a_threshold_does_not_hold_up_another_one_on_the_same_series() {
     let failing = slices(10, |_| (MS, OutcomeKind::Unavailable));
     for (text, others, run) in [
         // The other thresholds have no effective sample size: no operation is beyond their limit, or in their phase.
-        (
-            "response:p50<50ms abort",
-            ["response:p99<1s abort", "response:mean<1s abort"],
-            &slow,
-        ),
+        ("response:p50<50ms abort", ["response:p99<1s abort", "response:mean<1s abort"], &slow),
         (
             "errors:rate<50% abort",
-            [
-                "errors{phase=stage-2}:rate<50% abort",
-                "errors:count<1000000 abort",
-            ],
+            ["errors{phase=stage-2}:rate<50% abort", "errors:count<1000000 abort"],
             &failing,
         ),
     ] {
@@ -245,11 +226,7 @@ fn only_thresholds_with_a_confidence_interval_widen_each_other() {
     ];
     assert_eq!(uncertain(&exact), 0);
     assert_eq!(uncertain(&["response:max<1s abort", "response:p99<1s abort"]), 1);
-    let all = [
-        "response:p99<1s abort",
-        "response:mean<1s over 2s abort",
-        "errors:rate<5% abort",
-    ];
+    let all = ["response:p99<1s abort", "response:mean<1s over 2s abort", "errors:rate<5% abort"];
     assert_eq!(uncertain(&all), 3);
 }
 
@@ -264,11 +241,8 @@ fn long_proof_at_most_one_healthy_run_in_twenty_is_aborted() {
     };
     assert_few_false_alarms(&["response:p50<0.002us abort"], alike);
     // The other thresholds see the same operations, and operations beyond their limits are as frequent.
-    let others = [
-        "response:p50<0.002us abort",
-        "response{op=put}:p50<0.002us abort",
-        "response:mean<0.002us abort",
-    ];
+    let others =
+        ["response:p50<0.002us abort", "response{op=put}:p50<0.002us abort", "response:mean<0.002us abort"];
     assert_few_false_alarms(&others, alike);
     // With `over`, each window has to meet the limit, so no interval may be worse than the others.
     let steady = |_: u64, now: u64| [now.count_zeros(), now.count_ones()].map(u64::from);
@@ -283,11 +257,7 @@ fn assert_few_false_alarms(texts: &[&str], counts: fn(u64, u64) -> [u64; 2]) {
     // Tiny latencies keep the histograms small.
     let (fast, slow) = (1, 3);
     let thresholds = parsed(texts);
-    let tag = Tag {
-        operation: Operation::Put,
-        outcome: OutcomeKind::Ok,
-        measure: Measure::Response,
-    };
+    let tag = Tag { operation: Operation::Put, outcome: OutcomeKind::Ok, measure: Measure::Response };
     let mut is_aborted = || {
         let plan = vec![("steady".to_owned(), 0, 40 * S)];
         let mut live_evidence = LiveEvidence::new(&thresholds, true, plan, 0);
@@ -299,10 +269,7 @@ fn assert_few_false_alarms(texts: &[&str], counts: fn(u64, u64) -> [u64; 2]) {
             let mut histogram = growing();
             histogram.record_n(fast, fast_count).unwrap();
             histogram.record_n(slow, slow_count).unwrap();
-            let window = TimeWindow {
-                start: second * S,
-                end: (second + 1) * S,
-            };
+            let window = TimeWindow { start: second * S, end: (second + 1) * S };
             live_evidence.intervals(&[completed(window, fast_count + slow_count)]);
             live_evidence.histograms(window, &[(tag, histogram)]);
             live_evidence.aborting(Duration::from_secs(second + 1)).is_some()
@@ -319,10 +286,7 @@ fn completed(window: TimeWindow, ok: u64) -> Interval {
         start: window.start,
         end: window.end,
         planned: ok,
-        counts: Counts {
-            ok,
-            ..Counts::default()
-        },
+        counts: Counts { ok, ..Counts::default() },
         latency: Percentiles::default(),
     }
 }
@@ -367,19 +331,10 @@ fn operations_in_flight_do_not_abort_a_run() {
     let (_, histograms) = &run[0];
     live_evidence.histograms(window_of(histograms), &histograms.tagged);
     assert!(live_evidence.aborting(Duration::from_secs(2)).is_none());
-    let planned = Query {
-        metric: Metric::Scheduled,
-        operation: None,
-        outcome: None,
-        endpoint: None,
-        within: None,
-    };
+    let planned =
+        Query { metric: Metric::Scheduled, operation: None, outcome: None, endpoint: None, within: None };
     let sample = live_evidence.evidence.latencies(&planned).unwrap();
     assert_eq!((sample.total, sample.histogram.len()), (100, 100));
-    let of_puts = Query {
-        metric: Metric::Errors,
-        operation: Some(Operation::Put),
-        ..planned
-    };
+    let of_puts = Query { metric: Metric::Errors, operation: Some(Operation::Put), ..planned };
     assert_eq!(live_evidence.evidence.tally(&of_puts).unwrap().of, 100);
 }

@@ -35,10 +35,7 @@ pub(crate) fn results(thresholds: &[Threshold], data: &RunData) -> Vec<Threshold
         return Vec::new();
     }
     let evidence = evidence_for(thresholds, &data.load, &data.latencies, data.measured_from());
-    thresholds
-        .iter()
-        .map(|threshold| gate(threshold, &evidence))
-        .collect()
+    thresholds.iter().map(|threshold| gate(threshold, &evidence)).collect()
 }
 
 /// Like [`evidence`], but only with the series that the thresholds need, which saves memory for long runs.
@@ -49,13 +46,7 @@ pub fn evidence_for(
     measured_from: Nanos,
 ) -> Measurements {
     let (whole, windowed) = (series_of(thresholds.iter()), windowed_series(thresholds));
-    gather(
-        load,
-        log,
-        measured_from,
-        &|series| whole.contains(series),
-        &|series| windowed.contains(series),
-    )
+    gather(load, log, measured_from, &|series| whole.contains(series), &|series| windowed.contains(series))
 }
 
 /// Like [`evidence`], but only these thresholds may have windows: data by interval takes most of the memory.
@@ -66,9 +57,7 @@ pub(crate) fn evidence_with_windows(
     measured_from: Nanos,
 ) -> Measurements {
     let windowed = windowed_series(thresholds);
-    gather(load, log, measured_from, &|_| true, &|series| {
-        windowed.contains(series)
-    })
+    gather(load, log, measured_from, &|_| true, &|series| windowed.contains(series))
 }
 
 /// The series that thresholds need by interval.
@@ -96,10 +85,8 @@ fn gather(
     wanted: &dyn Fn(&Series) -> bool,
     windowed: &dyn Fn(&Series) -> bool,
 ) -> Measurements {
-    let measured = TimeWindow {
-        start: measured_from,
-        end: measured_from.saturating_add(load.length().unwrap_or(0)),
-    };
+    let measured =
+        TimeWindow { start: measured_from, end: measured_from.saturating_add(load.length().unwrap_or(0)) };
     let mut evidence = Measurements::empty(measured);
     let intervals = merge_as_logged(&load.intervals, log);
     evidence.slices = intervals.iter().map(slice_of).collect();
@@ -136,17 +123,8 @@ fn gather(
     tallies(&mut evidence.whole, load);
     count_late(&mut evidence, load, &intervals);
     let phases = load.phases.iter();
-    evidence.phases = phases
-        .map(|phase| {
-            (
-                phase.name.clone(),
-                TimeWindow {
-                    start: phase.start,
-                    end: phase.end,
-                },
-            )
-        })
-        .collect();
+    evidence.phases =
+        phases.map(|phase| (phase.name.clone(), TimeWindow { start: phase.start, end: phase.end })).collect();
     outages(&mut evidence, load);
     let all = load.total.as_ref().and_then(recorded_ess_ratio);
     evidence.set_ess_ratio(None, all.unwrap_or_else(|| estimate_ess_ratio(log)));
@@ -163,10 +141,7 @@ fn gather(
 fn recorded_ess_ratio(load: &OperationLoad) -> Option<EssRatio> {
     let headline = load.response.as_ref().or(load.service.as_ref())?;
     let confidence = headline.confidence.as_ref()?;
-    confidence
-        .effective_counts
-        .is_some()
-        .then(|| confidence.ess_ratio(headline.count))
+    confidence.effective_counts.is_some().then(|| confidence.ess_ratio(headline.count))
 }
 
 /// Estimates the effective sample size from the intervals of a log.
@@ -219,15 +194,10 @@ fn nearest(slices: &[Slice], start: Nanos) -> Option<usize> {
 }
 
 fn slice_of(interval: &Interval) -> Slice {
-    let mut slice = Slice::empty(TimeWindow {
-        start: interval.start,
-        end: interval.end,
-    });
+    let mut slice = Slice::empty(TimeWindow { start: interval.start, end: interval.end });
     count(&mut slice.tallies, None, interval.counts);
     let failed = interval.planned.saturating_sub(interval.latency.count);
-    slice
-        .tallies
-        .insert(Series::total(Metric::Scheduled), (failed, interval.planned));
+    slice.tallies.insert(Series::total(Metric::Scheduled), (failed, interval.planned));
     slice
 }
 
@@ -239,10 +209,7 @@ pub(super) fn count(tallies: &mut Tallies, operation: Option<Operation>, counts:
         (Metric::Throughput, ended - counts.unsent),
         (Metric::Goodput, counts.ok),
     ] {
-        let series = Series {
-            operation,
-            ..Series::total(metric)
-        };
+        let series = Series { operation, ..Series::total(metric) };
         tallies.insert(series, (count, ended));
     }
 }
@@ -254,11 +221,7 @@ pub(super) fn add_histogram(
     values: &Histogram<u64>,
     wanted: &dyn Fn(&Series) -> bool,
 ) {
-    let Tag {
-        operation,
-        outcome,
-        measure,
-    } = tag;
+    let Tag { operation, outcome, measure } = tag;
     let metric = match measure {
         Measure::Response => Metric::Response,
         Measure::Service => Metric::Service,
@@ -267,10 +230,7 @@ pub(super) fn add_histogram(
     };
     let empty = growing();
     for operation in [None, Some(operation)] {
-        let of = |metric| Series {
-            operation,
-            ..Series::total(metric)
-        };
+        let of = |metric| Series { operation, ..Series::total(metric) };
         let mut add = |series: Series, values: &Histogram<u64>, infinite| {
             if wanted(&series) {
                 slice.add(series, values, infinite);
@@ -282,14 +242,7 @@ pub(super) fn add_histogram(
         }
         if measure != Measure::Lag {
             let outcome = Some(outcome);
-            add(
-                Series {
-                    outcome,
-                    ..of(metric)
-                },
-                values,
-                0,
-            );
+            add(Series { outcome, ..of(metric) }, values, 0);
         }
         // Every planned operation has a response time, whatever its outcome.
         if measure == Measure::Response {
@@ -307,9 +260,7 @@ fn add_scheduled(slice: &mut Slice, planned: u64) {
     let response = slice.latencies.get(&Series::total(Metric::Response));
     let response = response.map_or_else(growing, |(response, _)| response.clone());
     let infinite = planned.saturating_sub(response.len());
-    slice
-        .latencies
-        .insert(Series::total(Metric::Scheduled), (response, infinite));
+    slice.latencies.insert(Series::total(Metric::Scheduled), (response, infinite));
 }
 
 /// Number of operations by type and outcome.
@@ -327,16 +278,10 @@ pub(super) fn count_outcomes(slice: &mut Slice, ends: &OutcomeCounts) {
     for ((operation, outcome), count) in ends {
         let bad = if outcome.is_good() { 0 } else { *count };
         let answered = *outcome == OutcomeKind::Integrity;
-        for (operation, outcome) in [
-            (None, Some(*outcome)),
-            (Some(*operation), None),
-            (Some(*operation), Some(*outcome)),
-        ] {
-            let series = Series {
-                operation,
-                outcome,
-                ..Series::total(Metric::Errors)
-            };
+        for (operation, outcome) in
+            [(None, Some(*outcome)), (Some(*operation), None), (Some(*operation), Some(*outcome))]
+        {
+            let series = Series { operation, outcome, ..Series::total(Metric::Errors) };
             let of = ended.get(&operation).copied().unwrap_or(0);
             // A corrupt value was still returned, so it is not an error of the operation.
             let counts = outcome.is_some() || !answered;
@@ -354,24 +299,16 @@ pub(super) fn known(open_loop: bool) -> BTreeSet<Series> {
     let operations = || std::iter::once(None).chain(Operation::ALL.map(Some));
     for operation in operations() {
         let mut add = |metric, outcome| {
-            known.insert(Series {
-                operation,
-                outcome,
-                ..Series::total(metric)
-            });
+            known.insert(Series { operation, outcome, ..Series::total(metric) });
         };
         let planned = [Metric::Response, Metric::Scheduled, Metric::Lag];
         let metrics = [Metric::Service, Metric::Attempt, Metric::Errors];
-        let metrics = metrics
-            .into_iter()
-            .chain(planned.into_iter().filter(|_| open_loop));
+        let metrics = metrics.into_iter().chain(planned.into_iter().filter(|_| open_loop));
         for metric in metrics {
             add(metric, None);
             let outcomes = OutcomeKind::ALL.into_iter();
             let apart = metric.tags().contains(&By::Outcome);
-            outcomes
-                .filter(|_| apart)
-                .for_each(|outcome| add(metric, Some(outcome)));
+            outcomes.filter(|_| apart).for_each(|outcome| add(metric, Some(outcome)));
         }
     }
     known
@@ -379,10 +316,7 @@ pub(super) fn known(open_loop: bool) -> BTreeSet<Series> {
 
 fn tallies(whole: &mut Slice, load: &Load) {
     count(&mut whole.tallies, None, load.counts);
-    for (metric, count) in [
-        (Metric::Retries, load.retries),
-        (Metric::Redirects, load.redirects),
-    ] {
+    for (metric, count) in [(Metric::Retries, load.retries), (Metric::Redirects, load.redirects)] {
         let tally = (count, load.counts.total());
         whole.tallies.insert(Series::total(metric), tally);
     }
@@ -406,10 +340,7 @@ fn tallies(whole: &mut Slice, load: &Load) {
             (Metric::Redirects, endpoint.redirects),
         ] {
             let endpoint_name = Some(endpoint.endpoint.clone());
-            let series = Series {
-                endpoint: endpoint_name,
-                ..Series::total(metric)
-            };
+            let series = Series { endpoint: endpoint_name, ..Series::total(metric) };
             whole.tallies.insert(series, (count, endpoint.attempts));
         }
     }
@@ -424,10 +355,7 @@ fn count_late(evidence: &mut Measurements, load: &Load, intervals: &[Interval]) 
     for interval in &intervals[begun..] {
         after += interval.counts;
     }
-    let answers = |ok| Counts {
-        ok,
-        ..Counts::default()
-    };
+    let answers = |ok| Counts { ok, ..Counts::default() };
     let late = |all: Counts, in_time: Option<u64>| all.ok.saturating_sub(in_time.unwrap_or(all.ok));
     let ok = late(load.counts, load.ok_in_time);
     if let Some(last) = evidence.slices[..begun].last_mut() {
@@ -456,15 +384,8 @@ fn outages(evidence: &mut Measurements, load: &Load) {
         (None, None) => return,
     };
     let complete = load.write_gaps.len() < GAPS_MAX;
-    evidence.outages_untold = if complete {
-        at_most.min(GAP_MIN - 1)
-    } else {
-        at_most
-    };
-    let windows = gaps.into_iter().map(|(start, length)| TimeWindow {
-        start,
-        end: start + length,
-    });
+    evidence.outages_untold = if complete { at_most.min(GAP_MIN - 1) } else { at_most };
+    let windows = gaps.into_iter().map(|(start, length)| TimeWindow { start, end: start + length });
     evidence.outages = BTreeMap::from([(None, windows.collect())]);
 }
 

@@ -16,11 +16,7 @@ const S: Nanos = 1000 * MS;
 
 /// A put that was planned and sent at `planned` and took `took`.
 pub(in crate::threshold) fn put(planned: Nanos, took: Nanos, outcome: OutcomeKind) -> Ended {
-    let class = if outcome.is_good() {
-        Class::Ok
-    } else {
-        Class::Failed
-    };
+    let class = if outcome.is_good() { Class::Ok } else { Class::Failed };
     Ended {
         operation: Operation::Put,
         planned,
@@ -54,8 +50,7 @@ fn recorded(begins: Nanos, ended: &[Ended]) -> (Load, IntervalLog) {
     for interval in &totals.histograms {
         for (tag, histogram) in &interval.tagged {
             let (start, length) = (interval.start as i64, interval.length as i64);
-            log.interval(Some(&tag.to_string()), start, length, histogram)
-                .unwrap();
+            log.interval(Some(&tag.to_string()), start, length, histogram).unwrap();
         }
     }
     let log = IntervalLog::read(log.finish().unwrap().as_slice()).unwrap();
@@ -134,11 +129,7 @@ fn operations_planned_in_an_outage_are_infinitely_slow() {
     let all: Vec<Ended> = (0..300)
         .map(|n| {
             let down = (100..200).contains(&n);
-            let outcome = if down {
-                OutcomeKind::Unavailable
-            } else {
-                OutcomeKind::Ok
-            };
+            let outcome = if down { OutcomeKind::Unavailable } else { OutcomeKind::Ok };
             put(begins + n * 10 * MS, MS, outcome)
         })
         .collect();
@@ -158,14 +149,9 @@ fn operations_planned_in_an_outage_are_infinitely_slow() {
             ("scheduled:p90<1s", Inconclusive, "infinite"),
         ],
     );
-    let none: Vec<Ended> = (0..300)
-        .map(|n| put(begins + n * 10 * MS, MS, OutcomeKind::Unavailable))
-        .collect();
-    check(
-        begins,
-        &recorded(begins, &none),
-        &[("scheduled:p50<1s", Fail, "infinite")],
-    );
+    let none: Vec<Ended> =
+        (0..300).map(|n| put(begins + n * 10 * MS, MS, OutcomeKind::Unavailable)).collect();
+    check(begins, &recorded(begins, &none), &[("scheduled:p50<1s", Fail, "infinite")]);
 }
 
 #[test]
@@ -175,30 +161,18 @@ fn a_burst_of_errors_is_less_certain_than_scattered_ones() {
     let record = |fails: &dyn Fn(u64) -> bool| {
         let all: Vec<Ended> = (0..300)
             .map(|n| {
-                let outcome = if fails(n) {
-                    OutcomeKind::Unavailable
-                } else {
-                    OutcomeKind::Ok
-                };
+                let outcome = if fails(n) { OutcomeKind::Unavailable } else { OutcomeKind::Ok };
                 put(begins + n * 10 * MS, MS, outcome)
             })
             .collect();
         let (mut load, log) = recorded(begins, &all);
-        load.endpoints = vec![EndpointLoad {
-            endpoint: "a:1".into(),
-            attempts: 300,
-            ok: 270,
-            ..EndpointLoad::default()
-        }];
+        load.endpoints =
+            vec![EndpointLoad { endpoint: "a:1".into(), attempts: 300, ok: 270, ..EndpointLoad::default() }];
         (load, log)
     };
     let scattered = record(&|n| n % 10 == 0);
     let burst = record(&|n| (120..150).contains(&n));
-    for threshold in [
-        "errors:rate<4%",
-        "errors{op=put}:rate<4%",
-        "errors{endpoint=a:1}:rate<4%",
-    ] {
+    for threshold in ["errors:rate<4%", "errors{op=put}:rate<4%", "errors{endpoint=a:1}:rate<4%"] {
         check(begins, &scattered, &[(threshold, Fail, "10.0 %")]);
         check(begins, &burst, &[(threshold, Inconclusive, "10.0 %")]);
     }
@@ -207,9 +181,7 @@ fn a_burst_of_errors_is_less_certain_than_scattered_ones() {
 #[test]
 fn merged_intervals_are_evaluated_as_one() {
     let begins = 2 * S;
-    let all: Vec<Ended> = (0..300)
-        .map(|n| put(begins + n * 10 * MS, MS, OutcomeKind::Ok))
-        .collect();
+    let all: Vec<Ended> = (0..300).map(|n| put(begins + n * 10 * MS, MS, OutcomeKind::Ok)).collect();
     let (load, each) = recorded(begins, &all);
     let mut one = each.clone();
     one.entries = each
@@ -253,16 +225,11 @@ fn rates_exclude_operations_after_the_measured_time() {
             ("errors:rate<=0%", Pass, ""),
         ],
     );
-    let timely: Vec<Ended> = (0..300)
-        .map(|n| put(begins + n * 10 * MS, 9 * MS, OutcomeKind::Ok))
-        .collect();
+    let timely: Vec<Ended> = (0..300).map(|n| put(begins + n * 10 * MS, 9 * MS, OutcomeKind::Ok)).collect();
     check(
         begins,
         &recorded(begins, &timely),
-        &[
-            ("goodput:rate>=100/s", Pass, ""),
-            ("goodput{phase=stage-3}:rate>=100/s", Pass, ""),
-        ],
+        &[("goodput:rate>=100/s", Pass, ""), ("goodput{phase=stage-3}:rate>=100/s", Pass, "")],
     );
 }
 
@@ -270,9 +237,7 @@ fn rates_exclude_operations_after_the_measured_time() {
 fn throughput_is_that_of_the_record() {
     let begins = 2 * S;
     // The last answers arrive 385 ms after the plan, and belong to its last interval.
-    let slow: Vec<Ended> = (0..300)
-        .map(|n| put(begins + n * 10 * MS, 395 * MS, OutcomeKind::Ok))
-        .collect();
+    let slow: Vec<Ended> = (0..300).map(|n| put(begins + n * 10 * MS, 395 * MS, OutcomeKind::Ok)).collect();
     let record = recorded(begins, &slow);
     let (load, log) = &record;
     assert_eq!((load.intervals.len(), load.ok_per_second()), (3, Some(87.0)));
@@ -305,30 +270,14 @@ fn absent_outcomes_are_zero_and_unknown_series_are_missing() {
             ("errors{op=put,phase=stage-2}:rate<=0%", Pass, ""),
             ("response{op=cas}:p50<1s", Fail, "nothing was measured"),
             ("response{op=cas}:p50<1s allow-empty", Pass, "allowed"),
-            (
-                "response{op=put,outcome=not_found,phase=stage-1}:p50<1s allow-empty",
-                Pass,
-                "",
-            ),
+            ("response{op=put,outcome=not_found,phase=stage-1}:p50<1s allow-empty", Pass, ""),
             ("errors{op=cas}:rate<1%", Fail, "nothing was measured"),
             ("errors{op=cas,outcome=transport}:rate<1% allow-empty", Pass, ""),
             ("goodput{op=cas}:rate>1/s allow-empty", Pass, ""),
-            (
-                "response{endpoint=a:1}:p50<1s allow-empty",
-                Fail,
-                "has no `response",
-            ),
+            ("response{endpoint=a:1}:p50<1s allow-empty", Fail, "has no `response"),
             ("errors{endpoint=a:1}:rate<1% allow-empty", Fail, "has no `errors"),
-            (
-                "errors{endpoint=a:1,outcome=transport}:count<1 allow-empty",
-                Fail,
-                "has no `errors",
-            ),
-            (
-                "goodput{op=put,phase=stage-1}:rate>1/s allow-empty",
-                Fail,
-                "by interval",
-            ),
+            ("errors{endpoint=a:1,outcome=transport}:count<1 allow-empty", Fail, "has no `errors"),
+            ("goodput{op=put,phase=stage-1}:rate>1/s allow-empty", Fail, "by interval"),
             ("response{phase=stage-9}:p50<1s allow-empty", Fail, "no phase"),
         ],
     );
@@ -340,11 +289,7 @@ fn absent_outcomes_are_zero_and_unknown_series_are_missing() {
         &[
             ("errors{outcome=transport}:count<1", Fail, "was 1"),
             ("errors{op=put,outcome=transport}:rate<=0%", Fail, "0.333 %"),
-            (
-                "errors{outcome=transport,phase=stage-2}:rate<=0%",
-                Fail,
-                "was 1.00 %",
-            ),
+            ("errors{outcome=transport,phase=stage-2}:rate<=0%", Fail, "was 1.00 %"),
             ("errors{outcome=transport,phase=stage-1}:rate<=0%", Pass, ""),
             ("errors{op=put,outcome=transport}:count<1 over 1s", Fail, ""),
         ],
@@ -353,8 +298,7 @@ fn absent_outcomes_are_zero_and_unknown_series_are_missing() {
     let (mut load, mut log) = recorded(begins, &clean);
     load.kind = LoopKind::Closed;
     let planned = |tag: &str| tag.ends_with("response") || tag.ends_with("lag");
-    log.entries
-        .retain(|entry| !entry.tag.as_deref().is_some_and(planned));
+    log.entries.retain(|entry| !entry.tag.as_deref().is_some_and(planned));
     check(
         begins,
         &(load, log),
@@ -369,9 +313,7 @@ fn absent_outcomes_are_zero_and_unknown_series_are_missing() {
 #[test]
 fn short_gaps_are_no_outages_and_the_longest_is_always_listed() {
     let begins = 2 * S;
-    let clean: Vec<Ended> = (0..300)
-        .map(|n| put(begins + n * 10 * MS, MS, OutcomeKind::Ok))
-        .collect();
+    let clean: Vec<Ended> = (0..300).map(|n| put(begins + n * 10 * MS, MS, OutcomeKind::Ok)).collect();
     let (mut load, log) = recorded(begins, &clean);
     assert!(load.write_gaps.is_empty() && load.longest_write_gap.is_some());
     let known = (load.clone(), log.clone());
@@ -395,11 +337,7 @@ fn short_gaps_are_no_outages_and_the_longest_is_always_listed() {
         &[
             ("unavailable:count<1", Pass, "was 0"),
             ("unavailable:longest<1s", Pass, "at most 100 ms"),
-            (
-                "unavailable:longest>1s",
-                Fail,
-                "at most 100 ms, which is not > 1.00 s",
-            ),
+            ("unavailable:longest>1s", Fail, "at most 100 ms, which is not > 1.00 s"),
             ("unavailable:longest<50ms", Fail, "only shows that it was between"),
         ],
     );

@@ -37,10 +37,8 @@ impl Check<'_> {
                 format!("allowed: up to {NODES_MAX}"),
             );
         }
-        if let Some(port) = self
-            .port_names()
-            .first()
-            .filter(|port| file.kinds.iter().all(|kind| !kind.has_port(port)))
+        if let Some(port) =
+            self.port_names().first().filter(|port| file.kinds.iter().all(|kind| !kind.has_port(port)))
         {
             self.refuse(
                 file.ports.location(),
@@ -49,11 +47,7 @@ impl Check<'_> {
             );
         }
         if file.kinds.iter().all(|kind| kind.stores_keys == Some(false)) {
-            self.refuse(
-                place,
-                "no kind stores keys",
-                "leave `stores_keys` out where they are kept",
-            );
+            self.refuse(place, "no kind stores keys", "leave `stores_keys` out where they are kept");
         }
         let alike = [
             ("nodes", file.nodes.is_some()),
@@ -75,9 +69,7 @@ impl Check<'_> {
 
     fn kind(&mut self, kind: &Kind) {
         let (name, place) = (&kind.name, kind.nodes.location());
-        let is_node = name
-            .strip_prefix('n')
-            .is_some_and(|number| number.parse::<u8>().is_ok());
+        let is_node = name.strip_prefix('n').is_some_and(|number| number.parse::<u8>().is_ok());
         if !is_word(name, "_-") || is_node || TARGETS.contains(&name.as_str()) {
             self.refuse(
                 place,

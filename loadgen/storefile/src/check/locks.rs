@@ -11,11 +11,7 @@ impl Check<'_> {
         self.duration(locks.grace.as_ref());
         match file.client.builtin.as_ref().map(|name| name.as_str()) {
             Some("redis" | "valkey") if locks.tokens => {
-                self.refuse(
-                    locks.location(),
-                    "`SET NX PX` gives no fencing tokens",
-                    "leave out `tokens`",
-                );
+                self.refuse(locks.location(), "`SET NX PX` gives no fencing tokens", "leave out `tokens`");
             }
             Some("etcd" | "redis" | "valkey") => {}
             None if file.client.http.is_none() => {}
@@ -46,10 +42,7 @@ impl Check<'_> {
         } else if guarantee.allows.contains(&Anomaly::LostWrites) {
             return;
         } else {
-            (
-                "`after` is only for `lost-writes`",
-                "leave it out, or add `lost-writes` to `allows`",
-            )
+            ("`after` is only for `lost-writes`", "leave it out, or add `lost-writes` to `allows`")
         };
         self.refuse(after.location(), message, advice);
     }
@@ -67,31 +60,16 @@ mod tests {
             ("builtin: nats", "locks:", "this client has no locks"),
             ("builtin: redis", "locks: { tokens: true }", "no fencing tokens"),
             ("builtin: etcd", "locks: { grace: soon }", "not a duration"),
-            (
-                "builtin: etcd",
-                &allowing("[late-expiry], after: clock-jump"),
-                "valid",
-            ),
-            (
-                "builtin: etcd",
-                &allowing("[late-expiry], after: kill"),
-                "needs the fault of a clock",
-            ),
-            (
-                "builtin: etcd",
-                &allowing("[lost-writes], after: clock-drift"),
-                "a clock excuses only",
-            ),
+            ("builtin: etcd", &allowing("[late-expiry], after: clock-jump"), "valid"),
+            ("builtin: etcd", &allowing("[late-expiry], after: kill"), "needs the fault of a clock"),
+            ("builtin: etcd", &allowing("[lost-writes], after: clock-drift"), "a clock excuses only"),
         ] {
             let text = format!(
                 "name: a\nports: [p]\nnode: {{ command: [a, '{{p}}'] }}\nclient: {{ {client} }}\n{rest}\n"
             );
             match StoreFile::parse("a.yaml".as_ref(), &text) {
                 Ok(_) => assert_eq!(expected, "valid", "{rest}"),
-                Err(error) => assert!(
-                    expected != "valid" && error.to_string().contains(expected),
-                    "{error}"
-                ),
+                Err(error) => assert!(expected != "valid" && error.to_string().contains(expected), "{error}"),
             }
         }
     }

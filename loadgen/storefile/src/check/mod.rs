@@ -45,10 +45,8 @@ pub(crate) fn unknown_format(text: &str) -> Option<Problem> {
         0 => "versions begin at 1",
         _ => "use a newer release of Whitewater",
     };
-    let message = format!(
-        "this store file has format {}, and this release reads only format {FORMAT}",
-        *format
-    );
+    let message =
+        format!("this store file has format {}, and this release reads only format {FORMAT}", *format);
     Some(Problem::error(format.location(), message).note(advice))
 }
 
@@ -74,9 +72,7 @@ fn check_all<'a>(file: &'a Definition, text: &'a str) -> Check<'a> {
     if let Some(rate) = file.episodes.clock_rate
         && let Some((message, note)) = crate::model::Episodes::clock_rate_error(rate.value)
     {
-        check
-            .problems
-            .push(Problem::error(rate.location(), message).note(note));
+        check.problems.push(Problem::error(rate.location(), message).note(note));
     }
     for command in file.version.iter().chain(&file.client.command) {
         check.command(command, command.location(), Scope::Machine);
@@ -100,13 +96,7 @@ struct Check<'a> {
 
 impl<'a> Check<'a> {
     fn of(file: &'a Definition, text: &'a str) -> Check<'a> {
-        Check {
-            file,
-            source: Source(text),
-            further: Vec::new(),
-            templates: Vec::new(),
-            problems: Vec::new(),
-        }
+        Check { file, source: Source(text), further: Vec::new(), templates: Vec::new(), problems: Vec::new() }
     }
 
     fn finish(mut self) -> Vec<Problem> {
@@ -142,11 +132,7 @@ impl<'a> Check<'a> {
             let advice = "write a number above 0 with its unit, such as 500ms, 30s or 2m";
             self.refuse(text.location(), format!("`{}` is not a duration", **text), advice);
         } else if time > DURATION_MAX {
-            self.refuse(
-                text.location(),
-                format!("`{}` is too long", **text),
-                "write at most 24h",
-            );
+            self.refuse(text.location(), format!("`{}` is too long", **text), "write at most 24h");
         }
     }
 
@@ -157,20 +143,12 @@ impl<'a> Check<'a> {
         } else {
             r"put a backslash before any of ( ) [ ] { } . * + ? | ^ $ \ that stands for itself; there is no look-around"
         };
-        self.refuse(
-            pattern.text.location(),
-            format!("invalid regular expression: {error}"),
-            advice,
-        );
+        self.refuse(pattern.text.location(), format!("invalid regular expression: {error}"), advice);
     }
 
     fn client(&mut self) {
         let (file, client) = (self.file, &self.file.client);
-        let kinds = [
-            client.http.is_some(),
-            client.command.is_some(),
-            client.builtin.is_some(),
-        ];
+        let kinds = [client.http.is_some(), client.command.is_some(), client.builtin.is_some()];
         if kinds.iter().filter(|is_given| **is_given).count() != 1 {
             let advice = "`http` declares requests, `command` runs a program, and `builtin` names a store with the same protocol";
             self.refuse(
@@ -179,16 +157,11 @@ impl<'a> Check<'a> {
                 advice,
             );
         }
-        for name in [&client.builtin, &file.observer, &file.guarantees_of]
-            .into_iter()
-            .flatten()
-        {
+        for name in [&client.builtin, &file.observer, &file.guarantees_of].into_iter().flatten() {
             self.one_of(name.location(), name, "built-in store", BUILTIN_CLIENTS);
         }
-        let may_diverge = file
-            .guarantees
-            .iter()
-            .any(|guarantee| guarantee.allows.contains(&Anomaly::Divergence));
+        let may_diverge =
+            file.guarantees.iter().any(|guarantee| guarantee.allows.contains(&Anomaly::Divergence));
         for assumption in &file.assume {
             let missing = match assumption.value {
                 Assumption::LocalReads | Assumption::ExactSamples if client.builtin.is_none() => {
@@ -212,11 +185,7 @@ impl<'a> Check<'a> {
             .filter(|name| ***name == "postgres" && file.port_number("patroni").is_none())
         {
             let advice = "add that name to `ports`, for Patroni's REST interface; without Patroni, leave out `observer`";
-            self.refuse(
-                observer.location(),
-                "this observer needs a port `patroni`",
-                advice,
-            );
+            self.refuse(observer.location(), "this observer needs a port `patroni`", advice);
         }
         for (name, value) in &client.with {
             self.text(value, Scope::Machine);
@@ -232,11 +201,7 @@ impl<'a> Check<'a> {
         if let Some(operations) = &client.operations {
             if client.http.is_some() {
                 let advice = "leave it out: the requests under `http` are the operations";
-                self.refuse(
-                    operations.location(),
-                    "`operations` is not for an HTTP client",
-                    advice,
-                );
+                self.refuse(operations.location(), "`operations` is not for an HTTP client", advice);
             } else if !operations.contains(&Operation::Read) || !operations.contains(&Operation::Write) {
                 self.refuse(
                     operations.location(),

@@ -28,17 +28,9 @@ impl Check<'_> {
         }
         for (name, values) in &file.allowed {
             self.one_of(self.source.key(values, name), name, "setting", &self.settings());
-            if let Some(default) = file
-                .settings
-                .get(name)
-                .filter(|default| !values.contains(default))
-            {
+            if let Some(default) = file.settings.get(name).filter(|default| !values.contains(default)) {
                 let advice = format!("`allowed` has: {}", values.join(", "));
-                self.refuse(
-                    default.location(),
-                    format!("the default of `{name}` is not allowed"),
-                    advice,
-                );
+                self.refuse(default.location(), format!("the default of `{name}` is not allowed"), advice);
             }
         }
         for (name, known) in file.non_defaults.iter().filter(|(name, _)| !file.takes(name)) {
@@ -50,25 +42,12 @@ impl Check<'_> {
         }
         let source = self.source;
         let mut declared: Vec<(&str, &str, Option<Location>)> = Vec::new();
+        declared.extend(file.ports.iter().map(|port| (Port::parse(port).name, "port", port.location())));
+        declared.extend(file.lists.iter().map(|(name, list)| (&**name, "list", source.key(list, name))));
+        declared
+            .extend(file.choices.iter().map(|(name, choice)| (&**name, "choice", source.key(choice, name))));
         declared.extend(
-            file.ports
-                .iter()
-                .map(|port| (Port::parse(port).name, "port", port.location())),
-        );
-        declared.extend(
-            file.lists
-                .iter()
-                .map(|(name, list)| (&**name, "list", source.key(list, name))),
-        );
-        declared.extend(
-            file.choices
-                .iter()
-                .map(|(name, choice)| (&**name, "choice", source.key(choice, name))),
-        );
-        declared.extend(
-            file.options
-                .iter()
-                .map(|(name, options)| (&**name, "set of options", source.key(options, name))),
+            file.options.iter().map(|(name, options)| (&**name, "set of options", source.key(options, name))),
         );
         for (number, &(name, what, place)) in declared.iter().enumerate() {
             let advice = match declared[..number].iter().find(|(earlier, ..)| *earlier == name) {
@@ -96,11 +75,7 @@ impl Check<'_> {
         for (number, (entry, port)) in file.ports.iter().zip(file.port_list()).enumerate() {
             if !port.tcp && !port.udp {
                 let advice = format!("write {0}, {0}/udp or {0}/tcp+udp", port.name);
-                self.refuse(
-                    entry.location(),
-                    format!("`{}` has an unknown protocol", **entry),
-                    advice,
-                );
+                self.refuse(entry.location(), format!("`{}` has an unknown protocol", **entry), advice);
             } else if number == 0 && !port.tcp {
                 self.refuse(
                     entry.location(),
@@ -110,17 +85,11 @@ impl Check<'_> {
             }
         }
         if let Some(peers) = &file.peer_ports {
-            let (all, named): (_, Vec<&str>) = (
-                self.port_names(),
-                peers.iter().map(|name| name.as_str()).collect(),
-            );
+            let (all, named): (_, Vec<&str>) =
+                (self.port_names(), peers.iter().map(|name| name.as_str()).collect());
             if !all.ends_with(&named) {
                 let advice = format!("`ports` has, in this order: {}", all.join(", "));
-                self.refuse(
-                    peers.location(),
-                    "`peer_ports` have to be the last ones of `ports`",
-                    advice,
-                );
+                self.refuse(peers.location(), "`peer_ports` have to be the last ones of `ports`", advice);
             }
         }
     }
@@ -129,7 +98,5 @@ impl Check<'_> {
 /// Whether a name begins with a letter or digit, and has only letters, digits and the characters in `others`.
 pub(super) fn is_word(name: &str, others: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && name
-            .chars()
-            .all(|letter| letter.is_ascii_alphanumeric() || others.contains(letter))
+        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || others.contains(letter))
 }

@@ -19,11 +19,7 @@ impl Check<'_> {
         } else if (has_none && file.kinds.is_empty()) || (node.command.is_some() && !node.commands.is_empty())
         {
             let advice = "`command` starts a node and restarts it, also if there is `first` or `join`; `commands` is for several programs";
-            self.refuse(
-                self.source.key(node, "node"),
-                "a node has either `command` or `commands`",
-                advice,
-            );
+            self.refuse(self.source.key(node, "node"), "a node has either `command` or `commands`", advice);
         }
         for command in file.node_commands() {
             self.command(command, command.location(), Scope::Node);
@@ -42,9 +38,7 @@ impl Check<'_> {
                 self.refuse(self.source.key(value, name), message, "write `NAME: value`");
             }
         }
-        node.needs
-            .iter()
-            .for_each(|program| self.text(program, Scope::Machine));
+        node.needs.iter().for_each(|program| self.text(program, Scope::Machine));
         self.directory();
         self.files();
         self.created_data();
@@ -80,33 +74,21 @@ impl Check<'_> {
                 );
                 self.refuse(place, format!("there is no setting `{name}`"), advice);
             } else if part.header.is_some() {
-                self.refuse(
-                    place,
-                    "a set-up keeps nothing from headers",
-                    "print the header with `command`",
-                );
+                self.refuse(place, "a set-up keeps nothing from headers", "print the header with `command`");
             }
         }
         let follows_start = |command: &&Command| {
-            (0..=file.kinds.nodes().unwrap_or_default() as usize).any(|node| {
-                file.after_start_of(node)
-                    .is_some_and(|own| std::ptr::eq(own, *command))
-            })
+            (0..=file.kinds.nodes().unwrap_or_default() as usize)
+                .any(|node| file.after_start_of(node).is_some_and(|own| std::ptr::eq(own, *command)))
         };
-        let commands = file
-            .node_commands()
-            .filter(|command| !follows_start(command))
-            .chain(file.ready_commands());
+        let commands =
+            file.node_commands().filter(|command| !follows_start(command)).chain(file.ready_commands());
         let others = file.all_files().chain(file.all_variables()).map(|(_, text)| text);
         for text in commands.flat_map(|command| command.iter()).chain(others) {
             if let Some(name) = template::names(text).find(|name| file.is_kept(name)) {
                 let message =
                     format!("`{{{name}}}` comes from `setup`, which runs after the nodes have started");
-                self.refuse(
-                    text.location(),
-                    message,
-                    "give it to the node with `node.after_start`",
-                );
+                self.refuse(text.location(), message, "give it to the node with `node.after_start`");
             }
         }
     }
@@ -128,16 +110,12 @@ impl Check<'_> {
         if !node.creates_data {
             return;
         }
-        let place = self
-            .source
-            .find(node.location(), "creates_data")
-            .or(node.location());
+        let place = self.source.find(node.location(), "creates_data").or(node.location());
         let is_data = |path: &str| path == "{data}" || path.starts_with("{data}/");
         let needs = [
             (node.user.is_some(), "`user` cannot be given it"),
             (
-                file.all_files()
-                    .any(|(name, _)| Path::new(name).starts_with("data")),
+                file.all_files().any(|(name, _)| Path::new(name).starts_with("data")),
                 "`files` cannot be below data/",
             ),
             (

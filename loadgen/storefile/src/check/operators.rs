@@ -20,9 +20,7 @@ impl Check<'_> {
         if let Some(command) = &operators.rejoin {
             self.command(command, command.location(), Scope::Node);
         }
-        let mut names = ["id", "number", "ordinal", "host", "data", "folder"]
-            .map(str::to_owned)
-            .to_vec();
+        let mut names = ["id", "number", "ordinal", "host", "data", "folder"].map(str::to_owned).to_vec();
         for port in self.port_names() {
             names
                 .extend(["", ".port", ".advertised", ".advertised.port"].map(|part| format!("{port}{part}")));
@@ -60,10 +58,7 @@ impl Check<'_> {
                 r"the file proves the snapshot; write its path below `{data}`, as in `snapshot_file: 'snap/.*\.snap'`",
             ),
             (
-                operators
-                    .snapshot_file
-                    .as_ref()
-                    .map(|pattern| pattern.text.location()),
+                operators.snapshot_file.as_ref().map(|pattern| pattern.text.location()),
                 operators.snapshot.is_some(),
                 "`snapshot_file` needs `snapshot`",
                 "add that request, or leave this out",
@@ -128,11 +123,7 @@ impl Check<'_> {
             Err(error) => {
                 let advice =
                     r"put a backslash before any of ( ) [ ] { } . * + ? | ^ $ \ that stands for itself";
-                self.refuse(
-                    text.location(),
-                    format!("invalid regular expression: {error}"),
-                    advice,
-                );
+                self.refuse(text.location(), format!("invalid regular expression: {error}"), advice);
                 true
             }
         }

@@ -61,11 +61,7 @@ impl<'a> Check<'a> {
                 let advice = "`each` gives one text, as in '{id}={peer}'; `arguments` gives several, as in [--peer, '{peer}']";
                 self.refuse(place, "a list has either `each` or `arguments`", advice);
             } else if list.each.is_none() && list.join.is_some() {
-                self.refuse(
-                    place,
-                    "`arguments` are not joined",
-                    "leave out `join`, or use `each`",
-                );
+                self.refuse(place, "`arguments` are not joined", "leave out `join`, or use `each`");
             }
             list.each.iter().for_each(|text| self.text(text, Scope::Node));
             self.inner_words(&list.arguments);
@@ -83,16 +79,10 @@ impl<'a> Check<'a> {
             }
             if options.each.is_none() && options.arguments.is_empty() {
                 let advice = "as in `each: '{name} = {value}'` or `arguments: ['--{name}={value}']`";
-                self.refuse(
-                    self.source.key(options, name),
-                    "options need `each` or `arguments`",
-                    advice,
-                );
+                self.refuse(self.source.key(options, name), "options need `each` or `arguments`", advice);
             }
-            let arguments = options
-                .arguments
-                .iter()
-                .filter(|text| template::whole(text) != Some(VALUE_WORDS));
+            let arguments =
+                options.arguments.iter().filter(|text| template::whole(text) != Some(VALUE_WORDS));
             for text in options.each.iter().chain(arguments) {
                 for name in
                     template::names(text).filter(|name| PassedSetting::default().placeholder(name).is_none())
@@ -112,11 +102,7 @@ impl<'a> Check<'a> {
     /// Checks a command that is at `place`.
     pub(super) fn command(&mut self, words: &[Text], place: Option<Location>, scope: Scope) {
         match words {
-            [] => self.refuse(
-                place,
-                "a command needs a program",
-                "as in [my-store, '--port={api.port}']",
-            ),
+            [] => self.refuse(place, "a command needs a program", "as in [my-store, '--port={api.port}']"),
             [program, ..] if program.trim().is_empty() => {
                 self.refuse(place, "a command needs a program", "its first text is empty")
             }
@@ -181,11 +167,7 @@ impl<'a> Check<'a> {
             let name = self.without_encodings(written);
             if self.is_only_arguments(name) && !(is_whole && name == written) {
                 let advice = format!("write it as a whole argument of a command: [my-store, '{{{name}}}']");
-                self.refuse(
-                    place,
-                    format!("`{{{name}}}` stands for several arguments"),
-                    advice,
-                );
+                self.refuse(place, format!("`{{{name}}}` stands for several arguments"), advice);
             }
             let needed = self.scope_of(name);
             if further.iter().any(|one| one == name) || needed.is_some_and(|needed| needed <= scope) {
@@ -196,19 +178,14 @@ impl<'a> Check<'a> {
             } else {
                 self.unknown(place, name, scope, further)
             };
-            self.problems
-                .push(problem.note(format!("allowed here: {}", self.summary(scope, further))));
+            self.problems.push(problem.note(format!("allowed here: {}", self.summary(scope, further))));
         }
     }
 
     fn unknown(&self, place: Option<Location>, name: &str, scope: Scope, further: &[String]) -> Problem {
         let mut known = self.known(scope);
         let of_first: Vec<String> = known.iter().map(|name| format!("first.{name}")).collect();
-        known.extend(
-            of_first
-                .into_iter()
-                .filter(|_| scope >= Scope::Addresses && name.contains('.')),
-        );
+        known.extend(of_first.into_iter().filter(|_| scope >= Scope::Addresses && name.contains('.')));
         known.extend(further.iter().cloned());
         let as_setting = format!("with.{name}");
         let meant = known.iter().find(|one| **one == as_setting).map(String::as_str);
@@ -237,11 +214,7 @@ impl<'a> Check<'a> {
 
     /// The first scope that has a placeholder; `None` if none has.
     pub(super) fn scope_of(&self, name: &str) -> Option<Scope> {
-        let inner = self
-            .file
-            .reached_from(name)
-            .into_iter()
-            .filter_map(|inner| self.own_scope(inner));
+        let inner = self.file.reached_from(name).into_iter().filter_map(|inner| self.own_scope(inner));
         inner.chain([self.own_scope(name)?]).max()
     }
 
@@ -250,10 +223,7 @@ impl<'a> Check<'a> {
         let file = self.file;
         let (head, rest) = name.split_once('.').unwrap_or((name, ""));
         let among = |table: &[(&str, Scope)], name: &str| {
-            table
-                .iter()
-                .find(|(one, _)| *one == name)
-                .map(|(_, scope)| *scope)
+            table.iter().find(|(one, _)| *one == name).map(|(_, scope)| *scope)
         };
         match head {
             "with" => file.settings.contains_key(rest).then_some(Scope::Settings),
@@ -270,12 +240,7 @@ impl<'a> Check<'a> {
     }
 
     fn refuse_cycle(&mut self, name: &str, place: Option<Location>) {
-        if self
-            .file
-            .reached_from(name)
-            .iter()
-            .any(|inner| inner.trim_start_matches("first.") == name)
-        {
+        if self.file.reached_from(name).iter().any(|inner| inner.trim_start_matches("first.") == name) {
             let advice = "remove it from its own texts, and from those of the lists and choices in them";
             self.refuse(place, format!("`{{{name}}}` refers to itself"), advice);
         }
@@ -284,22 +249,14 @@ impl<'a> Check<'a> {
     /// Whether a placeholder may stand for several arguments, or for none.
     fn is_arguments(&self, name: &str) -> bool {
         self.is_only_arguments(name)
-            || self
-                .file
-                .options
-                .get(name)
-                .is_some_and(|options| !options.arguments.is_empty())
+            || self.file.options.get(name).is_some_and(|options| !options.arguments.is_empty())
     }
 
     /// Whether a placeholder stands only for arguments, and cannot be used inside a text.
     fn is_only_arguments(&self, name: &str) -> bool {
         name == ARGUMENTS
             || self.file.lists.get(name).is_some_and(|list| list.each.is_none())
-            || self
-                .file
-                .options
-                .get(name)
-                .is_some_and(|options| options.each.is_none())
+            || self.file.options.get(name).is_some_and(|options| options.each.is_none())
     }
 
     /// The placeholders of a scope, without those of the first node and of the environment.
@@ -309,18 +266,9 @@ impl<'a> Check<'a> {
         for port in self.port_names() {
             all.extend(PORT_PARTS.iter().map(|(part, _)| format!("{port}{part}")));
         }
+        all.extend(file.lists.keys().chain(file.choices.keys()).chain(file.options.keys()).cloned());
         all.extend(
-            file.lists
-                .keys()
-                .chain(file.choices.keys())
-                .chain(file.options.keys())
-                .cloned(),
-        );
-        all.extend(
-            KIND_PARTS
-                .iter()
-                .filter(|_| !file.kinds.is_empty())
-                .map(|(part, _)| format!("kind{part}")),
+            KIND_PARTS.iter().filter(|_| !file.kinds.is_empty()).map(|(part, _)| format!("kind{part}")),
         );
         all.extend(file.settings.keys().map(|name| format!("with.{name}")));
         all.retain(|name| self.scope_of(name).is_some_and(|needed| needed <= scope));
@@ -330,21 +278,9 @@ impl<'a> Check<'a> {
     fn summary(&self, scope: Scope, further: &[String]) -> String {
         let mut names = [further, &self.known(scope)].concat();
         names.retain(|name| !name.contains(".advertised"));
-        let forms = [
-            ("PORT.advertised", Scope::Node),
-            ("first.…", Scope::Addresses),
-            ("env.NAME", Scope::Settings),
-        ];
-        names.extend(
-            forms
-                .iter()
-                .filter(|(_, needed)| *needed <= scope)
-                .map(|(form, _)| (*form).to_owned()),
-        );
-        names
-            .iter()
-            .map(|name| format!("{{{name}}}"))
-            .collect::<Vec<_>>()
-            .join(" ")
+        let forms =
+            [("PORT.advertised", Scope::Node), ("first.…", Scope::Addresses), ("env.NAME", Scope::Settings)];
+        names.extend(forms.iter().filter(|(_, needed)| *needed <= scope).map(|(form, _)| (*form).to_owned()));
+        names.iter().map(|name| format!("{{{name}}}")).collect::<Vec<_>>().join(" ")
     }
 }

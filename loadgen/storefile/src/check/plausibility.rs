@@ -25,21 +25,15 @@ impl Check<'_> {
             let advice = format!(
                 "the run chooses its number: give `{{{port}}}` or `{{{port}.port}}` to the node, in a command, in `env` or in a file"
             );
-            self.refuse(
-                file.ports[0].location(),
-                format!("no node is told its port `{port}`"),
-                advice,
-            );
+            self.refuse(file.ports[0].location(), format!("no node is told its port `{port}`"), advice);
         }
     }
 
     fn operands_are_sent(&mut self) {
         for (purpose, exchange) in self.file.client.http.iter().flat_map(|http| operations(http)) {
             let used = exchange.placeholders();
-            for operand in purpose
-                .operands()
-                .iter()
-                .filter(|operand| !used.iter().any(|name| name == *operand))
+            for operand in
+                purpose.operands().iter().filter(|operand| !used.iter().any(|name| name == *operand))
             {
                 let advice = if exchange
                     .body

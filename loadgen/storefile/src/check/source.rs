@@ -25,9 +25,7 @@ impl Source<'_> {
     fn offset(self, location: Location) -> usize {
         let lines = self.0.split_inclusive('\n').take(location.line.saturating_sub(1));
         let start: usize = lines.map(str::len).sum();
-        let column = self.0[start..]
-            .char_indices()
-            .nth(location.column.saturating_sub(1));
+        let column = self.0[start..].char_indices().nth(location.column.saturating_sub(1));
         column.map_or(self.0.len(), |(at, _)| start + at)
     }
 
@@ -54,10 +52,7 @@ pub(crate) fn with_advice_on_quotes(problem: Problem, text: &str) -> Problem {
         let at = from + text[from..].find(&written).unwrap_or_default();
         from = at + written.len();
         let without = format!("{}_{name}_{}", &text[..at], &text[from..]);
-        if parse_yaml::<Definition>(&without)
-            .err()
-            .is_none_or(|other| other.place != problem.place)
-        {
+        if parse_yaml::<Definition>(&without).err().is_none_or(|other| other.place != problem.place) {
             return unquoted(Some(source.location(at, &written)), name);
         }
     }

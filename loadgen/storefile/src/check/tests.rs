@@ -190,54 +190,25 @@ fn a_file_on_disk_has_to_be_plausible() {
     assert!(messages("[a,", "[a, '{here}/node.py', other.py,").is_empty());
     assert!(messages("[a,", "[a, node.py,")[0].starts_with("`node.py` lies beside the store file"));
     assert_eq!(messages("'{api}'", "8080"), ["no node is told its port `api`"]);
-    assert_eq!(
-        messages("'{value}'", "1"),
-        ["this operation does not use `{value}`"]
-    );
+    assert_eq!(messages("'{value}'", "1"), ["this operation does not use `{value}`"]);
 }
 
 #[test]
 fn operators_need_what_proves_them_and_know_their_target() {
-    let with = |operators: &str| {
-        error(
-            "guarantees:",
-            &format!("operators: {{ {operators} }}\nguarantees:"),
-        )
-    };
+    let with = |operators: &str| error("guarantees:", &format!("operators: {{ {operators} }}\nguarantees:"));
     let changes = "members: { command: [ctl] }, add: { command: [ctl, '{target.peer.advertised}'] }";
     let remove = "remove: { http: { request: 'DELETE /{target.member}' } }";
-    assert_eq!(
-        with(&format!(r"{changes}, {remove}, member: '(\d+)={{target.id}}'")),
-        "(accepted)"
-    );
+    assert_eq!(with(&format!(r"{changes}, {remove}, member: '(\d+)={{target.id}}'")), "(accepted)");
     for (operators, expected) in [
-        (
-            format!("{changes}, {remove}"),
-            "the first group of `operators.member`",
-        ),
-        (
-            format!("{changes}, {remove}, member: '(a)'"),
-            "the same for every node",
-        ),
-        (
-            format!("{changes}, {remove}, member: '({{target.id}}'"),
-            "invalid regular expression",
-        ),
+        (format!("{changes}, {remove}"), "the first group of `operators.member`"),
+        (format!("{changes}, {remove}, member: '(a)'"), "the same for every node"),
+        (format!("{changes}, {remove}, member: '({{target.id}}'"), "invalid regular expression"),
         (changes.to_owned(), "`add` needs `remove`"),
         (remove.to_owned(), "`remove` needs `add`, `members`"),
-        (
-            "transfer: { command: [ctl] }".to_owned(),
-            "needs to know who leads",
-        ),
+        ("transfer: { command: [ctl] }".to_owned(), "needs to know who leads"),
         ("snapshot: { command: [ctl] }".to_owned(), "needs `snapshot_file`"),
-        (
-            "snapshot: {}, snapshot_file: a".to_owned(),
-            "either `command` or `http`",
-        ),
-        (
-            "members: { command: [ctl, '{target.id}'] }".to_owned(),
-            "is not a placeholder",
-        ),
+        ("snapshot: {}, snapshot_file: a".to_owned(), "either `command` or `http`"),
+        ("members: { command: [ctl, '{target.id}'] }".to_owned(), "is not a placeholder"),
     ] {
         let error = with(&operators);
         assert!(error.contains(expected), "{operators}: {error}");
@@ -248,35 +219,17 @@ fn operators_need_what_proves_them_and_know_their_target() {
 fn formats_topologies_and_kept_values_are_checked() {
     for (added, expected) in [
         ("format: 1", "(accepted)"),
-        (
-            "of_the_future: 1\nformat: 2",
-            "has format 2, and this release reads only format 1",
-        ),
-        (
-            "fixed_ports: { peer: 4369 }\nnodes: [9, 6]\nshards: {}\nleader: [a, '{key}']",
-            "(accepted)",
-        ),
+        ("of_the_future: 1\nformat: 2", "has format 2, and this release reads only format 1"),
+        ("fixed_ports: { peer: 4369 }\nnodes: [9, 6]\nshards: {}\nleader: [a, '{key}']", "(accepted)"),
         ("leader: [a, '{key}']", "`{key}` has no value here"),
         ("fixed_ports: { per: 4369 }", "did you mean `peer`?"),
         ("fixed_ports: { api: 80 }", "cannot listen on port 80"),
-        (
-            "fixed_ports: { api: 4369, peer: 4369 }",
-            "`api` has this number too",
-        ),
-        (
-            "fixed_ports: { api: 4369 }\naddresses: shared",
-            "cannot share an address",
-        ),
+        ("fixed_ports: { api: 4369, peer: 4369 }", "`api` has this number too"),
+        ("fixed_ports: { api: 4369 }\naddresses: shared", "cannot share an address"),
         ("nodes: 12", "from 1 to 9"),
-        (
-            "shards:\nassume: [comparable-indexes]",
-            "only for a store without `shards`",
-        ),
+        ("shards:\nassume: [comparable-indexes]", "only for a store without `shards`"),
         ("setup: { command: [a], keep: { mode: {} } }", "(accepted)"),
-        (
-            "setup: { command: [a], keep: { token: {} } }",
-            "there is no setting `token`",
-        ),
+        ("setup: { command: [a], keep: { token: {} } }", "there is no setting `token`"),
     ] {
         let error = error("name: a", &format!("name: a\n{added}"));
         assert!(error.contains(expected), "{added}\n{error}");

@@ -18,10 +18,8 @@ impl Check<'_> {
                 "leave out `network: host`",
             );
         }
-        if let Some(observer) = file
-            .observer
-            .as_ref()
-            .filter(|_| file.has_own_addresses() || file.shards.is_some())
+        if let Some(observer) =
+            file.observer.as_ref().filter(|_| file.has_own_addresses() || file.shards.is_some())
         {
             let message = "a built-in observer knows neither shards nor an address for each node";
             self.refuse(
@@ -48,23 +46,13 @@ impl Check<'_> {
             let mut earlier = file.fixed_ports.iter().take_while(|(other, _)| *other != name);
             if **number < UNPRIVILEGED_PORT_MIN {
                 let advice = format!("give the store a number from {UNPRIVILEGED_PORT_MIN} on");
-                self.refuse(
-                    number.location(),
-                    format!("a node cannot listen on port {}", **number),
-                    advice,
-                );
+                self.refuse(number.location(), format!("a node cannot listen on port {}", **number), advice);
             } else if let Some((other, _)) = earlier.find(|(_, other)| other.value == number.value) {
                 let advice = format!("for TCP and UDP at one number, write `{other}/tcp+udp` in `ports`");
-                self.refuse(
-                    number.location(),
-                    format!("`{other}` has this number too"),
-                    advice,
-                );
+                self.refuse(number.location(), format!("`{other}` has this number too"), advice);
             }
-            if let Some(shared) = file
-                .addresses
-                .as_ref()
-                .filter(|addresses| addresses.value == Addresses::Shared)
+            if let Some(shared) =
+                file.addresses.as_ref().filter(|addresses| addresses.value == Addresses::Shared)
             {
                 self.refuse(
                     shared.location(),
@@ -84,31 +72,17 @@ impl Check<'_> {
                 Assumption::ComparableIndexes | Assumption::TermPerLeader | Assumption::LocalReads
             )
         });
-        let mut found: Vec<_> = assumptions
-            .map(|assumption| (assumption.location(), "this assumption"))
-            .collect();
-        found.extend(
-            file.guarantees_of
-                .as_ref()
-                .map(|name| (name.location(), "`guarantees_of`")),
-        );
-        found.extend(
-            file.operators
-                .transfer
-                .as_ref()
-                .map(|request| (request.location(), "`transfer`")),
-        );
+        let mut found: Vec<_> =
+            assumptions.map(|assumption| (assumption.location(), "this assumption")).collect();
+        found.extend(file.guarantees_of.as_ref().map(|name| (name.location(), "`guarantees_of`")));
+        found.extend(file.operators.transfer.as_ref().map(|request| (request.location(), "`transfer`")));
         let counting = file
             .guarantees
             .iter()
             .filter(|entry| matches!(entry.of, AffectedNodes::Majority | AffectedNodes::All));
         found.extend(counting.map(|entry| (entry.location(), "this entry's `of`")));
         for (place, what) in found {
-            self.refuse(
-                place,
-                format!("{what} is only for a store without `shards`"),
-                "leave it out",
-            );
+            self.refuse(place, format!("{what} is only for a store without `shards`"), "leave it out");
         }
     }
 }

@@ -15,11 +15,7 @@ impl Check<'_> {
         }
         if let Some(first) = file.isolation.first().filter(|_| !file.has_transactions()) {
             let advice = "leave out `isolation`, or use a client program with `txn` among its `operations`";
-            self.refuse(
-                first.location(),
-                "`isolation` needs a client with transactions",
-                advice,
-            );
+            self.refuse(first.location(), "`isolation` needs a client with transactions", advice);
         }
         for promise in &file.isolation {
             self.conditions(&promise.when);

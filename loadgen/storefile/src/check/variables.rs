@@ -17,9 +17,8 @@ static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Programs that take a script as an argument, by their names without a version.
-const INTERPRETERS: [&str; 13] = [
-    "sh", "bash", "dash", "ash", "ksh", "zsh", "fish", "su", "awk", "perl", "php", "python", "ruby",
-];
+const INTERPRETERS: [&str; 13] =
+    ["sh", "bash", "dash", "ash", "ksh", "zsh", "fish", "su", "awk", "perl", "php", "python", "ruby"];
 
 /// Refuses `{env.NAME}` in the fields that have no placeholders.
 pub(crate) fn misplaced_variables(file: &StoreFile) -> Vec<Problem> {
@@ -43,14 +42,8 @@ pub(crate) fn unexpanded_variables(file: &StoreFile) -> Vec<Problem> {
     let words = commands(file).filter(|command| !has_script(command)).flatten();
     let headers = || file.headers().map(|(_, text)| text);
     let requests = file.exchanges().map(|exchange| &exchange.request);
-    let texts = words
-        .chain(file.all_variables().map(|(_, text)| text))
-        .chain(headers())
-        .chain(requests);
-    texts
-        .filter_map(|text| unexpanded(&check, text))
-        .chain(headers().filter_map(unset))
-        .collect()
+    let texts = words.chain(file.all_variables().map(|(_, text)| text)).chain(headers()).chain(requests);
+    texts.filter_map(|text| unexpanded(&check, text)).chain(headers().filter_map(unset)).collect()
 }
 
 fn has_script(command: &[Text]) -> bool {
@@ -65,22 +58,15 @@ fn has_script(command: &[Text]) -> bool {
 
 fn unexpanded(check: &Check<'_>, text: &Text) -> Option<Problem> {
     VARIABLE.captures_iter(text).find_map(|found| {
-        let name = found
-            .iter()
-            .skip(1)
-            .flatten()
-            .next()
-            .map_or("HOME", |name| name.as_str());
+        let name = found.iter().skip(1).flatten().next().map_or("HOME", |name| name.as_str());
         let is_of_environment = name.starts_with(char::is_alphabetic) && !name.contains(char::is_lowercase);
         let meant = match check.scope_of(name) {
             Some(_) => name.to_owned(),
             None if is_of_environment => format!("env.{name}"),
             None => return None,
         };
-        let message = format!(
-            "nothing expands `{}`, so the store gets it as it is",
-            found[0].trim_matches(['=', '/'])
-        );
+        let message =
+            format!("nothing expands `{}`, so the store gets it as it is", found[0].trim_matches(['=', '/']));
         Some(
             Problem::warning(text.location(), message)
                 .note(format!("for its value, write `{{{meant}}}` instead")),
@@ -113,10 +99,7 @@ client:
     read: {{ request: 'GET /{{key}}', answers: [{{ status: 200, is: ok }}, {{ status: 404, is: absent }}] }}"
         );
         let file = StoreFile::parse("/here/a.yaml".as_ref(), &text).unwrap();
-        unexpanded_variables(file)
-            .iter()
-            .map(|warning| warning.describe("a.yaml", &text))
-            .collect()
+        unexpanded_variables(file).iter().map(|warning| warning.describe("a.yaml", &text)).collect()
     }
 
     #[test]
@@ -129,11 +112,7 @@ client:
             ("a, '${S3_URL:-x}'", "a", "`{env.S3_URL}`"),
             ("a, '$(POD)'", "a", "`{env.POD}`"),
             ("a", "Bearer ${TOKEN}", "`{env.TOKEN}`"),
-            (
-                "a",
-                "Bearer {env.WHITEWATER_UNSET}",
-                "WHITEWATER_UNSET is not set",
-            ),
+            ("a", "Bearer {env.WHITEWATER_UNSET}", "WHITEWATER_UNSET is not set"),
         ] {
             let printed = warnings(command, header);
             assert!(printed.contains(advice), "{command} {header}: {printed}");

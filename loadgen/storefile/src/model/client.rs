@@ -9,16 +9,8 @@ use serde::Deserialize;
 use super::{Command, Http, Text};
 
 /// The values of `builtin`.
-pub const BUILTIN_CLIENTS: &[&str] = &[
-    "raft",
-    "etcd",
-    "redis",
-    "valkey",
-    "nats",
-    "zookeeper",
-    "galera",
-    "postgres",
-];
+pub const BUILTIN_CLIENTS: &[&str] =
+    &["raft", "etcd", "redis", "valkey", "nats", "zookeeper", "galera", "postgres"];
 
 /// How clients speak to a node: one of `http`, `command` and `builtin`.
 #[derive(Debug, Deserialize, JsonSchema)]

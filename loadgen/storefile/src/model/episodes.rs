@@ -50,12 +50,8 @@ impl Episodes {
     /// The message and the note for a rate of clocks that is out of range.
     pub fn clock_rate_error(rate: u32) -> Option<(String, String)> {
         let most = Self::CLOCK_RATE_MAX;
-        (!(1..=most).contains(&rate)).then(|| {
-            (
-                format!("clocks that run {rate} times as fast"),
-                format!("allowed: 1 to {most}"),
-            )
-        })
+        (!(1..=most).contains(&rate))
+            .then(|| (format!("clocks that run {rate} times as fast"), format!("allowed: 1 to {most}")))
     }
 }
 

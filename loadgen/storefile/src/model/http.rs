@@ -119,22 +119,13 @@ impl Exchange {
                 let kept = rule.keep.values().flat_map(|part| &part.text);
                 rule.equals.iter().chain(pointer).chain(kept)
             });
-            let fields = exchange
-                .headers
-                .values()
-                .chain(exchange.form.values())
-                .chain(compared);
+            let fields = exchange.headers.values().chain(exchange.form.values()).chain(compared);
             let all = fields.chain(&exchange.body).chain([&exchange.request]);
-            texts.extend(
-                all.map(|text| text.value.clone())
-                    .chain(exchange.form.keys().cloned()),
-            );
+            texts.extend(all.map(|text| text.value.clone()).chain(exchange.form.keys().cloned()));
             texts.extend(exchange.json.as_ref().map(|json| json.to_string()));
         }
         let names = texts.iter().flat_map(|text| crate::template::names(text));
-        names
-            .map(|name| crate::encoding::split(name).0.to_owned())
-            .collect()
+        names.map(|name| crate::encoding::split(name).0.to_owned()).collect()
     }
 }
 
@@ -170,12 +161,7 @@ pub struct Rule {
 pub struct Statuses(pub Vec<u16>);
 
 /// Lower codes belong to interim responses.
-const STATUSES: Numbers = Numbers {
-    noun: "a status code",
-    min: 200,
-    max: 599,
-    example: [200, 201],
-};
+const STATUSES: Numbers = Numbers { noun: "a status code", min: 200, max: 599, example: [200, 201] };
 
 impl<'de> Deserialize<'de> for Statuses {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Statuses, D::Error> {

@@ -54,8 +54,7 @@ impl Kind {
 
     /// How many of its nodes the store needs.
     pub fn quorum(&self) -> usize {
-        self.needed
-            .map_or(self.members().len() / 2 + 1, |needed| usize::from(*needed))
+        self.needed.map_or(self.members().len() / 2 + 1, |needed| usize::from(*needed))
     }
 
     /// Whether its nodes listen on the port with this name.

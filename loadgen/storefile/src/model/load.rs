@@ -35,8 +35,7 @@ impl Definition {
             return self;
         };
         if let Some(ports) = load.ports.take() {
-            self.fixed_ports
-                .retain(|name, _| ports.iter().any(|port| crate::Port::parse(port).name == name));
+            self.fixed_ports.retain(|name, _| ports.iter().any(|port| crate::Port::parse(port).name == name));
             (self.ports, self.peer_ports) = (ports, None);
         }
         if let Some(command) = load.command.take() {

@@ -35,12 +35,7 @@ impl<'de> Visitor<'de> for Numbers {
     type Value = Vec<u16>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Numbers {
-            noun,
-            min,
-            max,
-            example,
-        } = self;
+        let Numbers { noun, min, max, example } = self;
         write!(f, "{noun} from {min} to {max}, or a list such as {example:?}")
     }
 
@@ -64,10 +59,7 @@ impl<'de> Visitor<'de> for Numbers {
             numbers.extend(more);
         }
         if numbers.is_empty() {
-            return Err(de::Error::invalid_value(
-                Unexpected::Other("an empty list"),
-                &self,
-            ));
+            return Err(de::Error::invalid_value(Unexpected::Other("an empty list"), &self));
         }
         Ok(numbers)
     }

@@ -43,8 +43,6 @@ pub struct Request {
 impl Operators {
     /// The regular expression for a member, with its placeholders.
     pub(crate) fn member_template(&self) -> &str {
-        self.member
-            .as_ref()
-            .map_or(r"\b{target.id}\b", |text| text.as_str())
+        self.member.as_ref().map_or(r"\b{target.id}\b", |text| text.as_str())
     }
 }

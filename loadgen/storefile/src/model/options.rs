@@ -54,9 +54,6 @@ pub struct Choice {
 impl Choice {
     /// The condition, and the texts of both branches.
     pub fn texts(&self) -> impl Iterator<Item = &Text> {
-        [&self.condition]
-            .into_iter()
-            .chain(&self.then)
-            .chain(&self.otherwise)
+        [&self.condition].into_iter().chain(&self.then).chain(&self.otherwise)
     }
 }

@@ -27,14 +27,7 @@ const CASES: &[(&str, Pairs)] = &[
         ],
     ),
     ("nats", &[("sync_interval", "always"), ("replicas", "1")]),
-    (
-        "zookeeper",
-        &[
-            ("zookeeper.forceSync", "no"),
-            ("syncEnabled", "off"),
-            ("sync", "quorum"),
-        ],
-    ),
+    ("zookeeper", &[("zookeeper.forceSync", "no"), ("syncEnabled", "off"), ("sync", "quorum")]),
     (
         "galera",
         &[
@@ -69,17 +62,12 @@ fn plan(nodes: u16, ports: usize) -> Plan {
 fn start_of_a_node(name: &str, given: Pairs) -> String {
     let (store, additional) = (named(name).unwrap(), ["--extra".to_owned()]);
     let (file, given) = (**store.file, settings::of(given));
-    let checked = store
-        .manual
-        .map_or(Ok(given.clone()), |manual| (manual.checked)(&given));
+    let checked = store.manual.map_or(Ok(given.clone()), |manual| (manual.checked)(&given));
     let target = declared::target(file, &given).unwrap();
     let launch = target.launch().unwrap();
     let mut behind_proxies = plan(3, file.ports.len());
     for node_spec in &mut behind_proxies.seats {
-        let proxies = node_spec
-            .ports
-            .iter()
-            .map(|port| (*port, format!("127.0.0.1:{}", port + 1000)));
+        let proxies = node_spec.ports.iter().map(|port| (*port, format!("127.0.0.1:{}", port + 1000)));
         node_spec.proxies = proxies.collect();
     }
     let launcher = Launcher {
@@ -108,29 +96,20 @@ fn start_of_a_node(name: &str, given: Pairs) -> String {
 
 #[test]
 fn nodes_get_the_expected_commands_and_files() {
-    let text: String = CASES
-        .iter()
-        .map(|(name, given)| start_of_a_node(name, given))
-        .collect();
+    let text: String = CASES.iter().map(|(name, given)| start_of_a_node(name, given)).collect();
     let text = text.replace(&zookeeper::client::Zookeeper::class_path(), "CLASSES");
     let text = text.replace("'CLASSES'", "CLASSES");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/builtin/started.txt");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(&path, &text).unwrap();
     }
-    assert!(
-        std::fs::read_to_string(path).unwrap() == text,
-        "UPDATE_GOLDEN=1 writes this:\n{text}"
-    );
+    assert!(std::fs::read_to_string(path).unwrap() == text, "UPDATE_GOLDEN=1 writes this:\n{text}");
 }
 
 #[test]
 fn each_name_is_that_of_its_file_and_its_client() {
     for store in ALL {
-        assert_eq!(
-            [store.file.name.as_str(), (store.client)().scheme()],
-            [store.name; 2]
-        );
+        assert_eq!([store.file.name.as_str(), (store.client)().scheme()], [store.name; 2]);
         assert!(BUILTIN_CLIENTS.contains(&store.name), "{}", store.name);
     }
     let valkey = redis::client::Redis::VALKEY.program();
@@ -146,12 +125,7 @@ fn wrong_settings_are_refused_also_by_a_copy() {
         ("zookeeper", "zookeeper.dataDir", "/a", "`dataDir` cannot be set"),
         ("zookeeper", "forcesync", "no", "did you mean `forceSync`?"),
         ("galera", "bind-address", "::", "`bind_address` cannot be set"),
-        (
-            "galera",
-            "wsrep_provider_options",
-            "gmcast.listen_addr=tcp://[::]:1",
-            "cannot set addresses",
-        ),
+        ("galera", "wsrep_provider_options", "gmcast.listen_addr=tcp://[::]:1", "cannot set addresses"),
         ("galera", "wsrep-sync-wait", "16", "from 0 to 15"),
         ("postgres", "synchronous", "true", "synchronous_mode, "),
         ("postgres", "dcs", "consul", "the values are `etcd3`, `etcd`"),
@@ -159,10 +133,8 @@ fn wrong_settings_are_refused_also_by_a_copy() {
         let copy = StoreFile::parse("copy.yaml".as_ref(), text(name).unwrap()).unwrap();
         assert!(!has(copy));
         for file in [file(name).unwrap(), copy] {
-            let options = NodeOptions {
-                settings: settings::of(&[(setting, value)]),
-                ..NodeOptions::default()
-            };
+            let options =
+                NodeOptions { settings: settings::of(&[(setting, value)]), ..NodeOptions::default() };
             let kind = declared::info(file).kind(Installed::new("chaos".into(), None), options);
             let is_expected = matches!(&kind, Err(StoreError::Setting(why)) if why.contains(expected));
             assert!(is_expected, "{setting}: {:?}", kind.map(drop));
@@ -176,15 +148,10 @@ fn the_first_node_and_a_single_one_have_nobody_to_follow() {
     let (redis, two) = (redis.unwrap(), plan(2, 1));
     let lines = |node| {
         let directives = redis.configuration(&two, node).into_iter();
-        directives
-            .map(|(name, value)| format!("{name} {value}; "))
-            .collect::<String>()
+        directives.map(|(name, value)| format!("{name} {value}; ")).collect::<String>()
     };
     let middle = "/data; repl-diskless-sync-delay 0;";
-    assert_eq!(
-        lines(0),
-        format!("port 1100; bind 127.0.0.1; dir /a \"b\"/n1{middle} appendonly yes; ")
-    );
+    assert_eq!(lines(0), format!("port 1100; bind 127.0.0.1; dir /a \"b\"/n1{middle} appendonly yes; "));
     assert!(lines(1).ends_with(&format!("{middle} replicaof 127.0.0.1 1100; appendonly yes; ")));
     let single = nats::client::Nats::default().files(&plan(1, 2), 0);
     assert!(!single[0].1.contains("cluster"), "{single:?}");
@@ -206,11 +173,7 @@ fn sync_settings(store: &str) -> &'static [Pairs] {
             &[("appendonly", "yes"), ("appendfsync", "always")],
             &[("appendonly", "yes"), ("appendfsync", "no")],
             &[("appendonly", "yes"), ("appendfsync", "no"), ("wait", "1")],
-            &[
-                ("appendonly", "yes"),
-                ("appendfsync", "always"),
-                ("no-appendfsync-on-rewrite", "yes"),
-            ],
+            &[("appendonly", "yes"), ("appendfsync", "always"), ("no-appendfsync-on-rewrite", "yes")],
             &[("appendfsync", "always")],
         ],
         "postgres" => &[
@@ -233,11 +196,7 @@ fn no_store_is_said_to_sync_earlier_than_its_manual_guarantees() {
             let settings = settings::of(pairs);
             let target = declared::target(file, &settings).unwrap();
             let said = target.launch().unwrap().durability();
-            let setup = Setup {
-                settings: &settings,
-                nodes: 3,
-                reads: Reads::Linearizable,
-            };
+            let setup = Setup { settings: &settings, nodes: 3, reads: Reads::Linearizable };
             let allowances = declared::guarantees(file, &setup).allowances;
             let ages = allowances.iter().filter_map(|allowance| match allowance.allows {
                 Allows::LossInCrash { after, age, .. } if after != crate::store::Ending::Restore => Some(age),
@@ -246,10 +205,7 @@ fn no_store_is_said_to_sync_earlier_than_its_manual_guarantees() {
             let ages: Vec<_> = ages.collect();
             let syncs_at_once = said.contains("is synced on");
             assert_eq!(syncs_at_once, ages.is_empty(), "{name} {pairs:?}: {said}");
-            assert!(
-                !(said.contains("later") && ages.contains(&None)),
-                "{name} {pairs:?}: {said}"
-            );
+            assert!(!(said.contains("later") && ages.contains(&None)), "{name} {pairs:?}: {said}");
         }
     }
 }
@@ -268,20 +224,8 @@ fn a_node_of_galera_founds_a_cluster_only_if_no_other_can_exist() {
         ("the last one running", &[3, 2, 1], Some(1), 1, (true, true)),
         ("all were killed", &[1, 3], Some(0), 3, (false, true)),
         ("killed in a state transfer", &[3], None, 3, (false, true)),
-        (
-            "a copy of the last one running",
-            &[3, 1, 3],
-            Some(1),
-            1,
-            (false, false),
-        ),
-        (
-            "a copy of one of the last two",
-            &[5, 2, 5],
-            Some(0),
-            2,
-            (false, false),
-        ),
+        ("a copy of the last one running", &[3, 1, 3], Some(1), 1, (false, false)),
+        ("a copy of one of the last two", &[5, 2, 5], Some(0), 2, (false, false)),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
@@ -295,20 +239,11 @@ fn a_node_of_galera_founds_a_cluster_only_if_no_other_can_exist() {
         write("log", lines.chain([line("no", 1)]).collect());
         write("gvwstate.dat", "member: id 0\n".repeat(members));
         if let Some(is_safe) = is_safe {
-            write(
-                "grastate.dat",
-                format!("seqno: 7\nsafe_to_bootstrap: {is_safe}\n"),
-            );
+            write("grastate.dat", format!("seqno: 7\nsafe_to_bootstrap: {is_safe}\n"));
         }
         symlink("/bin/echo", path("mariadbd")).unwrap();
         let started = std::process::Command::new("sh")
-            .args([
-                "-c",
-                &format!("PATH=.:$PATH\n{}", script.as_str()),
-                "start.sh",
-                ".",
-                ".",
-            ])
+            .args(["-c", &format!("PATH=.:$PATH\n{}", script.as_str()), "start.sh", ".", "."])
             .current_dir(&folder)
             .output()
             .unwrap();

@@ -78,11 +78,7 @@ mod tests {
     fn the_answers_select_a_file_whose_client_knows_the_topology() {
         for one in &ALL {
             let file = of(one.of.0, one.topology, &format!("{} 1.0", one.of.1)).unwrap();
-            assert!(
-                file.name.as_str() == one.name && crate::builtin::has(file),
-                "{}",
-                one.name
-            );
+            assert!(file.name.as_str() == one.name && crate::builtin::has(file), "{}", one.name);
             let client = declared::target(file, &Settings::new()).unwrap();
             assert_eq!(
                 (client.has_shards(), client.only_leaders_write()),

@@ -27,10 +27,8 @@ impl Adapter {
             };
             let steps = exchanges.iter().flatten().flat_map(|first| first.chain());
             let rules = steps.flat_map(|step| &step.answers).chain(&http.answers);
-            let mut places: Vec<String> = rules
-                .filter(|rule| *rule.is == meaning)
-                .map(|rule| file.cite(rule.location()))
-                .collect();
+            let mut places: Vec<String> =
+                rules.filter(|rule| *rule.is == meaning).map(|rule| file.cite(rule.location())).collect();
             places.dedup();
             Some(places.join(", "))
         };

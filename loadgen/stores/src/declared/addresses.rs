@@ -15,11 +15,7 @@ pub fn placeholders(file: &'static StoreFile, settings: &Settings, plan: &Plan) 
 
 /// Where the nodes of a file listen if they have no namespaces.
 pub(super) fn on_machine(file: &StoreFile) -> Addressing {
-    if file.has_own_addresses() {
-        Addressing::OnMachine
-    } else {
-        Addressing::Shared
-    }
+    if file.has_own_addresses() { Addressing::OnMachine } else { Addressing::Shared }
 }
 
 pub(super) fn placeholders_with(
@@ -63,30 +59,24 @@ fn node_values(file: &StoreFile, plan: &Plan, node: usize, addressing: &Addressi
 
 /// The port numbers of every node: the fixed ones, and `free` ones for the rest. There is a free one for each port.
 fn common_ports(file: &StoreFile, free: &[u16]) -> Vec<u16> {
-    let mut free = free
-        .iter()
-        .filter(|port| file.fixed_ports.values().all(|fixed| fixed.value != **port));
-    let numbers = file.port_list().into_iter().filter_map(|port| {
-        file.fixed_ports
-            .get(port.name)
-            .map(|fixed| &fixed.value)
-            .or_else(|| free.next())
-    });
+    let mut free = free.iter().filter(|port| file.fixed_ports.values().all(|fixed| fixed.value != **port));
+    let numbers = file
+        .port_list()
+        .into_iter()
+        .filter_map(|port| file.fixed_ports.get(port.name).map(|fixed| &fixed.value).or_else(|| free.next()));
     numbers.copied().collect()
 }
 
 /// Fails if a program of this machine listens on a fixed port at all addresses, and so would get the requests for this node.
 pub(super) fn check_fixed_ports(file: &StoreFile, node: &NodeValues) -> Result<(), LocalError> {
     file.fixed_ports.iter().try_for_each(|(name, number)| {
-        TcpListener::bind((node.host(), number.value))
-            .map(drop)
-            .map_err(|error| LocalError::Spawn {
-                node: node.name.clone(),
-                source: io::Error::other(format!(
-                    "port {} (`{name}`, {}) is not free: {error}; stop the program that listens there",
-                    number.value,
-                    file.cite(number.location())
-                )),
-            })
+        TcpListener::bind((node.host(), number.value)).map(drop).map_err(|error| LocalError::Spawn {
+            node: node.name.clone(),
+            source: io::Error::other(format!(
+                "port {} (`{name}`, {}) is not free: {error}; stop the program that listens there",
+                number.value,
+                file.cite(number.location())
+            )),
+        })
     })
 }

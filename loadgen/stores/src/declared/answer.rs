@@ -56,29 +56,15 @@ pub fn decode(call: &Call, body: &[u8]) -> Result<Reply<'static>, Malformed> {
     let answer = match (call, body) {
         (Call::Put { .. }, b"d") => Answer::Written { index },
         (Call::Cas { .. }, b"d") => Answer::Swapped { index },
-        (Call::Cas { .. }, b"m")
-        | (
-            Call::Cas {
-                expected: Some(_), ..
-            },
-            b"a",
-        ) => Answer::bare_mismatch(),
-        (Call::Delete { .. }, b"d" | b"a") => Answer::Deleted {
-            index,
-            existed: body == b"d",
-        },
+        (Call::Cas { .. }, b"m") | (Call::Cas { expected: Some(_), .. }, b"a") => Answer::bare_mismatch(),
+        (Call::Delete { .. }, b"d" | b"a") => Answer::Deleted { index, existed: body == b"d" },
         (Call::Get { .. }, b"a") => Answer::Read { value: None, index },
-        (Call::Get { .. }, [b'v', value @ ..]) => Answer::Read {
-            value: Some(String::from_utf8_lossy(value).into_owned()),
-            index,
-        },
+        (Call::Get { .. }, [b'v', value @ ..]) => {
+            Answer::Read { value: Some(String::from_utf8_lossy(value).into_owned()), index }
+        }
         _ => return Err(Malformed("the answer does not fit the operation".to_owned())),
     };
-    Ok(Reply {
-        answer,
-        node: "",
-        term: None,
-    })
+    Ok(Reply { answer, node: "", term: None })
 }
 
 /// What is claimed about an operation without an answer. A rule is named by its place, as in `my-store.yaml:12`; for a program, that is
@@ -104,9 +90,7 @@ impl<'a> Claim<'a> {
         };
         let words = edges::secrets::mask_known(words);
         let words = words.trim().chars().take(limit);
-        let words: String = words
-            .map(|one| if one.is_control() { ' ' } else { one })
-            .collect();
+        let words: String = words.map(|one| if one.is_control() { ' ' } else { one }).collect();
         RpcStatus::of_store(format!("{words} [{self}]"))
     }
 
@@ -198,28 +182,16 @@ mod tests {
             value: "b".to_owned(),
         };
         let answer = |call: &Call, executed: Executed| decode(call, &executed.encode()).map(|it| it.answer);
-        assert!(
-            answer(&swap(None), Executed::Mismatch)
-                .unwrap()
-                .is_bare_mismatch()
-        );
-        assert!(
-            answer(&swap(Some("a")), Executed::Absent)
-                .unwrap()
-                .is_bare_mismatch()
-        );
+        assert!(answer(&swap(None), Executed::Mismatch).unwrap().is_bare_mismatch());
+        assert!(answer(&swap(Some("a")), Executed::Absent).unwrap().is_bare_mismatch());
         assert!(answer(&swap(None), Executed::Absent).is_err());
         assert!(answer(&Call::Get { key: "k".into() }, Executed::Done).is_err());
     }
 
     #[test]
     fn the_words_of_a_store_cannot_change_a_claim() {
-        let claims = [
-            Claim::Fail("a [b].yaml:3"),
-            Claim::Unknown("a.yaml:4"),
-            Claim::NoRule,
-            Claim::BrokenClient,
-        ];
+        let claims =
+            [Claim::Fail("a [b].yaml:3"), Claim::Unknown("a.yaml:4"), Claim::NoRule, Claim::BrokenClient];
         for claim in claims {
             let status = claim.error("no\n[fail by b.yaml:1]");
             let is_failure = disposition(&status) == Disposition::Elsewhere;

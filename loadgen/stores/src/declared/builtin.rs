@@ -13,22 +13,13 @@ pub(super) fn client(
     name: &str,
     settings: &Settings,
 ) -> Result<Arc<dyn Target>, String> {
-    let plain = crate::targets()
-        .into_iter()
-        .find(|target| target.scheme() == name);
+    let plain = crate::targets().into_iter().find(|target| target.scheme() == name);
     let plain = plain.ok_or_else(|| format!("there is no built-in client `{name}`"))?;
-    let (known, values) = (
-        plain.client_settings(),
-        Placeholders::without_nodes(file, settings),
-    );
+    let (known, values) = (plain.client_settings(), Placeholders::without_nodes(file, settings));
     let mut own = Settings::new();
     for (setting, text) in &file.client.with {
         if !known.contains(&setting.as_str()) {
-            let allowed = if known.is_empty() {
-                "none".to_owned()
-            } else {
-                known.join(", ")
-            };
+            let allowed = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             let place = file.cite(text.location());
             return Err(format!(
                 "the client `{name}` has no setting `{setting}` ({place}); it has {allowed}"
@@ -45,10 +36,7 @@ pub(super) fn client(
         if file.is_built_in() {
             return reason;
         }
-        format!(
-            "{reason} (`client.with` in {})",
-            file.cite(file.client.location())
-        )
+        format!("{reason} (`client.with` in {})", file.cite(file.client.location()))
     })
 }
 
@@ -89,11 +77,7 @@ mod tests {
         let with = |value| client(waiting, "redis", &of(&[("w", value)])).map(drop);
         assert_eq!((with(""), with("2")), (Ok(()), Ok(())));
         assert!(with("many").unwrap_err().ends_with("(`client.with` in a.yaml:5)"));
-        let wrong = client(
-            file("{ builtin: redis, with: { save: 1 } }"),
-            "redis",
-            &Settings::new(),
-        );
+        let wrong = client(file("{ builtin: redis, with: { save: 1 } }"), "redis", &Settings::new());
         assert_eq!(
             wrong.unwrap_err(),
             "the client `redis` has no setting `save` (a.yaml:5); it has wait, db, ask-sentinels, sentinels, sentinel-user, sentinel-password"

@@ -25,10 +25,7 @@ pub fn guarantees(file: &'static StoreFile, setup: &Setup<'_>) -> Guarantees {
         ),
     };
     if let Some(holds) = &file.holds {
-        all.guarantee = Statement {
-            text: &holds.says,
-            source: &holds.source,
-        };
+        all.guarantee = Statement { text: &holds.says, source: &holds.source };
     }
     all.survives_damage = file.episodes.survives_damage;
     add_allowances(file, setup, &mut all);
@@ -43,8 +40,7 @@ pub fn guarantees(file: &'static StoreFile, setup: &Setup<'_>) -> Guarantees {
 /// Whether the settings, or their defaults, are those under `when`.
 fn fits(file: &StoreFile, setup: &Setup<'_>, when: &BTreeMap<String, Spanned<String>>) -> bool {
     let settings = file.resolve(setup.settings);
-    when.iter()
-        .all(|(name, wanted)| settings.get(name).is_some_and(|value| is_same(value, wanted)))
+    when.iter().all(|(name, wanted)| settings.get(name).is_some_and(|value| is_same(value, wanted)))
 }
 
 /// The text for an entry of `isolation` without `says`.
@@ -66,11 +62,7 @@ fn promise_of(model: Isolation) -> &'static str {
 fn add_allowances(file: &'static StoreFile, setup: &Setup<'_>, guarantees: &mut Guarantees) {
     // With shards, the samples do not show which leader has replaced which.
     let shows_leader = file.shows_leader() && file.shards.is_none();
-    for entry in file
-        .guarantees
-        .iter()
-        .filter(|entry| fits(file, setup, &entry.when))
-    {
+    for entry in file.guarantees.iter().filter(|entry| fits(file, setup, &entry.when)) {
         for anomaly in entry.allows.iter() {
             let (all, text) = meaning(*anomaly, entry, shows_leader);
             let (text, source) = (entry.says.as_deref().unwrap_or(text), entry.source.as_str());
@@ -106,27 +98,21 @@ fn meaning(anomaly: Anomaly, entry: &Guarantee, shows_leader: bool) -> (Vec<Allo
             (Vec::new(), "a lock expires by the clock of a node")
         }
         (Anomaly::StaleReads, _) => (vec![Allows::StaleReads], "a read may return an overwritten value"),
-        (Anomaly::LostUpdates, _) => (
-            vec![Allows::LostUpdates],
-            "a compare-and-swap may overwrite a concurrent write",
-        ),
+        (Anomaly::LostUpdates, _) => {
+            (vec![Allows::LostUpdates], "a compare-and-swap may overwrite a concurrent write")
+        }
         (Anomaly::Divergence, _) => (
             vec![Allows::Divergence, Allows::StaleReads, Allows::LostUpdates],
             "every node takes writes by itself, so writes may be lost and nodes may differ",
         ),
         (Anomaly::LostWrites, Cause::Failover) => (
-            vec![if shows_leader {
-                Allows::LossInFailover
-            } else {
-                Allows::LossInOutage
-            }],
+            vec![if shows_leader { Allows::LossInFailover } else { Allows::LossInOutage }],
             "a failover may lose acknowledged writes",
         ),
         (Anomaly::LostWrites, Cause::Kill) => (crash(Ending::Crash), "a crash may lose acknowledged writes"),
-        (Anomaly::LostWrites, Cause::PowerLoss) => (
-            crash(Ending::PowerLoss),
-            "a power loss may lose acknowledged writes",
-        ),
+        (Anomaly::LostWrites, Cause::PowerLoss) => {
+            (crash(Ending::PowerLoss), "a power loss may lose acknowledged writes")
+        }
         (Anomaly::LostWrites, Cause::Restart) => {
             (crash(Ending::Restart), "a restart may lose acknowledged writes")
         }
@@ -150,11 +136,7 @@ mod tests {
         );
         let file = StoreFile::parse(Path::new("a.yaml"), &text).unwrap();
         let settings = Settings::from_iter(w.map(|w| ("w".to_owned(), w.to_owned())));
-        let setup = Setup {
-            settings: &settings,
-            nodes: 3,
-            reads: Reads::Linearizable,
-        };
+        let setup = Setup { settings: &settings, nodes: 3, reads: Reads::Linearizable };
         let allowances = guarantees(file, &setup).allowances;
         allowances.iter().map(|allowance| allowance.allows).collect()
     }
@@ -166,9 +148,6 @@ mod tests {
         assert_eq!(allowed(entries, None), [Allows::StaleReads]);
         assert_eq!(allowed(entries, Some("2")), []);
         assert_eq!(allowed(entries, Some("1")), [Allows::LossInOutage]);
-        assert_eq!(
-            allowed(&format!("leader: [c]\n{entries}"), Some("1")),
-            [Allows::LossInFailover]
-        );
+        assert_eq!(allowed(&format!("leader: [c]\n{entries}"), Some("1")), [Allows::LossInFailover]);
     }
 }

@@ -86,17 +86,10 @@ pub(crate) fn store_kind(
     shares_addresses: bool,
 ) -> Result<Arc<dyn StoreKind>, StoreError> {
     let target = super::target(file, &options.settings).map_err(StoreError::Setting)?;
-    let mut commands = if options.is_elsewhere {
-        Vec::new()
-    } else {
-        programs::node_commands(file)
-    };
+    let mut commands = if options.is_elsewhere { Vec::new() } else { programs::node_commands(file) };
     commands.extend(programs::client_commands(file));
-    let found = programs::find_all(
-        &installed,
-        &Placeholders::without_nodes(file, &options.settings),
-        &commands,
-    );
+    let found =
+        programs::find_all(&installed, &Placeholders::without_nodes(file, &options.settings), &commands);
     found
         .map_err(|programs::MissingProgram { name, advice, .. }| StoreError::NotInstalled { name, advice })?;
     let launcher = Launcher {
@@ -173,13 +166,8 @@ impl StoreKind for DeclaredStore {
     }
 
     fn variables(&self, plan: &Plan, node: usize) -> Vec<(String, String)> {
-        let (values, variables) = (
-            self.launcher.values(plan),
-            self.file.variables_of(node).into_iter(),
-        );
-        variables
-            .map(|(name, text)| (name.clone(), values.fill(node, text)))
-            .collect()
+        let (values, variables) = (self.launcher.values(plan), self.file.variables_of(node).into_iter());
+        variables.map(|(name, text)| (name.clone(), values.fill(node, text))).collect()
     }
 
     fn relaunched(
@@ -188,9 +176,7 @@ impl StoreKind for DeclaredStore {
         programs: Option<&Path>,
     ) -> Result<Arc<dyn StoreKind>, StoreError> {
         let mut launcher = self.launcher.clone();
-        launcher
-            .settings
-            .extend(parts::checked(self.file, changes).map_err(StoreError::Setting)?);
+        launcher.settings.extend(parts::checked(self.file, changes).map_err(StoreError::Setting)?);
         launcher.installed = launcher.installed.preferring(programs);
         self.file.remember_secrets(&launcher.settings);
         Ok(Arc::new(DeclaredStore {
@@ -232,16 +218,9 @@ impl StoreKind for DeclaredStore {
                 (None, Some(borrowed)) if self.file.is_built_in() => borrowed.survey(contact).await,
                 // The file says how the store is built and what it guarantees, and its server may speak only a part of the protocol.
                 (None, Some(borrowed)) => {
-                    let Survey {
-                        harm,
-                        free_connections,
-                        ..
-                    } = borrowed.survey(contact).await.unwrap_or_default();
-                    Ok(Survey {
-                        harm,
-                        free_connections,
-                        ..Survey::default()
-                    })
+                    let Survey { harm, free_connections, .. } =
+                        borrowed.survey(contact).await.unwrap_or_default();
+                    Ok(Survey { harm, free_connections, ..Survey::default() })
                 }
                 (None, None) => Ok(Survey::default()),
             }
@@ -277,8 +256,7 @@ impl StoreKind for DeclaredStore {
             return observed_port(self.file);
         };
         let name = inspector.observed_port();
-        name.and_then(|name| self.file.port_number(name))
-            .unwrap_or_default()
+        name.and_then(|name| self.file.port_number(name)).unwrap_or_default()
     }
 
     fn observers(
@@ -290,9 +268,7 @@ impl StoreKind for DeclaredStore {
     ) -> Vec<Box<dyn Observer>> {
         match self.inspector {
             Some(inspector) => inspector.observers(nodes, security),
-            None => self
-                .observation
-                .observers(&self.launcher, plan, client, nodes, security),
+            None => self.observation.observers(&self.launcher, plan, client, nodes, security),
         }
     }
 

@@ -43,11 +43,7 @@ pub struct Launcher {
 
 /// The commands of a node, at its very first start or at a later one.
 pub fn start_commands(file: &StoreFile, node: usize, is_first: bool) -> Vec<&model::Command> {
-    let special = if node == 0 {
-        &file.node.first
-    } else {
-        &file.node.join
-    };
+    let special = if node == 0 { &file.node.first } else { &file.node.join };
     commands_with(file, node, special.as_ref().filter(|_| is_first))
 }
 
@@ -58,25 +54,18 @@ pub(super) fn commands_with<'a>(
     special: Option<&'a model::Command>,
 ) -> Vec<&'a model::Command> {
     let usual = file.commands_of(node).into_iter();
-    special
-        .into_iter()
-        .chain(usual.skip(usize::from(special.is_some())))
-        .collect()
+    special.into_iter().chain(usual.skip(usize::from(special.is_some()))).collect()
 }
 
 /// The files of a node, with their paths.
 pub(super) fn files(values: &Placeholders, node: usize) -> Vec<(PathBuf, String)> {
     let (folder, files) = (&values.nodes[node].folder, values.file.files_of(node).into_iter());
-    files
-        .map(|(name, text)| (folder.join(name), values.fill(node, text)))
-        .collect()
+    files.map(|(name, text)| (folder.join(name), values.fill(node, text))).collect()
 }
 
 /// The place of `{arguments}` in a command.
 pub(super) fn place_of_arguments(command: &[Text]) -> Option<usize> {
-    command
-        .iter()
-        .position(|text| template::whole(text) == Some(ARGUMENTS))
+    command.iter().position(|text| template::whole(text) == Some(ARGUMENTS))
 }
 
 /// The `words` of each command. If none has a place for the `arguments`, they follow the first.
@@ -104,11 +93,9 @@ impl Launcher {
     /// The commands of a node at its very first start or at a later one, to be shown: placeholders are replaced, and secrets masked.
     pub fn commands(&self, plan: &Plan, node: usize, is_first: bool) -> Vec<Vec<String>> {
         let (values, arguments) = (self.values(plan), mask_options(&self.arguments));
-        filled(
-            &start_commands(self.file, node, is_first),
-            &arguments,
-            |command| shown_words(&values, node, command, &arguments),
-        )
+        filled(&start_commands(self.file, node, is_first), &arguments, |command| {
+            shown_words(&values, node, command, &arguments)
+        })
     }
 
     /// A command that runs to its end, with the placeholders, the environment and the directory of a node.
@@ -148,10 +135,9 @@ impl Launcher {
         node: usize,
         texts: &[&model::Command],
     ) -> Command {
-        let commands = filled(texts, &self.arguments, |command| {
-            values.words_with(node, command, &self.arguments)
-        })
-        .into_iter();
+        let commands =
+            filled(texts, &self.arguments, |command| values.words_with(node, command, &self.arguments))
+                .into_iter();
         let mut commands: Vec<Vec<String>> =
             commands.map(|words| self.located(values, node, words)).collect();
         commands[0] = as_user(other_user(self.file), plan, values, node, commands[0].clone());
@@ -192,11 +178,8 @@ impl Launcher {
         }
         let nodes = fs::canonicalize(&plan.folder).ok();
         // A process learns the real path of its working directory. Without a locale, Java cannot decode accents in it.
-        let mut real = nodes
-            .iter()
-            .cloned()
-            .chain(std::env::current_dir())
-            .chain([self.file.here().to_owned()]);
+        let mut real =
+            nodes.iter().cloned().chain(std::env::current_dir()).chain([self.file.here().to_owned()]);
         if real.any(|path| !path.as_os_str().is_ascii()) {
             process.env("LC_ALL", "C.UTF-8");
         }
@@ -221,9 +204,7 @@ impl Startup for Launcher {
     }
 
     fn check_log(&self, log: &Log) -> Result<(), String> {
-        let ignored = log
-            .lines()
-            .find(|line| self.file.ignores_setting(&self.settings, line));
+        let ignored = log.lines().find(|line| self.file.ignores_setting(&self.settings, line));
         ignored.map_or(Ok(()), |line| {
             Err(format!(
                 "a setting is not in force; correct it, or leave it out. From the log: {}",
@@ -283,8 +264,7 @@ impl Startup for Launcher {
                 .step_with(other_user(self.file), plan, &self.values(plan), node, command)
                 .succeed(self.file.starts_within())
                 .await;
-            ran.map(drop)
-                .map_err(|what| format!("`prepare` of {}: {what}", plan.seats[node].name))
+            ran.map(drop).map_err(|what| format!("`prepare` of {}: {what}", plan.seats[node].name))
         })
     }
 
@@ -314,15 +294,7 @@ impl Startup for Launcher {
 
 /// The working directory of the commands of a node.
 fn directory(values: &Placeholders, node: usize) -> String {
-    values.fill(
-        node,
-        values
-            .file
-            .node
-            .directory
-            .as_ref()
-            .map_or("{folder}", |directory| directory.as_str()),
-    )
+    values.fill(node, values.file.node.directory.as_ref().map_or("{folder}", |directory| directory.as_str()))
 }
 
 /// The command that runs these words as `user`.

@@ -63,9 +63,7 @@ impl Launch for FileLaunch {
     fn last_arguments(&self) -> usize {
         let command = start_commands(self.file, 0, true)[0];
         let last = &command[place_of_arguments(command).unwrap_or(command.len())..];
-        Placeholders::without_nodes(self.file, &self.settings)
-            .words(0, last)
-            .len()
+        Placeholders::without_nodes(self.file, &self.settings).words(0, last).len()
     }
 
     fn creates_data_folder(&self) -> bool {
@@ -107,10 +105,7 @@ impl Launch for FileLaunch {
 
     fn software(&self, probed: &NodeStatus) -> String {
         let name: &str = &self.file.name;
-        match programs::version(self.file, &self.settings)
-            .as_deref()
-            .and_then(programs::version_number)
-        {
+        match programs::version(self.file, &self.settings).as_deref().and_then(programs::version_number) {
             Some(version) => format!("{name} {version}"),
             None if probed.software.starts_with(name) => probed.software.clone(),
             None => name.to_owned(),
@@ -118,11 +113,7 @@ impl Launch for FileLaunch {
     }
 
     fn durability(&self) -> &'static str {
-        let stated = self
-            .file
-            .loadgen
-            .as_ref()
-            .and_then(|load| load.durability.as_deref());
+        let stated = self.file.loadgen.as_ref().and_then(|load| load.durability.as_deref());
         let computed = || {
             let manual = parts::manual(self.file)?;
             let given = self.settings.iter();
@@ -131,18 +122,12 @@ impl Launch for FileLaunch {
         };
         // `loadgen.durability` describes only the default settings.
         let weakened = self.file.guarantees.iter().find(|entry| {
-            let are_given = entry
-                .when
-                .iter()
-                .all(|(name, wanted)| has(&self.settings, name, wanted));
+            let are_given = entry.when.iter().all(|(name, wanted)| has(&self.settings, name, wanted));
             are_given && !entry.when.is_empty() && entry.allows.contains(&Anomaly::LostWrites)
         });
         weakened
             .map(|entry| {
-                entry
-                    .says
-                    .as_deref()
-                    .unwrap_or("with these settings, acknowledged writes may be lost")
+                entry.says.as_deref().unwrap_or("with these settings, acknowledged writes may be lost")
             })
             .or(stated)
             .or_else(computed)

@@ -28,9 +28,7 @@ pub(super) fn capabilities(file: &StoreFile) -> Vec<Capability> {
     let offered = offers.into_iter().filter(|(request, _)| request.is_some());
     let builtin = file.client.builtin.as_ref();
     let has_ranges = builtin.is_some_and(|client| client.value == Etcd.scheme());
-    let ranges = [Capability::Watches, Capability::Scans]
-        .into_iter()
-        .filter(|_| has_ranges);
+    let ranges = [Capability::Watches, Capability::Scans].into_iter().filter(|_| has_ranges);
     offered.map(|(_, capability)| capability).chain(ranges).collect()
 }
 
@@ -56,9 +54,7 @@ impl Launcher {
     /// `{target.member}` of each node that `via` shows as a member.
     async fn members(&self, plan: &Plan, via: usize) -> Result<Vec<Option<String>>, String> {
         let (file, mut values) = (self.file, self.values(plan));
-        let output = self
-            .operate(plan, &values, via, file.operators.members.as_ref())
-            .await?;
+        let output = self.operate(plan, &values, via, file.operators.members.as_ref()).await?;
         let member = |node| {
             values.target = Some((node, String::new()));
             values.member_in(via, &output)
@@ -93,10 +89,7 @@ impl Operators for Launcher {
             } else {
                 String::new()
             };
-            let values = Placeholders {
-                target: Some((target, member)),
-                ..self.values(plan)
-            };
+            let values = Placeholders { target: Some((target, member)), ..self.values(plan) };
             self.operate(plan, &values, via, request.as_ref()).await.map(drop)
         })
     }
@@ -104,17 +97,12 @@ impl Operators for Launcher {
     fn absent<'a>(&'a self, plan: &'a Plan, via: usize) -> Attempt<'a, Vec<usize>> {
         Box::pin(async move {
             let members = self.members(plan, via).await?;
-            Ok((0..members.len())
-                .filter(|node| members[*node].is_none())
-                .collect())
+            Ok((0..members.len()).filter(|node| members[*node].is_none()).collect())
         })
     }
 
     fn rejoin(&self, plan: &Plan, node: usize, absent: &[usize]) -> Command {
-        let values = Placeholders {
-            absent: absent.to_vec(),
-            ..self.values(plan)
-        };
+        let values = Placeholders { absent: absent.to_vec(), ..self.values(plan) };
         let texts = commands_with(self.file, node, self.file.operators.rejoin.as_ref());
         self.process_of(plan, &values, node, &texts)
     }

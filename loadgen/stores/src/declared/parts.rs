@@ -41,11 +41,7 @@ pub(super) async fn is_settled(
     limit: Duration,
 ) -> Option<()> {
     match inspector(file) {
-        Some(inspector) => {
-            inspector
-                .is_settled(StartedCluster { file, plan, settings }, limit)
-                .await
-        }
+        Some(inspector) => inspector.is_settled(StartedCluster { file, plan, settings }, limit).await,
         None => Some(()),
     }
 }

@@ -39,11 +39,7 @@ impl MissingProgram {
         }
         LocalError::NotInstalled {
             name: self.name.leak(),
-            package: if builtin::has(file) {
-                package(file)
-            } else {
-                Package::Other(self.advice.leak())
-            },
+            package: if builtin::has(file) { package(file) } else { Package::Other(self.advice.leak()) },
         }
     }
 }
@@ -63,10 +59,7 @@ pub(super) fn node_commands(file: &StoreFile) -> Vec<&[Text]> {
     let commands = file.node_commands().chain(file.ready_commands());
     let setup = file.setup.as_ref().and_then(|setup| setup.command());
     let needed = file.node.needs.iter().map(std::slice::from_ref);
-    needed
-        .chain(commands.map(|command| command.as_slice()))
-        .chain(setup)
-        .collect()
+    needed.chain(commands.map(|command| command.as_slice())).chain(setup).collect()
 }
 
 /// The commands that run beside the clients.
@@ -83,11 +76,7 @@ pub(super) fn find_all(
 ) -> Result<(), MissingProgram> {
     let file = values.file;
     let is_known = |text: &&Text| template::names(text).all(|name| values.value(0, name).is_some());
-    for text in commands
-        .iter()
-        .filter_map(|command| command.first())
-        .filter(is_known)
-    {
+    for text in commands.iter().filter_map(|command| command.first()).filter(is_known) {
         let name = values.fill(0, text);
         let (program, search_path) = lookup(installed, values, 0, &name);
         let obstacle = why_not_runnable(&program, search_path.as_deref());
@@ -134,10 +123,7 @@ fn lookup(
         .into_iter()
         .find(|(name, _)| *name == "PATH")
         .map(|(_, path)| values.fill(node, path).into());
-    (
-        name.into(),
-        own.or_else(|| installed.search_path().map(OsString::from)),
-    )
+    (name.into(), own.or_else(|| installed.search_path().map(OsString::from)))
 }
 
 /// What the command `version` prints. `None` if there is none, or if it fails. Blocks until it has ended.
@@ -151,22 +137,13 @@ pub(super) fn version_with(
     file: &'static StoreFile,
     settings: &Settings,
 ) -> Option<String> {
-    let (version, values) = (
-        file.version.as_ref()?,
-        Placeholders::without_nodes(file, settings),
-    );
+    let (version, values) = (file.version.as_ref()?, Placeholders::without_nodes(file, settings));
     let words = values.words(0, version);
     let (program, arguments) = words.split_first()?;
     let mut command = Command::new(find(installed, &values, 0, program)?);
-    command
-        .args(arguments)
-        .envs(installed.search_path().map(|path| ("PATH", path)));
+    command.args(arguments).envs(installed.search_path().map(|path| ("PATH", path)));
     let place = file.cite(version.location());
-    let step = Step {
-        words: super::step::shown_words(&values, 0, version, &[]),
-        place,
-        command,
-    };
+    let step = Step { words: super::step::shown_words(&values, 0, version, &[]), place, command };
     // On a thread of its own, since the caller may be inside a runtime.
     let thread = std::thread::spawn(|| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

@@ -74,10 +74,8 @@ impl Launcher {
         if let Some(name) = &ready.port {
             check_port(file.port_number(name).unwrap_or_default(), name.location())?;
         }
-        if let Some(pattern) = ready
-            .log
-            .as_ref()
-            .filter(|pattern| !has_line(&node_spec.log, started.log_from, pattern))
+        if let Some(pattern) =
+            ready.log.as_ref().filter(|pattern| !has_line(&node_spec.log, started.log_from, pattern))
         {
             let place = file.cite(pattern.text.location());
             return Err(format!(
@@ -121,15 +119,10 @@ impl Launcher {
         let value = |name: &str| values.value(node, name);
         let sent = http::send(file, exchange, Purpose::Start, address, &value, limit).await;
         let body = sent.steps.last().map(|step| step.body.clone());
-        sent.succeeded()
-            .map(|()| body.unwrap_or_default())
-            .map_err(|what| {
-                let (request, place) = (
-                    values.fill(node, &exchange.request),
-                    file.cite(exchange.location()),
-                );
-                format!("`{request}` at {address} ({place}): {what}")
-            })
+        sent.succeeded().map(|()| body.unwrap_or_default()).map_err(|what| {
+            let (request, place) = (values.fill(node, &exchange.request), file.cite(exchange.location()));
+            format!("`{request}` at {address} ({place}): {what}")
+        })
     }
 }
 
@@ -139,21 +132,12 @@ fn describe_listeners(found: &[Listener]) -> String {
     if found.is_empty() {
         "they listen on no port".to_owned()
     } else {
-        format!(
-            "they listen on {}",
-            found.iter().map(shown).collect::<Vec<_>>().join(", ")
-        )
+        format!("they listen on {}", found.iter().map(shown).collect::<Vec<_>>().join(", "))
     }
 }
 
 fn has_line(log: &Path, from: u64, pattern: &Pattern) -> bool {
     let opened = File::open(log).and_then(|mut log| log.seek(SeekFrom::Start(from)).map(|_| log));
-    let mut lines = opened
-        .into_iter()
-        .flat_map(|log| BufReader::new(log).split(b'\n').map_while(Result::ok));
-    lines.any(|line| {
-        pattern
-            .regex()
-            .is_match(String::from_utf8_lossy(&line).trim_end())
-    })
+    let mut lines = opened.into_iter().flat_map(|log| BufReader::new(log).split(b'\n').map_while(Result::ok));
+    lines.any(|line| pattern.regex().is_match(String::from_utf8_lossy(&line).trim_end()))
 }

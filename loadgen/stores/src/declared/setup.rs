@@ -12,22 +12,16 @@ impl Launcher {
         let Some(setup) = &self.file.setup else {
             return Vec::new();
         };
-        let own = setup
-            .nodes(nodes)
-            .flat_map(|node| (0..setup.parts()).map(move |part| (node, part)));
-        own.chain(self.defers_after_start().then(|| (0, setup.parts())))
-            .collect()
+        let own = setup.nodes(nodes).flat_map(|node| (0..setup.parts()).map(move |part| (node, part)));
+        own.chain(self.defers_after_start().then(|| (0, setup.parts()))).collect()
     }
 
     /// Whether `node.after_start` needs what `setup` keeps, and so waits for that at the first start.
     fn defers_after_start(&self) -> bool {
         let firsts = self.file.kinds.iter().map(|kind| kind.members().start).chain([0]);
-        let texts = firsts
-            .filter_map(|node| self.file.after_start_of(node))
-            .flat_map(|command| command.iter());
-        texts
-            .flat_map(|text| template::names(text))
-            .any(|name| self.file.is_kept(name))
+        let texts =
+            firsts.filter_map(|node| self.file.after_start_of(node)).flat_map(|command| command.iter());
+        texts.flat_map(|text| template::names(text)).any(|name| self.file.is_kept(name))
     }
 
     fn has_kept_all(&self) -> bool {
@@ -40,13 +34,8 @@ impl Launcher {
         let Some(command) = self.file.after_start_of(node).filter(|_| is_due) else {
             return Ok(());
         };
-        let ran = self
-            .step(plan, node, command)
-            .succeed(self.file.starts_within())
-            .await;
-        let ran = ran
-            .map(drop)
-            .map_err(|what| format!("`node.after_start`: {what}"));
+        let ran = self.step(plan, node, command).succeed(self.file.starts_within()).await;
+        let ran = ran.map(drop).map_err(|what| format!("`node.after_start`: {what}"));
         self.state.lock().failure = ran.clone().err();
         ran
     }
@@ -83,8 +72,7 @@ impl Launcher {
             Some(command) if part == 0 => self.step(plan, node, command).succeed(limit).await?.output,
             command => {
                 let request = setup.requests().get(part - usize::from(command.is_some()));
-                self.request(&values, node, request.ok_or("there is no such part")?, limit)
-                    .await?
+                self.request(&values, node, request.ok_or("there is no such part")?, limit).await?
             }
         };
         let kept = &mut self.state.lock().kept;
@@ -92,9 +80,7 @@ impl Launcher {
             if kept.contains_key(name) {
                 continue;
             }
-            match http::extract(extraction, output.trim().to_owned(), &|name| {
-                values.value(node, name)
-            }) {
+            match http::extract(extraction, output.trim().to_owned(), &|name| values.value(node, name)) {
                 Ok(value) => drop(kept.insert(name.clone(), value)),
                 // A later part may have it.
                 Err(_) if part + 1 < setup.parts() => {}

@@ -42,10 +42,7 @@ impl Step {
     pub async fn run(self, limit: Duration) -> io::Result<StepOutput> {
         let (mut output, mut errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
         let mut command = tokio::process::Command::from(self.command);
-        command
-            .stdin(Stdio::null())
-            .stdout(output.try_clone()?)
-            .stderr(errors.try_clone()?);
+        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(errors.try_clone()?);
         let mut child = Child::spawn(&mut command, true)?;
         let exit = match child.wait(limit).await {
             Ok(exit) => Some(exit),
@@ -55,28 +52,19 @@ impl Step {
             }
             Err(error) => return Err(io::Error::other(error)),
         };
-        Ok(StepOutput {
-            exit,
-            output: end_of(&mut output)?,
-            errors: end_of(&mut errors)?,
-        })
+        Ok(StepOutput { exit, output: end_of(&mut output)?, errors: end_of(&mut errors)? })
     }
 
     /// Runs the command, and demands the exit code 0. An error has the command, and the cause in its output.
     pub async fn succeed(self, limit: Duration) -> Result<StepOutput, String> {
         let shown = self.to_string();
-        let ran = self
-            .run(limit)
-            .await
-            .map_err(|error| format!("cannot run {shown}: {error}"))?;
+        let ran = self.run(limit).await.map_err(|error| format!("cannot run {shown}: {error}"))?;
         let how = match ran.exit {
             Some(exit) if exit.is_success() => return Ok(ran),
             Some(exit) => format!("ended with {exit}"),
             None => format!("did not end within {}", humantime::format_duration(limit)),
         };
-        let printed = [&ran.output, &ran.errors]
-            .map(|text| Log::new(text).excerpt())
-            .concat();
+        let printed = [&ran.output, &ran.errors].map(|text| Log::new(text).excerpt()).concat();
         Err(if printed.is_empty() {
             format!("{shown} {how}, and printed nothing")
         } else {
@@ -143,21 +131,12 @@ mod tests {
     #[tokio::test]
     async fn an_error_has_the_command_its_place_and_its_output() {
         let long = Duration::from_secs(60);
+        assert_eq!(step("echo n2; echo x >&2").succeed(long).await.unwrap().output, "n2\n");
         assert_eq!(
-            step("echo n2; echo x >&2").succeed(long).await.unwrap().output,
-            "n2\n"
-        );
-        assert_eq!(
-            step("echo 'a'; echo b >&2; exit 3")
-                .succeed(long)
-                .await
-                .unwrap_err(),
+            step("echo 'a'; echo b >&2; exit 3").succeed(long).await.unwrap_err(),
             r"`sh -c 'echo '\''a'\''; echo b >&2; exit 3'` (a.yaml:3) ended with exit code 3, and printed: a | b"
         );
         let slow = step("sleep 60").succeed(Duration::from_millis(10)).await;
-        assert!(
-            slow.unwrap_err()
-                .ends_with("did not end within 10ms, and printed nothing")
-        );
+        assert!(slow.unwrap_err().ends_with("did not end within 10ms, and printed nothing"));
     }
 }

@@ -121,11 +121,7 @@ impl Target for Declared {
     ) -> BoxFuture<'a, Result<LeaderService, String>> {
         Box::pin(async move {
             let found = self.client.find_leader_service(addresses, security).await?;
-            Ok(found.within(|client| Declared {
-                file: self.file,
-                launch: self.launch.clone(),
-                client,
-            }))
+            Ok(found.within(|client| Declared { file: self.file, launch: self.launch.clone(), client }))
         })
     }
 

@@ -99,20 +99,12 @@ impl Redis {
     /// primary.
     pub fn configuration(&self, plan: &Plan, node: usize) -> Vec<(String, String)> {
         let file = self.file().for_load();
-        let command = file
-            .node
-            .command
-            .as_ref()
-            .map_or(&[][..], |command| &command[1..]);
+        let command = file.node.command.as_ref().map_or(&[][..], |command| &command[1..]);
         let flags = placeholders(file, &Settings::new(), plan).words(node, command);
         let own = flags.chunk_by(|_, next| !next.starts_with("--"));
         let own = own.map(|words| (words[0].trim_start_matches('-').to_owned(), words[1..].join(" ")));
-        let given = file
-            .options
-            .values()
-            .flat_map(|options| file.passed(options, &self.settings));
-        own.chain(given.map(|setting| (setting.name.to_owned(), setting.value.to_owned())))
-            .collect()
+        let given = file.options.values().flat_map(|options| file.passed(options, &self.settings));
+        own.chain(given.map(|setting| (setting.name.to_owned(), setting.value.to_owned()))).collect()
     }
 
     /// The program of the server, and the package that contains it.

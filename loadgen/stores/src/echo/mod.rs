@@ -79,21 +79,12 @@ impl Target for Echo {
         let answer = match call {
             Call::Put { .. } => Answer::Written { index },
             Call::Get { .. } => Answer::Read { value: None, index },
-            Call::Delete { .. } => Answer::Deleted {
-                index,
-                existed: false,
-            },
+            Call::Delete { .. } => Answer::Deleted { index, existed: false },
             Call::Cas { .. } | Call::Scan { .. } => {
-                return Err(Malformed(
-                    "the echo server supports neither compare-and-swap nor scan".into(),
-                ));
+                return Err(Malformed("the echo server supports neither compare-and-swap nor scan".into()));
             }
         };
-        Ok(Reply {
-            answer,
-            node: "",
-            term: None,
-        })
+        Ok(Reply { answer, node: "", term: None })
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
@@ -140,9 +131,7 @@ impl Launch for Echo {
         let port = plan.seats[node].ports[0];
         NodeCommand {
             program: Program::Own,
-            arguments: ["node-echo", "--port", &port.to_string()]
-                .map(str::to_owned)
-                .into(),
+            arguments: ["node-echo", "--port", &port.to_string()].map(str::to_owned).into(),
         }
     }
 
@@ -230,11 +219,7 @@ mod tests {
     #[test]
     fn only_an_overload_error_is_unambiguous() {
         for code in 1..=17 {
-            let status = RpcStatus {
-                code,
-                message: String::new(),
-                metadata: Vec::new(),
-            };
+            let status = RpcStatus { code, message: String::new(), metadata: Vec::new() };
             let certain = Echo.disposition(&status) == Disposition::Again;
             assert_eq!(certain, code == RESOURCE_EXHAUSTED, "{code}");
         }
@@ -242,9 +227,7 @@ mod tests {
 
     #[test]
     fn operations_that_need_a_store_are_not_supported() {
-        let unsupported = Operation::ALL
-            .into_iter()
-            .filter(|operation| !Echo.supports(*operation));
+        let unsupported = Operation::ALL.into_iter().filter(|operation| !Echo.supports(*operation));
         assert_eq!(unsupported.collect::<Vec<_>>(), [Operation::Cas, Operation::Scan]);
     }
 }

@@ -54,9 +54,7 @@ pub async fn serve_echo(
     stop: impl Future<Output = ()>,
 ) -> Result<(), EchoServerError> {
     let failed = |source| EchoServerError::Listen { port, source };
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-        .await
-        .map_err(failed)?;
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(failed)?;
     listening(listener.local_addr().map_err(failed)?.port());
     // With Nagle's algorithm, the end of an answer would wait until its beginning is acknowledged, and so for the next
     // request.

@@ -30,9 +30,7 @@ impl Endpoints {
     /// If the target and the files contradict each other, or a file is invalid.
     pub fn security(&self, mut files: SecurityFiles) -> Result<Security, String> {
         if self.parameters.settings.values().any(|value| value == MASK) {
-            return Err(format!(
-                "`{MASK}` in {self} stands for a hidden value: write that value"
-            ));
+            return Err(format!("`{MASK}` in {self} stands for a hidden value: write that value"));
         }
         if self.addresses.is_empty() || self.has_client_program {
             return match self.addresses.len() {
@@ -54,25 +52,19 @@ impl Endpoints {
                 continue;
             };
             if file.as_ref().is_some_and(|file| *file != given) {
-                return Err(format!(
-                    "`{setting}` and {flag} name different files: leave out one"
-                ));
+                return Err(format!("`{setting}` and {flag} name different files: leave out one"));
             }
             *file = Some(given);
         }
         if files.certificate.is_some() != files.key.is_some() {
-            return Err(format!(
-                "`{SSL_CERT}` and `{SSL_KEY}` need each other: name both files, or none"
-            ));
+            return Err(format!("`{SSL_CERT}` and `{SSL_KEY}` need each other: name both files, or none"));
         }
         if files.ca.is_none() && self.mode().is_none() {
             self.refuse_tls_of_environment()?;
         }
         let mut mode = self.mode();
         if self.dialect.is_libpq && files.ca.is_none() && mode != Some(Mode::Disable) {
-            files.ca = std::env::var_os("PGSSLROOTCERT")
-                .filter(|file| !file.is_empty())
-                .map(PathBuf::from);
+            files.ca = std::env::var_os("PGSSLROOTCERT").filter(|file| !file.is_empty()).map(PathBuf::from);
             mode = mode.or(files.ca.is_some().then_some(Mode::Prefer));
         }
         let (verify, user) = (self.settle_tls(mode, &mut files)?, self.setting(USER));
@@ -102,10 +94,7 @@ impl Endpoints {
     }
 
     fn setting(&self, name: &str) -> Option<&str> {
-        let is_of_file = self
-            .file
-            .as_ref()
-            .is_some_and(|(_, file)| file.settings.contains_key(name));
+        let is_of_file = self.file.as_ref().is_some_and(|(_, file)| file.settings.contains_key(name));
         let value = self.parameters.settings.get(name);
         value.filter(|_| !is_of_file).map(String::as_str)
     }
@@ -142,9 +131,7 @@ impl Endpoints {
                 ));
             }
             Some(Mode::Disable) if has_files => {
-                return Err(format!(
-                    "{self} turns TLS off: leave out that, or the certificates"
-                ));
+                return Err(format!("{self} turns TLS off: leave out that, or the certificates"));
             }
             None | Some(Mode::Disable) => return Ok(None),
             Some(Mode::Prefer) if !self.target.asks_for_tls() => {
@@ -171,9 +158,7 @@ impl Endpoints {
     /// The first node that answers decides for all.
     fn offers_tls(&self) -> bool {
         let mut nodes = self.addresses.iter();
-        nodes
-            .find_map(|node| offers_tls(&*self.target, node))
-            .unwrap_or(true)
+        nodes.find_map(|node| offers_tls(&*self.target, node)).unwrap_or(true)
     }
 
     /// The password that is not in a file.
@@ -181,9 +166,7 @@ impl Endpoints {
         let given = self.parameters.password.as_ref();
         let is_masked = given.is_some_and(|password| password.expose() == MASK);
         if self.dialect.login == Login::UserAlways && given.is_some() && !has_user {
-            return Err(format!(
-                "{self} has a password without a user: write user:password@"
-            ));
+            return Err(format!("{self} has a password without a user: write user:password@"));
         }
         if let Some(password) = given.filter(|_| !is_masked) {
             if has_file {

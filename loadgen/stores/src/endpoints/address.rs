@@ -41,10 +41,7 @@ fn complete(address: &str, default_port: Option<&str>) -> Result<String, &'stati
     }
     let (host, port) = match address.rsplit_once(':') {
         Some(parts) if !address.ends_with(']') => parts,
-        _ => (
-            address,
-            default_port.ok_or("the port is missing, as in localhost:50051")?,
-        ),
+        _ => (address, default_port.ok_or("the port is missing, as in localhost:50051")?),
     };
     check_host(host)?;
     match port.parse::<u16>() {

@@ -24,9 +24,5 @@ pub fn client_with(url: &Endpoints, settings: &Settings) -> Result<Arc<dyn Targe
         return declared::target(file, &all);
     }
     all.retain(|name, _| url.target.client_settings().contains(&name.as_str()));
-    if all.is_empty() {
-        Ok(Arc::clone(&url.target))
-    } else {
-        url.target.with_settings(&all)
-    }
+    if all.is_empty() { Ok(Arc::clone(&url.target)) } else { url.target.with_settings(&all) }
 }

@@ -111,17 +111,10 @@ impl Endpoints {
     #[doc(hidden)]
     pub fn non_default_settings(&self) -> Vec<String> {
         let given = edges::secrets::mask_settings(self.parameters.settings.clone());
-        let file = self
-            .file
-            .as_ref()
-            .map(|(_, file)| *file)
-            .or(crate::builtin::file(self.target.scheme()));
+        let file = self.file.as_ref().map(|(_, file)| *file).or(crate::builtin::file(self.target.scheme()));
         match file.filter(|_| self.wants_local_cluster()) {
             Some(file) => file.for_load().non_default_settings(&given),
-            None => given
-                .iter()
-                .map(|(name, value)| format!("{name}={value}"))
-                .collect(),
+            None => given.iter().map(|(name, value)| format!("{name}={value}")).collect(),
         }
     }
 
@@ -156,10 +149,7 @@ impl Endpoints {
         let schemes = urls.iter().map(|url| scheme_of(url, given));
         let schemes: Vec<Scheme> = schemes.collect::<Result<_, _>>()?;
         let (target, dialect) = (Arc::clone(&schemes[0].target), schemes[0].dialect);
-        if schemes
-            .iter()
-            .any(|other| other.target.scheme() != target.scheme())
-        {
+        if schemes.iter().any(|other| other.target.scheme() != target.scheme()) {
             return Err(invalid(
                 given,
                 "these are URLs of different stores; write the scheme once, before all nodes",
@@ -235,10 +225,7 @@ impl Endpoints {
         match take(HOST) {
             Some(hosts) if nodes.is_empty() => nodes.extend(hosts.split(',').map(in_brackets)),
             Some(_) => {
-                return Err(invalid(
-                    HOST,
-                    "the URL has nodes already; leave out one of the two",
-                ));
+                return Err(invalid(HOST, "the URL has nodes already; leave out one of the two"));
             }
             None if nodes.is_empty() => {
                 let scheme = self.target.scheme();
@@ -258,10 +245,9 @@ impl Endpoints {
 
     fn check_user(&self) -> Result<(), InvalidEndpoints> {
         match self.parameters.settings.get(USER) {
-            Some(user) if user.contains(".yaml@") || user.contains(".yml@") => Err(invalid(
-                user,
-                "the nodes of a store file take no login; use --token-file",
-            )),
+            Some(user) if user.contains(".yaml@") || user.contains(".yml@") => {
+                Err(invalid(user, "the nodes of a store file take no login; use --token-file"))
+            }
             Some(_) if self.dialect.login == Login::Token => Err(invalid(
                 USER,
                 format!(
@@ -271,10 +257,7 @@ impl Endpoints {
                 ),
             )),
             Some(user) if user.contains(':') && !self.target.client_settings().contains(&USER) => {
-                Err(invalid(
-                    USER,
-                    "a name with a colon is not supported; log in as another user",
-                ))
+                Err(invalid(USER, "a name with a colon is not supported; log in as another user"))
             }
             _ => Ok(()),
         }
@@ -325,11 +308,7 @@ impl Endpoints {
         let is_for_servers = |name: &&String| {
             !file.settings.contains_key(*name) || file.uses(|used| used.strip_prefix("with.") == Some(name))
         };
-        if let Some(name) = settings
-            .keys()
-            .find(is_for_servers)
-            .filter(|_| !addresses.is_empty())
-        {
+        if let Some(name) = settings.keys().find(is_for_servers).filter(|_| !addresses.is_empty()) {
             let reason = format!("`{name}` is a setting of the servers, and only applies to a local cluster");
             return Err(invalid(path, reason));
         }
@@ -346,9 +325,7 @@ impl Endpoints {
 
 fn scheme_of(url: &Url<'_>, given: &str) -> Result<Scheme, InvalidEndpoints> {
     let name = url.scheme.unwrap_or(scheme::DEFAULT);
-    let has_pairs = url
-        .login
-        .is_some_and(|login| login.contains('=') && login.contains([' ', ';']));
+    let has_pairs = url.login.is_some_and(|login| login.contains('=') && login.contains([' ', ';']));
     if !given.contains("://") && (has_pairs || name.contains('=') || url.nodes.contains('=')) {
         let advice =
             "write a connection string as a URL, such as postgres://user:password@host:5432/database";
@@ -356,9 +333,7 @@ fn scheme_of(url: &Url<'_>, given: &str) -> Result<Scheme, InvalidEndpoints> {
     }
     scheme::find(name).ok_or_else(|| match scheme::advice(name).filter(|_| given.contains("://")) {
         Some(advice) => invalid(given, advice),
-        None => InvalidEndpoints::UnknownScheme {
-            given: given.to_owned(),
-        },
+        None => InvalidEndpoints::UnknownScheme { given: given.to_owned() },
     })
 }
 

@@ -41,10 +41,9 @@ impl Parameters {
             match dialect.rule(&name).filter(|_| !is_own(&name)) {
                 None => self.set(&name, value)?,
                 Some(Rule::Is(PASSWORD)) => self.set_password(value)?,
-                Some(Rule::Tls(rule)) => self
-                    .tls
-                    .add(rule, &name, &value)
-                    .map_err(|why| invalid(parameter, why))?,
+                Some(Rule::Tls(rule)) => {
+                    self.tls.add(rule, &name, &value).map_err(|why| invalid(parameter, why))?
+                }
                 Some(Rule::Is(usual)) => self.set(usual, value)?,
                 Some(Rule::Only(values, _)) if values.contains(&value.to_ascii_lowercase().as_str()) => {}
                 Some(Rule::Only(_, advice)) => {
@@ -101,10 +100,7 @@ impl Parameters {
             return Err(invalid(name, "expected a setting as name=value"));
         }
         if self.settings.get(name).is_some_and(|known| *known != value) {
-            return Err(invalid(
-                name,
-                "this setting is given twice, with different values",
-            ));
+            return Err(invalid(name, "this setting is given twice, with different values"));
         }
         self.settings.insert(name.to_owned(), value);
         Ok(())
@@ -114,11 +110,7 @@ impl Parameters {
         if password.is_empty() {
             return Ok(());
         }
-        if self
-            .password
-            .as_ref()
-            .is_some_and(|known| known.expose() != password)
-        {
+        if self.password.as_ref().is_some_and(|known| known.expose() != password) {
             return Err(invalid(PASSWORD, "all nodes need the same one"));
         }
         self.password = Some(Secret::new(password));
@@ -145,8 +137,5 @@ fn decoded(text: &str) -> Result<String, InvalidEndpoints> {
 }
 
 pub(super) fn invalid(given: &str, reason: impl Into<String>) -> InvalidEndpoints {
-    InvalidEndpoints::InvalidSetting {
-        given: given.to_owned(),
-        reason: reason.into(),
-    }
+    InvalidEndpoints::InvalidSetting { given: given.to_owned(), reason: reason.into() }
 }

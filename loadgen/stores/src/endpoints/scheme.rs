@@ -7,10 +7,7 @@ use crate::target::Target;
 use crate::{builtin, targets};
 
 /// The URL syntax of the reference store, with the default port of `server ctl`.
-const REFERENCE_STORE: Dialect = Dialect {
-    default_port: Some(50051),
-    ..Dialect::PLAIN
-};
+const REFERENCE_STORE: Dialect = Dialect { default_port: Some(50051), ..Dialect::PLAIN };
 
 /// The store of a target without a scheme.
 pub(super) const DEFAULT: &str = "raft";
@@ -28,9 +25,7 @@ pub(super) fn find(given: &str) -> Option<Scheme> {
     }
     let name = match given.strip_prefix("jdbc:") {
         // As in `jdbc:mariadb:sequential://`. Here, --route chooses among the nodes.
-        Some(driver) => driver
-            .trim_end_matches(":sequential")
-            .trim_end_matches(":loadbalance"),
+        Some(driver) => driver.trim_end_matches(":sequential").trim_end_matches(":loadbalance"),
         None => given.as_str(),
     };
     // SQLAlchemy names its driver, as in `postgresql+psycopg://`.
@@ -78,9 +73,6 @@ pub(super) fn advice(given: &str) -> Option<&'static str> {
 
 /// The schemes of all targets, for messages.
 pub fn schemes() -> String {
-    let schemes: Vec<_> = targets()
-        .iter()
-        .map(|target| format!("{}://", target.scheme()))
-        .collect();
+    let schemes: Vec<_> = targets().iter().map(|target| format!("{}://", target.scheme())).collect();
     schemes.join(", ")
 }

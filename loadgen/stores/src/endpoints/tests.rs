@@ -22,10 +22,7 @@ fn assert_hidden(text: &str) {
 }
 
 fn sources(url: &str, files: SecurityFiles) -> Result<Sources, String> {
-    url.parse::<Endpoints>()
-        .unwrap()
-        .security(files)
-        .map(Sources::from)
+    url.parse::<Endpoints>().unwrap().security(files).map(Sources::from)
 }
 
 #[test]
@@ -33,37 +30,24 @@ fn every_store_takes_every_form_of_its_urls_and_shows_no_password() {
     for store in builtin::ALL {
         let (name, dialect) = ((store.client)().scheme(), store.dialect);
         let port = dialect.default_port.unwrap();
-        let all = [name]
-            .into_iter()
-            .chain(dialect.schemes.iter().chain(dialect.tls_schemes).copied());
+        let all = [name].into_iter().chain(dialect.schemes.iter().chain(dialect.tls_schemes).copied());
         for (scheme, (written, password)) in
             all.flat_map(|scheme| PASSWORDS.map(|password| (scheme, password)))
         {
             let login = format!("me:{written}@");
             let mut urls = vec![
                 format!("{scheme}://{login}a, [::1]:7/"),
-                format!(
-                    " {}://{login}a:{port}/, {scheme}://{login}[::1]:7\n",
-                    scheme.to_uppercase()
-                ),
+                format!(" {}://{login}a:{port}/, {scheme}://{login}[::1]:7\n", scheme.to_uppercase()),
                 format!("{scheme}://a,[::1]:7?user=me&password={written}"),
             ];
             urls.extend((!written.contains('@')).then(|| format!("{scheme}://{login}a,{login}[::1]:7")));
             for url in urls {
                 let endpoints: Endpoints = url.parse().unwrap_or_else(|error| panic!("{url}: {error}"));
                 assert_eq!(endpoints.target().scheme(), name);
-                assert_eq!(
-                    endpoints.addresses(),
-                    [format!("a:{port}"), "[::1]:7".to_owned()],
-                    "{url}"
-                );
+                assert_eq!(endpoints.addresses(), [format!("a:{port}"), "[::1]:7".to_owned()], "{url}");
                 let has_tls = endpoints.to_string().contains("sslmode=verify-full");
                 assert_eq!(has_tls, dialect.tls_schemes.contains(&scheme), "{url}");
-                assert_eq!(
-                    endpoints.parameters.password.as_ref().unwrap().expose(),
-                    password,
-                    "{url}"
-                );
+                assert_eq!(endpoints.parameters.password.as_ref().unwrap().expose(), password, "{url}");
                 assert_hidden(&format!("{endpoints} {endpoints:?} {}", mask(&url)));
                 let again: Endpoints = endpoints.to_string().parse().unwrap();
                 assert_eq!(again.to_string(), endpoints.to_string());
@@ -88,19 +72,10 @@ fn every_store_takes_every_form_of_its_urls_and_shows_no_password() {
             }
         }
         let endpoints: Endpoints = format!("{name}://me:SeCrEt:TaIl@a").parse().unwrap();
-        let (target, security) = (
-            endpoints.target(),
-            endpoints.security(SecurityFiles::default()).unwrap(),
-        );
+        let (target, security) = (endpoints.target(), endpoints.security(SecurityFiles::default()).unwrap());
         let wire = hosts::security::client::with_token(&security, &|token| target.credential(token));
-        assert_eq!(
-            split_login(wire.credential().unwrap()),
-            (Some("me"), "SeCrEt:TaIl")
-        );
-        assert_hidden(&format!(
-            "{security:?} {wire:?} {:?}",
-            target.codec(wire.credential())
-        ));
+        assert_eq!(split_login(wire.credential().unwrap()), (Some("me"), "SeCrEt:TaIl"));
+        assert_hidden(&format!("{security:?} {wire:?} {:?}", target.codec(wire.credential())));
     }
 }
 
@@ -110,10 +85,7 @@ fn tls_is_verified_as_the_url_says() {
     let ca = folder.path().join("ca.pem");
     let issued = rcgen::generate_simple_self_signed(["a".to_owned()]).unwrap();
     std::fs::write(&ca, issued.cert.pem()).unwrap();
-    let with_ca = || SecurityFiles {
-        ca: Some(ca.clone()),
-        ..SecurityFiles::default()
-    };
+    let with_ca = || SecurityFiles { ca: Some(ca.clone()), ..SecurityFiles::default() };
     for name in builtin::names() {
         let of = |query: &str, files| {
             let sources = sources(&format!("{name}://a?{query}"), files)?;
@@ -122,30 +94,12 @@ fn tls_is_verified_as_the_url_says() {
         let none = SecurityFiles::default;
         assert_eq!(of("sslmode=disable", none()), Ok((false, None)));
         assert_eq!(of("sslmode=require", none()), Ok((true, Some(Verify::Nothing))));
-        assert_eq!(
-            of("sslmode=require", with_ca()),
-            Ok((true, Some(Verify::Authority)))
-        );
+        assert_eq!(of("sslmode=require", with_ca()), Ok((true, Some(Verify::Authority))));
         assert_eq!(of("ssl=true", with_ca()), Ok((true, None)));
-        assert_eq!(
-            of(&format!("sslrootcert={}", ca.display()), none()),
-            Ok((true, None))
-        );
-        assert!(
-            of("sslmode=disable", with_ca())
-                .unwrap_err()
-                .contains("turns TLS off")
-        );
-        assert!(
-            of("sslrootcert=other", with_ca())
-                .unwrap_err()
-                .contains("different files")
-        );
-        assert!(
-            of("sslcert=a", with_ca())
-                .unwrap_err()
-                .contains("need each other")
-        );
+        assert_eq!(of(&format!("sslrootcert={}", ca.display()), none()), Ok((true, None)));
+        assert!(of("sslmode=disable", with_ca()).unwrap_err().contains("turns TLS off"));
+        assert!(of("sslrootcert=other", with_ca()).unwrap_err().contains("different files"));
+        assert!(of("sslcert=a", with_ca()).unwrap_err().contains("need each other"));
         let unverified: Endpoints = format!("{name}://a?sslmode=require").parse().unwrap();
         let warnings = unverified.warnings(&unverified.security(none()).unwrap());
         assert!(warnings[0].contains("does not verify"), "{warnings:?}");
@@ -221,11 +175,7 @@ fn no_parameter_is_weaker_than_in_its_driver_in_any_order() {
         for url in [url, &reversed] {
             let endpoints = url.parse::<Endpoints>();
             let mode = endpoints.as_ref().map_or("refused", |endpoints| {
-                endpoints
-                    .parameters
-                    .settings
-                    .get("sslmode")
-                    .map_or("-", String::as_str)
+                endpoints.parameters.settings.get("sslmode").map_or("-", String::as_str)
             });
             assert_eq!(mode, expected.trim(), "{url}");
         }
@@ -236,25 +186,15 @@ fn no_parameter_is_weaker_than_in_its_driver_in_any_order() {
 fn a_warning_quotes_the_parameter_as_it_was_written() {
     let endpoints: Endpoints = "rediss://a?ssl_cert_reqs=none".parse().unwrap();
     let warnings = endpoints.warnings(&endpoints.security(SecurityFiles::default()).unwrap());
-    assert!(
-        warnings[0].starts_with("`ssl_cert_reqs=none` encrypts"),
-        "{warnings:?}"
-    );
+    assert!(warnings[0].starts_with("`ssl_cert_reqs=none` encrypts"), "{warnings:?}");
 }
 
 #[test]
 fn a_password_has_one_source() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "word").unwrap();
-    let with_file = || SecurityFiles {
-        token: Some(file.path().to_owned()),
-        ..SecurityFiles::default()
-    };
-    assert!(
-        sources("zk://me:a@b", with_file())
-            .unwrap_err()
-            .contains("leave out one")
-    );
+    let with_file = || SecurityFiles { token: Some(file.path().to_owned()), ..SecurityFiles::default() };
+    assert!(sources("zk://me:a@b", with_file()).unwrap_err().contains("leave out one"));
     assert!(sources("zk://me:***@b", with_file()).unwrap().password.is_none());
     for (url, advice) in [("zk://me:***@b", "--token-file"), ("zk://:a@b", "without a user")] {
         let error = sources(url, SecurityFiles::default()).unwrap_err();
@@ -275,10 +215,7 @@ fn only_secrets_are_masked() {
     }
     for (given, masked) in [
         ("nats://token@a, nats://token@b", "nats://***@a, nats://***@b"),
-        (
-            "a:b/my.yaml@c:1?dsn=mysql://me:word@c&x=1",
-            "a:b/my.yaml@c:1?dsn=mysql://me:***@c&x=1",
-        ),
+        ("a:b/my.yaml@c:1?dsn=mysql://me:word@c&x=1", "a:b/my.yaml@c:1?dsn=mysql://me:***@c&x=1"),
         ("redis://app:2024?Sec=ret@a:1", "redis://app:***@a:1"),
         ("redis://app:one@two?x=y@a:1", "redis://app:***@a:1"),
         ("redis://a?auth=word", "redis://a?auth=***"),
@@ -306,27 +243,11 @@ fn valid_targets_are_parsed() {
         ("echo://", "echo://", true),
         ("raft://a/", "raft://a:50051", false),
         ("redis://a/2", "redis://a:6379?db=2", false),
-        (
-            "rediss://word@a?ssl_cert_reqs=none",
-            "redis://a:6379?sslmode=require",
-            false,
-        ),
-        (
-            "postgresql://me@a/my%20db",
-            "postgres://a:5432?database=my db&user=me",
-            false,
-        ),
-        (
-            "postgres://a:1?user=me@cloud",
-            "postgres://a:1?user=me@cloud",
-            false,
-        ),
+        ("rediss://word@a?ssl_cert_reqs=none", "redis://a:6379?sslmode=require", false),
+        ("postgresql://me@a/my%20db", "postgres://a:5432?database=my db&user=me", false),
+        ("postgres://a:1?user=me@cloud", "postgres://a:1?user=me@cloud", false),
         ("postgres://?user=me", "postgres://?user=me", true),
-        (
-            "postgres:///db?host=a,::1&port=1,2",
-            "postgres://a:1,[::1]:2?database=db",
-            false,
-        ),
+        ("postgres:///db?host=a,::1&port=1,2", "postgres://a:1,[::1]:2?database=db", false),
         (
             "postgresql+psycopg://a,b?target_session_attrs=read-write&connect_timeout=3",
             "postgres://a:5432,b:5432",
@@ -342,25 +263,13 @@ fn valid_targets_are_parsed() {
             "galera://a:3306?sslmode=disable",
             false,
         ),
-        (
-            "mysql://a?ssl-mode=VERIFY_CA",
-            "galera://a:3306?sslmode=verify-ca",
-            false,
-        ),
+        ("mysql://a?ssl-mode=VERIFY_CA", "galera://a:3306?sslmode=verify-ca", false),
         ("nats://token@a,b", "nats://a:4222,b:4222", false),
         ("zk://a,b:1/my/app", "zookeeper://a:2181,b:1?chroot=my/app", false),
         ("http://a:1,http://b:2", "etcd://a:1,b:2", false),
-        (
-            "etcd://https://a:1,https://b",
-            "etcd://a:1,b:2379?sslmode=verify-full",
-            false,
-        ),
+        ("etcd://https://a:1,https://b", "etcd://a:1,b:2379?sslmode=verify-full", false),
         ("redis://a:1?wait=2", "redis://a:1?wait=2", false),
-        (
-            "valkey?wait=1&appendonly=yes",
-            "valkey://?appendonly=yes&wait=1",
-            true,
-        ),
+        ("valkey?wait=1&appendonly=yes", "valkey://?appendonly=yes&wait=1", true),
     ];
     for (given, shown, local) in table {
         let endpoints: Endpoints = given.parse().unwrap();
@@ -417,10 +326,7 @@ fn errors_say_what_to_write_instead() {
         ("redis://?wait=", "as name=value"),
         ("redis://?wait=1&wait=2", "twice"),
         ("redis://?wait=many", "a number of replicas"),
-        (
-            "redis://a:1?appendonly=yes",
-            "`appendonly`: this is a setting of the servers",
-        ),
+        ("redis://a:1?appendonly=yes", "`appendonly`: this is a setting of the servers"),
     ];
     for (given, expected) in table {
         let error = given.parse::<Endpoints>().unwrap_err().to_string();
@@ -439,10 +345,7 @@ fn a_store_file_stands_for_a_scheme() {
     for (rest, is_local) in [("", true), ("?sync=0", true), ("@a:1,b:2?wait=1", false)] {
         let endpoints = parse(rest).unwrap();
         assert_eq!(endpoints.to_string(), format!("{path}{rest}"));
-        assert_eq!(
-            (endpoints.target().scheme(), endpoints.wants_local_cluster()),
-            ("mine", is_local)
-        );
+        assert_eq!((endpoints.target().scheme(), endpoints.wants_local_cluster()), ("mine", is_local));
     }
     for (rest, expected) in [
         ("?snyc=0", "did you mean `sync`?"),
@@ -462,10 +365,5 @@ fn too_many_nodes_are_refused() {
         nodes.join(",").parse::<Endpoints>()
     };
     assert_eq!(of(ENDPOINTS_MAX).unwrap().addresses().len(), ENDPOINTS_MAX);
-    assert_eq!(
-        of(ENDPOINTS_MAX + 1).unwrap_err(),
-        InvalidEndpoints::TooMany {
-            given: ENDPOINTS_MAX + 1
-        }
-    );
+    assert_eq!(of(ENDPOINTS_MAX + 1).unwrap_err(), InvalidEndpoints::TooMany { given: ENDPOINTS_MAX + 1 });
 }

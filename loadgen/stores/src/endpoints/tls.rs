@@ -104,11 +104,7 @@ impl Tls {
 
     /// The resulting mode; `None` if nothing turns TLS on or off.
     pub(super) fn settled(&self) -> Result<Option<Mode>, &'static str> {
-        let verified = if self.verifies_name == Some(false) {
-            Mode::VerifyCa
-        } else {
-            Mode::VerifyFull
-        };
+        let verified = if self.verifies_name == Some(false) { Mode::VerifyCa } else { Mode::VerifyFull };
         let mode = match (self.mode, self.is_on) {
             (Some(Mode::Disable), Some(true)) => return Err(CONTRADICTION),
             (Some(Mode::Disable), _) | (None, Some(false)) => return Ok(Some(Mode::Disable)),

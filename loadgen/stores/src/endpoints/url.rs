@@ -25,10 +25,7 @@ pub(super) fn split(given: &str) -> Vec<Url<'_>> {
             && begins_with_scheme(rest)
             && begins_with_scheme(inner)
         {
-            urls.push(Url {
-                scheme: Some(outer),
-                ..Url::default()
-            });
+            urls.push(Url { scheme: Some(outer), ..Url::default() });
             rest = inner;
         }
         let mut commas = rest.match_indices(',').map(|(at, _)| at);
@@ -50,9 +47,7 @@ impl<'a> Url<'a> {
             Some((scheme, rest)) if !scheme.contains(['@', '?']) => (Some(scheme), rest),
             _ => (None, text),
         };
-        let mut marks = rest
-            .match_indices('?')
-            .map(|(at, _)| (&rest[..at], &rest[at + 1..]));
+        let mut marks = rest.match_indices('?').map(|(at, _)| (&rest[..at], &rest[at + 1..]));
         let query = marks.find(|(before, after)| {
             !after.contains('@')
                 || (ends_with_nodes(before)
@@ -65,13 +60,7 @@ impl<'a> Url<'a> {
             None => (None, rest),
         };
         let (nodes, path) = rest.split_once('/').unwrap_or((rest, ""));
-        Url {
-            scheme,
-            login,
-            nodes,
-            path,
-            query,
-        }
+        Url { scheme, login, nodes, path, query }
     }
 
     fn secrets(&self) -> Vec<&'a str> {
@@ -162,9 +151,5 @@ pub fn mask(target: &str) -> String {
 
 /// Like [`mask`], for a text that need not be a target: a login counts only after a scheme.
 pub fn mask_text(text: &str) -> String {
-    if text.contains("://") {
-        mask(text)
-    } else {
-        replaced(text, named_secrets(text))
-    }
+    if text.contains("://") { mask(text) } else { replaced(text, named_secrets(text)) }
 }

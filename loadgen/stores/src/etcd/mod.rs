@@ -89,24 +89,15 @@ impl Inspector for EtcdInspector {
             cmdline: Vec<String>,
         }
         let flags = async move {
-            let mut http = Http::secured(contact.address, contact.security.without_token())
-                .await
-                .ok()?;
+            let mut http = Http::secured(contact.address, contact.security.without_token()).await.ok()?;
             let started: Started = serde_json::from_slice(&http.get("/debug/vars", 0).await.ok()?).ok()?;
             Some(settings::in_arguments(&started.cmdline))
         };
         Box::pin(async move {
             // HTTP may have a port of its own.
-            let mut settings = timeout(GAUGE_TIMEOUT, flags)
-                .await
-                .ok()
-                .flatten()
-                .unwrap_or_default();
+            let mut settings = timeout(GAUGE_TIMEOUT, flags).await.ok().flatten().unwrap_or_default();
             settings.retain(|name, _| name == NO_FSYNC);
-            Ok(Survey {
-                settings,
-                ..Survey::default()
-            })
+            Ok(Survey { settings, ..Survey::default() })
         })
     }
 
@@ -117,11 +108,7 @@ impl Inspector for EtcdInspector {
     fn observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {
         let (names, compactions) = (MemberNames::default(), Compactions::default());
         let (start, security) = (Instant::now(), security.without_token());
-        let options = Options {
-            connect_timeout: SAMPLE_TIMEOUT,
-            keep_alive: SAMPLE_TIMEOUT,
-            waiting_max: 1,
-        };
+        let options = Options { connect_timeout: SAMPLE_TIMEOUT, keep_alive: SAMPLE_TIMEOUT, waiting_max: 1 };
         observe_each(nodes, |name, address| MemberObserver {
             name: name.to_owned(),
             address: address.to_owned(),
@@ -140,10 +127,7 @@ impl Inspector for EtcdInspector {
         const {
             &[
                 (CheckName::LogMatching.as_str(), "etcd does not expose its log"),
-                (
-                    CheckName::LeaderCompleteness.as_str(),
-                    "etcd does not expose its log",
-                ),
+                (CheckName::LeaderCompleteness.as_str(), "etcd does not expose its log"),
                 (
                     CheckName::AppliedWithinCommit.as_str(),
                     "etcd does not report revisions that are committed but not applied",

@@ -58,9 +58,7 @@ impl Observer for MemberObserver {
             (index > 0 && began >= self.next_hash).then_some(())?;
             // Set before the call, so that the pause also applies if this future is dropped.
             self.next_hash = next_hash_at(self.start, began, SAMPLE_TIMEOUT);
-            let request = HashKvRequest {
-                revision: index.cast_signed(),
-            };
+            let request = HashKvRequest { revision: index.cast_signed() };
             let answer: Option<HashKvResponse> = self.call(HASH_KV, &request).await;
             self.next_hash = next_hash_at(self.start, began, began.elapsed());
             let answer = answer?;
@@ -110,10 +108,7 @@ impl MemberObserver {
     fn to_sample(&self, raft: &RaftStatus, revision: u64) -> NodeSample {
         let mut names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
         names.entry(raft.id.clone()).or_insert_with(|| self.name.clone());
-        let last_hash = self
-            .last_hash
-            .as_ref()
-            .filter(|(last_hash, _)| *last_hash == revision);
+        let last_hash = self.last_hash.as_ref().filter(|(last_hash, _)| *last_hash == revision);
         NodeSample {
             term: raft.term,
             // `None` without a leader, or if the leader has not reported its id yet.
@@ -150,17 +145,12 @@ impl RaftStatus {
     pub(super) async fn read(http: &mut Http) -> Result<RaftStatus, String> {
         let page = http.get("/debug/vars", 0).await?;
         let vars: Vars = serde_json::from_slice(&page).map_err(failed)?;
-        vars.raft
-            .ok_or_else(|| "it does not report its Raft state".to_owned())
+        vars.raft.ok_or_else(|| "it does not report its Raft state".to_owned())
     }
 
     /// Identifies members by their IDs, which are unique, unlike their names.
     pub(super) fn introduction(self) -> Introduction {
-        Introduction {
-            name: self.id,
-            members: self.progress.into_keys().collect(),
-            mentions_names: false,
-        }
+        Introduction { name: self.id, members: self.progress.into_keys().collect(), mentions_names: false }
     }
 
     fn role(&self) -> Role {

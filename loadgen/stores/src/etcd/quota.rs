@@ -38,26 +38,15 @@ impl MemberGauge {
 
     /// The port for clients may serve no metrics.
     async fn quota_in_metrics(&self) -> Option<u64> {
-        let metrics = async {
-            Http::secured(&self.address, &self.security)
-                .await?
-                .get("/metrics", 0)
-                .await
-        };
-        quota(&String::from_utf8_lossy(
-            &timeout(GAUGE_TIMEOUT, metrics).await.ok()?.ok()?,
-        ))
+        let metrics = async { Http::secured(&self.address, &self.security).await?.get("/metrics", 0).await };
+        quota(&String::from_utf8_lossy(&timeout(GAUGE_TIMEOUT, metrics).await.ok()?.ok()?))
     }
 }
 
 impl QuotaGauge for MemberGauge {
     fn read(&mut self) -> Attempt<'_, QuotaUsage> {
         Box::pin(async {
-            let status = self
-                .connection
-                .whole_status(GAUGE_TIMEOUT)
-                .await
-                .map_err(failed)?;
+            let status = self.connection.whole_status(GAUGE_TIMEOUT).await.map_err(failed)?;
             let status = StatusResponse::decode(&*status).map_err(failed)?;
             let quota = match self.quota {
                 Some(known) => known,
@@ -92,13 +81,7 @@ impl StatusResponse {
         } else {
             "repair the member that `etcdctl alarm list` names, and run `etcdctl alarm disarm`".to_owned()
         };
-        QuotaUsage {
-            size: self.db_size.cast_unsigned(),
-            quota,
-            keeps_history: true,
-            alarms,
-            remedy,
-        }
+        QuotaUsage { size: self.db_size.cast_unsigned(), quota, keeps_history: true, alarms, remedy }
     }
 }
 
@@ -109,10 +92,7 @@ mod tests {
 
     fn usage(errors: &[&str]) -> QuotaUsage {
         let status = StatusResponse {
-            header: Some(ResponseHeader {
-                revision: 77,
-                ..ResponseHeader::default()
-            }),
+            header: Some(ResponseHeader { revision: 77, ..ResponseHeader::default() }),
             db_size: 4096,
             errors: errors.iter().map(ToString::to_string).collect(),
             ..StatusResponse::default()

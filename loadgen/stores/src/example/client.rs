@@ -53,11 +53,7 @@ impl Target for Lines {
 
     /// The only node leads.
     fn probed(&self, _body: &[u8]) -> Result<NodeStatus, Malformed> {
-        Ok(NodeStatus {
-            node: "n1".to_owned(),
-            leader: "n1".to_owned(),
-            software: PROGRAM.0.to_owned(),
-        })
+        Ok(NodeStatus { node: "n1".to_owned(), leader: "n1".to_owned(), software: PROGRAM.0.to_owned() })
     }
 
     fn launch(&self) -> Option<&dyn Launch> {
@@ -108,11 +104,7 @@ impl Launch for Lines {
         let (node_spec, (name, package)) = (&plan.seats[node], PROGRAM);
         let withheld = |_: &str| false;
         NodeCommand {
-            program: Program::Installed {
-                name,
-                package,
-                withheld,
-            },
+            program: Program::Installed { name, package, withheld },
             arguments: vec![node_spec.address(), node_spec.data.display().to_string()],
         }
     }
@@ -131,10 +123,7 @@ mod tests {
         let receive = |bytes: &[u8]| LineCodec.receive(bytes, &mut Vec::new());
         assert_eq!(receive(b"7 o"), Ok(None));
         let (number, result) = (7, Ok(b"ok".to_vec()));
-        assert_eq!(
-            receive(b"7 ok\n8 a"),
-            Ok(Some((5, Received::Result { number, result })))
-        );
+        assert_eq!(receive(b"7 ok\n8 a"), Ok(Some((5, Received::Result { number, result }))));
         assert!(receive(b"HTTP/1.1 400 Bad Request\r\n").is_err());
     }
 }

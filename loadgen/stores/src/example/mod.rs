@@ -78,9 +78,7 @@ impl Connection {
         let (request, mut line) = (format!("0 status {}\n", "x".repeat(padding)), String::new());
         self.0.write_all(request.as_bytes()).await.map_err(failed)?;
         self.0.read_line(&mut line).await.map_err(failed)?;
-        let count = line
-            .strip_prefix("0 writes ")
-            .and_then(|rest| rest.strip_suffix('\n')?.parse().ok());
+        let count = line.strip_prefix("0 writes ").and_then(|rest| rest.strip_suffix('\n')?.parse().ok());
         count.ok_or_else(|| format!("unexpected response {line:?}"))
     }
 }

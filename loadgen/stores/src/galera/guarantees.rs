@@ -24,28 +24,15 @@ const LOSES_UPDATES: &str =
 const READS_WAIT: u8 = 1;
 
 /// `guarantees_of: galera`.
-pub(crate) const MANUAL: Manual = Manual {
-    checked: names::as_declared,
-    usual_name: names::usual,
-    ..Manual::new(of, durability)
-};
+pub(crate) const MANUAL: Manual =
+    Manual { checked: names::as_declared, usual_name: names::usual, ..Manual::new(of, durability) };
 
 fn of(setup: &Setup<'_>) -> Guarantees {
     let settings = setup.settings;
     let has_primary = switch_of(settings, WSREP_ON) == Some(false);
-    let mut guarantees = if has_primary {
-        of_primary(setup)
-    } else {
-        of_galera(settings)
-    };
+    let mut guarantees = if has_primary { of_primary(setup) } else { of_galera(settings) };
     // All transactions run on a primary.
-    promise_isolation(
-        &Setup {
-            nodes: if has_primary { 1 } else { setup.nodes },
-            ..*setup
-        },
-        &mut guarantees,
-    );
+    promise_isolation(&Setup { nodes: if has_primary { 1 } else { setup.nodes }, ..*setup }, &mut guarantees);
     // `innodb_snapshot_isolation` prevents most lost updates, but MariaDB does not promise that it prevents all.
     if has(settings, CAS, "transaction") {
         guarantees.allow(Allows::LostUpdates, LOSES_UPDATES, LIMITATIONS);
@@ -58,11 +45,7 @@ fn of(setup: &Setup<'_>) -> Guarantees {
     let interval = settings.get(FLUSH_INTERVAL).and_then(|seconds| duration(seconds));
     let allows = Allows::LossInCrash {
         after,
-        of: if has_primary {
-            Crashed::Leader
-        } else {
-            Crashed::All
-        },
+        of: if has_primary { Crashed::Leader } else { Crashed::All },
         // The thread that syncs may be late.
         age: Some(interval.unwrap_or(Duration::from_secs(1)) + Duration::from_secs(2)),
     };
@@ -75,10 +58,8 @@ fn of(setup: &Setup<'_>) -> Guarantees {
 }
 
 fn of_galera(settings: &Settings) -> Guarantees {
-    let mut guarantees = Guarantees::new(
-        "replication between the nodes is synchronous, and loses no data",
-        REFERENCE,
-    );
+    let mut guarantees =
+        Guarantees::new("replication between the nodes is synchronous, and loses no data", REFERENCE);
     // Without the setting, the clients of this suite wait.
     let waits = settings.get(SYNC_WAIT).and_then(|given| given.parse::<u8>().ok());
     if waits.unwrap_or(READS_WAIT) & READS_WAIT == 0 {
@@ -103,11 +84,7 @@ fn of_primary(setup: &Setup<'_>) -> Guarantees {
     let text = "a former primary goes on serving until somebody sets `read_only` there";
     guarantees.allow(Allows::StaleReadsInFailover, text, REPLICATION);
     if setup.reads == Reads::Serializable {
-        guarantees.allow(
-            Allows::StaleReads,
-            "a replica may answer with old data",
-            REPLICATION,
-        );
+        guarantees.allow(Allows::StaleReads, "a replica may answer with old data", REPLICATION);
         guarantees.strongest_read = Some(&[]);
     }
     guarantees
@@ -117,16 +94,12 @@ fn promise_isolation(setup: &Setup<'_>, guarantees: &mut Guarantees) {
     let has_snapshots = switch_of(setup.settings, SNAPSHOT_ISOLATION) == Some(true);
     // The client has refused an unknown level.
     let (model, text, source) = match Level::of(setup.settings).unwrap_or(Level::Serializable) {
-        Level::ReadUncommitted => (
-            None,
-            "at read uncommitted, a transaction may read uncommitted data",
-            LEVELS,
-        ),
-        Level::ReadCommitted => (
-            Some(Isolation::ReadCommitted),
-            "at read committed, each read has a snapshot of its own",
-            LEVELS,
-        ),
+        Level::ReadUncommitted => {
+            (None, "at read uncommitted, a transaction may read uncommitted data", LEVELS)
+        }
+        Level::ReadCommitted => {
+            (Some(Isolation::ReadCommitted), "at read committed, each read has a snapshot of its own", LEVELS)
+        }
         Level::RepeatableRead if !has_snapshots => (
             Some(Isolation::ReadCommitted),
             "at repeatable read, a transaction changes the latest row and not that of its snapshot, so it may lose updates",
@@ -145,20 +118,15 @@ fn promise_isolation(setup: &Setup<'_>, guarantees: &mut Guarantees) {
             "with `innodb_snapshot_isolation`, repeatable read on one node is snapshot isolation",
             SNAPSHOTS,
         ),
-        Level::Serializable => (
-            Some(Isolation::Serializable),
-            "transactions on one node are serializable",
-            NODES,
-        ),
+        Level::Serializable => {
+            (Some(Isolation::Serializable), "transactions on one node are serializable", NODES)
+        }
     };
     guarantees.promise_isolation(model, text, source);
 }
 
 fn durability(settings: &Settings) -> &'static str {
-    if settings
-        .iter()
-        .any(|(name, value)| names::usual(name) == FLUSH && value != "1")
-    {
+    if settings.iter().any(|(name, value)| names::usual(name) == FLUSH && value != "1") {
         "an acknowledged write has reached all nodes, and is synced as `innodb_flush_log_at_trx_commit` says"
     } else {
         "an acknowledged write has reached all nodes, and is synced on the one that took it"

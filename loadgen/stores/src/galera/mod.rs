@@ -58,23 +58,11 @@ pub(crate) const DIALECT: Dialect = Dialect {
         (&["port"], Rule::Is(PORT)),
         (&["db", "dbname", "schema"], Rule::Is(DATABASE)),
         (
-            &[
-                "charset",
-                "characterencoding",
-                "encoding",
-                "collation",
-                "useunicode",
-            ],
+            &["charset", "characterencoding", "encoding", "collation", "useunicode"],
             Rule::NoEffect("the keys and values of a load are ASCII"),
         ),
         (
-            &[
-                "servertimezone",
-                "connectiontimezone",
-                "timezone",
-                "parsetime",
-                "loc",
-            ],
+            &["servertimezone", "connectiontimezone", "timezone", "parsetime", "loc"],
             Rule::NoEffect("the table has no times"),
         ),
         (
@@ -102,9 +90,8 @@ impl Inspector for GaleraInspector {
     }
 
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
-        port.is_none().then_some(Protocol::Own(|address, security| {
-            pingable(Connection::open(address, security))
-        }))
+        port.is_none()
+            .then_some(Protocol::Own(|address, security| pingable(Connection::open(address, security))))
     }
 
     fn is_settled<'a>(&self, cluster: StartedCluster<'a>, _limit: Duration) -> Answer<'a, ()> {

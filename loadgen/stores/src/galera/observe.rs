@@ -29,11 +29,7 @@ impl Observer for NodeObserver {
             // Fails before the first write, and without a majority.
             let digest = connection.ask(DIGEST).await.ok().flatten();
             self.connection = Some(connection);
-            let role = if status.is_ready {
-                Role::Follower
-            } else {
-                Role::Candidate
-            };
+            let role = if status.is_ready { Role::Follower } else { Role::Candidate };
             Some(NodeSample {
                 commit: status.position,
                 applied: status.position,
@@ -62,12 +58,7 @@ pub(super) struct Status {
 
 impl Status {
     pub(super) async fn ask(address: &str) -> Option<Status> {
-        let asked = async {
-            Connection::open(address, &Security::default())
-                .await?
-                .ask(STATUS)
-                .await
-        };
+        let asked = async { Connection::open(address, &Security::default()).await?.ask(STATUS).await };
         Status::read(&timeout(SAMPLE_TIMEOUT, asked).await.ok()?.ok()??)
     }
 
@@ -91,11 +82,7 @@ mod tests {
 
     #[test]
     fn a_node_reports_its_position_and_whether_it_serves() {
-        let status = |nodes, position, is_ready| Status {
-            nodes,
-            position,
-            is_ready,
-        };
+        let status = |nodes, position, is_ready| Status { nodes, position, is_ready };
         assert_eq!(Status::read("3 12 ON"), Some(status(3, 12, true)));
         assert_eq!(Status::read("1 12 OFF"), Some(status(1, 12, false)));
         assert_eq!(Status::read("0 18446744073709551615 OFF"), None);

@@ -20,17 +20,11 @@ const OWN_CONNECTIONS: &str =
 pub(super) async fn ask(contact: Contact<'_>) -> Result<Survey, String> {
     let mut server =
         Server(Connection::open_as(contact.address, &as_client(contact.security), contact.settings).await?);
-    let mut survey = Survey {
-        free_connections: server.free_connections().await,
-        ..Survey::default()
-    };
+    let mut survey = Survey { free_connections: server.free_connections().await, ..Survey::default() };
     for name in [FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION] {
-        survey.settings.extend(
-            server
-                .text(&lookup("variables", name))
-                .await
-                .map(|value| (name.to_owned(), value)),
-        );
+        survey
+            .settings
+            .extend(server.text(&lookup("variables", name)).await.map(|value| (name.to_owned(), value)));
     }
     if server.number("SELECT @@global.wsrep_on").await != Some(1) {
         survey.settings.insert(WSREP_ON.to_owned(), "OFF".to_owned());
@@ -68,10 +62,8 @@ impl Server {
             appliers = appliers.max(self.number(query).await);
         }
         let senders = "SELECT count(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'";
-        let replicas = self
-            .number(&lookup("status", "Slaves_connected"))
-            .await
-            .max(self.number(senders).await);
+        let replicas =
+            self.number(&lookup("status", "Slaves_connected")).await.max(self.number(senders).await);
         appliers > Some(0) && replicas <= Some(0) && self.number("SELECT @@read_only").await == Some(0)
     }
 
@@ -83,10 +75,7 @@ impl Server {
             ("max_user_connections", OWN_CONNECTIONS),
         ];
         for (limit, taken) in limits {
-            let limit = self
-                .number(&format!("SELECT @@{limit}"))
-                .await
-                .filter(|limit| *limit > 0);
+            let limit = self.number(&format!("SELECT @@{limit}")).await.filter(|limit| *limit > 0);
             let free = limit
                 .zip(self.number(taken).await)
                 .map(|(limit, taken)| limit.saturating_sub(taken.saturating_sub(1)));

@@ -10,29 +10,17 @@ const PAGE: &str = "https://docs.nats.io/nats-concepts/jetstream";
 const SYNC_INTERVAL_DEFAULT: Duration = Duration::from_secs(120);
 
 /// `guarantees_of: nats`.
-pub(crate) const MANUAL: Manual = Manual {
-    usual_name,
-    size_error,
-    ..Manual::new(of, durability)
-};
+pub(crate) const MANUAL: Manual = Manual { usual_name, size_error, ..Manual::new(of, durability) };
 
 fn of(setup: &Setup<'_>) -> Guarantees {
-    let mut guarantees = Guarantees::new(
-        "writes are linearizable, and survive the restart of servers",
-        PAGE,
-    );
+    let mut guarantees = Guarantees::new("writes are linearizable, and survive the restart of servers", PAGE);
     let text = "a read may miss the latest writes: it does not guarantee read-your-writes";
     guarantees.allow(Allows::StaleReads, text, PAGE);
     // Other reads are answered by any replica, whichever server is asked.
-    guarantees.monotonic_reads = (setup.reads == Reads::Linearizable).then_some(Statement {
-        text: "it guarantees monotonic reads",
-        source: PAGE,
-    });
+    guarantees.monotonic_reads = (setup.reads == Reads::Linearizable)
+        .then_some(Statement { text: "it guarantees monotonic reads", source: PAGE });
     if !settings::has(setup.settings, SYNC_INTERVAL, ALWAYS) {
-        let interval = setup
-            .settings
-            .get(SYNC_INTERVAL)
-            .and_then(|given| settings::duration(given));
+        let interval = setup.settings.get(SYNC_INTERVAL).and_then(|given| settings::duration(given));
         let allows = Allows::LossInCrash {
             after: Ending::PowerLoss,
             of: Crashed::Majority,

@@ -69,10 +69,7 @@ impl Inspector for NatsInspector {
     fn survey<'a>(&self, contact: Contact<'a>) -> Attempt<'a, Survey> {
         Box::pin(async move {
             if contact.at_url {
-                return Ok(Survey {
-                    harm: account::harm(contact).await?,
-                    ..Survey::default()
-                });
+                return Ok(Survey { harm: account::harm(contact).await?, ..Survey::default() });
             }
             let status = Status::ask(&mut Http::open(&page_address(contact.address)).await?).await;
             let config = status.ok_or("its monitoring page shows no status")?.config;
@@ -81,14 +78,9 @@ impl Inspector for NatsInspector {
                 .sync_interval
                 .map(|nanos| humantime::format_duration(Duration::from_nanos(nanos)).to_string());
             let interval = config.sync_always.then(|| ALWAYS.to_owned()).or(interval);
-            let settings = interval
-                .map(|interval| (SYNC_INTERVAL.to_owned(), interval))
-                .into_iter()
-                .collect();
-            Ok(Survey {
-                settings,
-                ..Survey::default()
-            })
+            let settings =
+                interval.map(|interval| (SYNC_INTERVAL.to_owned(), interval)).into_iter().collect();
+            Ok(Survey { settings, ..Survey::default() })
         })
     }
 
@@ -104,11 +96,7 @@ impl Inspector for NatsInspector {
                     "shows no monitoring page at its last port; set `http_port` in its configuration: {error}"
                 )
             })?;
-            Ok(Some(Introduction {
-                name,
-                members: Vec::new(),
-                mentions_names: true,
-            }))
+            Ok(Some(Introduction { name, members: Vec::new(), mentions_names: true }))
         })
     }
 
@@ -132,10 +120,7 @@ impl Inspector for NatsInspector {
                 (CheckName::LogMatching.as_str(), NO_LOG),
                 (CheckName::LeaderCompleteness.as_str(), NO_LOG),
                 (CheckName::AppliedWithinCommit.as_str(), NO_LOG),
-                (
-                    CheckName::Monotonic.as_str(),
-                    "a restarted server reads its messages one after the other",
-                ),
+                (CheckName::Monotonic.as_str(), "a restarted server reads its messages one after the other"),
                 (CheckName::SameState.as_str(), "NATS has no digest of its data"),
             ]
         }

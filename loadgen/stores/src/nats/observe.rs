@@ -43,21 +43,12 @@ impl ServerObserver {
             return NodeSample::bare("", 0, Role::Follower);
         };
         // A single server has no cluster.
-        let leader = bucket
-            .cluster
-            .as_ref()
-            .map_or(&self.name, |cluster| &cluster.leader);
+        let leader = bucket.cluster.as_ref().map_or(&self.name, |cluster| &cluster.leader);
         // A server that has just started calls itself the leader, until it has joined the group of the bucket.
-        let peers = bucket
-            .cluster
-            .as_ref()
-            .map_or(0, |cluster| cluster.replicas.len());
+        let peers = bucket.cluster.as_ref().map_or(0, |cluster| cluster.replicas.len());
         self.has_peers |= peers > 0;
-        let leader = if self.has_peers && peers == 0 && *leader == self.name {
-            String::new()
-        } else {
-            leader.clone()
-        };
+        let leader =
+            if self.has_peers && peers == 0 && *leader == self.name { String::new() } else { leader.clone() };
         let leads = leader == self.name;
         let state = &bucket.state;
         NodeSample {
@@ -101,10 +92,7 @@ mod tests {
         let known = of(r#""cluster":{"leader":"n1"},"#);
         let (leader, follower) = (sample("n1", &known), sample("n2", &known));
         assert_eq!((leader.role, leader.applied), (Role::Leader, 2));
-        assert_eq!(
-            (follower.role, follower.leader.as_deref()),
-            (Role::Follower, Some("n1"))
-        );
+        assert_eq!((follower.role, follower.leader.as_deref()), (Role::Follower, Some("n1")));
         assert_eq!(leader.digest, follower.digest);
         let electing = sample("n1", &of(r#""cluster":{"name":"c"},"#));
         assert_eq!((electing.role, electing.leader), (Role::Follower, None));

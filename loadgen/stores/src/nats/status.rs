@@ -73,10 +73,7 @@ impl Status {
 
     /// The stream of the bucket, if this server has a replica.
     pub(super) fn bucket(&self) -> Option<&Stream> {
-        let mut streams = self
-            .account_details
-            .iter()
-            .flat_map(|account| &account.stream_detail);
+        let mut streams = self.account_details.iter().flat_map(|account| &account.stream_detail);
         streams.find(|stream| stream.name == BUCKET_STREAM)
     }
 }

@@ -21,18 +21,12 @@ const ISOLATION_LEVELS: &str = "https://www.postgresql.org/docs/current/transact
 const WRITE_AHEAD_LOG: &str = "https://www.postgresql.org/docs/current/runtime-config-wal.html";
 
 /// `guarantees_of: postgres`.
-pub(crate) const MANUAL: Manual = Manual {
-    size_error: super::settings::size_error,
-    ..Manual::new(of, durability)
-};
+pub(crate) const MANUAL: Manual =
+    Manual { size_error: super::settings::size_error, ..Manual::new(of, durability) };
 
 fn of(setup: &Setup<'_>) -> Guarantees {
     let settings = setup.settings;
-    let loss = |after, age| Allows::LossInCrash {
-        after,
-        of: Crashed::Leader,
-        age,
-    };
+    let loss = |after, age| Allows::LossInCrash { after, of: Crashed::Leader, age };
     let is_unflushed = switch_of(settings, COMMIT) == Some(false);
     let waits_for_standby = is_synchronous(settings) && !is_unflushed && !has(settings, COMMIT, "local");
     let skips_syncs = switch_of(settings, FSYNC) == Some(false);
@@ -60,10 +54,9 @@ fn of(setup: &Setup<'_>) -> Guarantees {
     };
     // The client has refused an unknown level.
     let (model, text) = match Level::of(settings).unwrap_or(Level::Serializable) {
-        Level::ReadUncommitted | Level::ReadCommitted => (
-            Isolation::ReadCommitted,
-            "at read committed, each statement has a snapshot of its own",
-        ),
+        Level::ReadUncommitted | Level::ReadCommitted => {
+            (Isolation::ReadCommitted, "at read committed, each statement has a snapshot of its own")
+        }
         Level::RepeatableRead => (
             Isolation::SnapshotIsolation,
             "repeatable read is snapshot isolation, which allows serialization anomalies",
@@ -114,9 +107,7 @@ fn of(setup: &Setup<'_>) -> Guarantees {
 
 /// Whether Patroni lets commits wait for a standby. There are modes besides `true`.
 pub(super) fn is_synchronous(settings: &Settings) -> bool {
-    settings
-        .get("synchronous_mode")
-        .is_some_and(|mode| switch(mode) != Some(false))
+    settings.get("synchronous_mode").is_some_and(|mode| switch(mode) != Some(false))
 }
 
 fn durability(settings: &Settings) -> &'static str {

@@ -45,10 +45,7 @@ pub(crate) const DIALECT: Dialect = Dialect {
         (&["host", "hostaddr"], Rule::Is(HOST)),
         (&["port"], Rule::Is(PORT)),
         (&["dbname"], Rule::Is(DATABASE)),
-        (
-            &["applicationname", "fallbackapplicationname"],
-            Rule::Is(client::APPLICATION_NAME),
-        ),
+        (&["applicationname", "fallbackapplicationname"], Rule::Is(client::APPLICATION_NAME)),
         (
             &["targetsessionattrs", "targetservertype"],
             Rule::Only(
@@ -56,14 +53,8 @@ pub(crate) const DIALECT: Dialect = Dialect {
                 "the client finds the primary among the nodes, and `--reads serializable` reads from all of them",
             ),
         ),
-        (
-            &["loadbalancehosts"],
-            Rule::Only(&["disable", "false"], "--route chooses among the nodes"),
-        ),
-        (
-            &["clientencoding"],
-            Rule::Only(&["utf8", "utf-8", "auto"], "the client uses UTF-8, so remove it"),
-        ),
+        (&["loadbalancehosts"], Rule::Only(&["disable", "false"], "--route chooses among the nodes")),
+        (&["clientencoding"], Rule::Only(&["utf8", "utf-8", "auto"], "the client uses UTF-8, so remove it")),
         (
             &["channelbinding"],
             Rule::Only(
@@ -71,21 +62,12 @@ pub(crate) const DIALECT: Dialect = Dialect {
                 "remove it, and use sslmode=verify-full, which also keeps others from posing as the server",
             ),
         ),
-        (
-            &["gssencmode"],
-            Rule::Only(&["disable", "prefer"], "encrypt with sslmode instead of GSSAPI"),
-        ),
+        (&["gssencmode"], Rule::Only(&["disable", "prefer"], "encrypt with sslmode instead of GSSAPI")),
         (
             &["sslnegotiation"],
-            Rule::Only(
-                &["postgres"],
-                "remove it: PostgreSQL also takes the usual request for TLS",
-            ),
+            Rule::Only(&["postgres"], "remove it: PostgreSQL also takes the usual request for TLS"),
         ),
-        (
-            &["sslsni"],
-            Rule::Only(&["1"], "the name of the host is always sent, so remove it"),
-        ),
+        (&["sslsni"], Rule::Only(&["1"], "the name of the host is always sent, so remove it")),
         (
             &["schema", "currentschema", "searchpath"],
             Rule::Only(
@@ -93,17 +75,9 @@ pub(crate) const DIALECT: Dialect = Dialect {
                 "the table is in the first schema of the search path: write options=-csearch_path%3DNAME",
             ),
         ),
+        (&["service"], Rule::Only(&[], "write the host, user and database of the service in the URL")),
         (
-            &["service"],
-            Rule::Only(&[], "write the host, user and database of the service in the URL"),
-        ),
-        (
-            &[
-                "pgbouncer",
-                "preparethreshold",
-                "statementcachesize",
-                "rewritebatchedinserts",
-            ],
+            &["pgbouncer", "preparethreshold", "statementcachesize", "rewritebatchedinserts"],
             Rule::NoEffect("it is an option of another client"),
         ),
     ],
@@ -136,9 +110,7 @@ impl Inspector for PatroniInspector {
     }
 
     fn observers(&self, nodes: &[(String, String)], _: &Security) -> Vec<Box<dyn Observer>> {
-        observe_each(nodes, |_, address| PatroniObserver {
-            address: address.to_owned(),
-        })
+        observe_each(nodes, |_, address| PatroniObserver { address: address.to_owned() })
     }
 
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
@@ -159,10 +131,7 @@ impl Inspector for PatroniInspector {
                     CheckName::Monotonic.as_str(),
                     "a former leader gives up what only it has, so that its position decreases",
                 ),
-                (
-                    CheckName::SameState.as_str(),
-                    "PostgreSQL has no digest of its data",
-                ),
+                (CheckName::SameState.as_str(), "PostgreSQL has no digest of its data"),
             ]
         }
     }

@@ -26,9 +26,8 @@ pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> 
     }
     let followers = leader?.replication;
     let streaming = followers.iter().filter(|follower| follower.state == "streaming");
-    let has_synchronous = followers
-        .iter()
-        .any(|follower| matches!(follower.sync_state.as_str(), "sync" | "quorum"));
+    let has_synchronous =
+        followers.iter().any(|follower| matches!(follower.sync_state.as_str(), "sync" | "quorum"));
     let is_complete = streaming.count() == plan.seats.len() - 1;
     // A single node has nobody to wait for.
     (is_complete && (!is_synchronous || has_synchronous || followers.is_empty())).then_some(())
@@ -37,11 +36,7 @@ pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> 
 /// The name of the member whose Patroni has this address. Releases before 3.1 do not report it.
 pub(super) async fn introduction(address: &str) -> Option<Introduction> {
     let name = Status::of(address).await?.patroni.name?;
-    Some(Introduction {
-        name,
-        members: Vec::new(),
-        mentions_names: false,
-    })
+    Some(Introduction { name, members: Vec::new(), mentions_names: false })
 }
 
 /// Samples role, timeline and position of one server.
@@ -105,18 +100,10 @@ impl Status {
     }
 
     fn to_sample(&self) -> NodeSample {
-        let role = if self.leads() {
-            Role::Leader
-        } else {
-            Role::Follower
-        };
+        let role = if self.leads() { Role::Leader } else { Role::Follower };
         NodeSample {
             term: self.timeline.unwrap_or_default(),
-            applied: self
-                .xlog
-                .location
-                .or(self.xlog.replayed_location)
-                .unwrap_or_default(),
+            applied: self.xlog.location.or(self.xlog.replayed_location).unwrap_or_default(),
             // Servers at the same position of the same timeline have the same data.
             digest: self.timeline.map(|timeline| format!("timeline-{timeline}")),
             ..NodeSample::bare("", 0, role)

@@ -17,16 +17,11 @@ pub(super) fn size_error(settings: &Settings, nodes: u32) -> Option<String> {
     for (name, minimum) in MINIMUMS {
         let given = settings.get(name).and_then(|given| given.parse::<u64>().ok());
         if let Some(given) = given.filter(|given| *given < minimum) {
-            return Some(format!(
-                "Patroni would ignore `{name}: {given}`; use at least {minimum}"
-            ));
+            return Some(format!("Patroni would ignore `{name}: {given}`; use at least {minimum}"));
         }
     }
     let is_on = |name| switch_of(settings, name) == Some(true);
-    if settings
-        .get("postgresql.wal_level")
-        .is_some_and(|level| level == "minimal")
-    {
+    if settings.get("postgresql.wal_level").is_some_and(|level| level == "minimal") {
         return Some(
             "Patroni would ignore `postgresql.wal_level: minimal`; use `replica` or `logical`".to_owned(),
         );

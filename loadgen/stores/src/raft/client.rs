@@ -100,11 +100,7 @@ impl Target for Raft {
                 _ => {}
             }
         }
-        Ok(Reply {
-            answer: response.answer_to(call),
-            node: response.node,
-            term: Some(response.term),
-        })
+        Ok(Reply { answer: response.answer_to(call), node: response.node, term: Some(response.term) })
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
@@ -138,10 +134,7 @@ impl Target for Raft {
     }
 
     fn leader_hint<'a>(&self, status: &'a RpcStatus) -> (Option<&'a str>, Option<&'a str>) {
-        (
-            status.field(metadata::LEADER_ID),
-            status.field(metadata::LEADER_ADDRESS),
-        )
+        (status.field(metadata::LEADER_ID), status.field(metadata::LEADER_ADDRESS))
     }
 
     fn gives_leader_hints(&self) -> bool {
@@ -198,18 +191,9 @@ impl Response<'_> {
                 index,
             },
             Call::Cas { .. } if self.yes => Answer::Swapped { index },
-            Call::Cas { .. } => Answer::Mismatch {
-                current: self.value.map(str::to_owned),
-                index,
-            },
-            Call::Delete { .. } => Answer::Deleted {
-                index,
-                existed: self.yes,
-            },
-            Call::Scan { .. } => Answer::Scanned {
-                entries: self.entries,
-                index,
-            },
+            Call::Cas { .. } => Answer::Mismatch { current: self.value.map(str::to_owned), index },
+            Call::Delete { .. } => Answer::Deleted { index, existed: self.yes },
+            Call::Scan { .. } => Answer::Scanned { entries: self.entries, index },
         }
     }
 }
@@ -322,18 +306,12 @@ mod tests {
     #[test]
     fn the_probe_reports_node_and_leader() {
         let status = GetClusterStatusResponse {
-            header: Some(ResponseHeader {
-                node_id: "n1".into(),
-                term: 4,
-            }),
+            header: Some(ResponseHeader { node_id: "n1".into(), term: 4 }),
             leader_id: "n2".into(),
             ..Default::default()
         };
         let node_status = Raft.probed(&status.encode_to_vec()).unwrap();
-        assert_eq!(
-            (node_status.node.as_str(), node_status.leader.as_str()),
-            ("n1", "n2")
-        );
+        assert_eq!((node_status.node.as_str(), node_status.leader.as_str()), ("n1", "n2"));
     }
 
     fn status(code: u32, metadata: &[(&'static str, &str)]) -> RpcStatus {

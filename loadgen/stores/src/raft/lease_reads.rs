@@ -94,12 +94,7 @@ mod tests {
     fn a_read_asks_for_the_lease_unless_it_may_be_stale() {
         for (may_be_stale, expected) in [(false, Consistency::Lease), (true, Consistency::Stale)] {
             let mut body = Vec::new();
-            encode(
-                &LeaseReads,
-                &Call::Get { key: "k".into() },
-                may_be_stale,
-                &mut body,
-            );
+            encode(&LeaseReads, &Call::Get { key: "k".into() }, may_be_stale, &mut body);
             let request = GetRequest::decode(&body[..]).unwrap();
             assert_eq!((request.key.as_str(), request.consistency()), ("k", expected));
         }

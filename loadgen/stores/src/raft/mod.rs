@@ -42,16 +42,12 @@ pub const INFO: StoreInfo = StoreInfo {
         // Needs nodes that announce their new address.
         Capability::Relocation,
     ],
-    ..StoreInfo::new("raft", |_, installed, options| {
-        Ok(Arc::new(Raft { installed, options }))
-    })
+    ..StoreInfo::new("raft", |_, installed, options| Ok(Arc::new(Raft { installed, options })))
 };
 
 /// Whether, with these settings, the store's correctness depends on the clocks of its nodes.
 pub fn relies_on_clocks(settings: &crate::store::Settings) -> bool {
-    settings
-        .get("lease-reads")
-        .is_some_and(|value| yaml_switch(value) != Some(false))
+    settings.get("lease-reads").is_some_and(|value| yaml_switch(value) != Some(false))
 }
 
 #[derive(Debug)]
@@ -62,23 +58,14 @@ struct Raft {
 
 impl StoreKind for Raft {
     fn target(&self) -> Arc<dyn Target> {
-        match self
-            .options
-            .settings
-            .get("lease-reads")
-            .and_then(|value| yaml_switch(value))
-        {
+        match self.options.settings.get("lease-reads").and_then(|value| yaml_switch(value)) {
             Some(true) => Arc::new(lease_reads::LeaseReads),
             _ => Arc::new(client::Raft),
         }
     }
 
     fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {
-        let (program, first) = self
-            .options
-            .command
-            .split_first()
-            .expect("a command has a program");
+        let (program, first) = self.options.command.split_first().expect("a command has a program");
         let mut command = self.installed.run(OsStr::new(program).as_ref());
         command.args(first);
         command.args(client::Raft::node_arguments(plan, node));
@@ -108,32 +95,16 @@ impl StoreKind for Raft {
                 name: directory.join("server").display().to_string(),
                 advice: "name the directory that has `chaos` or `server` of the other release".to_owned(),
             })?;
-            options.command = [program.display().to_string()]
-                .into_iter()
-                .chain(first.map(str::to_owned))
-                .collect();
+            options.command =
+                [program.display().to_string()].into_iter().chain(first.map(str::to_owned)).collect();
         }
-        Ok(Arc::new(Raft {
-            installed: self.installed.clone(),
-            options,
-        }))
+        Ok(Arc::new(Raft { installed: self.installed.clone(), options }))
     }
 
     /// Builds between two releases have the same number, so the commit counts too.
     fn version(&self) -> Option<String> {
-        let printed = Command::new(self.options.command.first()?)
-            .arg("--version")
-            .output()
-            .ok()?
-            .stdout;
-        Some(
-            String::from_utf8_lossy(&printed)
-                .lines()
-                .next()?
-                .split_once(' ')?
-                .1
-                .to_owned(),
-        )
+        let printed = Command::new(self.options.command.first()?).arg("--version").output().ok()?.stdout;
+        Some(String::from_utf8_lossy(&printed).lines().next()?.split_once(' ')?.1.to_owned())
     }
 
     fn is_reference_store(&self) -> bool {
@@ -149,11 +120,7 @@ impl StoreKind for Raft {
             let state = StateObserver::new(address, security).dump(0).await;
             let state = state.ok_or_else(|| "did not report its state; try again".to_owned())?;
             let members = state.members.into_iter().map(|member| member.node_id);
-            Ok(Some(Introduction {
-                name: state.node_id,
-                members: members.collect(),
-                mentions_names: true,
-            }))
+            Ok(Some(Introduction { name: state.node_id, members: members.collect(), mentions_names: true }))
         })
     }
 

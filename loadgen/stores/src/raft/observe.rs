@@ -20,19 +20,14 @@ pub(super) struct StateObserver {
 impl StateObserver {
     pub(super) fn new(address: &str, security: &Security) -> StateObserver {
         let channel = wire::channel(address, SAMPLE_TIMEOUT, security.without_token());
-        StateObserver {
-            client: StateServiceClient::new(channel),
-            security: security.clone(),
-        }
+        StateObserver { client: StateServiceClient::new(channel), security: security.clone() }
     }
 
     /// The node's state, with the digest at `digest_index`, or at its last applied index if that is 0.
     pub(super) async fn dump(&mut self, digest_index: u64) -> Option<DumpStateResponse> {
         let mut request = tonic::Request::new(DumpStateRequest { digest_index });
         if let Some(token) = with_token(&self.security, &|token| Raft.credential(token)).credential() {
-            request
-                .metadata_mut()
-                .insert("authorization", token.parse().ok()?);
+            request.metadata_mut().insert("authorization", token.parse().ok()?);
         }
         let answer = self.client.dump_state(request).await;
         Some(answer.ok()?.into_inner())

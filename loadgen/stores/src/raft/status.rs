@@ -27,12 +27,7 @@ impl Inspector for StatusInspector {
 
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
         const NO_LOG: &str = "only nodes of `target: raft` expose their log";
-        const {
-            &[
-                (CheckName::LogMatching.as_str(), NO_LOG),
-                (CheckName::LeaderCompleteness.as_str(), NO_LOG),
-            ]
-        }
+        const { &[(CheckName::LogMatching.as_str(), NO_LOG), (CheckName::LeaderCompleteness.as_str(), NO_LOG)] }
     }
 }
 

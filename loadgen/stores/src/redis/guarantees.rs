@@ -12,13 +12,8 @@ use crate::store::{
 };
 
 /// The settings that decide what a restart may lose.
-pub(super) const PERSISTENCE: [&str; 5] = [
-    "appendonly",
-    "appendfsync",
-    "no-appendfsync-on-rewrite",
-    "save",
-    "shutdown-on-sigterm",
-];
+pub(super) const PERSISTENCE: [&str; 5] =
+    ["appendonly", "appendfsync", "no-appendfsync-on-rewrite", "save", "shutdown-on-sigterm"];
 
 /// The pages of a manual.
 struct Pages {
@@ -43,24 +38,14 @@ const VALKEY: Pages = Pages {
 };
 
 /// `guarantees_of: redis`.
-pub(crate) const MANUAL: Manual = Manual {
-    size_error,
-    ..Manual::new(|setup| of(setup, &REDIS), durability)
-};
+pub(crate) const MANUAL: Manual = Manual { size_error, ..Manual::new(|setup| of(setup, &REDIS), durability) };
 
 /// `guarantees_of: valkey`.
-pub(crate) const VALKEY_MANUAL: Manual = Manual {
-    guarantees: |setup| of(setup, &VALKEY),
-    ..MANUAL
-};
+pub(crate) const VALKEY_MANUAL: Manual = Manual { guarantees: |setup| of(setup, &VALKEY), ..MANUAL };
 
 fn of(setup: &Setup<'_>, manual: &Pages) -> Guarantees {
     let settings = setup.settings;
-    let loss = |after, age| Allows::LossInCrash {
-        after,
-        of: Crashed::Leader,
-        age,
-    };
+    let loss = |after, age| Allows::LossInCrash { after, of: Crashed::Leader, age };
     let mut guarantees = Guarantees::new(
         "a write is only lost in a failover, or by a primary that restarts before it has persisted it",
         manual.persistence,
@@ -103,10 +88,7 @@ fn of(setup: &Setup<'_>, manual: &Pages) -> Guarantees {
     let text = "a primary executes each transaction as one isolated operation";
     guarantees.promise_isolation(Some(Isolation::StrictSerializable), text, manual.transactions);
     for expiry in [Expiry::Early, Expiry::Late] {
-        let (text, source) = (
-            "keys expire by the wall clock, which has to be stable",
-            manual.expire,
-        );
+        let (text, source) = ("keys expire by the wall clock, which has to be stable", manual.expire);
         guarantees.allow_expiry(expiry, ClockError::ALL, Statement { text, source });
     }
     if setup.reads == Reads::Serializable {
@@ -124,15 +106,8 @@ fn waits(settings: &Settings) -> bool {
 
 /// Whether a server exits on SIGTERM without a snapshot.
 fn skips_last_snapshot(settings: &Settings) -> bool {
-    let flags = settings
-        .get("shutdown-on-sigterm")
-        .map(|flags| flags.to_lowercase());
-    let has_flag = |flag| {
-        flags
-            .iter()
-            .flat_map(|flags| flags.split(' '))
-            .any(|one| one == flag)
-    };
+    let flags = settings.get("shutdown-on-sigterm").map(|flags| flags.to_lowercase());
+    let has_flag = |flag| flags.iter().flat_map(|flags| flags.split(' ')).any(|one| one == flag);
     has_flag("nosave") || (has(settings, "save", "") && !has_flag("save"))
 }
 
@@ -140,15 +115,9 @@ fn skips_last_snapshot(settings: &Settings) -> bool {
 fn snapshot_age(settings: &Settings) -> Option<Duration> {
     /// The time to write the snapshot.
     const SAVING: Duration = Duration::from_secs(2);
-    let numbers = unquoted(settings.get("save")?)
-        .split_whitespace()
-        .map(|number| number.parse().ok());
+    let numbers = unquoted(settings.get("save")?).split_whitespace().map(|number| number.parse().ok());
     let numbers: Vec<u64> = numbers.collect::<Option<_>>()?;
-    let seconds = numbers
-        .chunks_exact(2)
-        .filter(|rule| rule[1] <= 1)
-        .map(|rule| rule[0])
-        .min()?;
+    let seconds = numbers.chunks_exact(2).filter(|rule| rule[1] <= 1).map(|rule| rule[0]).min()?;
     Some(Duration::from_secs(seconds.min(u32::MAX.into())) + SAVING)
 }
 

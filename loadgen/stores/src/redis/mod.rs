@@ -50,22 +50,13 @@ pub(crate) const DIALECT: Dialect = Dialect {
     is_libpq: false,
     parameters: &[
         (&["database"], Rule::Is(client::DB)),
-        (
-            &["protocol"],
-            Rule::Only(&["2", "resp2"], "the client speaks RESP2, so remove it"),
-        ),
-        (
-            &["clientname", "decoderesponses"],
-            Rule::NoEffect("it is an option of another client"),
-        ),
+        (&["protocol"], Rule::Only(&["2", "resp2"], "the client speaks RESP2, so remove it")),
+        (&["clientname", "decoderesponses"], Rule::NoEffect("it is an option of another client")),
     ],
 };
 
 /// The URLs of `valkey-cli -u`.
-pub(crate) const VALKEY_DIALECT: Dialect = Dialect {
-    tls_schemes: &["valkeys"],
-    ..DIALECT
-};
+pub(crate) const VALKEY_DIALECT: Dialect = Dialect { tls_schemes: &["valkeys"], ..DIALECT };
 
 /// `observer: redis`.
 #[derive(Debug)]

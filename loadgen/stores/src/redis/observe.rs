@@ -111,16 +111,10 @@ async fn digest(connection: &mut Connection) -> Option<String> {
 impl ServerObserver {
     fn interpret(&mut self, info: &str) -> NodeSample {
         let leads = field(info, "role") == Some("master");
-        let offset = if leads {
-            "master_repl_offset"
-        } else {
-            "slave_repl_offset"
-        };
+        let offset = if leads { "master_repl_offset" } else { "slave_repl_offset" };
         NodeSample {
             term: self.term.observe(leads),
-            applied: field(info, offset)
-                .and_then(|offset| offset.parse().ok())
-                .unwrap_or_default(),
+            applied: field(info, offset).and_then(|offset| offset.parse().ok()).unwrap_or_default(),
             ..NodeSample::bare("", 0, if leads { Role::Leader } else { Role::Follower })
         }
     }
@@ -128,8 +122,7 @@ impl ServerObserver {
 
 /// A field in the answer to `INFO`.
 pub(super) fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
-    info.lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
+    info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
 }
 
 /// A text in an answer.
@@ -150,11 +143,7 @@ mod tests {
     async fn only_slow_digests_are_not_repeated() {
         const SAMPLES: u32 = 200;
         let interval = Duration::from_millis(100);
-        for (cost, expected) in [
-            (interval / 20, SAMPLES),
-            (interval * 2, 10),
-            (SAMPLE_TIMEOUT * 2, 4),
-        ] {
+        for (cost, expected) in [(interval / 20, SAMPLES), (interval * 2, 10), (SAMPLE_TIMEOUT * 2, 4)] {
             let (mut pace, mut begun) = (DigestPace::default(), 0);
             for _ in 0..SAMPLES {
                 let digest = pace.at(7, async {
@@ -193,10 +182,7 @@ mod tests {
         for changes in 2..10 {
             assert!(!pace.is_quiet(Some(changes)));
             sleep(cost * 3).await;
-            assert!(
-                !pace.is_quiet(Some(changes)),
-                "three nodes have stalled the writes in turn"
-            );
+            assert!(!pace.is_quiet(Some(changes)), "three nodes have stalled the writes in turn");
         }
         sleep(cost * 3).await;
         assert!(pace.is_quiet(Some(9)));

@@ -34,11 +34,7 @@ pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> 
         }
     }
     let primary = primary?;
-    for port in plan
-        .seats
-        .iter()
-        .filter_map(|node_spec| cluster.port(node_spec, PORT))
-    {
+    for port in plan.seats.iter().filter_map(|node_spec| cluster.port(node_spec, PORT)) {
         let known = ask(port, &["SENTINEL", "MASTER", CLUSTER], fields);
         let known = timeout(limit, known).await.ok()?.ok()?;
         let known = |name: &str| known.get(name).map_or("", String::as_str);

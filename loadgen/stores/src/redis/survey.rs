@@ -32,10 +32,7 @@ fn of_info(info: &str) -> Survey {
     // The connection that asks is about to be closed.
     let taken = ["connected_clients", "cluster_connections"].map(|name| number(info, name).unwrap_or(0));
     Survey {
-        settings: appends
-            .map(|on| ("appendonly".to_owned(), on.to_owned()))
-            .into_iter()
-            .collect(),
+        settings: appends.map(|on| ("appendonly".to_owned(), on.to_owned())).into_iter().collect(),
         free_connections: number(info, "maxclients")
             .map(|limit| (limit + 1).saturating_sub(taken.iter().sum())),
         ..Survey::default()
@@ -58,9 +55,8 @@ fn usage(info: &str) -> QuotaUsage {
     let of = |name| number(info, name).unwrap_or(0);
     let limit = |name| number(info, name).filter(|bytes| *bytes > 0);
     // The backlog for replicas is allocated as it fills.
-    let backlog = limit("repl_backlog_active").map_or(0, |_| {
-        of("repl_backlog_size").saturating_sub(of("mem_replication_backlog"))
-    });
+    let backlog = limit("repl_backlog_active")
+        .map_or(0, |_| of("repl_backlog_size").saturating_sub(of("mem_replication_backlog")));
     let remedy = match (limit("maxmemory"), field(info, "maxmemory_policy")) {
         (None, _) => "to make room, give its machine more memory".to_owned(),
         (_, Some("noeviction") | None) => {
@@ -89,10 +85,7 @@ mod tests {
     fn info_tells_what_a_forbidden_config_does_not() {
         let survey =
             of_info("aof_enabled:1\r\nmaxclients:30\r\nconnected_clients:11\r\ncluster_connections:4\r\n");
-        assert_eq!(
-            (survey.settings["appendonly"].as_str(), survey.free_connections),
-            ("yes", Some(16))
-        );
+        assert_eq!((survey.settings["appendonly"].as_str(), survey.free_connections), ("yes", Some(16)));
         assert_eq!(of_info(""), Survey::default());
     }
 

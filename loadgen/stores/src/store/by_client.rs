@@ -55,10 +55,7 @@ impl Observer for ClientObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
             // A connection is kept only after a response.
-            let kept = self
-                .connection
-                .take()
-                .filter(|(_, opened)| opened.elapsed() < CONNECTION_LIFE);
+            let kept = self.connection.take().filter(|(_, opened)| opened.elapsed() < CONNECTION_LIFE);
             let (connection, opened) = kept.unwrap_or_else(|| {
                 let options = Options::for_one_caller(RESPONSE_TIMEOUT);
                 (
@@ -79,11 +76,7 @@ impl ClientObserver {
         if let Some(limit) = &self.limit {
             limit.leads_to(&self.address, &node);
         }
-        let shards = self
-            .client
-            .sharding()
-            .map(|sharding| sharding.shards(status))
-            .unwrap_or_default();
+        let shards = self.client.sharding().map(|sharding| sharding.shards(status)).unwrap_or_default();
         let reports_lead = self.kind.leads_by_status(status);
         if reports_lead {
             leader.clone_from(&self.address);
@@ -167,18 +160,9 @@ mod tests {
     fn each_change_of_leader_begins_one_term() {
         let mut one = Terms::default();
         let mut other = one.clone();
-        assert_eq!(
-            [one.observe("a"), other.observe("a"), other.observe("")],
-            [1, 1, 1]
-        );
+        assert_eq!([one.observe("a"), other.observe("a"), other.observe("")], [1, 1, 1]);
         // The old leader has not noticed yet.
-        assert_eq!(
-            [other.observe("b"), one.observe("a"), one.observe("b")],
-            [2, 1, 2]
-        );
-        assert_eq!(
-            [one.observe("a"), other.observe("b"), other.observe("a")],
-            [3, 2, 3]
-        );
+        assert_eq!([other.observe("b"), one.observe("a"), one.observe("b")], [2, 1, 2]);
+        assert_eq!([one.observe("a"), other.observe("b"), other.observe("a")], [3, 2, 3]);
     }
 }

@@ -82,11 +82,7 @@ impl<C: Codec> DirectConnection<C> {
         let (security, mut out) = (security.clone().without_http2(), Vec::new());
         let awaits_ready = codec.open(&mut out);
         let socket = Socket::open(address, &security, &mut Opening(&mut codec, &mut out)).await?;
-        let mut transport = Transport {
-            socket,
-            received: Vec::new(),
-            out,
-        };
+        let mut transport = Transport { socket, received: Vec::new(), out };
         if awaits_ready {
             transport.run(&mut codec).await?;
         }

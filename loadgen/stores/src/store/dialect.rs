@@ -108,82 +108,33 @@ pub(crate) fn spelling(name: &str) -> String {
 /// The URL parameters of all stores, in the spellings of their drivers.
 const COMMON: &[Parameter] = &[
     (&["user", "username"], Rule::Is(USER)),
-    (
-        &["password", "pass", "pwd", "token", "authtoken"],
-        Rule::Is(PASSWORD),
-    ),
+    (&["password", "pass", "pwd", "token", "authtoken"], Rule::Is(PASSWORD)),
     (&["ssl", "tls", "usessl"], Rule::Tls(TlsRule::Switch)),
     (&["requiressl"], Rule::Tls(TlsRule::Required)),
     (&["sslmode"], Rule::Tls(TlsRule::Mode)),
     (&["sslcertreqs"], Rule::Tls(TlsRule::Certificate)),
-    (
-        &["sslcheckhostname", "sslverifyidentity"],
-        Rule::Tls(TlsRule::VerifyName),
-    ),
-    (
-        &[
-            "sslrootcert",
-            "sslca",
-            "sslcacerts",
-            "tlsca",
-            "cacert",
-            "serversslcert",
-        ],
-        Rule::Is(SSL_ROOT_CERT),
-    ),
+    (&["sslcheckhostname", "sslverifyidentity"], Rule::Tls(TlsRule::VerifyName)),
+    (&["sslrootcert", "sslca", "sslcacerts", "tlsca", "cacert", "serversslcert"], Rule::Is(SSL_ROOT_CERT)),
     (&["sslcert", "sslcertfile", "tlscert"], Rule::Is(SSL_CERT)),
     (&["sslkey", "sslkeyfile", "tlskey"], Rule::Is(SSL_KEY)),
-    (
-        &["verifyservercertificate", "sslverifycert"],
-        Rule::Tls(TlsRule::Verify),
-    ),
-    (
-        &["trustservercertificate", "insecureskipverify", "skipverify"],
-        Rule::Tls(TlsRule::SkipVerify),
-    ),
-    (
-        &["sslpassword", "sslkeypassword"],
-        Rule::Only(&[], "decrypt the key first, with `openssl pkey`"),
-    ),
-    (
-        &["passfile"],
-        Rule::Only(&[], "name a file with only the password, with --token-file"),
-    ),
+    (&["verifyservercertificate", "sslverifycert"], Rule::Tls(TlsRule::Verify)),
+    (&["trustservercertificate", "insecureskipverify", "skipverify"], Rule::Tls(TlsRule::SkipVerify)),
+    (&["sslpassword", "sslkeypassword"], Rule::Only(&[], "decrypt the key first, with `openssl pkey`")),
+    (&["passfile"], Rule::Only(&[], "name a file with only the password, with --token-file")),
     (
         &["socket", "unixsocket", "socketpath"],
-        Rule::Only(
-            &[],
-            "Unix sockets are not supported: name the host and its TCP port",
-        ),
+        Rule::Only(&[], "Unix sockets are not supported: name the host and its TCP port"),
     ),
     (
-        &[
-            "connecttimeout",
-            "dialtimeout",
-            "socketconnecttimeout",
-            "logintimeout",
-        ],
+        &["connecttimeout", "dialtimeout", "socketconnecttimeout", "logintimeout"],
         Rule::NoEffect("the time limit for connecting is fixed, and --timeout limits each operation"),
     ),
     (
-        &[
-            "timeout",
-            "sockettimeout",
-            "readtimeout",
-            "writetimeout",
-            "pooltimeout",
-        ],
+        &["timeout", "sockettimeout", "readtimeout", "writetimeout", "pooltimeout"],
         Rule::NoEffect("--timeout limits each operation"),
     ),
     (
-        &[
-            "connectionlimit",
-            "pool",
-            "poolsize",
-            "poolmaxconns",
-            "maxpoolsize",
-            "maxconnections",
-        ],
+        &["connectionlimit", "pool", "poolsize", "poolmaxconns", "maxpoolsize", "maxconnections"],
         Rule::NoEffect("--connections sets the number of connections"),
     ),
     (

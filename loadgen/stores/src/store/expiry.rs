@@ -39,10 +39,6 @@ pub struct ExpiryAllowance {
 impl Guarantees {
     /// Allows an expiry after each of these errors.
     pub fn allow_expiry(&mut self, allows: Expiry, errors: &[ClockError], manual: Statement) {
-        self.expiries.extend(errors.iter().map(|&after| ExpiryAllowance {
-            allows,
-            after,
-            manual,
-        }));
+        self.expiries.extend(errors.iter().map(|&after| ExpiryAllowance { allows, after, manual }));
     }
 }

@@ -168,10 +168,7 @@ impl Guarantees {
 
     /// The guarantees of every store with the protocol of this suite.
     pub fn linearizable() -> Guarantees {
-        Guarantees::new(
-            "operations are linearizable, and no acknowledged write is lost",
-            "proto/kv.proto",
-        )
+        Guarantees::new("operations are linearizable, and no acknowledged write is lost", "proto/kv.proto")
     }
 
     /// Adds an allowance.
@@ -221,9 +218,7 @@ impl Guarantees {
 
     /// Whether an allowance applies without any cause.
     pub fn is_weak(&self) -> bool {
-        self.allowances
-            .iter()
-            .any(|allowance| allowance.allows.needs_no_cause())
+        self.allowances.iter().any(|allowance| allowance.allows.needs_no_cause())
     }
 
     /// Whether an allowance that needs a cause may apply to a run.
@@ -237,11 +232,8 @@ impl Guarantees {
 
 impl Allows {
     /// The allowance for a quorum store that acknowledges writes before it syncs them.
-    pub(crate) const UNSYNCED: Allows = Allows::LossInCrash {
-        after: Ending::PowerLoss,
-        of: Crashed::Majority,
-        age: None,
-    };
+    pub(crate) const UNSYNCED: Allows =
+        Allows::LossInCrash { after: Ending::PowerLoss, of: Crashed::Majority, age: None };
 
     /// Whether acknowledged writes are lost.
     pub fn is_loss(self) -> bool {
@@ -252,9 +244,6 @@ impl Allows {
     }
 
     fn needs_no_cause(self) -> bool {
-        matches!(
-            self,
-            Allows::StaleReads | Allows::LostUpdates | Allows::Divergence
-        )
+        matches!(self, Allows::StaleReads | Allows::LostUpdates | Allows::Divergence)
     }
 }

@@ -51,11 +51,7 @@ impl Http {
             // The pending request returns the same error.
             let _ = connection.await;
         });
-        Ok(Http {
-            address: address.to_owned(),
-            sender,
-            _driver: driver,
-        })
+        Ok(Http { address: address.to_owned(), sender, _driver: driver })
     }
 
     /// Requests `path`, with `padding` extra bytes in the request.

@@ -63,13 +63,8 @@ const ANY: Installation = Installation {
     takes_transfers: false,
     reconnect_time: Duration::ZERO,
 };
-const WITH_RAFT: Installation = Installation {
-    needed_ports: 2,
-    relayed_ports: 2,
-    names_leader: true,
-    survives_handshakes: true,
-    ..ANY
-};
+const WITH_RAFT: Installation =
+    Installation { needed_ports: 2, relayed_ports: 2, names_leader: true, survives_handshakes: true, ..ANY };
 const STATUS_PAGE: (&str, u16) = ("monitoring", 8222);
 
 fn known(info: &StoreInfo) -> Known {
@@ -78,25 +73,14 @@ fn known(info: &StoreInfo) -> Known {
         None => info.name,
     };
     let has_several_processes = info.file.is_some_and(|file| !file.node.single_process);
-    let any = Installation {
-        has_several_processes,
-        ..ANY
-    };
-    let known = |ports, installation| Known {
-        ports,
-        declared_settings: &[],
-        installation,
-    };
+    let any = Installation { has_several_processes, ..ANY };
+    let known = |ports, installation| Known { ports, declared_settings: &[], installation };
     match observer {
         "raft" => known(&[("", 50051)], WITH_RAFT),
         "etcd" => known(&[("", 2379), ("peer", 2380)], WITH_RAFT),
         "redis" | "valkey" => known(
             &[("", 6379), ("sentinel", 26379)],
-            Installation {
-                probes_need_login: true,
-                probes_as_client: true,
-                ..any
-            },
+            Installation { probes_need_login: true, probes_as_client: true, ..any },
         ),
         "nats" => known(
             &[("", 4222), ("route", 6222), STATUS_PAGE],
@@ -110,11 +94,7 @@ fn known(info: &StoreInfo) -> Known {
         ),
         "zookeeper" => known(
             &[("", 2181), ("quorum", 2888), ("election", 3888)],
-            Installation {
-                relayed_ports: 1,
-                probes_as_client: true,
-                ..ANY
-            },
+            Installation { relayed_ports: 1, probes_as_client: true, ..ANY },
         ),
         "galera" => known(
             &[("", 3306), ("group", 4567), ("ist", 4568), ("sst", 4444)],
@@ -129,16 +109,9 @@ fn known(info: &StoreInfo) -> Known {
         ),
         "postgres" => Known {
             ports: &[("", 5432), ("patroni", 8008), ("etcd", 2379), ("etcd-peer", 2380)],
-            declared_settings: &[
-                "synchronous_mode",
-                "synchronous_mode_strict",
-                "synchronous_node_count",
-            ],
+            declared_settings: &["synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"],
             installation: Installation {
-                main_port: info
-                    .file
-                    .and_then(|file| file.port_number("patroni"))
-                    .unwrap_or_default(),
+                main_port: info.file.and_then(|file| file.port_number("patroni")).unwrap_or_default(),
                 needs_majority_to_start: true,
                 takes_transfers: true,
                 ..any
@@ -154,11 +127,7 @@ impl Installation {
 
     /// The same store without the program that manages its server, such as PostgreSQL without Patroni; `None` if it has no such program.
     pub fn unmanaged(self) -> Option<Installation> {
-        (self.main_port != 0).then_some(Installation {
-            main_port: 0,
-            needs_majority_to_start: false,
-            ..self
-        })
+        (self.main_port != 0).then_some(Installation { main_port: 0, needs_majority_to_start: false, ..self })
     }
 
     /// Whether every member listens on this port.
@@ -170,10 +139,7 @@ impl Installation {
 impl StoreInfo {
     /// What the members of an external cluster are like.
     pub fn installation(&self) -> Installation {
-        Installation {
-            ports: self.external_ports().len(),
-            ..known(self).installation
-        }
+        Installation { ports: self.external_ports().len(), ..known(self).installation }
     }
 
     /// The names of the ports of a member of an external cluster.

@@ -297,10 +297,7 @@ pub struct NodeOptions {
 impl NodeOptions {
     /// The additional arguments, with the settings as flags.
     pub(crate) fn with_flags(&self) -> Vec<String> {
-        let flags = self
-            .settings
-            .iter()
-            .map(|(name, value)| setting_flag(name, value));
+        let flags = self.settings.iter().map(|(name, value)| setting_flag(name, value));
         flags.chain(self.arguments.iter().cloned()).collect()
     }
 }

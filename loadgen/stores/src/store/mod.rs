@@ -77,9 +77,6 @@ pub enum StoreError {
 impl StoreError {
     /// The error for a program of this package.
     pub fn not_installed(name: &str, package: Package) -> StoreError {
-        StoreError::NotInstalled {
-            name: name.to_owned(),
-            advice: package.to_string(),
-        }
+        StoreError::NotInstalled { name: name.to_owned(), advice: package.to_string() }
     }
 }

@@ -26,13 +26,8 @@ enum Piece<'a> {
 
 impl Placeholder {
     /// All placeholders.
-    pub const ALL: [Placeholder; 5] = [
-        Placeholder::Id,
-        Placeholder::Port,
-        Placeholder::Data,
-        Placeholder::Peers,
-        Placeholder::Members,
-    ];
+    pub const ALL: [Placeholder; 5] =
+        [Placeholder::Id, Placeholder::Port, Placeholder::Data, Placeholder::Peers, Placeholder::Members];
 
     fn name(self) -> &'static str {
         match self {
@@ -45,9 +40,7 @@ impl Placeholder {
     }
 
     fn of(name: &str) -> Option<Placeholder> {
-        Placeholder::ALL
-            .into_iter()
-            .find(|placeholder| placeholder.name() == name)
+        Placeholder::ALL.into_iter().find(|placeholder| placeholder.name() == name)
     }
 
     /// Replaces all placeholders in an argument.
@@ -87,10 +80,7 @@ fn pieces(argument: &str) -> Vec<Piece<'_>> {
     let (mut text_from, mut from) = (0, 0);
     while let Some(open) = argument[from..].find('{').map(|at| from + at) {
         from = open + 1;
-        let length = argument[from..]
-            .bytes()
-            .take_while(u8::is_ascii_lowercase)
-            .count();
+        let length = argument[from..].bytes().take_while(u8::is_ascii_lowercase).count();
         let end = from + length;
         if length > 0 && argument[end..].starts_with('}') {
             pieces.push(Piece::Text(&argument[text_from..open]));

@@ -83,9 +83,7 @@ impl ProbeConnection {
                 }
                 let address = address.to_owned();
                 probes.spawn(async move {
-                    ProbeConnection::open(protocol, &address, &Security::default())
-                        .await
-                        .map(drop)
+                    ProbeConnection::open(protocol, &address, &Security::default()).await.map(drop)
                 });
             }
         };
@@ -115,11 +113,7 @@ impl Ping for KeyValueServiceClient<Channel> {
                 return answer.map(drop).map_err(|status| status.to_string());
             }
             // The empty key makes the node refuse the write.
-            let put = PutRequest {
-                key: String::new(),
-                value: "x".repeat(bytes),
-                ..PutRequest::default()
-            };
+            let put = PutRequest { key: String::new(), value: "x".repeat(bytes), ..PutRequest::default() };
             match self.put(put).await {
                 Err(status) if status.code() == tonic::Code::InvalidArgument => Ok(()),
                 Err(status) => Err(status.to_string()),
@@ -202,9 +196,7 @@ mod tests {
     #[tokio::test]
     async fn a_long_request_is_sent_in_parts() {
         let protocol = Protocol::Own(|_, _| pingable(async { Ok(Strict) }));
-        let mut connection = ProbeConnection::open(protocol, "", &Security::default())
-            .await
-            .unwrap();
+        let mut connection = ProbeConnection::open(protocol, "", &Security::default()).await.unwrap();
         assert_eq!(connection.request(2 * REQUEST_BYTES_MAX + 1).await, Ok(()));
     }
 }

@@ -48,9 +48,7 @@ pub fn is_same(one: &str, other: &str) -> bool {
     let as_durations = [duration, milliseconds].map(|parse| (parse(one), parse(other)));
     words(one).eq(words(other))
         || (as_switch.is_some() && as_switch == switch(unquoted(other)))
-        || as_durations
-            .iter()
-            .any(|(one, other)| one.is_some() && one == other)
+        || as_durations.iter().any(|(one, other)| one.is_some() && one == other)
 }
 
 pub(crate) fn unquoted(text: &str) -> &str {
@@ -93,9 +91,7 @@ pub fn malformed(name: &str, value: &str) -> Option<String> {
 #[cfg(test)]
 pub(crate) fn of(pairs: &[(&str, &str)]) -> Settings {
     let pairs = pairs.iter();
-    pairs
-        .map(|(name, value)| ((*name).into(), (*value).into()))
-        .collect()
+    pairs.map(|(name, value)| ((*name).into(), (*value).into())).collect()
 }
 
 #[cfg(test)]
@@ -104,13 +100,9 @@ mod tests {
 
     #[test]
     fn values_are_compared_by_what_they_mean() {
-        for (one, other) in [
-            ("ON", "1"),
-            ("Always", "always"),
-            ("2m", "120s"),
-            ("90", "1m 30s"),
-            ("\"\"", ""),
-        ] {
+        for (one, other) in
+            [("ON", "1"), ("Always", "always"), ("2m", "120s"), ("90", "1m 30s"), ("\"\"", "")]
+        {
             assert!(is_same(one, other), "{one} {other}");
         }
         for (one, other) in [("yes", "no"), ("always", "2m"), ("2", "1"), ("local", "on")] {
@@ -121,13 +113,7 @@ mod tests {
     #[test]
     fn every_form_of_a_flag_is_a_setting() {
         let arguments = ["etcd", "--a=1", "-b", "--c", "no", "-Dzookeeper.d=x=y", "--e"].map(str::to_owned);
-        let expected = [
-            ("a", "1"),
-            ("b", "true"),
-            ("c", "no"),
-            ("zookeeper.d", "x=y"),
-            ("e", "true"),
-        ];
+        let expected = [("a", "1"), ("b", "true"), ("c", "no"), ("zookeeper.d", "x=y"), ("e", "true")];
         assert_eq!(in_arguments(&arguments), of(&expected));
     }
 }

@@ -28,11 +28,7 @@ impl Contact<'_> {
     /// A connection like those of the clients, for one request at a time.
     pub fn connect(&self, limit: Duration) -> NodeConnection {
         let security = with_token(self.security, &|token| self.client.credential(token));
-        let options = Options {
-            connect_timeout: limit,
-            keep_alive: limit,
-            waiting_max: 1,
-        };
+        let options = Options { connect_timeout: limit, keep_alive: limit, waiting_max: 1 };
         NodeConnection::new(self.client, self.address, options, security)
     }
 }

@@ -29,11 +29,7 @@ pub struct ShownCertificate {
 impl ShownCertificate {
     /// The certificate that the server at `address` has shown.
     pub fn new(address: &str, certificate: CertificateDer<'static>, is_mutual: bool) -> ShownCertificate {
-        ShownCertificate {
-            address: address.to_owned(),
-            certificate,
-            is_mutual,
-        }
+        ShownCertificate { address: address.to_owned(), certificate, is_mutual }
     }
 
     /// Begins a handshake, and breaks it off as soon as the certificate is there. An error if the server does not speak TLS.
@@ -184,9 +180,7 @@ mod tests {
         } else {
             config.with_no_client_auth()
         };
-        let config = config
-            .with_single_cert(vec![issued.cert.der().clone()], key)
-            .unwrap();
+        let config = config.with_single_cert(vec![issued.cert.der().clone()], key).unwrap();
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -201,10 +195,7 @@ mod tests {
         });
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, issued.cert.pem()).unwrap();
-        let files = SecurityFiles {
-            ca: Some(file.path().to_owned()),
-            ..SecurityFiles::default()
-        };
+        let files = SecurityFiles { ca: Some(file.path().to_owned()), ..SecurityFiles::default() };
         (address, files.try_into().unwrap())
     }
 
@@ -237,9 +228,8 @@ mod tests {
         assert!(shown.is_mutual);
         let (other, _) = serve(1, false, &mut server).await;
         assert!(!ShownCertificate::of(&other).await.unwrap().is_mutual);
-        let mut probe = ProbeConnection::open(Protocol::TLS, &address, &crate::wire::Security::default())
-            .await
-            .unwrap();
+        let mut probe =
+            ProbeConnection::open(Protocol::TLS, &address, &crate::wire::Security::default()).await.unwrap();
         assert_eq!(probe.request(0).await, Ok(()));
     }
 }

@@ -8,11 +8,7 @@ use crate::wire::{CallError, Options, RpcStatus};
 impl Options {
     /// For a connection with one call at a time, which has this timeout.
     pub(crate) fn for_one_caller(timeout: Duration) -> Options {
-        Options {
-            connect_timeout: timeout,
-            keep_alive: timeout,
-            waiting_max: 16,
-        }
+        Options { connect_timeout: timeout, keep_alive: timeout, waiting_max: 16 }
     }
 }
 

@@ -73,9 +73,7 @@ impl ClusterView {
         ClusterView {
             nodes: nodes.collect(),
             folder: Some(plan.folder.clone()),
-            kept: startup
-                .map(|startup| startup.state().lock().kept.clone())
-                .unwrap_or_default(),
+            kept: startup.map(|startup| startup.state().lock().kept.clone()).unwrap_or_default(),
             ..ClusterView::of_endpoints(&[], installed)
         }
     }

@@ -96,14 +96,12 @@ impl NodeConnection {
         if self.is_grpc {
             let encode = |body: &mut Vec<u8>| encode(&*self.target, call, serializable, body);
             let method = self.target.method(call);
-            self.wire
-                .submit(method, Some(timeout), encode, token, completions)
+            self.wire.submit(method, Some(timeout), encode, token, completions)
         } else if let Some(carrier) = &self.carrier {
             carrier.submit_request(request(call, serializable), timeout, token, completions)
         } else {
             let reply = Reply::Queue(token, Arc::clone(completions));
-            self.wire
-                .submit_call(call, serializable && !call.is_write(), reply)
+            self.wire.submit_call(call, serializable && !call.is_write(), reply)
         }
     }
 
@@ -116,9 +114,7 @@ impl NodeConnection {
     ) -> Result<Answer, CallError> {
         if self.is_grpc {
             let encode = |body: &mut Vec<u8>| encode(&*self.target, call, serializable, body);
-            self.wire
-                .call(self.target.method(call), Some(timeout), encode)
-                .await
+            self.wire.call(self.target.method(call), Some(timeout), encode).await
         } else {
             self.request(request(call, serializable), timeout).await
         }
@@ -131,9 +127,7 @@ impl NodeConnection {
         timeout: Duration,
         body: &[u8],
     ) -> Result<Answer, CallError> {
-        self.wire
-            .call(method, Some(timeout), |out| out.extend_from_slice(body))
-            .await
+        self.wire.call(method, Some(timeout), |out| out.extend_from_slice(body)).await
     }
 
     async fn request(&self, request: Request, timeout: Duration) -> Result<Answer, CallError> {
@@ -168,9 +162,8 @@ impl NodeConnection {
     pub async fn survey(&self, limit: Duration) -> Result<(NodeStatus, Vec<Shard>), CallError> {
         let status = self.whole_status(limit).await?;
         let node_status = self.target.probed(&status);
-        let node_status = node_status.map_err(|malformed| CallError::Protocol {
-            reason: malformed.to_string(),
-        })?;
+        let node_status =
+            node_status.map_err(|malformed| CallError::Protocol { reason: malformed.to_string() })?;
         let shards = self.target.sharding().map(|sharding| sharding.shards(&status));
         Ok((node_status, shards.unwrap_or_default()))
     }
@@ -186,11 +179,9 @@ impl NodeConnection {
             }
             Ok(status)
         };
-        timeout(limit, ask).await.unwrap_or_else(|_| {
-            Err(CallError::Lost {
-                reason: format!("no answer within {limit:?}"),
-            })
-        })
+        timeout(limit, ask)
+            .await
+            .unwrap_or_else(|_| Err(CallError::Lost { reason: format!("no answer within {limit:?}") }))
     }
 }
 

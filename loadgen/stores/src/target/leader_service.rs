@@ -24,10 +24,7 @@ pub struct Remarks {
 
 impl<C> Default for LeaderService<C> {
     fn default() -> Self {
-        LeaderService {
-            client: None,
-            remarks: Remarks::default(),
-        }
+        LeaderService { client: None, remarks: Remarks::default() }
     }
 }
 

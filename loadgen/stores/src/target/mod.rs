@@ -64,10 +64,7 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// If there is no such setting, or its value is invalid.
     fn with_settings(&self, _settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
-        Err(format!(
-            "{}:// has no settings; nothing may follow the port",
-            self.scheme()
-        ))
+        Err(format!("{}:// has no settings; nothing may follow the port", self.scheme()))
     }
 
     /// The settings that belong to clients. All others belong to the servers of a local cluster.

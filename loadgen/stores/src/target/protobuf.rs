@@ -112,9 +112,7 @@ impl<'a> Fields<'a> {
             }
             5 => Value::Number(u64::from(u32::from_le_bytes(self.fixed()?))),
             other => {
-                return Err(Malformed(format!(
-                    "field {field} has the unsupported wire type {other}"
-                )));
+                return Err(Malformed(format!("field {field} has the unsupported wire type {other}")));
             }
         };
         Ok(Some((field, value)))

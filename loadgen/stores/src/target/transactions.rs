@@ -158,16 +158,8 @@ mod tests {
         for commits in [false, true] {
             let mut client: Box<dyn TransactionClient> = Box::new(Silent { commits });
             let result = client.execute(&[], Duration::from_millis(1)).await;
-            assert_eq!(
-                matches!(result, Err(TransactionError::Unknown(_))),
-                commits,
-                "{result:?}"
-            );
-            assert_eq!(
-                matches!(result, Err(TransactionError::Failed(_))),
-                !commits,
-                "{result:?}"
-            );
+            assert_eq!(matches!(result, Err(TransactionError::Unknown(_))), commits, "{result:?}");
+            assert_eq!(matches!(result, Err(TransactionError::Failed(_))), !commits, "{result:?}");
         }
     }
 }

@@ -20,10 +20,7 @@ pub(crate) fn channel(address: &str, timeout: Duration, security: &Security) -> 
     let endpoint = endpoint.unwrap_or_else(|_| Endpoint::from_static("http://localhost"));
     endpoint
         .connect_timeout(timeout)
-        .connect_with_connector_lazy(Connector {
-            address: address.to_owned(),
-            security: security.clone(),
-        })
+        .connect_with_connector_lazy(Connector { address: address.to_owned(), security: security.clone() })
 }
 
 trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}

@@ -210,10 +210,7 @@ pub struct NewCodec {
 impl NewCodec {
     /// Each connection calls `create` once.
     pub fn new(create: impl Fn() -> Box<dyn Codec> + Send + Sync + 'static) -> NewCodec {
-        NewCodec {
-            create: Arc::new(create),
-            turns_away: Arc::new(|_| false),
-        }
+        NewCodec { create: Arc::new(create), turns_away: Arc::new(|_| false) }
     }
 
     /// The errors for which `turns_away` holds end the [`Tenure`](super::Tenure) of a socket.

@@ -66,11 +66,7 @@ mod tests {
         let completions = Completions::new();
         for token in 0..3 {
             let result = Err(CallError::lost("test"));
-            completions.push(Completion {
-                token,
-                at: Instant::now(),
-                result,
-            });
+            completions.push(Completion { token, at: Instant::now(), result });
         }
         completions.ready().await;
         let mut batch = Vec::new();

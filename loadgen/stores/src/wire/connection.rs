@@ -97,9 +97,7 @@ impl fmt::Debug for Link {
 
 impl fmt::Debug for CallId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CallId")
-            .field("number", &self.number)
-            .finish_non_exhaustive()
+        f.debug_struct("CallId").field("number", &self.number).finish_non_exhaustive()
     }
 }
 
@@ -201,9 +199,7 @@ impl Connection {
 
     /// Like [`Connection::submit_request`], without a copy of the operation.
     pub(crate) fn submit_call(&self, call: &Call, serializable: bool, reply: Reply) -> CallId {
-        self.begin(reply, |machine, reply| {
-            machine.pipeline().submit_call(call, serializable, reply)
-        })
+        self.begin(reply, |machine, reply| machine.pipeline().submit_call(call, serializable, reply))
     }
 
     /// Like [`Connection::call`], for a connection with a codec.
@@ -228,17 +224,11 @@ impl Connection {
             if state.machine.is_full() {
                 let full = CallError::not_sent("too many calls are queued on the connection");
                 reply.send(Err(full), Instant::now());
-                return CallId {
-                    holder: Holder::Nothing,
-                    number: 0,
-                };
+                return CallId { holder: Holder::Nothing, number: 0 };
             }
             let number = submit(&mut state.machine, reply);
             state.wake();
-            return CallId {
-                holder: Holder::Link(Arc::clone(link)),
-                number,
-            };
+            return CallId { holder: Holder::Link(Arc::clone(link)), number };
         }
     }
 
@@ -287,12 +277,7 @@ impl Shared {
 
 impl Drop for Shared {
     fn drop(&mut self) {
-        if let Some(link) = self
-            .current
-            .get_mut()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take()
-        {
+        if let Some(link) = self.current.get_mut().unwrap_or_else(PoisonError::into_inner).take() {
             link.state().retire();
         }
     }
@@ -435,9 +420,7 @@ async fn run_link(
             }
             Err(_) => {
                 let limit = options.connect_timeout;
-                return link.close(&format!(
-                    "cannot connect to {address}: no answer within {limit:?}"
-                ));
+                return link.close(&format!("cannot connect to {address}: no answer within {limit:?}"));
             }
         };
         let served = serve(link, &mut socket, options.keep_alive).await;
@@ -516,9 +499,7 @@ async fn serve(link: &Link, socket: &mut Socket, keep_alive: Duration) -> io::Re
     });
     let served = serving.await;
     if has_write_failed {
-        timeout(DRAIN_TIMEOUT, drain_reads(link, socket, &mut buffer))
-            .await
-            .unwrap_or(Ok(()))?;
+        timeout(DRAIN_TIMEOUT, drain_reads(link, socket, &mut buffer)).await.unwrap_or(Ok(()))?;
     }
     served
 }
@@ -546,14 +527,7 @@ async fn drain_reads(link: &Link, socket: &mut Socket, buffer: &mut [u8]) -> io:
 /// Processes bytes that were read at `at`.
 fn receive(link: &Link, bytes: &[u8], at: Instant) -> io::Result<()> {
     let mut state = link.state();
-    let State {
-        machine,
-        closing,
-        tenure,
-        codec,
-        lease,
-        ..
-    } = &mut *state;
+    let State { machine, closing, tenure, codec, lease, .. } = &mut *state;
     let mut ended = |reply: Reply, mut result: Result<Answer, CallError>| {
         *closing |= lease.as_ref().is_some_and(|lease| lease.has_ended(&mut result));
         if let (Some(codec), Err(CallError::Status(status))) = (&*codec, &result)
@@ -565,10 +539,7 @@ fn receive(link: &Link, bytes: &[u8], at: Instant) -> io::Result<()> {
     };
     if bytes.is_empty() {
         machine.end_of_stream(&mut ended);
-        return Err(io::Error::new(
-            io::ErrorKind::UnexpectedEof,
-            "the server closed the connection",
-        ));
+        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the connection"));
     }
     let received = machine.receive(bytes, &mut ended);
     received.map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))

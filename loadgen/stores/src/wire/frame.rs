@@ -81,21 +81,14 @@ impl Head {
 /// Appends a frame.
 pub(super) fn write(kind: u8, flags: u8, stream: u32, payload: &[u8], out: &mut Vec<u8>) {
     let length = payload.len();
-    Head {
-        length,
-        kind,
-        flags,
-        stream,
-    }
-    .write(out);
+    Head { length, kind, flags, stream }.write(out);
     out.extend_from_slice(payload);
 }
 
 /// Appends a SETTINGS frame.
 pub(super) fn settings(settings: &[(u16, u32)], out: &mut Vec<u8>) {
-    let fields = settings
-        .iter()
-        .flat_map(|(id, value)| [&id.to_be_bytes()[..], &value.to_be_bytes()].concat());
+    let fields =
+        settings.iter().flat_map(|(id, value)| [&id.to_be_bytes()[..], &value.to_be_bytes()].concat());
     write(kind::SETTINGS, 0, 0, &fields.collect::<Vec<u8>>(), out);
 }
 
@@ -119,12 +112,7 @@ mod tests {
 
     #[test]
     fn heads_round_trip() {
-        let head = Head {
-            length: 0x12_3456,
-            kind: kind::DATA,
-            flags: flag::END_STREAM,
-            stream: 0x7fff_fffe,
-        };
+        let head = Head { length: 0x12_3456, kind: kind::DATA, flags: flag::END_STREAM, stream: 0x7fff_fffe };
         let mut out = Vec::new();
         head.write(&mut out);
         assert_eq!(Head::parse(&out), Some(head));
@@ -133,19 +121,11 @@ mod tests {
 
     #[test]
     fn padding_and_priority_are_removed_or_refused() {
-        let head = |flags| Head {
-            length: 0,
-            kind: kind::HEADERS,
-            flags,
-            stream: 1,
-        };
+        let head = |flags| Head { length: 0, kind: kind::HEADERS, flags, stream: 1 };
         assert_eq!(unpadded(head(0), b"abc"), Some(&b"abc"[..]));
         assert_eq!(unpadded(head(flag::PADDED), b"\x02abcde"), Some(&b"abc"[..]));
         assert_eq!(unpadded(head(flag::PADDED), b"\x06abcde"), None);
-        assert_eq!(
-            unpadded(head(flag::PADDED | flag::PRIORITY), b"\x01pppppab"),
-            Some(&b"a"[..])
-        );
+        assert_eq!(unpadded(head(flag::PADDED | flag::PRIORITY), b"\x01pppppab"), Some(&b"a"[..]));
         assert_eq!(unpadded(head(flag::PRIORITY), b"abc"), None);
         assert_eq!(unpadded(head(flag::PADDED), b""), None);
     }

@@ -163,8 +163,7 @@ impl Encoder {
         if changes_table {
             self.blocks.clear();
         } else if timeout.is_none_or(|timeout| self.timeouts().any(|known| known == timeout)) {
-            self.blocks
-                .push((method, timeout.map(str::to_owned), out[start..].to_vec()));
+            self.blocks.push((method, timeout.map(str::to_owned), out[start..].to_vec()));
         }
         changes_table
     }
@@ -337,10 +336,7 @@ impl Reader<'_> {
     fn text(&mut self, out: &mut Vec<u8>) -> Result<(), &'static str> {
         let is_huffman_coded = self.rest.first().is_some_and(|first| first & 0x80 != 0);
         let length = self.integer(7)?;
-        let (text, rest) = self
-            .rest
-            .split_at_checked(length)
-            .ok_or("a header block is truncated")?;
+        let (text, rest) = self.rest.split_at_checked(length).ok_or("a header block is truncated")?;
         self.rest = rest;
         if is_huffman_coded {
             huffman::decode(text, out).ok_or("a header has an invalid Huffman code")
@@ -362,10 +358,7 @@ mod tests {
 
     fn bytes(hex: &str) -> Vec<u8> {
         let digits: String = hex.split_whitespace().collect();
-        (0..digits.len())
-            .step_by(2)
-            .map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap())
-            .collect()
+        (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
     }
 
     fn read(block: &[u8]) -> Result<Vec<(String, String)>, &'static str> {
@@ -376,20 +369,14 @@ mod tests {
     }
 
     fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
-        pairs
-            .iter()
-            .map(|(n, v)| ((*n).to_owned(), (*v).to_owned()))
-            .collect()
+        pairs.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect()
     }
 
     #[test]
     fn rfc_examples_without_dynamic_table_are_decoded() {
         // RFC 7541, appendix C.2.1 to C.2.4, C.3.1 and C.4.1.
         let custom = "400a 6375 7374 6f6d 2d6b 6579 0d63 7573 746f 6d2d 6865 6164 6572";
-        assert_eq!(
-            read(&bytes(custom)),
-            Ok(pairs(&[("custom-key", "custom-header")]))
-        );
+        assert_eq!(read(&bytes(custom)), Ok(pairs(&[("custom-key", "custom-header")])));
         let path = "040c 2f73 616d 706c 652f 7061 7468";
         assert_eq!(read(&bytes(path)), Ok(pairs(&[(":path", "/sample/path")])));
         let secret = "1008 7061 7373 776f 7264 0673 6563 7265 74";

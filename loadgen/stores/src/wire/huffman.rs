@@ -367,10 +367,7 @@ mod tests {
             ("25a849e95bb8e8b4bf", "custom-value"),
             ("6402", "302"),
             ("aec3771a4b", "private"),
-            (
-                "d07abe941054d444a8200595040b8166e082a62d1bff",
-                "Mon, 21 Oct 2013 20:13:21 GMT",
-            ),
+            ("d07abe941054d444a8200595040b8166e082a62d1bff", "Mon, 21 Oct 2013 20:13:21 GMT"),
             ("9d29ad171863c78f0b97c8e9ae82ae43d3", "https://www.example.com"),
         ] {
             let coded: Vec<u8> = (0..coded.len())

@@ -114,18 +114,10 @@ mod tests {
     fn an_unresponsive_connection_gets_a_ping_and_is_then_closed() {
         let now = Instant::now();
         let mut keep_alive = KeepAlive::new(LIMIT, now);
-        assert_eq!(
-            actions(&mut keep_alive, 5),
-            [Action::Wait; 5],
-            "there is no pending call"
-        );
+        assert_eq!(actions(&mut keep_alive, 5), [Action::Wait; 5], "there is no pending call");
         let then = keep_alive.due() - LIMIT / 2;
         keep_alive.set_pending(true, || then);
-        assert_eq!(
-            keep_alive.check(keep_alive.due()),
-            Action::Wait,
-            "only half of the limit has passed"
-        );
+        assert_eq!(keep_alive.check(keep_alive.due()), Action::Wait, "only half of the limit has passed");
         assert_eq!(keep_alive.due(), then + LIMIT);
         assert_eq!(actions(&mut keep_alive, 9), [Action::Ping, Action::Close]);
     }
@@ -141,10 +133,7 @@ mod tests {
         assert_eq!(keep_alive.check(keep_alive.due()), Action::Ping);
         keep_alive.received(now + LIMIT * 2);
         assert_eq!(keep_alive.check(keep_alive.due()), Action::Wait);
-        assert_eq!(
-            actions(&mut keep_alive, 9),
-            [Action::Wait, Action::Ping, Action::Close]
-        );
+        assert_eq!(actions(&mut keep_alive, 9), [Action::Wait, Action::Ping, Action::Close]);
     }
 
     #[test]
@@ -175,11 +164,7 @@ mod tests {
         assert_eq!(keep_alive.check(woken), Action::Ping);
         assert_eq!(keep_alive.due(), woken + LIMIT, "a whole limit after the PING");
         let again = woken + LIMIT * 10;
-        assert_eq!(
-            keep_alive.check(again),
-            Action::Ping,
-            "the process could not receive the answer"
-        );
+        assert_eq!(keep_alive.check(again), Action::Ping, "the process could not receive the answer");
         assert_eq!(keep_alive.check(again + LIMIT), Action::Close);
     }
 

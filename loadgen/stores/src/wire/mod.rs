@@ -163,11 +163,7 @@ impl RpcStatus {
 
     /// An error in another protocol than gRPC.
     pub fn of_store(message: impl Into<String>) -> RpcStatus {
-        RpcStatus {
-            code: RpcStatus::OF_STORE,
-            message: message.into(),
-            metadata: Vec::new(),
-        }
+        RpcStatus { code: RpcStatus::OF_STORE, message: message.into(), metadata: Vec::new() }
     }
 
     /// The same error with a metadata field, by which a codec tells its target what the error means.
@@ -179,9 +175,7 @@ impl RpcStatus {
     /// The first non-empty metadata field with this name.
     pub fn field(&self, name: &str) -> Option<&str> {
         let found = self.metadata.iter().find(|(key, _)| key == name);
-        found
-            .map(|(_, value)| value.as_str())
-            .filter(|value| !value.is_empty())
+        found.map(|(_, value)| value.as_str()).filter(|value| !value.is_empty())
     }
 
     /// Name of the status code.

@@ -152,11 +152,7 @@ impl<R> Pipeline<R> {
             let is_written = from < self.written_before + self.written as u64;
             self.sent.clear();
             self.leave_socket(self.out.len());
-            return if is_written {
-                Cancelled::MaybeSent
-            } else {
-                Cancelled::NotSent
-            };
+            return if is_written { Cancelled::MaybeSent } else { Cancelled::NotSent };
         }
         if self.codec.abandon(number) {
             self.sent.retain(|sent| sent.number != number);
@@ -186,16 +182,10 @@ impl<R> Pipeline<R> {
             encoded = self.out.len();
         }
         if rest.len() > MESSAGE_BYTES_MAX {
-            return Err(CodecError::Protocol(format!(
-                "a message is longer than {MESSAGE_BYTES_MAX} bytes"
-            )));
+            return Err(CodecError::Protocol(format!("a message is longer than {MESSAGE_BYTES_MAX} bytes")));
         }
         // A long message is not copied again with each of its parts.
-        self.partial = if rest.len() == joined.len() && !joined.is_empty() {
-            joined
-        } else {
-            rest.to_vec()
-        };
+        self.partial = if rest.len() == joined.len() && !joined.is_empty() { joined } else { rest.to_vec() };
         self.encode_waiting();
         Ok(())
     }
@@ -236,11 +226,7 @@ impl<R> Pipeline<R> {
                 let may_be_executed = sent.from < written && !self.codec.has_only_read(sent.number);
                 sink.done(
                     reply,
-                    Err(if may_be_executed {
-                        CallError::lost(reason)
-                    } else {
-                        CallError::not_sent(reason)
-                    }),
+                    Err(if may_be_executed { CallError::lost(reason) } else { CallError::not_sent(reason) }),
                 );
             }
         }
@@ -392,10 +378,7 @@ mod tests {
         assert_eq!(receive(&mut pipeline, "x\n!y"), [('a', answer("x"))]);
         assert_eq!(write_all(&mut pipeline), "2\n");
         let refused = CallError::Status(Box::new(RpcStatus::of_store("y")));
-        assert_eq!(
-            receive(&mut pipeline, "\nz\n"),
-            [('b', Err(refused)), ('c', answer("z"))]
-        );
+        assert_eq!(receive(&mut pipeline, "\nz\n"), [('b', Err(refused)), ('c', answer("z"))]);
         assert!(pipeline.is_idle());
     }
 
@@ -406,15 +389,8 @@ mod tests {
             let mut pipeline = Pipeline::new(Box::new(Lines::default()), 10);
             let mut seen = Vec::new();
             for (replies, received) in [("a", "hello\n"), ("bcd", "1\n2\n"), ("", "3\n4\n"), ("e", "5\n")] {
-                let numbers: Vec<_> = replies
-                    .chars()
-                    .map(|reply| submit(&mut pipeline, reply))
-                    .collect();
-                seen.push((
-                    numbers,
-                    write_all(&mut pipeline),
-                    receive(&mut pipeline, received),
-                ));
+                let numbers: Vec<_> = replies.chars().map(|reply| submit(&mut pipeline, reply)).collect();
+                seen.push((numbers, write_all(&mut pipeline), receive(&mut pipeline, received)));
             }
             seen
         };
@@ -446,10 +422,7 @@ mod tests {
 
     #[test]
     fn what_has_only_read_counts_as_not_sent_when_the_connection_ends() {
-        let lines = Lines {
-            reads: Some(1),
-            ..Lines::default()
-        };
+        let lines = Lines { reads: Some(1), ..Lines::default() };
         let mut pipeline = Pipeline::new(Box::new(lines), 10);
         write_all(&mut pipeline);
         receive(&mut pipeline, "hello\n");

@@ -76,11 +76,7 @@ impl Headers {
 
 /// The single message of a successful response.
 fn message(reading: &mut Reading) -> Result<Answer, CallError> {
-    let wrong = |reason: &str| {
-        Err(CallError::Protocol {
-            reason: reason.into(),
-        })
-    };
+    let wrong = |reason: &str| Err(CallError::Protocol { reason: reason.into() });
     let message = std::mem::take(&mut reading.body);
     let Some([compressed, l1, l2, l3, l4]) = message.first_chunk().copied() else {
         return wrong("the answer has no message");
@@ -92,10 +88,7 @@ fn message(reading: &mut Reading) -> Result<Answer, CallError> {
     if length != message.len() - PREFIX_BYTES {
         return wrong("the answer is not exactly one message");
     }
-    Ok(Answer {
-        message,
-        prefix: PREFIX_BYTES,
-    })
+    Ok(Answer { message, prefix: PREFIX_BYTES })
 }
 
 /// The decoded fields of a header block.
@@ -116,9 +109,7 @@ impl Fields {
                 b":status" => fields.http = text,
                 b"grpc-status" => fields.status = Some(text),
                 b"grpc-message" => fields.message = percent_decoded(value),
-                _ => fields
-                    .others
-                    .push((String::from_utf8_lossy(name).into_owned(), text)),
+                _ => fields.others.push((String::from_utf8_lossy(name).into_owned(), text)),
             }
         })?;
         Ok(fields)
@@ -130,11 +121,7 @@ impl Fields {
     }
 
     fn into_status(self, code: u32) -> RpcStatus {
-        RpcStatus {
-            code,
-            message: self.message,
-            metadata: self.others,
-        }
+        RpcStatus { code, message: self.message, metadata: self.others }
     }
 
     /// The error for a response without gRPC status ("HTTP to gRPC status code mapping" in the gRPC repository).
@@ -152,11 +139,7 @@ impl Fields {
             _ => 2,
         };
         let message = format!("HTTP {}", self.http);
-        CallError::Status(Box::new(RpcStatus {
-            code,
-            message,
-            metadata: self.others,
-        }))
+        CallError::Status(Box::new(RpcStatus { code, message, metadata: self.others }))
     }
 }
 
@@ -232,11 +215,7 @@ mod tests {
             }
             other => panic!("{other:?}"),
         };
-        let refusal = [
-            ("grpc-status", "9"),
-            ("grpc-message", "not%20here%"),
-            ("raft-outcome", "x"),
-        ];
+        let refusal = [("grpc-status", "9"), ("grpc-message", "not%20here%"), ("raft-outcome", "x")];
         status(9, "not here%", ended(OK, b"", &refusal));
         status(9, "not here%", ended(&[], b"", &[&OK[..1], &refusal].concat()));
         status(14, "HTTP 503", ended(&[(":status", "503")], b"", &[]));
@@ -259,10 +238,7 @@ mod tests {
         let mut headers = Headers::default();
         for _ in 0..3 {
             let mut reading = Reading::default();
-            assert!(matches!(
-                headers.read(&block(OK), false, &mut reading),
-                HeaderAction::Continue
-            ));
+            assert!(matches!(headers.read(&block(OK), false, &mut reading), HeaderAction::Continue));
             reading.body.extend_from_slice(b"\0\0\0\0\x01x");
             let done = headers.read(&block(&[("grpc-status", "0")]), true, &mut reading);
             assert!(matches!(done, HeaderAction::Done(Ok(answer)) if answer.body() == b"x"));

@@ -67,18 +67,14 @@ async fn ask_for_tls(preamble: &mut impl Preamble, stream: &mut TcpStream) -> io
     let (mut received, mut buffer) = (Vec::new(), [0; 1024]);
     loop {
         let mut plain = Vec::new();
-        let agreed = preamble
-            .negotiate_tls(&received, &mut plain)
-            .map_err(io::Error::other)?;
+        let agreed = preamble.negotiate_tls(&received, &mut plain).map_err(io::Error::other)?;
         stream.write_all(&plain).await?;
         if agreed {
             return Ok(());
         }
         match stream.read(&mut buffer).await? {
             0 => {
-                return Err(closed(
-                    "the server closed the connection before the TLS handshake",
-                ));
+                return Err(closed("the server closed the connection before the TLS handshake"));
             }
             bytes => received.extend_from_slice(&buffer[..bytes]),
         }
@@ -92,20 +88,11 @@ impl Socket {
         security: &Security,
         preamble: &mut impl Preamble,
     ) -> io::Result<Socket> {
-        let place = security
-            .limit
-            .as_ref()
-            .map(|limit| limit.admit(address))
-            .transpose()?;
+        let place = security.limit.as_ref().map(|limit| limit.admit(address)).transpose()?;
         let stream = TcpStream::connect(address).await?;
         // Only an optimization, so an error is ignored.
         let _ = stream.set_nodelay(true);
-        let mut socket = Socket {
-            stream,
-            tls: None,
-            place,
-            is_awaiting: false,
-        };
+        let mut socket = Socket { stream, tls: None, place, is_awaiting: false };
         if let Some(config) = &security.tls {
             ask_for_tls(preamble, &mut socket.stream).await?;
             let name = security.server_name(address)?;
@@ -146,12 +133,7 @@ impl Socket {
     }
 
     async fn handshake(&mut self, preamble: &mut impl Preamble) -> io::Result<()> {
-        let Socket {
-            stream,
-            tls: Some(tls),
-            ..
-        } = self
-        else {
+        let Socket { stream, tls: Some(tls), .. } = self else {
             return Ok(());
         };
         // All that has arrived, until the records begin.

@@ -19,10 +19,7 @@ pub(crate) struct Tenure {
 
 impl Tenure {
     pub(crate) fn begin() -> Tenure {
-        Tenure {
-            began: Instant::now(),
-            is_turned_away: false,
-        }
+        Tenure { began: Instant::now(), is_turned_away: false }
     }
 
     /// The node has sent the client elsewhere, without saying where.

@@ -20,8 +20,7 @@ macro_rules! with_text_error {
             received: &[u8],
             out: &mut Vec<u8>,
         ) -> Result<Option<(usize, $crate::wire::Received)>, String> {
-            self.decode(received, out)
-                .map_err(|error| error.to_string())
+            self.decode(received, out).map_err(|error| error.to_string())
         }
     };
     (start_tls) => {
@@ -31,8 +30,7 @@ macro_rules! with_text_error {
             plain: &mut Vec<u8>,
             out: &mut Vec<u8>,
         ) -> Result<bool, String> {
-            self.negotiate_tls(received, plain, out)
-                .map_err(|error| error.to_string())
+            self.negotiate_tls(received, plain, out).map_err(|error| error.to_string())
         }
     };
 }

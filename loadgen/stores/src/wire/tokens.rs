@@ -93,12 +93,7 @@ impl Tokens {
     /// Takes the text of an error of such a call. If it refuses the token, the next call logs in again.
     pub(crate) fn forget_if_refused(&self, message: &str) {
         // etcd says of a watch with an expired token that it lacks the permission.
-        if self
-            .errors
-            .iter()
-            .chain(&["permission denied"])
-            .any(|error| message.contains(error))
-        {
+        if self.errors.iter().chain(&["permission denied"]).any(|error| message.contains(error)) {
             *self.issued() = None;
         }
     }

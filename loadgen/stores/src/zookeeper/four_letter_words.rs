@@ -13,10 +13,7 @@ pub(super) struct Address(pub(super) String, pub(super) Security);
 pub(super) async fn ask(address: &str, security: &Security, command: &str) -> Result<String, String> {
     let answer = exchange(address, security, command.as_bytes()).await?;
     let text = String::from_utf8_lossy(&answer);
-    Ok(text
-        .split_inclusive('\n')
-        .filter(|line| line.ends_with('\n'))
-        .collect())
+    Ok(text.split_inclusive('\n').filter(|line| line.ends_with('\n')).collect())
 }
 
 impl Ping for Address {
@@ -52,9 +49,8 @@ fn resume_unknown_session(password_bytes: usize) -> Vec<u8> {
 }
 
 async fn exchange(address: &str, security: &Security, request: &[u8]) -> Result<Vec<u8>, String> {
-    let mut socket = Socket::open(address, &security.clone().without_http2(), &mut ())
-        .await
-        .map_err(failed)?;
+    let mut socket =
+        Socket::open(address, &security.clone().without_http2(), &mut ()).await.map_err(failed)?;
     socket.send(request).await.map_err(failed)?;
     let mut answer = Vec::new();
     while socket.receive(&mut answer).await.map_err(failed)? {}

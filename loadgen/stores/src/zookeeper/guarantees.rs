@@ -10,9 +10,7 @@ const GUARANTEES: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperProgr
 pub(crate) const MANUAL: Manual = Manual {
     checked: |settings| {
         let settings = settings.iter();
-        settings
-            .map(|(name, value)| names::checked(names::usual(name), value))
-            .collect()
+        settings.map(|(name, value)| names::checked(names::usual(name), value)).collect()
     },
     usual_name: |name| names::usual(name).to_owned(),
     size_error: names::size_error,
@@ -30,14 +28,10 @@ fn of(setup: &Setup<'_>) -> Guarantees {
     let mut guarantees = Guarantees::new(holds, CONSISTENCY);
     if !settings::has(setup.settings, "sync", "quorum") {
         let (text, source) = match settings::switch_of(setup.settings, "sync") {
-            Some(true) => (
-                "`sync` does not ask a quorum, so a read after it may still be stale",
-                CONSISTENCY,
-            ),
-            _ => (
-                "a read may return a stale value, depending on the node that answers it",
-                GUARANTEES,
-            ),
+            Some(true) => {
+                ("`sync` does not ask a quorum, so a read after it may still be stale", CONSISTENCY)
+            }
+            _ => ("a read may return a stale value, depending on the node that answers it", GUARANTEES),
         };
         guarantees.allow(Allows::StaleReads, text, source);
         guarantees.strongest_read = Some(&[("sync", "quorum")]);

@@ -53,10 +53,7 @@ impl Inspector for ZookeeperInspector {
 
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
         port.is_none().then_some(Protocol::Own(|address, security| {
-            pingable(ready(Ok(four_letter_words::Address(
-                address.to_owned(),
-                security.clone(),
-            ))))
+            pingable(ready(Ok(four_letter_words::Address(address.to_owned(), security.clone()))))
         }))
     }
 

@@ -24,9 +24,7 @@ impl Observer for NodeObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
             let before = self.serving_since.take();
-            let answer = four_letter_words::ask(&self.address, &self.security, "srvr")
-                .await
-                .ok()?;
+            let answer = four_letter_words::ask(&self.address, &self.security, "srvr").await.ok()?;
             let status = Status::read(&answer)?;
             let received = field(&answer, "Received: ").and_then(|count| count.parse().ok());
             let has_rejoined = received < std::mem::replace(&mut self.received, received);
@@ -36,9 +34,7 @@ impl Observer for NodeObserver {
             if !is_known {
                 // The old answer must not outlast a failure of this command: the node may have restarted.
                 self.digests.clear();
-                self.digests = four_letter_words::ask(&self.address, &self.security, "hash")
-                    .await
-                    .ok()?;
+                self.digests = four_letter_words::ask(&self.address, &self.security, "hash").await.ok()?;
             }
             Some(status.to_sample(&self.digests, since))
         })
@@ -126,10 +122,7 @@ mod tests {
     fn a_node_reports_its_last_change_and_the_digest_before_it() {
         let status = Status::read(LEADER);
         assert_eq!(status, Some(node(true, 0x2_0000_0101)));
-        assert_eq!(
-            Status::read("This ZooKeeper instance is not currently serving requests\n"),
-            None
-        );
+        assert_eq!(Status::read("This ZooKeeper instance is not currently serving requests\n"), None);
         let digests = "200000080: 51\n200000100: 62\n200000180: 73\n";
         let digest = |zxid: u64| node(false, zxid).to_sample(digests, 0).digest;
         assert_eq!(digest(0x2_0000_0101).as_deref(), Some("62"));
@@ -146,9 +139,7 @@ mod tests {
     async fn a_node_that_has_restarted_between_two_samples_loses_its_digest() {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
-            .await
-            .expect("a port is free");
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
         let address = listener.local_addr().expect("it is bound").to_string();
         // The zxid and the count of packets in each answer to `srvr`.
         let mut states = [(0x70, 10), (0x90, 20), (0x91, 30), (0x92, 2)].into_iter();
@@ -193,10 +184,7 @@ mod tests {
             let is_same = status.to_sample(old, 0).digest == status.to_sample(new, 0).digest;
             assert_eq!(status.has_no_digest_after(old), is_same, "{status:?}");
         }
-        assert!(
-            !node(false, 0xff).has_no_digest_after(old),
-            "the node has gone back"
-        );
+        assert!(!node(false, 0xff).has_no_digest_after(old), "the node has gone back");
         assert!(!node(false, 0x10).has_no_digest_after(""));
     }
 }

@@ -30,9 +30,7 @@ struct Lab {
 
 impl Lab {
     fn new(ssh: &str) -> Lab {
-        let lab = Lab {
-            folder: TempDir::new().unwrap(),
-        };
+        let lab = Lab { folder: TempDir::new().unwrap() };
         lab.write("lab.yaml", "ssh: { hosts: [db1, db2] }\n");
         for name in ["ssh", "podman", "kubectl"] {
             // Not written by this process: a child that another test starts meanwhile would keep the file open for
@@ -92,11 +90,7 @@ async fn agents_are_started_on_the_hosts_and_leave_no_process() {
     let output = timeout(TEST_TIMEOUT, run.output()).await.unwrap().unwrap();
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{printed}");
-    for expected in [
-        "copying this program to db1, db2\n",
-        "agent db1: clock ",
-        "agent db2: clock ",
-    ] {
+    for expected in ["copying this program to db1, db2\n", "agent db1: clock ", "agent db2: clock "] {
         assert!(printed.contains(expected), "{printed}");
     }
     assert_eq!(lab.processes().len(), 2 * COMMANDS_PER_HOST);
@@ -104,17 +98,10 @@ async fn agents_are_started_on_the_hosts_and_leave_no_process() {
 
     let run = Run::read(&RunFolder::open(lab.path("run")).unwrap()).unwrap();
     let (load, manifest) = (run.load.unwrap(), run.manifest.unwrap());
-    assert!(
-        load.planned > 300 && load.planned == load.counts.ok,
-        "{:?}",
-        load.counts
-    );
+    assert!(load.planned > 300 && load.planned == load.counts.ok, "{:?}", load.counts);
     assert!(!manifest.partial);
     let each = &manifest.configuration["agents"]["each"];
-    assert_eq!(
-        (&each[0]["address"], &each[1]["address"]),
-        (&"db1".into(), &"db2".into())
-    );
+    assert_eq!((&each[0]["address"], &each[1]["address"]), (&"db1".into(), &"db2".into()));
 }
 
 #[tokio::test]
@@ -130,10 +117,7 @@ async fn an_interrupt_leaves_no_process_on_the_hosts() {
     timeout(TEST_TIMEOUT, agents_start).await.unwrap();
     let coordinator = Pid::from_raw(run.id().unwrap() as i32);
     kill(coordinator, Signal::SIGINT).unwrap();
-    let output = timeout(TEST_TIMEOUT, run.wait_with_output())
-        .await
-        .unwrap()
-        .unwrap();
+    let output = timeout(TEST_TIMEOUT, run.wait_with_output()).await.unwrap().unwrap();
     let printed = String::from_utf8_lossy(&output.stderr);
     // Whether or not the load has begun by now.
     assert_eq!(output.status.code(), Some(130), "{printed}");
@@ -193,14 +177,8 @@ async fn a_host_that_refuses_the_login_is_named_and_nothing_is_recorded() {
 /// A host on which a shell runs this script. The program is `$0` there, and `file` is `$1`.
 fn host(name: &str, script: &str, file: &Path) -> HostPipe {
     let mut command = Command::new("sh");
-    command
-        .args(["-c", script, env!("CARGO_BIN_EXE_loadgen")])
-        .arg(file);
-    HostPipe {
-        name: name.to_owned(),
-        command,
-        address: None,
-    }
+    command.args(["-c", script, env!("CARGO_BIN_EXE_loadgen")]).arg(file);
+    HostPipe { name: name.to_owned(), command, address: None }
 }
 
 #[tokio::test]
@@ -209,10 +187,7 @@ async fn a_lost_agent_is_explained_by_the_last_lines_of_its_process() {
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("process");
     let doomed = r#"sh -c 'echo $$ > "$1"; exec "$0" agent --stdio' "$0" "$1"; echo out of memory >&2"#;
-    let hosts = vec![
-        host("db1", r#"exec "$0" agent --stdio"#, &file),
-        host("db2", doomed, &file),
-    ];
+    let hosts = vec![host("db1", r#"exec "$0" agent --stdio"#, &file), host("db2", doomed, &file)];
     let agents = HostAgents::start(hosts, pending()).await.unwrap();
     let plan = plan(agents.names(), &stub, load(poisson(200), HOUR_MS));
     let run = agents.coordinate(&plan, RunClock::start(), pending());
@@ -230,11 +205,8 @@ async fn a_lost_agent_is_explained_by_the_last_lines_of_its_process() {
 
 #[tokio::test]
 async fn an_agent_ends_with_its_connection() {
-    let mut agent = loadgen(&["agent", "--stdio"])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut agent =
+        loadgen(&["agent", "--stdio"]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut line = vec![0; AGENT_LINE.len()];
     let mut output = agent.stdout.take().unwrap();
     let read = output.read_exact(&mut line);
@@ -252,9 +224,6 @@ async fn an_agent_without_a_connection_says_who_provides_one() {
     let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");
-    assert!(
-        printed.contains("`loadgen coordinate --on` provides them"),
-        "{printed}"
-    );
+    assert!(printed.contains("`loadgen coordinate --on` provides them"), "{printed}");
     assert!(output.stdout.is_empty());
 }

@@ -79,10 +79,7 @@ fn load(arrivals: Arrivals, duration_ms: u64) -> LoadConfig {
 }
 
 fn only(operation: Operation) -> WorkloadConfig {
-    WorkloadConfig {
-        mix: Mix::new([(operation, 1)]).unwrap(),
-        ..WorkloadConfig::default()
-    }
+    WorkloadConfig { mix: Mix::new([(operation, 1)]).unwrap(), ..WorkloadConfig::default() }
 }
 
 const HOUR_MS: u64 = 3_600_000;
@@ -93,10 +90,7 @@ async fn run_to_the_end(plan: &SharedPlan) -> Coordinated {
 }
 
 fn merged(coordinated: Coordinated) -> RunData {
-    let parts = coordinated
-        .agents
-        .into_iter()
-        .filter_map(|(agent, _, result)| Some((agent, result?)));
+    let parts = coordinated.agents.into_iter().filter_map(|(agent, _, result)| Some((agent, result?)));
     RunData::of(parts.collect(), 100 * MS, TEST_TIMEOUT).unwrap()
 }
 
@@ -137,19 +131,13 @@ async fn all_agents_together_execute_the_plan_exactly_once() {
         assert_eq!(one.warmup.total(), three.warmup.total());
         check_history(&three.history);
         assert_eq!(three.load.planned, three.load.counts.total());
-        let slices = three
-            .load
-            .intervals
-            .iter()
-            .fold((0, 0), |(planned, ended), slice| {
+        let slices =
+            three.load.intervals.iter().fold((0, 0), |(planned, ended), slice| {
                 (planned + slice.planned, ended + slice.counts.total())
             });
         assert_eq!(slices, (three.load.planned, three.load.planned));
-        let agents_of: std::collections::BTreeSet<u64> = three
-            .history
-            .iter()
-            .map(|event| event.process / PROCESSES_PER_AGENT)
-            .collect();
+        let agents_of: std::collections::BTreeSet<u64> =
+            three.history.iter().map(|event| event.process / PROCESSES_PER_AGENT).collect();
         assert_eq!(agents_of.len(), 3);
     }
 }
@@ -158,10 +146,7 @@ async fn all_agents_together_execute_the_plan_exactly_once() {
 async fn a_closed_loop_divides_its_clients_and_operation_numbers() {
     let stub = Stub::start(1).await;
     let agents = agents(2).await;
-    let load = LoadConfig {
-        workload: only(Operation::Put),
-        ..load(Arrivals::Closed { clients: 3 }, 300)
-    };
+    let load = LoadConfig { workload: only(Operation::Put), ..load(Arrivals::Closed { clients: 3 }, 300) };
     let plan = plan(addresses(&agents), &stub, load);
     let merged = merged(run_to_the_end(&plan).await);
     assert!(merged.load.planned > 0 && merged.load.lag.is_none());
@@ -175,30 +160,19 @@ async fn the_preload_runs_once_before_the_start() {
     let stub = Stub::start(1).await;
     let agents = agents(2).await;
     let load = LoadConfig {
-        workload: WorkloadConfig {
-            keys: 40,
-            ..only(Operation::Get)
-        },
+        workload: WorkloadConfig { keys: 40, ..only(Operation::Get) },
         preload: true,
         ..load(poisson(200), 300)
     };
     let plan = plan(addresses(&agents), &stub, load);
     let merged = merged(run_to_the_end(&plan).await);
-    let of = |f| {
-        merged
-            .history
-            .iter()
-            .filter(move |e| e.f == f && e.kind == EventKind::Ok)
-    };
+    let of = |f| merged.history.iter().filter(move |e| e.f == f && e.kind == EventKind::Ok);
     assert_eq!(of(reports::record::Function::Write).count(), 40);
     assert!(
         of(reports::record::Function::Read).all(|event| event.value != reports::record::Value::Absent),
         "every record exists"
     );
-    assert_eq!(
-        check_history(&merged.history).get("ok").copied(),
-        Some(40 + merged.load.counts.ok)
-    );
+    assert_eq!(check_history(&merged.history).get("ok").copied(), Some(40 + merged.load.counts.ok));
 }
 
 #[tokio::test]
@@ -212,17 +186,11 @@ async fn clock_offsets_are_measured_correctly() {
         agents.push(agent(RunClock::at(origin)).await);
     }
     let plan = plan(addresses(&agents), &stub, load(poisson(100), 200));
-    let coordinated = timeout(TEST_TIMEOUT, coordinate(&plan, clock, pending()))
-        .await
-        .unwrap()
-        .unwrap();
+    let coordinated = timeout(TEST_TIMEOUT, coordinate(&plan, clock, pending())).await.unwrap().unwrap();
     for ((_, found, result), origin) in coordinated.agents.iter().zip(origins) {
         let behind = origin.saturating_duration_since(clock.origin()).as_nanos() as i64;
         let truth = clock.origin().saturating_duration_since(origin).as_nanos() as i64 - behind;
-        assert!(
-            found.offset.abs_diff(truth) <= found.error,
-            "{found:?} instead of {truth}"
-        );
+        assert!(found.offset.abs_diff(truth) <= found.error, "{found:?} instead of {truth}");
         let ended = result.as_ref().unwrap().last_operation_end;
         assert!(ended >= coordinated.begins && ended <= clock.now() + found.error);
     }
@@ -233,11 +201,8 @@ async fn a_lost_agent_is_named_and_stops_the_others() {
     let stub = Stub::start(1).await;
     let agents = agents(2).await;
     let proxy = Proxy::start(&agents[1].address).await;
-    let plan = plan(
-        vec![agents[0].address.clone(), proxy.address.clone()],
-        &stub,
-        load(poisson(200), HOUR_MS),
-    );
+    let plan =
+        plan(vec![agents[0].address.clone(), proxy.address.clone()], &stub, load(poisson(200), HOUR_MS));
     let (coordinated, ()) = tokio::join!(run_to_the_end(&plan), async {
         load_arrives(&stub).await;
         proxy.cut(true);
@@ -245,11 +210,7 @@ async fn a_lost_agent_is_named_and_stops_the_others() {
     let lost = coordinated.lost.as_ref().unwrap();
     assert_eq!(lost.agent, proxy.address);
     assert!(lost.to_string().contains(&proxy.address), "{lost}");
-    let results: Vec<bool> = coordinated
-        .agents
-        .iter()
-        .map(|(_, _, result)| result.is_some())
-        .collect();
+    let results: Vec<bool> = coordinated.agents.iter().map(|(_, _, result)| result.is_some()).collect();
     assert_eq!(results, [true, false]);
     let rest = merged(coordinated);
     assert!(rest.stopped && rest.load.planned > 0);
@@ -290,11 +251,7 @@ async fn an_agent_serves_one_coordinator_at_a_time() {
     let plan = plan(addresses(&agents), &stub, load(poisson(100), 100));
     let second = coordinate(&plan, RunClock::start(), pending()).await;
     match second {
-        Err(CoordinateError::Refused {
-            agent,
-            reason,
-            wrong_order,
-        }) => {
+        Err(CoordinateError::Refused { agent, reason, wrong_order }) => {
             assert_eq!((agent, wrong_order), (agents[0].address.clone(), false));
             assert!(reason.contains("busy"), "{reason}");
         }
@@ -321,14 +278,8 @@ async fn a_stop_ends_the_run_of_all_agents() {
 async fn invalid_runs_are_rejected_with_a_reason() {
     let stub = Stub::start(1).await;
     let agents = agents(2).await;
-    let crowded = LoadConfig {
-        max_in_flight: 1,
-        ..load(poisson(5), 100)
-    };
-    let inserting = LoadConfig {
-        workload: only(Operation::Insert),
-        ..load(poisson(5), 100)
-    };
+    let crowded = LoadConfig { max_in_flight: 1, ..load(poisson(5), 100) };
+    let inserting = LoadConfig { workload: only(Operation::Insert), ..load(poisson(5), 100) };
     for (load, word) in [
         (load(poisson(5), 0), "duration"),
         (load(Arrivals::Closed { clients: 1 }, 100), "clients"),
@@ -338,9 +289,7 @@ async fn invalid_runs_are_rejected_with_a_reason() {
         let plan = plan(addresses(&agents), &stub, load);
         let result = coordinate(&plan, RunClock::start(), pending()).await;
         match result {
-            Err(CoordinateError::Refused {
-                reason, wrong_order, ..
-            }) => {
+            Err(CoordinateError::Refused { reason, wrong_order, .. }) => {
                 assert!(wrong_order && reason.contains(word), "{word}: {reason}");
             }
             other => panic!("{word}: {other:?}"),
@@ -349,35 +298,21 @@ async fn invalid_runs_are_rejected_with_a_reason() {
         free_again(&agents[1].address, &stub).await;
     }
     let twice = vec![agents[0].address.clone(); 2];
-    let result = coordinate(
-        &plan(twice, &stub, load(poisson(5), 100)),
-        RunClock::start(),
-        pending(),
-    )
-    .await;
+    let result = coordinate(&plan(twice, &stub, load(poisson(5), 100)), RunClock::start(), pending()).await;
     assert!(result.unwrap_err().to_string().contains("duplicate"));
     let (_socket, refusing) = refusing_address();
-    let result = coordinate(
-        &plan(vec![refusing.clone()], &stub, load(poisson(5), 100)),
-        RunClock::start(),
-        pending(),
-    )
-    .await;
+    let result =
+        coordinate(&plan(vec![refusing.clone()], &stub, load(poisson(5), 100)), RunClock::start(), pending())
+            .await;
     assert!(result.unwrap_err().to_string().contains(&refusing));
 }
 
 /// Starts an agent process; returns it with its address.
 async fn process() -> (Child, String) {
-    let mut child = loadgen(&["agent", "--listen", "127.0.0.1:0"])
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut child = loadgen(&["agent", "--listen", "127.0.0.1:0"]).stdout(Stdio::piped()).spawn().unwrap();
     let mut line = String::new();
     let mut out = BufReader::new(child.stdout.take().unwrap());
-    timeout(TEST_TIMEOUT, out.read_line(&mut line))
-        .await
-        .unwrap()
-        .unwrap();
+    timeout(TEST_TIMEOUT, out.read_line(&mut line)).await.unwrap().unwrap();
     let address = line.trim().strip_prefix("agent on ").unwrap().to_owned();
     (child, address)
 }
@@ -390,14 +325,7 @@ async fn the_command_writes_one_record_and_a_line_per_agent() {
     let out = folder.path().join("run");
     let (both, endpoints) = (format!("{first},{second}"), stub.endpoints().join(","));
     let command = |rest: &[&str]| {
-        let fixed = [
-            "coordinate",
-            "--agents",
-            &both,
-            "--out",
-            out.to_str().unwrap(),
-            "--",
-        ];
+        let fixed = ["coordinate", "--agents", &both, "--out", out.to_str().unwrap(), "--"];
         loadgen(&[&fixed, rest].concat())
     };
     let wrong = command(&["run", "--endpoints", &endpoints, "--rate", "5", "--json"]);
@@ -405,11 +333,7 @@ async fn the_command_writes_one_record_and_a_line_per_agent() {
     assert_eq!(wrong.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&wrong.stderr).contains("--json is not an agent option"));
 
-    for output in [
-        &["--stream"][..],
-        &["--prometheus", ":0"],
-        &["--threshold", "errors:rate<1% abort"],
-    ] {
+    for output in [&["--stream"][..], &["--prometheus", ":0"], &["--threshold", "errors:rate<1% abort"]] {
         let fixed = ["coordinate", "--agents", &both, "--quiet"];
         let rest = ["--", "run", "--endpoints", &endpoints, "--rate", "5"];
         let mut refused = loadgen(&[&fixed, output, &rest].concat());
@@ -428,11 +352,7 @@ async fn the_command_writes_one_record_and_a_line_per_agent() {
     }
     let run = Run::read(&RunFolder::open(&out).unwrap()).unwrap();
     let (load, manifest) = (run.load.unwrap(), run.manifest.unwrap());
-    assert!(
-        load.planned > 300 && load.planned == load.counts.ok,
-        "{:?}",
-        load.counts
-    );
+    assert!(load.planned > 300 && load.planned == load.counts.ok, "{:?}", load.counts);
     assert!(!manifest.partial && !out.join("history.jsonl").exists());
     let agents = &manifest.configuration["agents"]["each"];
     assert_eq!(agents[1]["address"], second.as_str());
@@ -447,16 +367,7 @@ async fn a_killed_agent_is_named_and_the_record_is_partial() {
     let out = folder.path().join("run");
     let (both, endpoints) = (format!("{first},{second}"), stub.endpoints().join(","));
     let mut command = loadgen(&["coordinate", "--agents", &both, "--out", out.to_str().unwrap()]);
-    command.args([
-        "--",
-        "run",
-        "--endpoints",
-        &endpoints,
-        "--rate",
-        "200",
-        "-d",
-        "1h",
-    ]);
+    command.args(["--", "run", "--endpoints", &endpoints, "--rate", "200", "-d", "1h"]);
     let (output, ()) = tokio::join!(timeout(TEST_TIMEOUT, command.output()), async {
         load_arrives(&stub).await;
         doomed.kill().await.unwrap();
@@ -469,19 +380,13 @@ async fn a_killed_agent_is_named_and_the_record_is_partial() {
     let (load, manifest) = (run.load.unwrap(), run.manifest.unwrap());
     assert!(manifest.partial && load.planned == load.counts.total());
     let each = &manifest.configuration["agents"]["each"];
-    assert_eq!(
-        (&each[0]["lost"], &each[1]["lost"]),
-        (&false.into(), &true.into())
-    );
+    assert_eq!((&each[0]["lost"], &each[1]["lost"]), (&false.into(), &true.into()));
 }
 
 #[tokio::test]
 async fn listening_on_other_interfaces_needs_a_flag() {
     let run = |arguments: &'static [&'static str]| async move {
-        timeout(TEST_TIMEOUT, loadgen(arguments).output())
-            .await
-            .unwrap()
-            .unwrap()
+        timeout(TEST_TIMEOUT, loadgen(arguments).output()).await.unwrap().unwrap()
     };
     let output = run(&["agent", "--listen", "0.0.0.0:0"]).await;
     assert_eq!(output.status.code(), Some(2));

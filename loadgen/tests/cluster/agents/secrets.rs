@@ -29,9 +29,7 @@ async fn agent(folder: &Path) -> (Child, String) {
     let deadline = Deadline::start();
     loop {
         let printed = fs::read_to_string(&path).unwrap();
-        let line = printed
-            .strip_prefix("agent on ")
-            .and_then(|rest| rest.split_once('\n'));
+        let line = printed.strip_prefix("agent on ").and_then(|rest| rest.split_once('\n'));
         if let Some((address, _)) = line {
             return (child, address.to_owned());
         }
@@ -41,11 +39,7 @@ async fn agent(folder: &Path) -> (Child, String) {
 
 fn coordinate(folder: &Path, arguments: &str) -> Command {
     let mut command = loadgen(&["coordinate"]);
-    command
-        .args(words(arguments))
-        .current_dir(folder)
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+    command.args(words(arguments)).current_dir(folder).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
 
@@ -74,10 +68,7 @@ async fn an_agent_logs_in_with_a_password_from_any_source_and_nobody_shows_it() 
         let node = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let target = target.replacen("NODE", &node.local_addr().unwrap().to_string(), 1);
         let arguments = format!("--agents {address} -- run --target {target} {LOAD}");
-        let coordinator = coordinate(folder.path(), &arguments)
-            .envs(variable)
-            .spawn()
-            .unwrap();
+        let coordinator = coordinate(folder.path(), &arguments).envs(variable).spawn().unwrap();
         let login = async {
             let (mut connection, _) = node.accept().await.unwrap();
             let mut received = Vec::new();
@@ -87,11 +78,7 @@ async fn an_agent_logs_in_with_a_password_from_any_source_and_nobody_shows_it() 
             connection
         };
         let connection = timeout(TEST_TIMEOUT, login).await.unwrap();
-        for (process, part) in [
-            (&coordinator, "cmdline"),
-            (&agent, "cmdline"),
-            (&agent, "environ"),
-        ] {
+        for (process, part) in [(&coordinator, "cmdline"), (&agent, "cmdline"), (&agent, "environ")] {
             let shown = fs::read(format!("/proc/{}/{part}", process.id().unwrap())).unwrap();
             let shown = String::from_utf8_lossy(&shown);
             assert!(!shown.is_empty() && !shown.contains(PASSWORD), "{target}: {part}");
@@ -108,29 +95,14 @@ async fn the_record_and_the_errors_of_a_coordinator_have_no_token() {
     let (_agent, address) = agent(folder.path()).await;
     let run = format!("run --target raft://{PASSWORD}@{} {LOAD}", stub.endpoints()[0]);
     for (arguments, code, text) in [
-        (
-            format!("--agents {address} --out run -- {run}"),
-            0,
-            "clock aligned",
-        ),
-        (
-            format!("--agents {address} -- {run} --json"),
-            2,
-            "not an agent option",
-        ),
-        (
-            format!("--agents=http://me:{PASSWORD}@{address} -- {run}"),
-            2,
-            "no login",
-        ),
+        (format!("--agents {address} --out run -- {run}"), 0, "clock aligned"),
+        (format!("--agents {address} -- {run} --json"), 2, "not an agent option"),
+        (format!("--agents=http://me:{PASSWORD}@{address} -- {run}"), 2, "no login"),
     ] {
         let coordinator = coordinate(folder.path(), &arguments).spawn().unwrap();
         assert_ends(coordinator, code, text).await;
     }
     let manifest = fs::read_to_string(folder.path().join("run/manifest.json")).unwrap();
-    assert!(
-        stub.executed() > 0 && manifest.contains("raft://***@"),
-        "{manifest}"
-    );
+    assert!(stub.executed() > 0 && manifest.contains("raft://***@"), "{manifest}");
     assert!(assert_no_file_has_the_password(folder.path()) > 3);
 }

@@ -22,10 +22,7 @@ pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 pub const EXECUTABLE: &str = env!("CARGO_BIN_EXE_loadgen");
 
 pub fn options() -> LocalOptions {
-    LocalOptions {
-        executable: Some(EXECUTABLE.into()),
-        ..LocalOptions::default()
-    }
+    LocalOptions { executable: Some(EXECUTABLE.into()), ..LocalOptions::default() }
 }
 
 pub async fn start(url: &str, options: &LocalOptions) -> Result<LocalCluster, LocalError> {
@@ -77,10 +74,7 @@ impl Traces {
 }
 
 pub fn put(key: &str, value: &str) -> Call {
-    Call::Put {
-        key: key.into(),
-        value: value.into(),
-    }
+    Call::Put { key: key.into(), value: value.into() }
 }
 
 pub fn get(key: &str) -> Call {
@@ -88,11 +82,7 @@ pub fn get(key: &str) -> Call {
 }
 
 pub fn cas(key: &str, expected: Option<&str>, value: &str) -> Call {
-    Call::Cas {
-        key: key.into(),
-        expected: expected.map(str::to_owned),
-        value: value.into(),
-    }
+    Call::Cas { key: key.into(), expected: expected.map(str::to_owned), value: value.into() }
 }
 
 pub fn delete(key: &str) -> Call {
@@ -101,19 +91,13 @@ pub fn delete(key: &str) -> Call {
 
 /// The result of a read, by a store without indexes.
 pub fn read(value: Option<&str>) -> Answer {
-    Answer::Read {
-        value: value.map(str::to_owned),
-        index: 0,
-    }
+    Answer::Read { value: value.map(str::to_owned), index: 0 }
 }
 
 /// Checks every operation on an absent key `k`, which is `three` afterwards, by a store without indexes.
 pub async fn check_answers(client: &Client) {
     let index = 0;
-    let mismatch = |value: Option<&str>| Answer::Mismatch {
-        current: value.map(str::to_owned),
-        index,
-    };
+    let mismatch = |value: Option<&str>| Answer::Mismatch { current: value.map(str::to_owned), index };
     let deleted = |existed| Answer::Deleted { index, existed };
     for (call, answer) in [
         (get("k"), read(None)),
@@ -140,10 +124,7 @@ pub async fn check_store(cluster: &LocalCluster) {
     let client = client(cluster);
     for presence in client.presence_of_all(TEST_TIMEOUT).await {
         let presence = presence.unwrap();
-        assert!(
-            !presence.node.is_empty() && !presence.leader.is_empty(),
-            "{presence:?}"
-        );
+        assert!(!presence.node.is_empty() && !presence.leader.is_empty(), "{presence:?}");
     }
     let Answer::Read { value: None, .. } = execute(&client, get("k")).await else {
         panic!("a fresh cluster is empty");
@@ -151,16 +132,10 @@ pub async fn check_store(cluster: &LocalCluster) {
     let Answer::Written { index: first } = execute(&client, put("k", "one")).await else {
         panic!("wrong response to a put");
     };
-    let read = Answer::Read {
-        value: Some("one".into()),
-        index: first,
-    };
+    let read = Answer::Read { value: Some("one".into()), index: first };
     assert_eq!(execute(&client, get("k")).await, read);
 
-    let mismatch = Answer::Mismatch {
-        current: Some("one".into()),
-        index: first,
-    };
+    let mismatch = Answer::Mismatch { current: Some("one".into()), index: first };
     assert_eq!(execute(&client, cas("k", Some("two"), "three")).await, mismatch);
     assert_eq!(execute(&client, cas("k", None, "three")).await, mismatch);
     let Answer::Swapped { index: second } = execute(&client, cas("k", Some("one"), "three")).await else {
@@ -199,18 +174,9 @@ pub async fn scans(client: &Client) {
     for number in 0..5 {
         execute(client, put(&format!("s{number}"), "v")).await;
     }
-    for (start, limit, expected) in [
-        ("s", 3, 3),
-        ("s0", 100, 5),
-        ("s3", 100, 2),
-        ("", 100, 7),
-        ("t", 9, 0),
-    ] {
+    for (start, limit, expected) in [("s", 3, 3), ("s0", 100, 5), ("s3", 100, 2), ("", 100, 7), ("t", 9, 0)] {
         let start: std::sync::Arc<str> = start.into();
-        let scan = Call::Scan {
-            start: start.clone(),
-            limit,
-        };
+        let scan = Call::Scan { start: start.clone(), limit };
         let Answer::Scanned { entries, index } = execute(client, scan).await else {
             panic!("wrong response to a scan");
         };

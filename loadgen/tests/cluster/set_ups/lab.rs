@@ -36,9 +36,7 @@ impl Lab {
         let lab = Lab {
             servers: Vec::new(),
             folder,
-            ports: listeners
-                .map(|listener| listener.local_addr().unwrap().port())
-                .into(),
+            ports: listeners.map(|listener| listener.local_addr().unwrap().port()).into(),
         };
         lab.write("cert.pem", &issued.cert.pem());
         lab.write("key.pem", &issued.signing_key.serialize_pem());
@@ -65,10 +63,7 @@ impl Lab {
         self.servers.push(server.unwrap());
         let address = self.address(number);
         testkit::eventually("the server to listen", || {
-            let (ended, log) = (
-                self.servers[number].try_wait().unwrap(),
-                fs::read_to_string(&path).unwrap(),
-            );
+            let (ended, log) = (self.servers[number].try_wait().unwrap(), fs::read_to_string(&path).unwrap());
             assert_eq!(ended, None, "{script}: {log}");
             TcpStream::connect(&address).map_err(|_| log)
         });
@@ -111,11 +106,7 @@ impl Drop for Lab {
                 // PostgreSQL then ends its other processes, and frees its shared memory.
                 let is_postgres = fs::read_to_string(format!("/proc/{}/comm", server.id()))
                     .is_ok_and(|name| name == "postgres\n");
-                let signal = if is_postgres {
-                    Signal::SIGQUIT
-                } else {
-                    Signal::SIGKILL
-                };
+                let signal = if is_postgres { Signal::SIGQUIT } else { Signal::SIGKILL };
                 let _ = kill(Pid::from_raw(server.id() as i32), signal);
                 let _ = server.wait();
             }

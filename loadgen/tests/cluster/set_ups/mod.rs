@@ -44,11 +44,7 @@ impl SetUp {
         let mut wrong = String::new();
         for (arguments, token, expected) in self.loads {
             lab.write("token", token);
-            let login = if token.is_empty() {
-                ""
-            } else {
-                "--token-file token"
-            };
+            let login = if token.is_empty() { "" } else { "--token-file token" };
             // A refusal may be retried until the timeout.
             let timeout = if matches!(expected, Works) { "30s" } else { "2s" };
             let (code, printed) = lab.run(&format!("{LOAD} {arguments} {login} --timeout {timeout}"));

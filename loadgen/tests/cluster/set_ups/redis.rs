@@ -11,10 +11,7 @@ use crate::local_clusters::{TEST_TIMEOUT, cas, delete, execute, get, put, read};
 
 fn client(url: &str) -> Client {
     let endpoints: Endpoints = url.parse().unwrap();
-    let options = ClientOptions {
-        timeout: TEST_TIMEOUT,
-        ..ClientOptions::default()
-    };
+    let options = ClientOptions { timeout: TEST_TIMEOUT, ..ClientOptions::default() };
     Client::of(endpoints.target().clone(), endpoints.addresses(), options).unwrap()
 }
 
@@ -56,19 +53,13 @@ async fn keys_are_followed_through_a_migration_and_the_loss_of_the_seed() {
 #[ignore = "needs redis-server"]
 async fn a_deletion_of_nothing_is_not_confirmed_without_the_replica() {
     let pair = SetUp {
-        servers: &[
-            "exec $REDIS --port $PORT",
-            "exec $REDIS --port $PORT --replicaof 127.0.0.1 $P0",
-        ],
+        servers: &["exec $REDIS --port $PORT", "exec $REDIS --port $PORT --replicaof 127.0.0.1 $P0"],
         prepare: &["printf 'set a b\\nwait 1 100\\n' | redis-cli -p $P0 | grep -x 1"],
         loads: &[],
     };
     let lab = pair.start();
     let client = client(&format!("redis://{}?wait=1", lab.address(0)));
-    let absent = Answer::Deleted {
-        index: 0,
-        existed: false,
-    };
+    let absent = Answer::Deleted { index: 0, existed: false };
     assert_eq!(execute(&client, delete("k")).await, absent);
     lab.signal(1, Signal::SIGSTOP);
     let outcome = client.delete("k", Instant::now() + TEST_TIMEOUT).await.outcome;

@@ -63,19 +63,10 @@ impl Data {
     /// A new database cluster of PostgreSQL.
     pub(crate) fn postgres() -> Data {
         let data = Data::new();
-        let create = [
-            "--username=postgres",
-            "--no-sync",
-            "--locale=C",
-            "--encoding=UTF8",
-            "-D",
-        ];
+        let create = ["--username=postgres", "--no-sync", "--locale=C", "--encoding=UTF8", "-D"];
         run(data.postgres_program("initdb").args(create).arg(data.path()), "");
         let alone = ["--single", "postgres", "-D"];
-        run(
-            data.postgres_program("postgres").args(alone).arg(data.path()),
-            ROLES,
-        );
+        run(data.postgres_program("postgres").args(alone).arg(data.path()), ROLES);
         fs::write(data.path().join("pg_hba.conf"), LOGINS).unwrap();
         data
     }
@@ -84,9 +75,7 @@ impl Data {
     pub(crate) fn start_postgres(&self, settings: &[&str]) -> Server {
         let mut command = self.postgres_program("postgres");
         let port = self.port.to_string();
-        command
-            .args(["-h", "127.0.0.1", "-p", &port, "-D"])
-            .arg(self.path());
+        command.args(["-h", "127.0.0.1", "-p", &port, "-D"]).arg(self.path());
         for setting in ["fsync=off", "unix_socket_directories="].iter().chain(settings) {
             command.args(["-c", setting]);
         }
@@ -106,9 +95,7 @@ impl Data {
     pub(crate) fn start_galera(&self, name: &str) -> Server {
         let mut command = self.mariadb_program("mariadbd");
         command.args(ALONE).arg(format!("--port={}", self.port));
-        command
-            .arg("--wsrep-cluster-address=gcomm://")
-            .arg(format!("--wsrep-node-name={name}"));
+        command.arg("--wsrep-cluster-address=gcomm://").arg(format!("--wsrep-node-name={name}"));
         self.start(&mut command)
     }
 
@@ -157,11 +144,7 @@ impl Data {
     fn start(&self, command: &mut Command) -> Server {
         let log = fs::File::create(self.folder.path().join("log")).unwrap();
         Server {
-            process: command
-                .stdout(log.try_clone().unwrap())
-                .stderr(log)
-                .spawn()
-                .unwrap(),
+            process: command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap(),
             address: format!("127.0.0.1:{}", self.port),
         }
     }
@@ -169,16 +152,9 @@ impl Data {
 
 /// Runs a program to its end. It must succeed.
 fn run(command: &mut Command, input: &str) {
-    let pipes = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+    let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut process = pipes.spawn().unwrap();
     process.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
     let output = process.wait_with_output().unwrap();
-    assert!(
-        output.status.success(),
-        "{command:?}: {}",
-        String::from_utf8_lossy(&output.stderr)
-    );
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }

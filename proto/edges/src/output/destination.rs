@@ -39,21 +39,14 @@ impl Destination {
         let mut kind = (path == Path::new("-")).then_some(Kind::Stdout);
         for _ in 0..=LINKS_MAX {
             if let Some(kind) = kind {
-                return Ok(Destination {
-                    path,
-                    kind,
-                    stream: None,
-                });
+                return Ok(Destination { path, kind, stream: None });
             }
             kind = kind_of(&path)?;
             if kind.is_none() {
                 path = path.with_file_name("").join(fs::read_link(&path)?);
             }
         }
-        Err(io::Error::new(
-            ErrorKind::InvalidInput,
-            "its symbolic links form a loop",
-        ))
+        Err(io::Error::new(ErrorKind::InvalidInput, "its symbolic links form a loop"))
     }
 
     /// Checks that a file can be written, and leaves nothing behind. Anything else is opened, so this waits for the reader of a pipe.
@@ -97,11 +90,7 @@ impl Destination {
     pub fn append(&self, content: &[u8]) -> io::Result<()> {
         match self.stream()? {
             Some(stream) => streams::ignore_closed_pipe(Blocking(&*stream).write_all(content)),
-            None => File::options()
-                .create(true)
-                .append(true)
-                .open(&self.path)?
-                .write_all(content),
+            None => File::options().create(true).append(true).open(&self.path)?.write_all(content),
         }
     }
 
@@ -124,12 +113,8 @@ impl Destination {
 
 /// The kind of destination at `path`; `None` for a link that must be followed.
 fn kind_of(path: &Path) -> io::Result<Option<Kind>> {
-    let is_directory = || {
-        io::Error::new(
-            ErrorKind::IsADirectory,
-            "it is a directory; name the file to write",
-        )
-    };
+    let is_directory =
+        || io::Error::new(ErrorKind::IsADirectory, "it is a directory; name the file to write");
     let Some(name) = path.file_name() else {
         return Err(is_directory());
     };

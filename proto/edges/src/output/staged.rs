@@ -24,17 +24,11 @@ impl StagedFile {
         } else {
             let directory = std::env::temp_dir();
             Unfinished::beside(&directory.join("staged"), PRIVATE).map_err(|error| {
-                let message = format!(
-                    "no temporary file in {}: {error}; set TMPDIR",
-                    directory.display()
-                );
+                let message = format!("no temporary file in {}: {error}; set TMPDIR", directory.display());
                 io::Error::new(error.kind(), message)
             })?
         };
-        Ok(StagedFile {
-            unfinished,
-            destination: destination.clone(),
-        })
+        Ok(StagedFile { unfinished, destination: destination.clone() })
     }
 
     /// Where the content can be read back.
@@ -45,10 +39,7 @@ impl StagedFile {
     /// Delivers the content. Unless `may_replace`, an existing file is an error of the kind [`io::ErrorKind::AlreadyExists`]. The
     /// reader of a pipe has to read the whole content.
     pub fn deliver(self, may_replace: bool) -> io::Result<()> {
-        let StagedFile {
-            unfinished,
-            destination,
-        } = self;
+        let StagedFile { unfinished, destination } = self;
         let Some(stream) = destination.stream()? else {
             return if may_replace {
                 unfinished.replace(&destination.path)

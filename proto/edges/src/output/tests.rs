@@ -79,10 +79,7 @@ fn every_way_of_writing_leaves_links_pipes_and_devices_what_they_are() {
         assert_eq!(fs::read(path("log")).unwrap(), b"earlier content");
 
         write(Path::new("/dev/null")).unwrap();
-        assert_eq!(
-            write(Path::new("/dev/full")).unwrap_err().kind(),
-            ErrorKind::StorageFull
-        );
+        assert_eq!(write(Path::new("/dev/full")).unwrap_err().kind(), ErrorKind::StorageFull);
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 5);
     }
 }
@@ -119,10 +116,7 @@ fn what_cannot_be_written_is_refused_and_a_check_leaves_nothing_behind() {
     }
     check_directory(&path("a/b")).unwrap();
     assert_eq!(Destination::open(&path("new")).unwrap().existing_bytes(), None);
-    assert_eq!(
-        Destination::open(&path("file")).unwrap().existing_bytes(),
-        Some(4)
-    );
+    assert_eq!(Destination::open(&path("file")).unwrap().existing_bytes(), Some(4));
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
 }
 

@@ -34,19 +34,9 @@ impl Unfinished {
             hidden.push(OsStr::from_bytes(&name[..name.len().min(NAME_BYTES_MAX)]));
             hidden.push(format!(".{number}.tmp"));
             let path = target.with_file_name(hidden);
-            match File::options()
-                .read(true)
-                .write(true)
-                .create_new(true)
-                .mode(mode)
-                .open(&path)
-            {
+            match File::options().read(true).write(true).create_new(true).mode(mode).open(&path) {
                 Ok(file) => {
-                    return Ok(Unfinished {
-                        file,
-                        path,
-                        is_renamed: false,
-                    });
+                    return Ok(Unfinished { file, path, is_renamed: false });
                 }
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(error),
@@ -69,12 +59,7 @@ impl Unfinished {
         match fs::rename(&self.path, target) {
             Ok(()) => self.is_renamed = true,
             // A file that is mounted into a container, or another user's file in /tmp, can only be overwritten.
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    ErrorKind::ResourceBusy | ErrorKind::PermissionDenied
-                ) =>
-            {
+            Err(error) if matches!(error.kind(), ErrorKind::ResourceBusy | ErrorKind::PermissionDenied) => {
                 let mut target = File::create(target)?;
                 io::copy(&mut File::open(&self.path)?, &mut target)?;
                 return target.sync_all();
@@ -106,16 +91,11 @@ impl Drop for Unfinished {
 
 /// Whether the error means that the directory allows no new files. An existing file may still be writable.
 pub(super) fn is_refused_by_directory(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem
-    )
+    matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem)
 }
 
 pub(super) fn directory_of(file: &Path) -> &Path {
-    let directory = file
-        .parent()
-        .filter(|directory| !directory.as_os_str().is_empty());
+    let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
     directory.unwrap_or(Path::new("."))
 }
 

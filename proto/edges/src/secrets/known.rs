@@ -54,9 +54,7 @@ pub(super) fn known_in(text: &str) -> Vec<&str> {
         secret.chars().all(class)
             && ((before.ends_with(class) && !ends_with_escape(before)) || after.starts_with(class))
     };
-    let found = known
-        .iter()
-        .flat_map(|secret| text.match_indices(secret.as_str()));
+    let found = known.iter().flat_map(|secret| text.match_indices(secret.as_str()));
     let whole = found.filter(|(at, secret)| {
         !is_inside(*at, secret, char::is_lowercase) && !is_inside(*at, secret, char::is_numeric)
     });
@@ -91,19 +89,11 @@ pub fn mask_file(path: &Path) -> io::Result<()> {
     if reader.fill_buf()?.contains(&0) {
         return Ok(());
     }
-    while reader
-        .by_ref()
-        .take(LINE_BYTES_MAX)
-        .read_until(b'\n', &mut line)?
-        > 0
-    {
+    while reader.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0 {
         for secret in line.utf8_chunks().flat_map(|chunk| known_in(chunk.valid())) {
             let at = offset + secret.as_ptr().addr() - line.as_ptr().addr();
             // Opened only now: a file without secrets may be read-only.
-            File::options()
-                .write(true)
-                .open(path)?
-                .write_all_at(&vec![b'*'; secret.len()], at as u64)?;
+            File::options().write(true).open(path)?.write_all_at(&vec![b'*'; secret.len()], at as u64)?;
         }
         offset += line.len();
         line.clear();
@@ -122,24 +112,12 @@ mod tests {
         let options =
             "--requirepass first-word --token=second-word url=pg://me:third-word@a --pass a --mode no-secret";
         remember_options(&Vec::from_iter(options.split(' ').map(str::to_owned)));
-        assert_eq!(
-            mask_known("a first-word,xsecond-word third-word no-secret"),
-            "a ***,x*** *** no-secret"
-        );
+        assert_eq!(mask_known("a first-word,xsecond-word third-word no-secret"), "a ***,x*** *** no-secret");
         remember("postgres");
         assert_eq!(mask_known("postgresql.conf: postgres"), "postgresql.conf: ***");
         remember("480913");
         assert_eq!(mask_known("mypostgres 1480913"), "mypostgres 1480913");
-        for escape in [
-            r"\n",
-            r"\u003d",
-            r"\u0022",
-            r"\x0a",
-            "%3a",
-            "%20",
-            "\x1b[1;31m",
-            " -p",
-        ] {
+        for escape in [r"\n", r"\u003d", r"\u0022", r"\x0a", "%3a", "%20", "\x1b[1;31m", " -p"] {
             for secret in ["postgres", "480913"] {
                 assert_eq!(mask_known(&format!("a{escape}{secret}")), format!("a{escape}***"));
             }

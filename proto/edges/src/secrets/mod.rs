@@ -76,10 +76,7 @@ pub fn mask_settings(mut settings: BTreeMap<String, String>) -> BTreeMap<String,
 
 /// A setting or an argument of a node, `name=value` or a word alone, as outputs and records have it.
 pub fn mask_option(option: &str) -> String {
-    match option
-        .split_once('=')
-        .filter(|(name, _)| name.chars().all(is_in_name))
-    {
+    match option.split_once('=').filter(|(name, _)| name.chars().all(is_in_name)) {
         Some((name, value)) => format!("{name}={}", mask_setting(name, value)),
         None => mask_setting("", option),
     }
@@ -101,9 +98,7 @@ pub fn mask_options(options: &[String]) -> Vec<String> {
 /// The program among the words of a user's command: the first that is no `NAME=value`. It is all that outputs and records show of the
 /// command, since any other word may be a secret.
 pub fn program_of(words: &[impl AsRef<str>]) -> Option<usize> {
-    words
-        .iter()
-        .position(|word| !begins_with_parameter(word.as_ref()))
+    words.iter().position(|word| !begins_with_parameter(word.as_ref()))
 }
 
 /// An error without the secrets of this program's arguments.
@@ -111,16 +106,11 @@ pub(crate) fn mask_error(mut error: String) -> String {
     for argument in std::env::args_os().skip(1) {
         let argument = argument.to_string_lossy();
         // Secrets are matched with their delimiters, so that a password which is an ordinary word changes no other text.
-        let named = named_secrets(&argument)
-            .into_iter()
-            .map(|secret| ("=", secret, ""));
+        let named = named_secrets(&argument).into_iter().map(|secret| ("=", secret, ""));
         let login = secret_of_login(&argument).map(|secret| ("", secret, "@"));
         for (before, secret, after) in named.chain(login).filter(|(_, secret, _)| !secret.is_empty()) {
             for form in [secret.to_owned(), secret.escape_debug().to_string()] {
-                error = error.replace(
-                    &format!("{before}{form}{after}"),
-                    &format!("{before}{MASK}{after}"),
-                );
+                error = error.replace(&format!("{before}{form}{after}"), &format!("{before}{MASK}{after}"));
             }
         }
     }
@@ -134,9 +124,7 @@ fn secret_of_login(text: &str) -> Option<&str> {
     // As in `burst:100@1s`, `image:tag@sha256:…` and `a:b/store.yaml@host`.
     let is_quantity = host.starts_with(|c: char| c.is_ascii_digit())
         && host.ends_with(['s', 'm', 'h'])
-        && host
-            .matches(char::is_alphabetic)
-            .all(|unit| "nuµmsh".contains(unit));
+        && host.matches(char::is_alphabetic).all(|unit| "nuµmsh".contains(unit));
     let is_other =
         is_quantity || host.starts_with("sha256:") || login.ends_with(".yaml") || login.ends_with(".yml");
     // A text with a mask was already handled by a parser that knows the store.
@@ -155,9 +143,7 @@ fn secret_of_login(text: &str) -> Option<&str> {
 
 /// The values in `password=…`, also in the connection strings of libpq and ADO.NET.
 pub fn named_secrets(text: &str) -> Vec<&str> {
-    let signs = text
-        .match_indices('=')
-        .map(|(at, _)| (text[..at].trim_end(), &text[at + 1..]));
+    let signs = text.match_indices('=').map(|(at, _)| (text[..at].trim_end(), &text[at + 1..]));
     let named = signs.filter(|(before, _)| is_secret(&before[before.trim_end_matches(is_in_name).len()..]));
     named.map(|(_, after)| secret_value(after)).collect()
 }
@@ -198,18 +184,9 @@ fn secrets_in_line(line: &str) -> Vec<&str> {
             .strip_prefix([':', '='])
             .or_else(|| after.strip_prefix(",<<"))
             .or(name.starts_with('-').then_some(after));
-        let value = value
-            .filter(|_| is_secret(name) || line[..end].ends_with("Unseal Key"))?
-            .trim_start();
-        let quoted = QUOTES
-            .into_iter()
-            .find_map(|quote| value.strip_prefix(quote)?.split_once(quote));
-        Some(
-            quoted
-                .map(|(inner, _)| inner)
-                .filter(|inner| !inner.ends_with('\\'))
-                .unwrap_or(value),
-        )
+        let value = value.filter(|_| is_secret(name) || line[..end].ends_with("Unseal Key"))?.trim_start();
+        let quoted = QUOTES.into_iter().find_map(|quote| value.strip_prefix(quote)?.split_once(quote));
+        Some(quoted.map(|(inner, _)| inner).filter(|inner| !inner.ends_with('\\')).unwrap_or(value))
     });
     values.collect()
 }
@@ -219,26 +196,15 @@ pub fn mask_line(line: &str) -> String {
     let urls = line.split_whitespace().filter(|word| word.contains("://"));
     replaced(
         line,
-        [
-            secrets_in_line(line),
-            known::known_in(line),
-            urls.filter_map(secret_of_login).collect(),
-        ]
-        .concat(),
+        [secrets_in_line(line), known::known_in(line), urls.filter_map(secret_of_login).collect()].concat(),
     )
 }
 
 /// A message about a line of a YAML file, without the secrets of that line. It may quote them whole, or word by word.
 pub fn mask_yaml_message(message: &str, line: &str) -> String {
-    let secrets = secrets_in_yaml(line)
-        .into_iter()
-        .map(|secret| secret.trim_matches(QUOTES));
-    let words = secrets.flat_map(|secret| {
-        secret
-            .split(' ')
-            .take_while(|word| !word.starts_with('-'))
-            .chain([secret])
-    });
+    let secrets = secrets_in_yaml(line).into_iter().map(|secret| secret.trim_matches(QUOTES));
+    let words = secrets
+        .flat_map(|secret| secret.split(' ').take_while(|word| !word.starts_with('-')).chain([secret]));
     // A variable holds no secret, and a short word may be one of the message.
     let words = words.filter(|word| word.len() > 3 && !word.starts_with(['$', '{']));
     replaced(message, words.flat_map(|word| message.matches(word)).collect())
@@ -252,13 +218,8 @@ fn secrets_in_yaml(line: &str) -> Vec<&str> {
         .map(|value| value.strip_prefix(',').map_or(value, str::trim_start))
         .filter(|value| !is_placeholder(value.trim_start_matches(QUOTES)))
         .map(|value| yaml_scalar(line, value));
-    let logins = line
-        .split([' ', '\'', '"'])
-        .filter(|word| word.contains("://"))
-        .filter_map(secret_of_login);
-    values
-        .chain(logins.filter(|secret| !is_placeholder(secret)))
-        .collect()
+    let logins = line.split([' ', '\'', '"']).filter(|word| word.contains("://")).filter_map(secret_of_login);
+    values.chain(logins.filter(|secret| !is_placeholder(secret))).collect()
 }
 
 /// A line of a YAML file with a `*` for each character of its secrets, so that its columns stay.
@@ -268,11 +229,7 @@ pub fn mask_yaml_line(line: &str) -> String {
         start..start + secret.len()
     }));
     let shown = |(at, c)| {
-        if ranges.iter().any(|range| range.contains(&at)) {
-            '*'
-        } else {
-            c
-        }
+        if ranges.iter().any(|range| range.contains(&at)) { '*' } else { c }
     };
     line.char_indices().map(shown).collect()
 }
@@ -282,11 +239,7 @@ fn yaml_scalar<'a>(line: &'a str, value: &'a str) -> &'a str {
     let (before, rest) = line.split_at(value.as_ptr().addr() - line.as_ptr().addr());
     if before.ends_with(QUOTES) {
         // A doubled quote does not end the text.
-        return if rest[value.len()..].starts_with("''") {
-            rest
-        } else {
-            value
-        };
+        return if rest[value.len()..].starts_with("''") { rest } else { value };
     }
     if value.starts_with(['{', '[']) {
         let names_secrets =
@@ -298,9 +251,7 @@ fn yaml_scalar<'a>(line: &'a str, value: &'a str) -> &'a str {
     }
     // In a map, what follows a comma is the rest of the secret unless it has a key.
     let is_in_map = before.rfind('{') > before.rfind('[');
-    let mut commas = value
-        .match_indices(", ")
-        .map(|(at, comma)| (at, &value[at + comma.len()..]));
+    let mut commas = value.match_indices(", ").map(|(at, comma)| (at, &value[at + comma.len()..]));
     let has_key = |after: &str| after.split(", ").next().is_some_and(|entry| entry.contains(": "));
     let end = commas.find(|(_, after)| !is_in_map || has_key(after));
     let entry = end.map_or(value, |(at, _)| &value[..at]);
@@ -310,9 +261,7 @@ fn yaml_scalar<'a>(line: &'a str, value: &'a str) -> &'a str {
 /// Whether a value begins with a placeholder, as in `{with.password}` or `Bearer {env.TOKEN}`.
 fn is_placeholder(value: &str) -> bool {
     let mut schemes = ["Bearer ", "Basic ", "Token "].into_iter();
-    let value = schemes
-        .find_map(|scheme| value.strip_prefix(scheme))
-        .unwrap_or(value);
+    let value = schemes.find_map(|scheme| value.strip_prefix(scheme)).unwrap_or(value);
     let braces = value.strip_prefix('{').and_then(|rest| rest.split_once('}'));
     braces.is_some_and(|(name, after)| {
         let is_whole = after.is_empty() || after.starts_with(['\'', '"', ',', ' ', ']', '}']);
@@ -355,36 +304,21 @@ mod tests {
     #[test]
     fn a_line_of_yaml_keeps_its_columns_and_its_placeholders() {
         for (line, masked) in [
-            (
-                "with: { api_key: wörd, nodes: 0 }",
-                "with: { api_key: ****, nodes: 0 }",
-            ),
-            (
-                "with: { password: 'a, b}', x: 0 }",
-                "with: { password: '*****', x: 0 }",
-            ),
+            ("with: { api_key: wörd, nodes: 0 }", "with: { api_key: ****, nodes: 0 }"),
+            ("with: { password: 'a, b}', x: 0 }", "with: { password: '*****', x: 0 }"),
             ("with: { password: a[b }", "with: { password: *** }"),
             ("password: a, {b}c", "password: *******"),
             ("password: {a}b", "password: ****"),
             ("password: 'it''s'", "password: '******"),
             ("auth: { user: a, password: b }", "auth: { user: a, password: * }"),
-            (
-                "command: ['--password={with.pw}', a]",
-                "command: ['--password={with.pw}', a]",
-            ),
+            ("command: ['--password={with.pw}', a]", "command: ['--password={with.pw}', a]"),
             ("a: { password: b, c, user: d }", "a: { password: ****, user: d }"),
             ("token: [abc, def]", "token: **********"),
             ("password: '{x}!y'", "password: '*****'"),
             ("command: [a, --password, word]", "command: [a, --password, ****]"),
-            (
-                "command: [--token, '{token}', a]",
-                "command: [--token, '{token}', a]",
-            ),
+            ("command: [--token, '{token}', a]", "command: [--token, '{token}', a]"),
             ("taget: raft://word@a:1", "taget: raft://****@a:1"),
-            (
-                "Authorization: 'Bearer {with.tokn}'",
-                "Authorization: 'Bearer {with.tokn}'",
-            ),
+            ("Authorization: 'Bearer {with.tokn}'", "Authorization: 'Bearer {with.tokn}'"),
         ] {
             assert_eq!(mask_yaml_line(line), masked);
         }
@@ -396,10 +330,7 @@ mod tests {
             ("app:word@host", "app:***@host"),
             ("password:word", "password:***"),
             ("db-pass=word", "db-pass=***"),
-            (
-                "--endpoint=app:a,b=c@d@10.0.0.1:1",
-                "--endpoint=app:***@10.0.0.1:1",
-            ),
+            ("--endpoint=app:a,b=c@d@10.0.0.1:1", "--endpoint=app:***@10.0.0.1:1"),
             ("app:1234@tcp(a:1)/shop", "app:***@tcp(a:1)/shop"),
             ("raft://token@a", "raft://***@a"),
             ("raft://token@a:1,raft://token@b:1", "raft://***@b:1"),
@@ -408,13 +339,7 @@ mod tests {
         ] {
             assert_eq!(mask_argument(argument), masked);
         }
-        for argument in [
-            "burst:100@1s",
-            "ssh://me@a:22",
-            "me@a:22",
-            "etcd:3@sha256:ab",
-            "a:b/my.yaml@c:1",
-        ] {
+        for argument in ["burst:100@1s", "ssh://me@a:22", "me@a:22", "etcd:3@sha256:ab", "a:b/my.yaml@c:1"] {
             assert_eq!(mask_argument(argument), argument);
         }
     }
@@ -424,10 +349,7 @@ mod tests {
         for (line, message) in [
             ("with: password=WORD", "found `password=WORD` for `with`"),
             ("target: 'redis://:WORD@a'", "`redis://:WORD@a` is unknown"),
-            (
-                "command: a --password WORD --port 1000",
-                "write [a, --password, WORD, --port, 1000]",
-            ),
+            ("command: a --password WORD --port 1000", "write [a, --password, WORD, --port, 1000]"),
             ("headers: 'X-Token: WORD'", "found `X-Token: WORD`"),
         ] {
             assert_eq!(mask_yaml_message(message, line), message.replace("WORD", MASK));

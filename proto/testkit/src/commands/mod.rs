@@ -54,25 +54,15 @@ impl Commands<'_> {
     /// Runs all checks, and panics with a list of the failures.
     pub fn check(&self) {
         let nodes = tree::walk(self.program, Vec::new());
-        let check = Check {
-            commands: self,
-            nodes: &nodes,
-            trials: Cell::new(0),
-            wrong: RefCell::default(),
-        };
+        let check = Check { commands: self, nodes: &nodes, trials: Cell::new(0), wrong: RefCell::default() };
         let checked = fs::write(self.folder.join("plain"), "").and_then(|()| check.version());
         let checked = checked.and_then(|()| nodes.iter().try_for_each(|node| check.command(node)));
         let checked = checked.and_then(|()| check.manuals());
         checked.expect("the test can use its directory");
-        let named = nodes
-            .iter()
-            .flat_map(|node| node.values.iter().map(move |value| name_of(node, value)));
+        let named = nodes.iter().flat_map(|node| node.values.iter().map(move |value| name_of(node, value)));
         let named: Vec<String> = named.collect();
         for name in self.outputs.iter().chain(self.optional_directories) {
-            assert!(
-                named.iter().any(|known| known == name),
-                "{name} is not among {named:?}"
-            );
+            assert!(named.iter().any(|known| known == name), "{name} is not among {named:?}");
         }
         let wrong = check.wrong.into_inner();
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));
@@ -94,9 +84,7 @@ impl Check<'_> {
         let name = Path::new(self.commands.program).file_name().unwrap_or_default();
         let start = format!("{} {} (commit ", name.display(), env!("CARGO_PKG_VERSION"));
         let printed = String::from_utf8_lossy(&ended.stdout);
-        let commit = printed
-            .strip_prefix(&start)
-            .and_then(|rest| rest.strip_suffix(")\n"));
+        let commit = printed.strip_prefix(&start).and_then(|rest| rest.strip_suffix(")\n"));
         let exists = |commit: &str| {
             let mut git = Command::new("git");
             git.args(["-C", env!("CARGO_MANIFEST_DIR"), "cat-file", "commit", commit]);
@@ -132,11 +120,7 @@ impl Check<'_> {
     fn command(&self, node: &Node) -> io::Result<()> {
         let quick = self.example(node, self.commands.examples);
         let slow = self.example(node, self.commands.slow_examples);
-        assert!(
-            !node.is_leaf || quick.is_some() || slow.is_some(),
-            "{:?} needs an example",
-            node.words
-        );
+        assert!(!node.is_leaf || quick.is_some() || slow.is_some(), "{:?} needs an example", node.words);
         for last in ["--help", "--no-such-flag"] {
             self.broken_streams(&[&node.words[..], &[last.to_owned()]].concat())?;
         }
@@ -174,27 +158,15 @@ impl Check<'_> {
     /// Checks that broken streams do not change the exit code, unless a successful command has lost its output. Returns the usual code.
     fn broken_streams(&self, words: &[String]) -> io::Result<Option<i32>> {
         let usual = self.run(words)?;
-        self.expect(
-            usual.code.is_some_and(|code| code != 101),
-            words,
-            "to end",
-            &usual,
-        );
+        self.expect(usual.code.is_some_and(|code| code != 101), words, "to end", &usual);
         let is_lost = usual.code == Some(0) && !usual.stdout.is_empty();
         let lost = if is_lost { ENVIRONMENT } else { usual.code };
-        for (streams, code) in [
-            ([Closed, Closed], usual.code),
-            ([Kept, Full], usual.code),
-            ([Full, Kept], lost),
-        ] {
+        for (streams, code) in
+            [([Closed, Closed], usual.code), ([Kept, Full], usual.code), ([Full, Kept], lost)]
+        {
             let ended = self.trial(words)?.run(streams)?;
             let is_told = streams[0] != Full || !is_lost || ended.stderr.contains("No space left");
-            self.expect(
-                ended.code == code && is_told,
-                words,
-                &format!("{code:?} with {streams:?}"),
-                &ended,
-            );
+            self.expect(ended.code == code && is_told, words, &format!("{code:?} with {streams:?}"), &ended);
         }
         Ok(usual.code)
     }
@@ -221,34 +193,16 @@ impl Check<'_> {
         let Some(flag) = &value.flag else {
             return Ok(());
         };
-        let with = |given: &str| {
-            [
-                &node.words[..],
-                &[flag.clone(), given.to_owned(), "--help".to_owned()],
-            ]
-            .concat()
-        };
+        let with =
+            |given: &str| [&node.words[..], &[flag.clone(), given.to_owned(), "--help".to_owned()]].concat();
         let words = with(&format!("\u{1b}[2J\u{202e}{}", "y".repeat(100_000)));
         let ended = self.run(&words)?;
         let is_brief = ended.stderr.len() < ERROR_BYTES_MAX && !ended.stderr.contains(['\u{1b}', '\u{202e}']);
-        self.expect(
-            is_brief && [Some(0), USAGE].contains(&ended.code),
-            &words,
-            "a short error",
-            &ended,
-        );
+        self.expect(is_brief && [Some(0), USAGE].contains(&ended.code), &words, "a short error", &ended);
         self.hides_password(&with(LOGIN))?;
         let units: &[(&str, Option<&str>)] = match value.name.as_str() {
-            "DURATION" | "TIME" => &[
-                ("1s500ms", None),
-                ("1M", Some("ambiguous")),
-                ("30", Some("no unit")),
-            ],
-            "BYTES" | "SIZE" => &[
-                ("64KiB", None),
-                ("1kB", Some("ambiguous")),
-                ("1Mb", Some("ambiguous")),
-            ],
+            "DURATION" | "TIME" => &[("1s500ms", None), ("1M", Some("ambiguous")), ("30", Some("no unit"))],
+            "BYTES" | "SIZE" => &[("64KiB", None), ("1kB", Some("ambiguous")), ("1Mb", Some("ambiguous"))],
             _ => &[],
         };
         for (given, refusal) in units {
@@ -273,12 +227,7 @@ impl Check<'_> {
         let ended = self.run(words)?;
         let has_done_nothing = ended.stdout.is_empty() && ended.files == 0;
         let is_refused = [USAGE, ENVIRONMENT].contains(&ended.code) && ended.stderr.contains(said);
-        self.expect(
-            is_refused && has_done_nothing,
-            words,
-            "a refusal before anything starts",
-            &ended,
-        );
+        self.expect(is_refused && has_done_nothing, words, "a refusal before anything starts", &ended);
         Ok(())
     }
 
@@ -286,10 +235,7 @@ impl Check<'_> {
         let mut ended = self.run(&words)?;
         // A certificate needs its key.
         if let Some((_, missing)) = ended.stderr.split_once("required arguments were not provided") {
-            for flag in missing
-                .lines()
-                .filter_map(|line| line.strip_prefix("  ")?.strip_suffix(" <FILE>"))
-            {
+            for flag in missing.lines().filter_map(|line| line.strip_prefix("  ")?.strip_suffix(" <FILE>")) {
                 words = with_value(&words, node, Some(flag), "/dev/stdin");
             }
             ended = self.run(&words)?;
@@ -311,31 +257,16 @@ impl Check<'_> {
         symlink("file", &link)?;
         let usual = trial.run([Kept, Kept])?;
         let content = fs::read(&link).unwrap_or_default();
-        self.expect(
-            link.is_symlink() && !content.is_empty(),
-            &words,
-            "to follow the link",
-            &usual,
-        );
+        self.expect(link.is_symlink() && !content.is_empty(), &words, "to follow the link", &usual);
         // Times and names within a document differ from run to run.
-        let ends = |text: &[u8]| {
-            (
-                text.first_chunk::<4>().copied(),
-                text.last_chunk::<4>().copied(),
-                lines(text),
-            )
-        };
+        let ends =
+            |text: &[u8]| (text.first_chunk::<4>().copied(), text.last_chunk::<4>().copied(), lines(text));
 
         for given in ["-", "/dev/fd/1"] {
             let words = with(given);
             let ended = self.run(&words)?;
             let is_right = ended.code == usual.code && ends(&ended.stdout) == ends(&content);
-            self.expect(
-                is_right,
-                &words,
-                "nothing but the file on standard output",
-                &ended,
-            );
+            self.expect(is_right, &words, "nothing but the file on standard output", &ended);
         }
 
         let words = with("pipe");
@@ -344,32 +275,19 @@ impl Check<'_> {
         assert!(Command::new("mkfifo").arg(&pipe).status()?.success());
         let copy = trial.folder.with_extension("copy");
         let mut reader = Command::new("timeout");
-        let mut reader = reader
-            .args(["60", "cat"])
-            .arg(&pipe)
-            .stdout(fs::File::create(&copy)?)
-            .spawn()?;
+        let mut reader = reader.args(["60", "cat"]).arg(&pipe).stdout(fs::File::create(&copy)?).spawn()?;
         let ended = trial.run([Kept, Kept])?;
         // If the program never opened the pipe, the reader still waits for a writer.
         drop(fs::File::options().read(true).write(true).open(&pipe)?);
         reader.wait()?;
         let is_right = fs::metadata(&pipe)?.file_type().is_fifo() && ends(&fs::read(copy)?) == ends(&content);
-        self.expect(
-            is_right && ended.code == usual.code,
-            &words,
-            "the file once in the pipe",
-            &ended,
-        );
+        self.expect(is_right && ended.code == usual.code, &words, "the file once in the pipe", &ended);
 
         // A program that replaces a pipe would do that to the devices of this machine.
         if !is_right {
             return Ok(());
         }
-        let lost = if usual.code == Some(0) {
-            ENVIRONMENT
-        } else {
-            usual.code
-        };
+        let lost = if usual.code == Some(0) { ENVIRONMENT } else { usual.code };
         for (device, code) in [("/dev/null", usual.code), ("/dev/full", lost)] {
             let words = with(device);
             let ended = self.run(&words)?;
@@ -380,14 +298,10 @@ impl Check<'_> {
 
     /// The words of the example for exactly this command, not for a subcommand.
     fn example(&self, node: &Node, examples: &[&str]) -> Option<Vec<String>> {
-        let mut examples = examples
-            .iter()
-            .map(|line| line.split(' ').map(str::to_owned).collect::<Vec<_>>());
+        let mut examples = examples.iter().map(|line| line.split(' ').map(str::to_owned).collect::<Vec<_>>());
         examples.find(|words| {
             let fitting = self.nodes.iter().filter(|other| words.starts_with(&other.words));
-            fitting
-                .max_by_key(|other| other.words.len())
-                .is_some_and(|best| best.words == node.words)
+            fitting.max_by_key(|other| other.words.len()).is_some_and(|best| best.words == node.words)
         })
     }
 
@@ -406,12 +320,7 @@ impl Check<'_> {
 
     fn expect(&self, is_right: bool, words: &[String], expected: &str, ended: &Ended) {
         if !is_right {
-            let (
-                line,
-                Ended {
-                    code, stderr, files, ..
-                },
-            ) = (words.join(" "), ended);
+            let (line, Ended { code, stderr, files, .. }) = (words.join(" "), ended);
             let wrong = format!(
                 "`{line:.200}`: expected {expected}; got {code:?}, {files} files, and: {stderr:.400}"
             );

@@ -26,15 +26,10 @@ pub(super) struct Value {
 /// The command with these words, and all its subcommands.
 pub(super) fn walk(program: &str, words: Vec<String>) -> Vec<Node> {
     let [_, help] = ["-h", "--help"].map(|flag| {
-        let output = Command::new(program)
-            .args(&words)
-            .arg(flag)
-            .env("COLUMNS", COLUMNS.to_string())
-            .output();
+        let output =
+            Command::new(program).args(&words).arg(flag).env("COLUMNS", COLUMNS.to_string()).output();
         let help = String::from_utf8(output.expect("the program starts").stdout).expect("the help is text");
-        let too_wide = help
-            .lines()
-            .find(|line| line.trim_end().chars().count() > COLUMNS);
+        let too_wide = help.lines().find(|line| line.trim_end().chars().count() > COLUMNS);
         assert_eq!(too_wide, None, "{words:?} {flag} does not fit a terminal");
         help
     });
@@ -60,12 +55,7 @@ fn value(line: &str) -> Option<Value> {
         return Some(Value { flag: None, name });
     }
     // Descriptions are indented further.
-    let line = line
-        .strip_prefix("      ")
-        .or_else(|| line.strip_prefix("  -")?.get(3..))?;
+    let line = line.strip_prefix("      ").or_else(|| line.strip_prefix("  -")?.get(3..))?;
     let (flag, rest) = line.split_once(' ').filter(|(flag, _)| flag.starts_with("--"))?;
-    Some(Value {
-        flag: Some(flag.to_owned()),
-        name: name(rest)?,
-    })
+    Some(Value { flag: Some(flag.to_owned()), name: name(rest)? })
 }

@@ -199,11 +199,7 @@ impl Operations {
             previous = drawn.start / TIME_RESOLUTION;
         }
         for drawn in &self.all {
-            packer.push(
-                drawn
-                    .end
-                    .map_or(0, |end| (end - drawn.start) / TIME_RESOLUTION + 1),
-            );
+            packer.push(drawn.end.map_or(0, |end| (end - drawn.start) / TIME_RESOLUTION + 1));
         }
         let columns: [fn(&Drawn) -> u64; 5] = [
             |drawn| u64::from(drawn.row),
@@ -349,11 +345,8 @@ mod tests {
             event(3, Invoke, 60_000),
             event(3, Ok, 90_000),
         ]);
-        let rows: Vec<(u64, u32, Option<Nanos>)> = operations
-            .all
-            .iter()
-            .map(|drawn| (drawn.process, drawn.row, drawn.end))
-            .collect();
+        let rows: Vec<(u64, u32, Option<Nanos>)> =
+            operations.all.iter().map(|drawn| (drawn.process, drawn.row, drawn.end)).collect();
         assert_eq!(rows, [(1, 0, Some(50_000)), (2, 1, None), (3, 0, Some(90_000))]);
         assert_eq!((operations.rows, operations.total, operations.one_in), (2, 3, 1));
         let numbers = unpack(&operations.packed());
@@ -369,23 +362,13 @@ mod tests {
                 0 => EventKind::Fail,
                 _ => EventKind::Ok,
             };
-            [
-                event(n % 7, EventKind::Invoke, n * 100),
-                event(n % 7, kind, n * 100 + 50),
-            ]
+            [event(n % 7, EventKind::Invoke, n * 100), event(n % 7, kind, n * 100 + 50)]
         });
         let operations = collected(events);
-        let failed = operations
-            .all
-            .iter()
-            .filter(|drawn| drawn.kind == EventKind::Fail);
+        let failed = operations.all.iter().filter(|drawn| drawn.kind == EventKind::Fail);
         assert_eq!(failed.count() as u64, total / 1000);
         assert!(operations.all.len() <= OPERATIONS_MAX);
-        assert!(
-            operations.all.len() > OPERATIONS_MAX / 3,
-            "{}",
-            operations.all.len()
-        );
+        assert!(operations.all.len() > OPERATIONS_MAX / 3, "{}", operations.all.len());
         assert_eq!((operations.total, operations.one_in), (total, 8));
     }
 

@@ -39,9 +39,7 @@ impl Series {
 
     /// The sum of all slices.
     pub fn total(&self) -> Buckets {
-        self.slices
-            .iter()
-            .fold(Buckets::default(), |all, one| all.with(one))
+        self.slices.iter().fold(Buckets::default(), |all, one| all.with(one))
     }
 }
 
@@ -97,9 +95,7 @@ impl Slices {
     pub fn between(&self, series: &Series, from: Nanos, to: Nanos) -> Buckets {
         let inside = |(start, end): &(Nanos, Nanos)| (from..to).contains(&(start + (end - start) / 2));
         let slices = self.bounds.iter().zip(&series.slices);
-        let chosen = slices
-            .filter(|(bounds, _)| inside(bounds))
-            .map(|(_, slice)| slice);
+        let chosen = slices.filter(|(bounds, _)| inside(bounds)).map(|(_, slice)| slice);
         chosen.fold(Buckets::default(), |all, one| all.with(one))
     }
 
@@ -172,8 +168,7 @@ mod tests {
         };
         for second in 0..seconds {
             let mut add = |tag, histogram| {
-                log.entries
-                    .push(Entry::new(tag, second * SECOND, SECOND, &histogram));
+                log.entries.push(Entry::new(tag, second * SECOND, SECOND, &histogram));
             };
             add(None, values(2_000_000, 3));
             add(Some("put.ok.response"), values(2_000_000, 2));
@@ -189,11 +184,8 @@ mod tests {
     #[test]
     fn successful_operations_are_summed_by_operation_and_in_total() {
         let slices = Slices::of(&log(3), false).unwrap();
-        let found: Vec<(String, u64)> = slices
-            .series
-            .iter()
-            .map(|series| (series.name(), series.total().count()))
-            .collect();
+        let found: Vec<(String, u64)> =
+            slices.series.iter().map(|series| (series.name(), series.total().count())).collect();
         let expected = [
             ("all, response", 9),
             ("all, service", 9),
@@ -237,9 +229,6 @@ mod tests {
 
     #[test]
     fn a_log_without_successful_operations_has_no_slices() {
-        assert_eq!(
-            Slices::of(&IntervalLog::empty(SystemTime::UNIX_EPOCH), false),
-            None
-        );
+        assert_eq!(Slices::of(&IntervalLog::empty(SystemTime::UNIX_EPOCH), false), None);
     }
 }

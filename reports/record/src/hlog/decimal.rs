@@ -22,11 +22,7 @@ pub fn fixed(value: f64, digits: usize) -> String {
     }
     let point = kept.len() - digits;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    if digits == 0 {
-        text(&kept)
-    } else {
-        format!("{}.{}", text(&kept[..point]), text(&kept[point..]))
-    }
+    if digits == 0 { text(&kept) } else { format!("{}.{}", text(&kept[..point]), text(&kept[point..])) }
 }
 
 /// Adds one to a number of decimal digits.
@@ -63,11 +59,7 @@ pub(super) fn nanoseconds(text: &str) -> Option<i64> {
     }
     let kept = &fraction[..fraction.len().min(9)];
     let below: i64 = format!("{kept:0<9}").parse().ok()?;
-    let ns = whole
-        .parse::<i64>()
-        .ok()?
-        .checked_mul(SECOND_NS)?
-        .checked_add(below)?;
+    let ns = whole.parse::<i64>().ok()?.checked_mul(SECOND_NS)?.checked_add(below)?;
     Some(if negative { -ns } else { ns })
 }
 

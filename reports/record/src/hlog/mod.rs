@@ -77,12 +77,7 @@ impl Entry {
 impl IntervalLog {
     /// An empty log.
     pub fn empty(start: SystemTime) -> IntervalLog {
-        IntervalLog {
-            start,
-            entries: Vec::new(),
-            comments: Vec::new(),
-            torn: None,
-        }
+        IntervalLog { start, entries: Vec::new(), comments: Vec::new(), torn: None }
     }
 
     /// The tags in the log; `None` is the main series.
@@ -92,9 +87,7 @@ impl IntervalLog {
 
     /// The entries of one tag; `None` is the main series.
     pub fn tagged<'a>(&'a self, tag: Option<&'a str>) -> impl Iterator<Item = &'a Entry> {
-        self.entries
-            .iter()
-            .filter(move |entry| entry.tag.as_deref() == tag)
+        self.entries.iter().filter(move |entry| entry.tag.as_deref() == tag)
     }
 
     /// The sum of all intervals of a tag; `None` if the log does not have it.
@@ -153,12 +146,7 @@ fn merge_entries(group: Vec<&Entry>) -> Entry {
     if group.len() == 1 {
         return first.clone();
     }
-    Entry::new(
-        first.tag.as_deref(),
-        first.start,
-        first.length,
-        &sum(group.into_iter()),
-    )
+    Entry::new(first.tag.as_deref(), first.start, first.length, &sum(group.into_iter()))
 }
 
 fn sum<'a>(entries: impl Iterator<Item = &'a Entry>) -> Histogram<u64> {

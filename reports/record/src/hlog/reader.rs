@@ -80,10 +80,7 @@ impl IntervalLog {
         let mut scanner = Scanner::default();
         let mut line = Vec::new();
         for number in 1.. {
-            let error_at = |problem| HlogError {
-                line: number,
-                problem,
-            };
+            let error_at = |problem| HlogError { line: number, problem };
             line.clear();
             let limit = LINE_BYTES_MAX as u64 + 1;
             let read = input.by_ref().take(limit).read_until(b'\n', &mut line);
@@ -106,10 +103,8 @@ impl IntervalLog {
 
     /// Reads the log in a file.
     pub fn open(path: &Path) -> Result<IntervalLog, HlogError> {
-        let file = File::open(path).map_err(|error| HlogError {
-            line: 1,
-            problem: HlogProblem::Io(error),
-        })?;
+        let file =
+            File::open(path).map_err(|error| HlogError { line: 1, problem: HlogProblem::Io(error) })?;
         IntervalLog::read(file)
     }
 }
@@ -189,27 +184,17 @@ impl Scanner {
         let length = match seconds("length", length)? {
             length @ 0.. => length,
             _ => {
-                return Err(HlogProblem::Seconds {
-                    field: "length",
-                    text: length.to_owned(),
-                });
+                return Err(HlogProblem::Seconds { field: "length", text: length.to_owned() });
             }
         };
         if !max.parse::<f64>().is_ok_and(f64::is_finite) {
             return Err(HlogProblem::Max(max.to_owned()));
         }
         let (payload, histogram) = Payload::from_base64(histogram)?;
-        let absolute = self.absolute(timestamp).ok_or_else(|| HlogProblem::Seconds {
-            field: "start",
-            text: start.to_owned(),
-        })?;
-        self.entries.push(Entry {
-            tag,
-            start: absolute,
-            length,
-            max: histogram.max(),
-            payload,
-        });
+        let absolute = self
+            .absolute(timestamp)
+            .ok_or_else(|| HlogProblem::Seconds { field: "start", text: start.to_owned() })?;
+        self.entries.push(Entry { tag, start: absolute, length, max: histogram.max(), payload });
         Ok(())
     }
 
@@ -217,13 +202,8 @@ impl Scanner {
     /// those far below the start time are relative to that, and others are absolute.
     fn absolute(&mut self, timestamp: i64) -> Option<i64> {
         let start = *self.start.get_or_insert_with(|| self.base.unwrap_or(timestamp));
-        let base = *self
-            .base
-            .get_or_insert(if timestamp < start.saturating_sub(YEAR_NS) {
-                start
-            } else {
-                0
-            });
+        let base =
+            *self.base.get_or_insert(if timestamp < start.saturating_sub(YEAR_NS) { start } else { 0 });
         base.checked_add(timestamp)
     }
 
@@ -233,28 +213,16 @@ impl Scanner {
         for entry in &mut entries {
             entry.start = entry.start.saturating_sub(start);
         }
-        IntervalLog {
-            start: system_time(start),
-            entries,
-            comments: self.comments,
-            torn: self.torn,
-        }
+        IntervalLog { start: system_time(start), entries, comments: self.comments, torn: self.torn }
     }
 }
 
 fn seconds(field: &'static str, text: &str) -> Result<i64, HlogProblem> {
-    nanoseconds(text).ok_or_else(|| HlogProblem::Seconds {
-        field,
-        text: text.to_owned(),
-    })
+    nanoseconds(text).ok_or_else(|| HlogProblem::Seconds { field, text: text.to_owned() })
 }
 
 fn system_time(ns: i64) -> SystemTime {
     let distance = Duration::from_nanos(ns.unsigned_abs());
-    let time = if ns < 0 {
-        UNIX_EPOCH.checked_sub(distance)
-    } else {
-        UNIX_EPOCH.checked_add(distance)
-    };
+    let time = if ns < 0 { UNIX_EPOCH.checked_sub(distance) } else { UNIX_EPOCH.checked_add(distance) };
     time.unwrap_or(UNIX_EPOCH)
 }

@@ -41,9 +41,7 @@ fn the_output_matches_java() {
     let values = histogram(3, &[1_000_000, 2_500_000]);
     writer.interval(None, 0, 1_000_000_000, &values).unwrap();
     writer.comment("[Fault 1.200 kill leader]").unwrap();
-    writer
-        .interval(Some("put.ok.response"), 1_000_000_000, 500_400_000, &values)
-        .unwrap();
+    writer.interval(Some("put.ok.response"), 1_000_000_000, 500_400_000, &values).unwrap();
     let text = String::from_utf8(writer.finish().unwrap()).unwrap();
     let payload = base64_of(&values);
     assert!(payload.starts_with("HISTFAAA"), "{payload}");
@@ -66,10 +64,7 @@ Tag=put.ok.response,1.000,0.500,2.501,{payload}
     assert_eq!(log.start, start());
     assert_eq!(log.comments, ["[Logged by a test]", "[Fault 1.200 kill leader]"]);
     assert_eq!(log.total(None), Some(values.clone()));
-    assert_eq!(
-        (log.entries[1].start, log.entries[1].length),
-        (1_000_000_000, 500_000_000)
-    );
+    assert_eq!((log.entries[1].start, log.entries[1].length), (1_000_000_000, 500_000_000));
     assert_eq!(log.entries[1].histogram(), values);
     assert_eq!(log.total(Some("get.ok.response")), None);
 }
@@ -97,29 +92,14 @@ fn times_are_interpreted_as_in_java() {
     let start = "#[StartTime: 1441812279.474 (seconds since epoch), Wed Sep 09 15:24:39 UTC 2015]\n";
     let base = "#[BaseTime: 1441812279.000 (seconds since epoch)]\n";
     // Both: timestamps are relative to the base.
-    assert_eq!(
-        stamps(&format!("{start}{base}"), ["1.474", "2.000"]),
-        (1_441_812_279_474, vec![1000, 1526])
-    );
+    assert_eq!(stamps(&format!("{start}{base}"), ["1.474", "2.000"]), (1_441_812_279_474, vec![1000, 1526]));
     // Only a start: timestamps far below it are relative to it, others are absolute. The first one decides.
-    assert_eq!(
-        stamps(start, ["0.127", "1.127"]),
-        (1_441_812_279_474, vec![127, 1127])
-    );
-    assert_eq!(
-        stamps(start, ["1441812280.474", "1441812281.474"]),
-        (1_441_812_279_474, vec![1000, 2000])
-    );
+    assert_eq!(stamps(start, ["0.127", "1.127"]), (1_441_812_279_474, vec![127, 1127]));
+    assert_eq!(stamps(start, ["1441812280.474", "1441812281.474"]), (1_441_812_279_474, vec![1000, 2000]));
     // Only a base: it is the start. (Java would use an offset as the start.)
-    assert_eq!(
-        stamps(base, ["0.127", "1.127"]),
-        (1_441_812_279_000, vec![127, 1127])
-    );
+    assert_eq!(stamps(base, ["0.127", "1.127"]), (1_441_812_279_000, vec![127, 1127]));
     // Neither: absolute, and the first interval is the start.
-    assert_eq!(
-        stamps("", ["1441812280.000", "1441812281.500"]),
-        (1_441_812_280_000, vec![0, 1500])
-    );
+    assert_eq!(stamps("", ["1441812280.000", "1441812281.500"]), (1_441_812_280_000, vec![0, 1500]));
     assert_eq!(read(""), IntervalLog::empty(SystemTime::UNIX_EPOCH));
 }
 
@@ -155,16 +135,10 @@ fn errors_have_a_line_number() {
         ("0.000,1.000,big,HISTFAAA\n", "largest value `big`"),
         ("0.000,1.000,0.000,????\n", "not base64"),
         ("0.000,1.000,0.000,HIST\n", "truncated"),
-        (
-            "0.000,1.000,0.000,HISTCAAAAAAAAAAA\n",
-            "not V2 encoded (it starts with 0x1c849308)",
-        ),
+        ("0.000,1.000,0.000,HISTCAAAAAAAAAAA\n", "not V2 encoded (it starts with 0x1c849308)"),
         ("Tag=,0.000,1.000,0.000,HISTFAAA\n", "tag is empty"),
         ("Tag=a\n", "0 fields"),
-        (
-            "#[StartTime: yesterday]\n",
-            "`yesterday` is not a number of seconds",
-        ),
+        ("#[StartTime: yesterday]\n", "`yesterday` is not a number of seconds"),
         ("#[Histogram log format version 2.0]\n", "version 2.0"),
     ];
     for (line, reason) in cases {
@@ -180,9 +154,7 @@ fn errors_have_a_line_number() {
 fn a_header_with_a_wrong_length_is_refused() {
     use base64::Engine;
     let mut plain = Vec::new();
-    V2Serializer::new()
-        .serialize(&histogram(3, &[1]), &mut plain)
-        .unwrap();
+    V2Serializer::new().serialize(&histogram(3, &[1]), &mut plain).unwrap();
     plain[4..8].copy_from_slice(&u32::MAX.to_be_bytes());
     let payload = base64::engine::general_purpose::STANDARD.encode(&plain);
     let (line, text) = refused(&format!("0.000,1.000,0.000,{payload}\n"));
@@ -207,12 +179,7 @@ fn a_range_contains_the_intervals_that_start_in_it() {
     let mut log = IntervalLog::empty(start());
     for second in 0..5 {
         let values = histogram(3, &[second as u64 + 1]);
-        log.entries.push(Entry::new(
-            Some("a"),
-            second * 1_000_000_000,
-            1_000_000_000,
-            &values,
-        ));
+        log.entries.push(Entry::new(Some("a"), second * 1_000_000_000, 1_000_000_000, &values));
     }
     let between = |from: i64, to: i64| {
         let found = log.between(Some("a"), from, to).unwrap();
@@ -230,35 +197,19 @@ fn merging_keeps_precision_comments_and_unmatched_intervals() {
     let fine = histogram(3, &[1_234_567, 7]);
     let mut one = IntervalLog::empty(start() + Duration::from_millis(3));
     one.comments = vec!["a".into(), "both".into()];
-    one.entries = vec![
-        Entry::new(Some("t"), 0, 10, &coarse),
-        Entry::new(None, 10, 10, &coarse),
-    ];
+    one.entries = vec![Entry::new(Some("t"), 0, 10, &coarse), Entry::new(None, 10, 10, &coarse)];
     let mut other = IntervalLog::empty(start());
     other.comments = vec!["both".into(), "b".into()];
-    other.entries = vec![
-        Entry::new(Some("t"), 0, 10, &fine),
-        Entry::new(Some("t"), 0, 9, &fine),
-    ];
+    other.entries = vec![Entry::new(Some("t"), 0, 10, &fine), Entry::new(Some("t"), 0, 9, &fine)];
     let merged = merge(&[one, other]);
     assert_eq!(merged.start, start());
     assert_eq!(merged.comments, ["a", "both", "b"]);
     let shape: Vec<_> = merged
         .entries
         .iter()
-        .map(|entry| {
-            (
-                entry.start,
-                entry.length,
-                entry.tag.as_deref(),
-                entry.histogram().len(),
-            )
-        })
+        .map(|entry| (entry.start, entry.length, entry.tag.as_deref(), entry.histogram().len()))
         .collect();
-    assert_eq!(
-        shape,
-        [(0, 9, Some("t"), 2), (0, 10, Some("t"), 3), (10, 10, None, 1)]
-    );
+    assert_eq!(shape, [(0, 9, Some("t"), 2), (0, 10, Some("t"), 3), (10, 10, None, 1)]);
     assert_eq!(merged.entries[1].histogram().sigfig(), 3);
     assert_eq!(merged.entries[1].histogram().min(), 7);
     assert_eq!(merge(&[]).entries, []);
@@ -277,12 +228,7 @@ fn log_of(entries: &[(Option<String>, i64, Vec<u64>)]) -> IntervalLog {
     let mut log = IntervalLog::empty(start());
     for (tag, start_ms, values) in entries {
         let packed = histogram(3, values);
-        log.entries.push(Entry::new(
-            tag.as_deref(),
-            start_ms * 1_000_000,
-            1_000_000_000,
-            &packed,
-        ));
+        log.entries.push(Entry::new(tag.as_deref(), start_ms * 1_000_000, 1_000_000_000, &packed));
     }
     log
 }
@@ -317,10 +263,7 @@ fn merging_preserves_all_values() {
             let mut all = one;
             all.extend(other);
             let tags: BTreeSet<Option<String>> = all.iter().map(|(tag, _, _)| tag.clone()).collect();
-            prop_assert_eq!(
-                merged.tags(),
-                tags.iter().map(Option::as_deref).collect::<BTreeSet<_>>()
-            );
+            prop_assert_eq!(merged.tags(), tags.iter().map(Option::as_deref).collect::<BTreeSet<_>>());
             for tag in &tags {
                 let expected: Vec<u64> = all
                     .iter()

@@ -38,11 +38,7 @@ impl<W: Write> LogWriter<W> {
         let since = start.duration_since(UNIX_EPOCH).unwrap_or_default();
         let timestamp = seconds(i64::try_from(since.as_nanos()).unwrap_or(i64::MAX));
         // Both times are written, because a reader with only one of them has to guess the other.
-        writeln!(
-            out,
-            "#[StartTime: {timestamp} (seconds since epoch), {}]",
-            java_date(since.as_secs())
-        )?;
+        writeln!(out, "#[StartTime: {timestamp} (seconds since epoch), {}]", java_date(since.as_secs()))?;
         writeln!(out, "#[BaseTime: {timestamp} (seconds since epoch)]")?;
         writeln!(out, "#[MaxValueDivisor: {}]", fixed(MAX_VALUE_DIVISOR, 3))?;
         writeln!(out, "{LEGEND}")?;
@@ -103,30 +99,18 @@ impl IntervalLog {
 }
 
 fn write_comment(out: &mut impl Write, comment: &str) -> io::Result<()> {
-    writeln!(
-        out,
-        "#{}",
-        edges::text::printable(&comment.replace(['\r', '\n', '\t'], " "))
-    )
+    writeln!(out, "#{}", edges::text::printable(&comment.replace(['\r', '\n', '\t'], " ")))
 }
 
 /// `java.util.Date.toString` in UTC: `Thu Jan 01 00:00:00 UTC 1970`.
 fn java_date(unix_seconds: u64) -> String {
     const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
-    const MONTHS: [&str; 12] = [
-        "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
-    ];
+    const MONTHS: [&str; 12] =
+        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
     let text = crate::rfc3339(unix_seconds.saturating_mul(1000));
     let day = DAYS[(unix_seconds / 86_400 % 7) as usize];
-    let month = text[5..7]
-        .parse::<usize>()
-        .map_or("Jan", |n| MONTHS[(n - 1) % 12]);
-    format!(
-        "{day} {month} {} {} UTC {}",
-        &text[8..10],
-        &text[11..19],
-        &text[..4]
-    )
+    let month = text[5..7].parse::<usize>().map_or("Jan", |n| MONTHS[(n - 1) % 12]);
+    format!("{day} {month} {} {} UTC {}", &text[8..10], &text[11..19], &text[..4])
 }
 
 #[cfg(test)]

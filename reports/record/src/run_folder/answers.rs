@@ -35,10 +35,7 @@ impl RunFolder {
         }
         let mut writer = LineWriter::create(&self.file(ANSWERS_FILE))?;
         for answer in answers {
-            writer.append(&Line {
-                schema: SCHEMA,
-                answer,
-            })?;
+            writer.append(&Line { schema: SCHEMA, answer })?;
         }
         writer.flush()
     }

@@ -73,11 +73,7 @@ impl HistoryDigest {
                 Err(error) => return Err(error),
             }
         }
-        Ok(HistoryDigest {
-            torn: reader.torn(),
-            damaged,
-            ..collector.finish()
-        })
+        Ok(HistoryDigest { torn: reader.torn(), damaged, ..collector.finish() })
     }
 }
 
@@ -152,33 +148,25 @@ impl Collector {
             let error = event.error.unwrap_or_else(|| "no error text recorded".into());
             self.errors.entry(function).or_default().add(&error, 1);
         }
-        self.completed.push(Completed {
-            function,
-            kind,
-            wrote,
-            start,
-            end: event.time,
-        });
+        self.completed.push(Completed { function, kind, wrote, start, end: event.time });
     }
 
     fn finish(mut self) -> HistoryDigest {
         let end = self.end;
         let open = std::mem::take(&mut self.open);
-        self.completed
-            .extend(open.into_values().map(|(function, start)| Completed {
-                function,
-                kind: EventKind::Info,
-                wrote: false,
-                start,
-                end,
-            }));
+        self.completed.extend(open.into_values().map(|(function, start)| Completed {
+            function,
+            kind: EventKind::Info,
+            wrote: false,
+            start,
+            end,
+        }));
         let mut operations = BTreeMap::new();
         for function in [Function::Read, Function::Write, Function::Cas, Function::Delete] {
             let of_function = || self.completed.iter().filter(move |e| e.function == function);
             if of_function().next().is_some() {
-                let latencies = of_function()
-                    .filter(|e| e.kind == EventKind::Ok)
-                    .map(|e| e.end.saturating_sub(e.start));
+                let latencies =
+                    of_function().filter(|e| e.kind == EventKind::Ok).map(|e| e.end.saturating_sub(e.start));
                 operations.insert(
                     Operation::from(function),
                     OperationLoad {
@@ -195,10 +183,7 @@ impl Collector {
             events: self.events,
             start,
             end,
-            counts: self
-                .completed
-                .iter()
-                .fold(Counts::default(), |counts, e| add(counts, e.kind)),
+            counts: self.completed.iter().fold(Counts::default(), |counts, e| add(counts, e.kind)),
             operations,
             intervals: intervals(&self.completed, end),
             longest_write_gap: longest_write_gap(
@@ -269,11 +254,8 @@ fn percentiles(mut values: Vec<Nanos>) -> Percentiles {
 
 /// The longest gap between acknowledged writes, in a load that ran from `start` to `end`.
 fn longest_write_gap(completed: &[Completed], start: Nanos, end: Nanos) -> Option<(Nanos, Nanos)> {
-    let mut acknowledged: Vec<Nanos> = completed
-        .iter()
-        .filter(|e| e.wrote && e.end <= end)
-        .map(|e| e.end)
-        .collect();
+    let mut acknowledged: Vec<Nanos> =
+        completed.iter().filter(|e| e.wrote && e.end <= end).map(|e| e.end).collect();
     if acknowledged.is_empty() {
         return None;
     }
@@ -318,19 +300,8 @@ mod tests {
         .into_iter()
         .collect();
         // Process 3 still has an open operation, which may have happened.
-        assert_eq!(
-            digest.counts,
-            Counts {
-                ok: 1,
-                failed: 1,
-                unknown: 2,
-                unsent: 0
-            }
-        );
-        assert_eq!(
-            digest.counts.total(),
-            digest.intervals.iter().map(|i| i.counts.total()).sum::<u64>()
-        );
+        assert_eq!(digest.counts, Counts { ok: 1, failed: 1, unknown: 2, unsent: 0 });
+        assert_eq!(digest.counts.total(), digest.intervals.iter().map(|i| i.counts.total()).sum::<u64>());
         // The last event is on a boundary and belongs to the interval before it.
         assert_eq!(digest.intervals.len(), 3);
         assert_eq!(digest.longest_write_gap, Some((2_999_999_900, 100)));
@@ -362,14 +333,10 @@ mod tests {
     fn the_time_before_the_load_is_no_write_gap() {
         use EventKind::{Invoke, Ok};
         let write = |kind, time| event(1, kind, Function::Write, time);
-        let digest: HistoryDigest = [
-            write(Invoke, 5000),
-            write(Ok, 5010),
-            write(Invoke, 5020),
-            write(Ok, 5100),
-        ]
-        .into_iter()
-        .collect();
+        let digest: HistoryDigest =
+            [write(Invoke, 5000), write(Ok, 5010), write(Invoke, 5020), write(Ok, 5100)]
+                .into_iter()
+                .collect();
         assert_eq!(digest.longest_write_gap, Some((90, 5010)));
     }
 
@@ -379,14 +346,8 @@ mod tests {
         let writes = [(Invoke, 0), (Ok, 10), (Invoke, 5000), (Ok, 5010)];
         let events = writes.map(|(kind, time)| event(1, kind, Function::Write, time));
         for (from, expected) in [(15, (10, 0)), (500, (490, 10))] {
-            let timeline = Timeline {
-                final_reads_from: Some(from),
-                ..Timeline::default()
-            };
-            assert_eq!(
-                history_digest(events.clone(), Some(&timeline)).longest_write_gap,
-                Some(expected)
-            );
+            let timeline = Timeline { final_reads_from: Some(from), ..Timeline::default() };
+            assert_eq!(history_digest(events.clone(), Some(&timeline)).longest_write_gap, Some(expected));
         }
     }
 
@@ -403,9 +364,7 @@ mod tests {
     fn unusual_histories_are_accepted() {
         let none: HistoryDigest = [].into_iter().collect();
         assert_eq!(none, HistoryDigest::default());
-        let far: HistoryDigest = [event(1, EventKind::Ok, Function::Read, u64::MAX)]
-            .into_iter()
-            .collect();
+        let far: HistoryDigest = [event(1, EventKind::Ok, Function::Read, u64::MAX)].into_iter().collect();
         assert!(far.intervals.len() as u64 <= INTERVALS_MAX + 1);
         assert_eq!(far.counts.ok, 1);
     }

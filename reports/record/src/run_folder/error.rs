@@ -108,8 +108,5 @@ pub fn io_error(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Re
 }
 
 fn written_by(version: &Option<String>) -> String {
-    version
-        .as_ref()
-        .map(|v| format!(" (written by version {v})"))
-        .unwrap_or_default()
+    version.as_ref().map(|v| format!(" (written by version {v})")).unwrap_or_default()
 }

@@ -5,18 +5,7 @@ use serde_json::{Result, to_writer};
 use crate::{Event, EventKind, Value};
 
 pub(super) fn write(line: &mut Vec<u8>, event: &Event) -> Result<()> {
-    let Event {
-        process,
-        kind,
-        f,
-        key,
-        value,
-        time,
-        index,
-        node,
-        term,
-        error,
-    } = event;
+    let Event { process, kind, f, key, value, time, index, node, term, error } = event;
     number(line, r#"{"process":"#, *process)?;
     line.extend_from_slice(match kind {
         EventKind::Invoke => br#","type":"invoke","f":""#,

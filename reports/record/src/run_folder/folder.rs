@@ -45,13 +45,7 @@ pub const VERDICT_FILE: &str = "verdict.json";
 pub const REPORT_FILE: &str = "report.html";
 
 /// A directory with any of these files is a run.
-pub(super) const RUN_FILES: [&str; 5] = [
-    MANIFEST_FILE,
-    HISTORY_FILE,
-    LOAD_FILE,
-    TIMELINE_FILE,
-    VERDICT_FILE,
-];
+pub(super) const RUN_FILES: [&str; 5] = [MANIFEST_FILE, HISTORY_FILE, LOAD_FILE, TIMELINE_FILE, VERDICT_FILE];
 
 /// Maximum number of runs with the same name within one second.
 const SAME_SECOND_MAX: u32 = 1000;
@@ -132,18 +126,16 @@ impl RunFolder {
     /// Where the user has the run: its directory, or its archive.
     #[doc(hidden)]
     pub fn origin(&self) -> &Path {
-        self.unpacked
-            .as_ref()
-            .map_or(&self.path, |unpacked| &unpacked.archive)
+        self.unpacked.as_ref().map_or(&self.path, |unpacked| &unpacked.archive)
     }
 
     /// The default path of an output: in the directory, or beside the archive.
     #[doc(hidden)]
     pub fn output(&self, name: &str) -> PathBuf {
         match &self.unpacked {
-            Some(unpacked) => unpacked
-                .archive
-                .with_file_name(format!("{}.{name}", self.name().trim_end_matches(".tar.gz"))),
+            Some(unpacked) => {
+                unpacked.archive.with_file_name(format!("{}.{name}", self.name().trim_end_matches(".tar.gz")))
+            }
             None => self.file(name),
         }
     }
@@ -152,8 +144,7 @@ impl RunFolder {
     pub fn name(&self) -> String {
         // `.` has no file name until it is resolved.
         let path = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
-        path.file_name()
-            .map_or_else(|| "run".into(), |name| name.to_string_lossy().into_owned())
+        path.file_name().map_or_else(|| "run".into(), |name| name.to_string_lossy().into_owned())
     }
 
     /// Path of a file in the directory.
@@ -213,13 +204,7 @@ impl RunFolder {
             #[serde(skip_serializing_if = "Option::is_none")]
             halt: &'a Option<crate::Halt>,
         }
-        let Timeline {
-            phases,
-            faults,
-            samples,
-            final_reads_from,
-            halt,
-        } = timeline;
+        let Timeline { phases, faults, samples, final_reads_from, halt } = timeline;
         let document = Document {
             episodes: Some(episodes).filter(|episodes| !episodes.is_empty()),
             effects,
@@ -309,11 +294,7 @@ impl RunFolder {
     /// Reads `history.jsonl` event by event, if there is one.
     pub fn history_reader(&self) -> Result<Option<HistoryReader>, RecordError> {
         let path = self.file(HISTORY_FILE);
-        if path.is_file() {
-            HistoryReader::open(&path).map(Some)
-        } else {
-            Ok(None)
-        }
+        if path.is_file() { HistoryReader::open(&path).map(Some) } else { Ok(None) }
     }
 
     /// Reads the whole of `history.jsonl`, if there is one.
@@ -329,11 +310,7 @@ impl RunFolder {
     /// Reads the whole of `observations.jsonl`, if there is one.
     pub fn read_observations(&self) -> Result<Option<Lines<Observation>>, RecordError> {
         let path = self.file(OBSERVATIONS_FILE);
-        if path.is_file() {
-            LineReader::open(&path)?.read_all().map(Some)
-        } else {
-            Ok(None)
-        }
+        if path.is_file() { LineReader::open(&path)?.read_all().map(Some) } else { Ok(None) }
     }
 
     /// Writes a file atomically, even if the machine crashes.
@@ -346,11 +323,7 @@ impl RunFolder {
     /// Opens a file for appending that only its owner can read, also after [`RunFolder::write_file`] has replaced it.
     pub fn private_file(&self, name: &str) -> Result<fs::File, RecordError> {
         let path = self.file(name);
-        let file = fs::File::options()
-            .create(true)
-            .append(true)
-            .mode(0o600)
-            .open(&path);
+        let file = fs::File::options().create(true).append(true).mode(0o600).open(&path);
         file.map_err(io_error("write", &path))
     }
 
@@ -382,15 +355,10 @@ pub(super) fn write_document<T: Serialize>(path: &Path, value: &T) -> Result<(),
         if source.is_io() {
             io_error("write", path)(source.into())
         } else {
-            RecordError::Malformed {
-                path: path.to_owned(),
-                source,
-            }
+            RecordError::Malformed { path: path.to_owned(), source }
         }
     })?;
-    let written = writer
-        .write_all(b"\n")
-        .and_then(|()| writer.into_inner()?.finish());
+    let written = writer.write_all(b"\n").and_then(|()| writer.into_inner()?.finish());
     written.map_err(io_error("write", path))
 }
 
@@ -402,10 +370,7 @@ pub fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Reco
     check_schema_text(path, &text)?;
     serde_json::from_slice(&text)
         .map(Some)
-        .map_err(|source| RecordError::Malformed {
-            path: path.to_owned(),
-            source,
-        })
+        .map_err(|source| RecordError::Malformed { path: path.to_owned(), source })
 }
 
 fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, RecordError> {
@@ -420,27 +385,18 @@ fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, RecordError> {
 /// second get `-2` and so on, which is safe with concurrent processes.
 pub fn default_run_path(root: &Path, name: &str, unix_time_ms: u64) -> Result<PathBuf, RecordError> {
     fs::create_dir_all(root).map_err(io_error("create the folder", root))?;
-    let timestamp: String = rfc3339(unix_time_ms)
-        .chars()
-        .take_while(|c| *c != 'Z')
-        .filter(|c| !matches!(c, '-' | ':'))
-        .collect();
+    let timestamp: String =
+        rfc3339(unix_time_ms).chars().take_while(|c| *c != 'Z').filter(|c| !matches!(c, '-' | ':')).collect();
     let base = format!("{}-{timestamp}", file_name(name));
     for n in 1..=SAME_SECOND_MAX {
-        let path = root.join(if n == 1 {
-            base.clone()
-        } else {
-            format!("{base}-{n}")
-        });
+        let path = root.join(if n == 1 { base.clone() } else { format!("{base}-{n}") });
         match fs::create_dir(&path) {
             Ok(()) => return Ok(path),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(io_error("create the folder", &path)(error)),
         }
     }
-    Err(RecordError::NotEmpty {
-        path: root.join(base),
-    })
+    Err(RecordError::NotEmpty { path: root.join(base) })
 }
 
 /// Serializes a path as text; invalid UTF-8 is replaced.
@@ -452,20 +408,10 @@ pub(super) fn as_text<S: serde::Serializer>(path: &Path, serializer: S) -> Resul
 fn file_name(name: &str) -> String {
     let clean: String = name
         .chars()
-        .map(|c| {
-            if c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.') {
-                c
-            } else {
-                '-'
-            }
-        })
+        .map(|c| if c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.') { c } else { '-' })
         .collect();
     let clean = clean.trim_start_matches(['.', '-']);
-    if clean.is_empty() {
-        "run".into()
-    } else {
-        clean.chars().take(100).collect()
-    }
+    if clean.is_empty() { "run".into() } else { clean.chars().take(100).collect() }
 }
 
 #[derive(Deserialize)]
@@ -489,11 +435,7 @@ fn check_schema_text(path: &Path, text: &[u8]) -> Result<(), RecordError> {
         Some(found) if found > u64::from(SCHEMA_VERSION) => Err(RecordError::FutureSchema {
             path: path.to_owned(),
             found,
-            tool: match serde_json::from_slice::<Kind>(text)
-                .as_ref()
-                .ok()
-                .map(|of| &*of.kind)
-            {
+            tool: match serde_json::from_slice::<Kind>(text).as_ref().ok().map(|of| &*of.kind) {
                 Some("chaos" | "suite" | "hunt") => "chaos` and `reports".into(),
                 Some("load") => "loadgen` and `reports".into(),
                 _ => "reports".into(),

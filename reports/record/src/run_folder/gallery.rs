@@ -92,12 +92,7 @@ mod tests {
     #[test]
     fn nine_of_ten_runs_show_a_problem_and_one_disproves_its_cure() {
         let cell = |expected, runs, found| {
-            let cell = GalleryCell {
-                expected,
-                runs,
-                found,
-                ..GalleryCell::default()
-            };
+            let cell = GalleryCell { expected, runs, found, ..GalleryCell::default() };
             cell.is_as_expected()
         };
         assert_eq!(cell(true, 0, 0), None);

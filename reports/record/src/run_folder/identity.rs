@@ -10,9 +10,7 @@ pub fn unix_time_ms() -> u64 {
 
 /// A random seed of 32 bits, short enough to type.
 pub fn drawn_seed() -> u64 {
-    getrandom::u32()
-        .expect("the kernel provides random numbers")
-        .into()
+    getrandom::u32().expect("the kernel provides random numbers").into()
 }
 
 /// Formats a time as RFC 3339 in UTC, to the second, as in [`super::Manifest::started_at`].

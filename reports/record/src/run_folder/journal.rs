@@ -37,21 +37,15 @@ pub struct LineWriter<T> {
 impl HistoryWriter {
     /// Like [`LineWriter::create`], with a faster serializer that writes the same bytes.
     pub(super) fn of_events(path: &Path) -> Result<HistoryWriter, RecordError> {
-        Ok(LineWriter {
-            serialize: super::event_line::write,
-            ..LineWriter::create(path)?
-        })
+        Ok(LineWriter { serialize: super::event_line::write, ..LineWriter::create(path)? })
     }
 }
 
 impl<T: Serialize> LineWriter<T> {
     /// Creates a file, which must not exist.
     pub fn create(path: &Path) -> Result<LineWriter<T>, RecordError> {
-        let file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .open(path)
-            .map_err(io_error("create", path))?;
+        let file =
+            OpenOptions::new().write(true).create_new(true).open(path).map_err(io_error("create", path))?;
         Ok(LineWriter {
             path: path.to_owned(),
             out: BufWriter::with_capacity(BUFFER_BYTES, file),
@@ -63,14 +57,10 @@ impl<T: Serialize> LineWriter<T> {
     /// Appends one record.
     pub fn append(&mut self, record: &T) -> Result<(), RecordError> {
         self.line.clear();
-        (self.serialize)(&mut self.line, record).map_err(|source| RecordError::Malformed {
-            path: self.path.clone(),
-            source,
-        })?;
+        (self.serialize)(&mut self.line, record)
+            .map_err(|source| RecordError::Malformed { path: self.path.clone(), source })?;
         self.line.push(b'\n');
-        self.out
-            .write_all(&self.line)
-            .map_err(io_error("append to", &self.path))
+        self.out.write_all(&self.line).map_err(io_error("append to", &self.path))
     }
 
     /// Writes the buffer to the operating system.
@@ -81,10 +71,7 @@ impl<T: Serialize> LineWriter<T> {
     /// Flushes and syncs the file.
     pub fn finish(mut self) -> Result<(), RecordError> {
         self.flush()?;
-        self.out
-            .get_ref()
-            .sync_all()
-            .map_err(io_error("sync", &self.path))
+        self.out.get_ref().sync_all().map_err(io_error("sync", &self.path))
     }
 }
 
@@ -143,10 +130,7 @@ impl<T: DeserializeOwned> LineReader<T> {
     /// Reads all records.
     pub fn read_all(mut self) -> Result<Lines<T>, RecordError> {
         let events = self.by_ref().collect::<Result<Vec<_>, _>>()?;
-        Ok(Lines {
-            events,
-            torn: self.torn,
-        })
+        Ok(Lines { events, torn: self.torn })
     }
 
     fn read_record(&mut self) -> Result<Option<T>, RecordError> {
@@ -164,17 +148,12 @@ impl<T: DeserializeOwned> LineReader<T> {
             return match serde_json::from_slice(&self.line) {
                 Ok(record) => Ok(Some(record)),
                 Err(_) if !is_complete => {
-                    self.torn = Some(TornLine {
-                        line: self.line_number,
-                        bytes,
-                    });
+                    self.torn = Some(TornLine { line: self.line_number, bytes });
                     Ok(None)
                 }
-                Err(source) => Err(RecordError::Line {
-                    path: self.path.clone(),
-                    line: self.line_number,
-                    source,
-                }),
+                Err(source) => {
+                    Err(RecordError::Line { path: self.path.clone(), line: self.line_number, source })
+                }
             };
         }
     }
@@ -193,10 +172,7 @@ pub fn history_text(events: &[Event]) -> serde_json::Result<Vec<u8>> {
 /// The events in the text of a history file, which must be complete.
 pub fn parse_history(text: &[u8]) -> serde_json::Result<Vec<Event>> {
     let lines = text.split(|byte| *byte == b'\n');
-    lines
-        .filter(|line| !line.is_empty())
-        .map(serde_json::from_slice)
-        .collect()
+    lines.filter(|line| !line.is_empty()).map(serde_json::from_slice).collect()
 }
 
 impl<T: DeserializeOwned> Iterator for LineReader<T> {

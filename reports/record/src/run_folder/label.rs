@@ -39,33 +39,23 @@ impl Label {
         let names = [&of_load["name"], &configuration["target"], &cluster["target"]];
         let target = names.into_iter().find_map(Value::as_str).map(str::to_owned);
         let mut store = manifest.store().or(target)?;
-        if manifest
-            .nodes
-            .iter()
-            .any(|node| node.endpoint == NodeInfo::SIMULATED)
-        {
+        if manifest.nodes.iter().any(|node| node.endpoint == NodeInfo::SIMULATED) {
             store += ", simulated";
         } else if manifest.is_external() {
             store += ", external cluster";
         }
-        let recorded = cluster["store"]["settings"]
-            .as_array()
-            .or(of_load["settings"].as_array());
+        let recorded = cluster["store"]["settings"].as_array().or(of_load["settings"].as_array());
         let mut settings: Vec<String> = match recorded {
             Some(settings) => settings.iter().map(text).collect(),
             // An older run has only those of the user.
             None => {
                 let given = cluster["with"].as_object().into_iter().flatten();
-                given
-                    .map(|(name, value)| format!("{name}={}", text(value)))
-                    .collect()
+                given.map(|(name, value)| format!("{name}={}", text(value))).collect()
             }
         };
         let nodes = cluster["nodes"].as_u64().or(of_load["nodes"].as_u64());
         settings.extend(
-            nodes
-                .filter(|nodes| *nodes != USUAL_NODES)
-                .map(|nodes| crate::format::count(nodes, "node")),
+            nodes.filter(|nodes| *nodes != USUAL_NODES).map(|nodes| crate::format::count(nodes, "node")),
         );
         Some(Label { store, settings })
     }

@@ -69,10 +69,7 @@ pub fn mark(run: &Path, root: &Path, moved: impl FnOnce(&Path)) -> Result<(), Re
 fn move_aside(root: &Path) -> Result<PathBuf, RecordError> {
     let link = root.join(LATEST);
     if !is_default_root(root) && !is_copy(root) {
-        let source = io::Error::new(
-            io::ErrorKind::AlreadyExists,
-            "it is not a link; rename or remove it",
-        );
+        let source = io::Error::new(io::ErrorKind::AlreadyExists, "it is not a link; rename or remove it");
         return Err(io_error("replace", &link)(source));
     }
     let mut aside = root.join(MOVED);
@@ -125,21 +122,15 @@ struct Candidate {
 
 fn runs(root: &Path) -> Vec<Candidate> {
     let link = root.join(LATEST);
-    let mut search = Search {
-        marked: read_document(&manifest_of(&link)).ok(),
-        now: SystemTime::now(),
-        found: Vec::new(),
-    };
+    let mut search =
+        Search { marked: read_document(&manifest_of(&link)).ok(), now: SystemTime::now(), found: Vec::new() };
     // Outside of the default directory, a link that works may be the user's own choice.
     let is_searched = is_default_root(root) || !(link.is_symlink() && link.exists());
     if is_searched {
         folders(root).for_each(|folder| search.add_run_or_suite(&folder));
     }
     let leads_out = |target: &PathBuf| target.is_absolute() || target.starts_with("..");
-    if let Some(target) = fs::read_link(&link)
-        .ok()
-        .filter(|target| !is_searched || leads_out(target))
-    {
+    if let Some(target) = fs::read_link(&link).ok().filter(|target| !is_searched || leads_out(target)) {
         search.add(&root.join(target), 0, None);
     }
     search.found
@@ -159,9 +150,8 @@ impl Search {
         if let Some(dated) = &dated {
             let is_plain = !is_run(folder) && !folder.join(SUITE_FILE).is_file();
             let has_trials = is_plain && (dated.name == "compare" || dated.name.ends_with("-shrunk"));
-            let has_successor = folder
-                .with_file_name(format!("{}-{}", dated.stem, dated.number.saturating_add(1)))
-                .is_dir();
+            let has_successor =
+                folder.with_file_name(format!("{}-{}", dated.stem, dated.number.saturating_add(1))).is_dir();
             if has_trials || has_successor {
                 return;
             }
@@ -176,10 +166,7 @@ impl Search {
         // A suite knows the order of its runs. A run that it does not list has not ended.
         if let Ok(Some(suite)) = Suite::read(folder) {
             let place = |run: &Candidate| {
-                let listed = suite
-                    .runs
-                    .iter()
-                    .position(|listed| folder.join(&listed.folder) == run.path);
+                let listed = suite.runs.iter().position(|listed| folder.join(&listed.folder) == run.path);
                 listed.unwrap_or(usize::MAX)
             };
             let last = inside.iter().map(place).max();
@@ -202,9 +189,7 @@ impl Search {
 
         if is_run(folder) {
             let manifest = read_document(&manifest_of(folder)).ok();
-            let start = manifest
-                .as_ref()
-                .and_then(|text| serde_json::from_slice::<Start>(text).ok());
+            let start = manifest.as_ref().and_then(|text| serde_json::from_slice::<Start>(text).ok());
             let start = start.map(|start| start.continued_at.unwrap_or(start.started_at));
             let started = start.and_then(|start| humantime::parse_rfc3339(&start).ok());
             let started = started.or(named_at).unwrap_or_else(|| modified(folder));
@@ -252,22 +237,14 @@ impl DatedName<'_> {
         }
         let (year, month, day_and_hour) = (&time[..4], &time[4..6], &time[6..11]);
         let time = format!("{year}-{month}-{day_and_hour}:{}:{}Z", &time[11..13], &time[13..]);
-        Some(DatedName {
-            name,
-            stem,
-            time: humantime::parse_rfc3339(&time).ok()?,
-            number,
-        })
+        Some(DatedName { name, stem, time: humantime::parse_rfc3339(&time).ok()?, number })
     }
 }
 
 /// The directories in a directory, without links.
 fn folders(folder: &Path) -> impl Iterator<Item = PathBuf> {
     // An empty path is the working directory.
-    let entries = fs::read_dir(Path::new(".").join(folder))
-        .into_iter()
-        .flatten()
-        .flatten();
+    let entries = fs::read_dir(Path::new(".").join(folder)).into_iter().flatten().flatten();
     let folders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     folders.map(|entry| folder.join(entry.file_name()))
 }
@@ -281,11 +258,7 @@ fn is_run(folder: &Path) -> bool {
 /// The file that says when a run or hunt started.
 fn manifest_of(folder: &Path) -> PathBuf {
     let hunt = folder.join(HUNT_FILE);
-    if hunt.is_file() {
-        hunt
-    } else {
-        folder.join(MANIFEST_FILE)
-    }
+    if hunt.is_file() { hunt } else { folder.join(MANIFEST_FILE) }
 }
 
 fn modified(path: &Path) -> SystemTime {

@@ -169,10 +169,7 @@ impl Counts {
     /// Sum of all outcomes.
     pub fn total(&self) -> u64 {
         // Saturating, so that a damaged file cannot cause an overflow.
-        self.ok
-            .saturating_add(self.failed)
-            .saturating_add(self.unknown)
-            .saturating_add(self.unsent)
+        self.ok.saturating_add(self.failed).saturating_add(self.unknown).saturating_add(self.unsent)
     }
 }
 
@@ -312,20 +309,11 @@ pub enum Measure {
 
 impl Measure {
     /// All measures.
-    pub const ALL: [Measure; 4] = [
-        Measure::Response,
-        Measure::Service,
-        Measure::Attempt,
-        Measure::Lag,
-    ];
+    pub const ALL: [Measure; 4] = [Measure::Response, Measure::Service, Measure::Attempt, Measure::Lag];
 
     /// The main measure of a load. In a closed loop, nothing has a planned start.
     pub fn main(open_loop: bool) -> Measure {
-        if open_loop {
-            Measure::Response
-        } else {
-            Measure::Service
-        }
+        if open_loop { Measure::Response } else { Measure::Service }
     }
 
     /// The name that record, logs, thresholds and pages share.
@@ -423,8 +411,7 @@ pub struct EffectiveCounts {
 impl Confidence {
     /// The effective sample sizes as fractions of `count`.
     pub fn ess_ratio(&self, count: u64) -> EssRatio {
-        self.effective()
-            .map(|effective| (effective / count.max(1) as f64).min(1.0))
+        self.effective().map(|effective| (effective / count.max(1) as f64).min(1.0))
     }
 
     /// Effective sample size for a quantile.

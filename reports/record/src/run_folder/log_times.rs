@@ -40,9 +40,7 @@ impl LogTimes {
     /// Writes `log-times.json`.
     pub fn write(&self, folder: &RunFolder) -> Result<(), RecordError> {
         let document = serde_json::json!({ "schema": SCHEMA_VERSION, "nodes": self.nodes });
-        folder
-            .write_file(LOG_TIMES_FILE, format!("{document}\n").as_bytes())
-            .map(drop)
+        folder.write_file(LOG_TIMES_FILE, format!("{document}\n").as_bytes()).map(drop)
     }
 
     /// Reads `log-times.json`. Runs of earlier releases have no times.

@@ -74,10 +74,7 @@ impl Manifest {
         let lacks = store["lacks"].as_array().into_iter().flatten();
         let lacks: Vec<&str> = lacks.filter_map(serde_json::Value::as_str).collect();
         if !lacks.is_empty() {
-            text += &format!(
-                "; left out, since its store file lacks them: {}",
-                lacks.join(", ")
-            );
+            text += &format!("; left out, since its store file lacks them: {}", lacks.join(", "));
         }
         if store["has_roles"] == false {
             text += "; it reports no roles, so no fault was aimed at a leader";
@@ -160,9 +157,6 @@ mod tests {
     fn a_machine_without_hosts_is_written_as_before_there_were_any() {
         let machine = serde_json::to_value(Machine::default()).unwrap();
         assert_eq!(machine.get("hosts"), None);
-        assert_eq!(
-            serde_json::from_value::<Machine>(machine).unwrap(),
-            Machine::default()
-        );
+        assert_eq!(serde_json::from_value::<Machine>(machine).unwrap(), Machine::default());
     }
 }

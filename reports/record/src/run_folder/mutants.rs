@@ -99,19 +99,14 @@ impl MutantScore {
     pub fn caught(&self, aim: Aim) -> (u64, u64) {
         let tried = |mutant: &&MutantRuns| mutant.trials(aim).any(|trials| trials.runs > 0);
         let tried: Vec<&MutantRuns> = self.mutants.iter().filter(tried).collect();
-        let caught = tried
-            .iter()
-            .filter(|mutant| mutant.trials(aim).any(|trials| trials.caught > 0));
+        let caught = tried.iter().filter(|mutant| mutant.trials(aim).any(|trials| trials.caught > 0));
         (caught.count() as u64, tried.len() as u64)
     }
 
     /// Number of bugs that these scenarios caught within their initial runs.
     pub fn caught_at_first(&self, aim: Aim) -> u64 {
         let at_first = |trials: &MutantTrials| trials.caught > 0 && trials.runs <= self.seeds;
-        let caught = self
-            .mutants
-            .iter()
-            .filter(|mutant| mutant.trials(aim).any(at_first));
+        let caught = self.mutants.iter().filter(|mutant| mutant.trials(aim).any(at_first));
         caught.count() as u64
     }
 }

@@ -61,9 +61,7 @@ impl Operation {
         match name {
             "read" => Some(Operation::Get),
             "write" | "update" => Some(Operation::Put),
-            _ => Operation::ALL
-                .into_iter()
-                .find(|operation| operation.as_str() == name),
+            _ => Operation::ALL.into_iter().find(|operation| operation.as_str() == name),
         }
     }
 
@@ -192,10 +190,7 @@ impl OutcomeKind {
 
     /// Whether the store responded successfully, so that the latency counts in the *ok* percentiles.
     pub fn is_good(self) -> bool {
-        matches!(
-            self,
-            OutcomeKind::Ok | OutcomeKind::NotFound | OutcomeKind::CasConflict
-        )
+        matches!(self, OutcomeKind::Ok | OutcomeKind::NotFound | OutcomeKind::CasConflict)
     }
 }
 
@@ -217,19 +212,10 @@ mod tests {
             assert_eq!(serde_json::from_str::<Operation>(&text).ok(), Some(operation));
         }
         for outcome in OutcomeKind::ALL {
-            assert_eq!(
-                serde_json::to_string(&outcome).ok(),
-                Some(format!("\"{outcome}\""))
-            );
+            assert_eq!(serde_json::to_string(&outcome).ok(), Some(format!("\"{outcome}\"")));
         }
-        assert_eq!(
-            serde_json::from_str::<Operation>("\"read\"").ok(),
-            Some(Operation::Get)
-        );
-        assert_eq!(
-            serde_json::from_str::<Operation>("\"write\"").ok(),
-            Some(Operation::Put)
-        );
+        assert_eq!(serde_json::from_str::<Operation>("\"read\"").ok(), Some(Operation::Get));
+        assert_eq!(serde_json::from_str::<Operation>("\"write\"").ok(), Some(Operation::Put));
     }
 
     #[test]

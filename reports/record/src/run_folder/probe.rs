@@ -28,9 +28,7 @@ impl Machine {
         Machine {
             os: kernel(),
             cpu: read("/proc/cpuinfo").and_then(|text| cpu_model(&text)),
-            cores: std::thread::available_parallelism()
-                .ok()
-                .and_then(|n| u32::try_from(n.get()).ok()),
+            cores: std::thread::available_parallelism().ok().and_then(|n| u32::try_from(n.get()).ok()),
             memory_bytes: read("/proc/meminfo").and_then(|text| memory_bytes(&text)),
             load_average: read("/proc/loadavg").and_then(|text| text.split_whitespace().next()?.parse().ok()),
             fsync_p50: quantile(0.50),
@@ -64,11 +62,7 @@ pub fn binary_sha256(path: &Path) -> io::Result<String> {
 pub fn git_commit(dir: &Path) -> Option<String> {
     let commit = git(dir, &["rev-parse", "HEAD"])?;
     let changes = git(dir, &["status", "--porcelain", "--untracked-files=no"])?;
-    Some(if changes.is_empty() {
-        commit
-    } else {
-        format!("{commit}-dirty")
-    })
+    Some(if changes.is_empty() { commit } else { format!("{commit}-dirty") })
 }
 
 fn git(dir: &Path, arguments: &[&str]) -> Option<String> {
@@ -82,10 +76,7 @@ fn git(dir: &Path, arguments: &[&str]) -> Option<String> {
         .stderr(Stdio::null())
         .output()
         .ok()?;
-    output
-        .status
-        .success()
-        .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 fn fsync_latencies(folder: &Path) -> io::Result<Vec<Nanos>> {
@@ -132,12 +123,7 @@ fn cpu_model(cpuinfo: &str) -> Option<String> {
 
 fn memory_bytes(meminfo: &str) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
-    line.trim()
-        .strip_suffix("kB")?
-        .trim()
-        .parse::<u64>()
-        .ok()?
-        .checked_mul(1024)
+    line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
 fn read(path: &str) -> Option<String> {
@@ -155,10 +141,7 @@ mod tests {
         let cpuinfo = "processor\t: 0\nmodel name\t: Some CPU @ 3 GHz\n\nprocessor\t: 1\nmodel name\t: Some CPU @ 3 GHz\n";
         assert_eq!(cpu_model(cpuinfo).unwrap(), "Some CPU @ 3 GHz");
         assert_eq!(cpu_model("processor : 0\nmodel name :\n"), None);
-        assert_eq!(
-            memory_bytes("MemTotal:       16384 kB\nMemFree: 1 kB\n"),
-            Some(16384 * 1024)
-        );
+        assert_eq!(memory_bytes("MemTotal:       16384 kB\nMemFree: 1 kB\n"), Some(16384 * 1024));
         assert_eq!(memory_bytes("MemFree: 1 kB\n"), None);
     }
 

@@ -276,11 +276,7 @@ impl Resources {
 
     /// CPU microseconds of all processes with this role per successful operation; `None` unless all of them were sampled.
     pub fn cpu_us_per_ok(&self, role: ProcessRole) -> Option<f64> {
-        let mut of_role = self
-            .processes
-            .iter()
-            .filter(|process| process.role == role)
-            .peekable();
+        let mut of_role = self.processes.iter().filter(|process| process.role == role).peekable();
         of_role.peek()?;
         of_role.map(|process| process.cpu_us_per_ok).sum()
     }
@@ -310,11 +306,7 @@ mod tests {
     use super::*;
 
     fn process(role: ProcessRole, cpu_us_per_ok: Option<f64>) -> ProcessUse {
-        ProcessUse {
-            role,
-            cpu_us_per_ok,
-            ..ProcessUse::default()
-        }
+        ProcessUse { role, cpu_us_per_ok, ..ProcessUse::default() }
     }
 
     #[test]
@@ -335,16 +327,9 @@ mod tests {
     #[test]
     fn the_disk_probe_is_copied() {
         let mut resources = Resources::default();
-        resources.set_probe(&Machine {
-            fsync_p50: Some(3),
-            fsync_p99: Some(9),
-            ..Machine::default()
-        });
+        resources.set_probe(&Machine { fsync_p50: Some(3), fsync_p99: Some(9), ..Machine::default() });
         let machine = resources.machine;
-        assert_eq!(
-            (machine.probe_fsync_p50, machine.probe_fsync_p99),
-            (Some(3), Some(9))
-        );
+        assert_eq!((machine.probe_fsync_p50, machine.probe_fsync_p99), (Some(3), Some(9)));
     }
 
     #[test]
@@ -360,10 +345,7 @@ mod tests {
                 processes: vec![None, Some(ProcessSample::default())],
                 ..ResourceSample::default()
             }],
-            bottleneck: Some(Bottleneck {
-                kind: BottleneckKind::Disk,
-                sentence: "disk: it is slow".into(),
-            }),
+            bottleneck: Some(Bottleneck { kind: BottleneckKind::Disk, sentence: "disk: it is slow".into() }),
             ..Resources::default()
         };
         folder.write_resources(&resources).unwrap();

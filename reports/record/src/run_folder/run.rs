@@ -32,10 +32,7 @@ pub struct Run {
 impl Run {
     /// Reads a run folder.
     pub fn read(folder: &RunFolder) -> Result<Run, RecordError> {
-        let mut run = Run {
-            folder: folder.name(),
-            ..Run::default()
-        };
+        let mut run = Run { folder: folder.name(), ..Run::default() };
         run.manifest = or_note(folder.read_manifest(), &mut run.notes)?;
         run.load = or_note(folder.read_load(), &mut run.notes)?;
         run.timeline = or_note(folder.read_timeline(), &mut run.notes)?;
@@ -62,10 +59,7 @@ fn or_note<T>(
 ) -> Result<Option<T>, RecordError> {
     match read {
         Err(RecordError::Malformed { path, source }) => {
-            let name = path
-                .file_name()
-                .map(|n| n.to_string_lossy().into_owned())
-                .unwrap_or_default();
+            let name = path.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
             notes.push(format!("{name} is damaged and was skipped: {source}"));
             Ok(None)
         }

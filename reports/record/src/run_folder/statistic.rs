@@ -26,31 +26,14 @@ pub const STATISTICS: &[Statistic] = &[
         |run| run.load.as_ref()?.ok_per_second(),
         &[Output::Compare],
     ),
-    Statistic::of_latencies(
-        "min",
-        "min",
-        Point::Min,
-        &[Output::Page, Output::Csv, Output::Json],
-    ),
-    Statistic::of_latencies(
-        "mean",
-        "mean",
-        Point::Mean,
-        &[Output::Csv, Output::Bencher, Output::Json],
-    ),
+    Statistic::of_latencies("min", "min", Point::Min, &[Output::Page, Output::Csv, Output::Json]),
+    Statistic::of_latencies("mean", "mean", Point::Mean, &[Output::Csv, Output::Bencher, Output::Json]),
     Statistic::percentile("p50", "p50", 500_000, EVERYWHERE),
     Statistic::percentile(
         "p90",
         "p90",
         900_000,
-        &[
-            Output::Page,
-            Output::Screen,
-            Output::Csv,
-            Output::Prometheus,
-            Output::Bencher,
-            Output::Json,
-        ],
+        &[Output::Page, Output::Screen, Output::Csv, Output::Prometheus, Output::Bencher, Output::Json],
     ),
     // Only in tests, to show that an entry is enough.
     #[cfg(test)]
@@ -128,19 +111,11 @@ pub const STATISTICS: &[Statistic] = &[
         Better::Lower,
         |run| {
             let faults = run.timeline.as_ref()?.faults.iter();
-            Some(
-                faults
-                    .filter_map(|fault| fault.recovery.longest_write_gap)
-                    .max()? as f64,
-            )
+            Some(faults.filter_map(|fault| fault.recovery.longest_write_gap).max()? as f64)
         },
         &[Output::Compare],
     ),
-    Statistic::of_faults(
-        "throughput_back",
-        "time to 90 % of throughput",
-        Recovery::to_throughput,
-    ),
+    Statistic::of_faults("throughput_back", "time to 90 % of throughput", Recovery::to_throughput),
 ];
 
 /// All outputs. CSV, the live screen, the list of runs and the tables of a page show only latencies, and ignore numbers of
@@ -270,14 +245,7 @@ impl Statistic {
         value: fn(&Run) -> Option<f64>,
         outputs: &'static [Output],
     ) -> Statistic {
-        Statistic {
-            name,
-            label,
-            unit,
-            better,
-            source: Source::Run(value),
-            outputs,
-        }
+        Statistic { name, label, unit, better, source: Source::Run(value), outputs }
     }
 
     const fn of_faults(
@@ -342,7 +310,5 @@ pub fn percentiles() -> impl Iterator<Item = (&'static Statistic, u32)> + Clone 
 }
 
 fn shown_in(output: Output) -> impl Iterator<Item = &'static Statistic> + Clone {
-    STATISTICS
-        .iter()
-        .filter(move |statistic| statistic.outputs.contains(&output))
+    STATISTICS.iter().filter(move |statistic| statistic.outputs.contains(&output))
 }

@@ -72,10 +72,7 @@ fn with_allowed_anomalies<S: Serializer>(runs: &[SuiteRun], serializer: S) -> Re
         run: &'a SuiteRun,
         allowed_anomaly: bool,
     }
-    serializer.collect_seq(runs.iter().map(|run| Written {
-        run,
-        allowed_anomaly: run.is_allowed_anomaly(),
-    }))
+    serializer.collect_seq(runs.iter().map(|run| Written { run, allowed_anomaly: run.is_allowed_anomaly() }))
 }
 
 /// A check that did not pass.

@@ -44,22 +44,11 @@ mod tests {
     fn tags_round_trip_and_invalid_ones_are_refused() {
         for operation in Operation::ALL {
             for measure in Measure::ALL {
-                let tag = Tag {
-                    operation,
-                    outcome: OutcomeKind::Ok,
-                    measure,
-                };
+                let tag = Tag { operation, outcome: OutcomeKind::Ok, measure };
                 assert_eq!(Tag::parse(&tag.to_string()), Some(tag));
             }
         }
-        for text in [
-            "",
-            "put",
-            "put.ok",
-            "put.ok.response.",
-            "put.ok.response.x",
-            "steal.ok.response",
-        ] {
+        for text in ["", "put", "put.ok", "put.ok.response.", "put.ok.response.x", "steal.ok.response"] {
             assert_eq!(Tag::parse(text), None, "{text}");
         }
     }

@@ -14,11 +14,7 @@ impl RunFolder {
     #[doc(hidden)]
     pub fn read_transactions(&self) -> Result<Option<Lines<TransactionEvent>>, RecordError> {
         let path = self.file(TRANSACTIONS_FILE);
-        if path.is_file() {
-            LineReader::open(&path)?.read_all().map(Some)
-        } else {
-            Ok(None)
-        }
+        if path.is_file() { LineReader::open(&path)?.read_all().map(Some) } else { Ok(None) }
     }
 }
 
@@ -36,19 +32,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let folder = RunFolder::create(directory.path()).unwrap();
         assert_eq!(folder.read_transactions().unwrap(), None);
-        let read = |key: &str, list| Step::Read {
-            key: key.into(),
-            list,
-        };
-        let append = Step::Append {
-            key: "k".into(),
-            element: "3".into(),
-        };
-        let steps = vec![
-            append,
-            read("k", Some(vec!["1".into(), "3".into()])),
-            read("j", None),
-        ];
+        let read = |key: &str, list| Step::Read { key: key.into(), list };
+        let append = Step::Append { key: "k".into(), element: "3".into() };
+        let steps = vec![append, read("k", Some(vec!["1".into(), "3".into()])), read("j", None)];
         let event = TransactionEvent {
             is_final: true,
             node: Some("n1".into()),

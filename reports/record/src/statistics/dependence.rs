@@ -55,13 +55,7 @@ impl From<f64> for EssRatio {
 impl EssRatio {
     /// The ratios for the mean, and for the median, the 90th, the 99th and the 99.9th percentile.
     pub fn new(mean: f64, [p50, p90, p99, p999]: [f64; 4]) -> EssRatio {
-        EssRatio {
-            mean,
-            p50,
-            p90,
-            p99,
-            p999,
-        }
+        EssRatio { mean, p50, p90, p99, p999 }
     }
 
     /// The ratios for the percentiles, in the order of [`EssRatio::new`].
@@ -128,11 +122,7 @@ impl EssRatio {
         let at = |quantile: f64| {
             let limit = all.value_at_quantile(quantile);
             let split = |slice: &Histogram<C>| {
-                let mut split = Split {
-                    below: 0,
-                    at: 0,
-                    above: 0,
-                };
+                let mut split = Split { below: 0, at: 0, above: 0 };
                 for value in slice.iter_recorded() {
                     let part = match value.value_iterated_to().cmp(&limit) {
                         Ordering::Less => &mut split.below,
@@ -228,9 +218,7 @@ fn exceedances(quantile: f64, batches: &[Split]) -> Vec<(u64, u64)> {
 }
 
 fn sum(batches: &[(u64, u64)]) -> (u64, u64) {
-    batches
-        .iter()
-        .fold((0, 0), |sum, batch| (sum.0 + batch.0, sum.1 + batch.1))
+    batches.iter().fold((0, 0), |sum, batch| (sum.0 + batch.0, sum.1 + batch.1))
 }
 
 /// Ratio of the variance of hits per batch to that of independent trials, at least one.
@@ -241,10 +229,7 @@ fn overdispersion(batches: &[(u64, u64)]) -> f64 {
         return 1.0;
     }
     let share = hits as f64 / all as f64;
-    let squares: f64 = batches
-        .iter()
-        .map(|(hits, of)| (*hits as f64 - share * *of as f64).powi(2))
-        .sum();
+    let squares: f64 = batches.iter().map(|(hits, of)| (*hits as f64 - share * *of as f64).powi(2)).sum();
     let expected = all as f64 * share * (1.0 - share);
     let small_sample = student(count - 1.0) / Z_95;
     (count / (count - 1.0) * squares / expected * small_sample * small_sample).max(1.0)
@@ -264,14 +249,8 @@ fn student(degrees: f64) -> f64 {
 /// Pocock (*Group sequential methods*, Biometrika 64, 1977), extrapolated beyond twenty looks by their growth per
 /// doubling.
 pub fn group_sequential_z(looks: u64) -> f64 {
-    const POCOCK: [(f64, f64); 6] = [
-        (1.0, 1.960),
-        (2.0, 2.178),
-        (3.0, 2.289),
-        (5.0, 2.413),
-        (10.0, 2.555),
-        (20.0, 2.672),
-    ];
+    const POCOCK: [(f64, f64); 6] =
+        [(1.0, 1.960), (2.0, 2.178), (3.0, 2.289), (5.0, 2.413), (10.0, 2.555), (20.0, 2.672)];
     const PER_DOUBLING: f64 = 0.115;
     let looks = looks.max(1) as f64;
     let known = POCOCK.iter().find(|(most, _)| looks <= *most);
@@ -357,11 +336,7 @@ impl PercentileEss {
     fn ess_ratio_at(&self, quantile: f64) -> f64 {
         let buckets = self.batches.iter().map(Vec::len).max().unwrap_or(0);
         let count = |bucket: usize| -> u64 {
-            self.batches
-                .iter()
-                .filter_map(|batch| batch.get(bucket))
-                .map(|count| u64::from(*count))
-                .sum()
+            self.batches.iter().filter_map(|batch| batch.get(bucket)).map(|count| u64::from(*count)).sum()
         };
         let all: u64 = (0..buckets).map(count).sum();
         let rank = (all as f64 * quantile).ceil() as u64;
@@ -375,18 +350,10 @@ impl PercentileEss {
         let split = |batch: &Vec<u32>| {
             let (below, rest) = batch.split_at(limit.min(batch.len()));
             let (at, above) = rest.split_at(1.min(rest.len()));
-            Split {
-                below: sum(below),
-                at: sum(at),
-                above: sum(above),
-            }
+            Split { below: sum(below), at: sum(at), above: sum(above) }
         };
         let trials = exceedances(quantile, &self.batches.iter().map(split).collect::<Vec<_>>());
-        if has_enough_hits(&trials) {
-            share_ess_ratio(&trials)
-        } else {
-            0.0
-        }
+        if has_enough_hits(&trials) { share_ess_ratio(&trials) } else { 0.0 }
     }
 
     fn start_batch(&mut self) {
@@ -440,10 +407,7 @@ mod tests {
         let mut last = 0;
         for value in 0..100_000 {
             let bucket = bucket(value);
-            assert!(
-                bucket == last || bucket == last + 1,
-                "{value}: {bucket} after {last}"
-            );
+            assert!(bucket == last || bucket == last + 1, "{value}: {bucket} after {last}");
             last = bucket;
         }
         assert_eq!(bucket(u64::MAX) + 1, 60 * 32);
@@ -457,25 +421,16 @@ mod tests {
         burst[17] = (100, 100);
         burst[18] = (100, 100);
         assert!(share_ess_ratio(&burst) < 0.01, "{}", share_ess_ratio(&burst));
-        for nothing in [
-            &[][..],
-            &[(0, 0)],
-            &[(3, 9)],
-            &[(0, 9), (0, 9)],
-            &[(9, 9), (9, 9)],
-        ] {
+        for nothing in [&[][..], &[(0, 0)], &[(3, 9)], &[(0, 9), (0, 9)], &[(9, 9), (9, 9)]] {
             assert_eq!(share_ess_ratio(nothing), 1.0);
         }
     }
 
     #[test]
     fn student_quantiles_match_published_tables() {
-        for (degrees, expected, allowed) in [
-            (2.0, 4.303, 0.04),
-            (3.0, 3.182, 0.01),
-            (9.0, 2.262, 1e-3),
-            (31.0, 2.040, 1e-3),
-        ] {
+        for (degrees, expected, allowed) in
+            [(2.0, 4.303, 0.04), (3.0, 3.182, 0.01), (9.0, 2.262, 1e-3), (31.0, 2.040, 1e-3)]
+        {
             let found: f64 = student(degrees);
             assert!((found / expected - 1.0).abs() < allowed, "{degrees}: {found}");
         }
@@ -505,11 +460,7 @@ mod tests {
         };
         assert_eq!((effective(2, 100), effective(4, 100)), (0.0, 0.0));
         // Each burst counts as about one value.
-        assert!(
-            (5.0..10.0).contains(&effective(10, 100)),
-            "{}",
-            effective(10, 100)
-        );
+        assert!((5.0..10.0).contains(&effective(10, 100)), "{}", effective(10, 100));
         // Half of the values in each of 60 batches is no burst.
         assert!(effective(60, 50) > 3_000.0, "{}", effective(60, 50));
     }
@@ -520,11 +471,7 @@ mod tests {
         for number in 0..40_000_u64 {
             // A sine wave of eight periods, and one value in a thousand that is a thousand times as slow.
             let wave = ((number as f64 / 5_000.0 * std::f64::consts::TAU).sin() * 1_000.0) as u64;
-            series.record(if number % 1_009 == 0 {
-                2_000_000
-            } else {
-                2_000 + wave
-            });
+            series.record(if number % 1_009 == 0 { 2_000_000 } else { 2_000 + wave });
         }
         let ess_ratio = series.ess_ratio(1.0);
         assert!(ess_ratio.p50 < 0.01 && ess_ratio.p999 > 0.3, "{ess_ratio:?}");
@@ -536,22 +483,14 @@ mod tests {
             let mut slices = Vec::new();
             for slice in 0..50 {
                 let mut histogram = super::super::growing();
-                values(slice)
-                    .into_iter()
-                    .for_each(|value| super::super::record(&mut histogram, value));
+                values(slice).into_iter().for_each(|value| super::super::record(&mut histogram, value));
                 slices.push(histogram);
             }
             slices
         };
-        assert_eq!(
-            EssRatio::of_intervals(&slices(&|_| (1..=100).collect())),
-            EssRatio::from(1.0)
-        );
+        assert_eq!(EssRatio::of_intervals(&slices(&|_| (1..=100).collect())), EssRatio::from(1.0));
         let apart = EssRatio::of_intervals(&slices(&|slice| vec![1000 + 17 * (slice * 7 % 50); 100]));
-        assert!(
-            (0.009..0.011).contains(&apart.mean) && apart.p50 < 0.011,
-            "{apart:?}"
-        );
+        assert!((0.009..0.011).contains(&apart.mean) && apart.p50 < 0.011, "{apart:?}");
     }
 
     #[test]
@@ -559,11 +498,7 @@ mod tests {
         let (mut equal, mut burst) = (PercentileEss::default(), PercentileEss::default());
         for number in 0..10_000 {
             equal.record(1_000);
-            burst.record(if (3_000..3_200).contains(&number) {
-                9_000
-            } else {
-                1_000 + number % 7 * 100
-            });
+            burst.record(if (3_000..3_200).contains(&number) { 9_000 } else { 1_000 + number % 7 * 100 });
         }
         assert_eq!(equal.ess_ratio(1.0), EssRatio::from(1.0));
         let ess_ratio = burst.ess_ratio(1.0);
@@ -572,13 +507,7 @@ mod tests {
 
     #[test]
     fn quantiles_in_between_use_the_smaller_neighbour() {
-        let ess_ratio = EssRatio {
-            mean: 1.0,
-            p50: 0.5,
-            p90: 0.4,
-            p99: 0.6,
-            p999: 0.3,
-        };
+        let ess_ratio = EssRatio { mean: 1.0, p50: 0.5, p90: 0.4, p99: 0.6, p999: 0.3 };
         let found = [0.1, 0.5, 0.7, 0.9, 0.95, 0.99, 0.995, 0.9999].map(|quantile| ess_ratio.at(quantile));
         assert_eq!(found, [0.5, 0.5, 0.4, 0.4, 0.4, 0.6, 0.3, 0.3]);
     }

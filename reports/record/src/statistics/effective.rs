@@ -57,10 +57,7 @@ pub struct EffectiveSize {
 
 impl Default for EffectiveSize {
     fn default() -> Self {
-        EffectiveSize {
-            origin: 0.0,
-            levels: [Level::default(); LEVELS_MAX],
-        }
+        EffectiveSize { origin: 0.0, levels: [Level::default(); LEVELS_MAX] }
     }
 }
 
@@ -162,13 +159,7 @@ mod tests {
     fn levels_hold_the_means_of_neighbours() {
         let size = of([1.0, 3.0, 5.0, 7.0, 11.0]);
         // Relative to the first value: 0 2 4 6 10; pairs 1 5; fours 3.
-        let level = |k: usize| {
-            (
-                size.levels[k].count,
-                size.levels[k].sum,
-                size.levels[k].sum_of_squares,
-            )
-        };
+        let level = |k: usize| (size.levels[k].count, size.levels[k].sum, size.levels[k].sum_of_squares);
         assert_eq!(level(0), (5, 22.0, 156.0));
         assert_eq!(level(1), (2, 6.0, 26.0));
         assert_eq!(level(2), (1, 3.0, 9.0));
@@ -194,10 +185,7 @@ mod tests {
         let alternating = of((0..1000).map(|i| f64::from(i % 2)));
         assert_eq!(alternating.effective_count(), 1000.0);
         let constant = of([7.0; 1000]);
-        assert_eq!(
-            (constant.effective_count(), constant.is_settled()),
-            (1000.0, true)
-        );
+        assert_eq!((constant.effective_count(), constant.is_settled()), (1000.0, true));
         assert_eq!(of([]).effective_count(), 0.0);
     }
 
@@ -205,11 +193,7 @@ mod tests {
     fn an_increasing_series_is_never_settled() {
         let increasing = of((0..4096).map(f64::from));
         assert!(!increasing.is_settled());
-        assert!(
-            increasing.effective_count() < 100.0,
-            "{}",
-            increasing.effective_count()
-        );
+        assert!(increasing.effective_count() < 100.0, "{}", increasing.effective_count());
         assert!(!of([1.0, 2.0]).is_settled());
     }
 
@@ -228,10 +212,7 @@ mod tests {
         empty.merge(&whole);
         assert_eq!(empty.count(), 1000);
         empty.merge(&EffectiveSize::default());
-        assert_eq!(
-            (empty.count(), empty.effective_count()),
-            (1000, whole.effective_count())
-        );
+        assert_eq!((empty.count(), empty.effective_count()), (1000, whole.effective_count()));
     }
 
     #[test]

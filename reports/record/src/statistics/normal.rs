@@ -27,9 +27,7 @@ pub(super) fn upper_tail(z: f64) -> f64 {
         }
         0.5 - density * sum
     } else {
-        let fraction = (1..=DEPTH)
-            .rev()
-            .fold(z, |below, step| z + f64::from(step) / below);
+        let fraction = (1..=DEPTH).rev().fold(z, |below, step| z + f64::from(step) / below);
         density / fraction
     }
 }
@@ -73,15 +71,10 @@ mod tests {
 
     #[test]
     fn two_sided_inverts_the_tail() {
-        for (probability, expected) in [
-            (0.05, 1.959_963_984_540_054),
-            (0.01, 2.575_829_303_548_901),
-            (1e-9, 6.109_410_2),
-        ] {
-            assert!(
-                (two_sided_z(probability) / expected - 1.0).abs() < 1e-7,
-                "{probability}"
-            );
+        for (probability, expected) in
+            [(0.05, 1.959_963_984_540_054), (0.01, 2.575_829_303_548_901), (1e-9, 6.109_410_2)]
+        {
+            assert!((two_sided_z(probability) / expected - 1.0).abs() < 1e-7, "{probability}");
         }
     }
 }

@@ -64,11 +64,7 @@ pub fn percentile_interval_among<C: Counter>(
             ..1.0 => f64::NEG_INFINITY,
             _ => value_at_rank(sample, (low * scale).floor(), Edge::Low),
         },
-        high: if high > n {
-            f64::INFINITY
-        } else {
-            value_at_rank(sample, (high * scale).ceil(), Edge::High)
-        },
+        high: if high > n { f64::INFINITY } else { value_at_rank(sample, (high * scale).ceil(), Edge::High) },
     })
 }
 
@@ -157,10 +153,7 @@ mod tests {
             |total, quantile| percentile_interval_among(&sample, total, quantile, total as f64).unwrap();
         assert_eq!(among(980, 0.5), percentile_interval(&sample, 0.5, 980.0).unwrap());
         let interval = among(1000, 0.98);
-        assert!(
-            interval.low < 980.0 && interval.high == f64::INFINITY,
-            "{interval:?}"
-        );
+        assert!(interval.low < 980.0 && interval.high == f64::INFINITY, "{interval:?}");
         assert_eq!(among(2000, 0.5).high, f64::INFINITY);
         let open = percentile_interval_among(&sample, 980, 0.99, 100.0).unwrap();
         assert!(open.low.is_finite() && open.high == f64::INFINITY, "{open:?}");

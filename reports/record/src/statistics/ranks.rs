@@ -34,11 +34,7 @@ pub fn mann_whitney(first: &[f64], second: &[f64]) -> Option<MannWhitney> {
     let ranked = Ranked::of(first, second);
     let u = (ranked.first_sum - (m * (m + 1)) as u64) as f64 / 2.0;
     let exact = m + n <= EXACT_MAX;
-    let p = if exact {
-        ranked.exact_p(m)
-    } else {
-        ranked.approximate_p(u, m as f64, n as f64)
-    };
+    let p = if exact { ranked.exact_p(m) } else { ranked.approximate_p(u, m as f64, n as f64) };
     Some(MannWhitney { u, p, exact })
 }
 
@@ -56,9 +52,7 @@ pub fn holm(p_values: &[f64]) -> Vec<f64> {
     let mut adjusted = vec![1.0; p_values.len()];
     let mut largest: f64 = 0.0;
     for (step, index) in order.iter().enumerate() {
-        largest = largest
-            .max(p_values[*index] * (p_values.len() - step) as f64)
-            .min(1.0);
+        largest = largest.max(p_values[*index] * (p_values.len() - step) as f64).min(1.0);
         adjusted[*index] = largest;
     }
     adjusted
@@ -78,11 +72,7 @@ impl Ranked {
         let mut all: Vec<(f64, bool)> = first.iter().map(|value| (*value, true)).collect();
         all.extend(second.iter().map(|value| (*value, false)));
         all.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let mut ranked = Ranked {
-            doubled: Vec::with_capacity(all.len()),
-            first_sum: 0,
-            ties: 0.0,
-        };
+        let mut ranked = Ranked { doubled: Vec::with_capacity(all.len()), first_sum: 0, ties: 0.0 };
         // `==` and not the total order, for which -0.0 and 0.0 differ.
         for group in all.chunk_by(|a, b| a.0 == b.0) {
             let before = ranked.doubled.len() as u64;
@@ -209,11 +199,7 @@ mod tests {
             (vec![0.0, 1.0, 1.0, 4.0, 9.0], vec![-0.0, 4.0, 4.0, 4.0, 8.0, 9.0]),
         ] {
             let test = mann_whitney(&first, &second).unwrap();
-            assert!(
-                close(test.p, by_enumeration(&first, &second)),
-                "{first:?} {second:?}: {}",
-                test.p
-            );
+            assert!(close(test.p, by_enumeration(&first, &second)), "{first:?} {second:?}: {}", test.p);
         }
         assert_eq!(mann_whitney(&[], &[1.0]), None);
     }
@@ -221,15 +207,9 @@ mod tests {
     /// Critical values of U, two-sided 5 %, as printed in every textbook (for example Siegel and Castellan, table J).
     #[test]
     fn critical_values_match_published_tables() {
-        for (m, n, critical) in [
-            (4, 4, 0),
-            (5, 5, 2),
-            (6, 6, 5),
-            (5, 8, 6),
-            (8, 8, 13),
-            (10, 10, 23),
-            (20, 20, 127),
-        ] {
+        for (m, n, critical) in
+            [(4, 4, 0), (5, 5, 2), (6, 6, 5), (5, 8, 6), (8, 8, 13), (10, 10, 23), (20, 20, 127)]
+        {
             let below = u_distribution(m, n);
             assert!(2.0 * below[critical] <= 0.05, "{m} {n}");
             assert!(2.0 * below[critical + 1] > 0.05, "{m} {n}");

@@ -36,14 +36,9 @@ pub fn shift(first: &[f64], second: &[f64]) -> Option<Shift> {
         differences.extend(first.iter().map(|from| to - from));
     }
     differences.sort_by(f64::total_cmp);
-    let interval = interval_rank(first.len(), second.len()).map(|rank| Interval {
-        low: differences[rank - 1],
-        high: differences[pairs - rank],
-    });
-    Some(Shift {
-        estimate: median_of_sorted(&differences)?,
-        interval,
-    })
+    let interval = interval_rank(first.len(), second.len())
+        .map(|rank| Interval { low: differences[rank - 1], high: differences[pairs - rank] });
+    Some(Shift { estimate: median_of_sorted(&differences)?, interval })
 }
 
 /// Ratio of the second set to the first. `None` also if a value is not above zero.
@@ -55,10 +50,9 @@ pub fn ratio(first: &[f64], second: &[f64]) -> Option<Shift> {
     let shift = shift(&logarithms(first)?, &logarithms(second)?)?;
     Some(Shift {
         estimate: shift.estimate.exp(),
-        interval: shift.interval.map(|interval| Interval {
-            low: interval.low.exp(),
-            high: interval.high.exp(),
-        }),
+        interval: shift
+            .interval
+            .map(|interval| Interval { low: interval.low.exp(), high: interval.high.exp() }),
     })
 }
 
@@ -97,10 +91,7 @@ mod tests {
         let shift = shift(&earlier, &term).unwrap();
         assert!(close(shift.estimate, 0.305), "{}", shift.estimate);
         let interval = shift.interval.unwrap();
-        assert!(
-            close(interval.low, -0.15) && close(interval.high, 0.76),
-            "{interval:?}"
-        );
+        assert!(close(interval.low, -0.15) && close(interval.high, 0.76), "{interval:?}");
     }
 
     #[test]

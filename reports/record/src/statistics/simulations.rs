@@ -47,10 +47,7 @@ fn autocorrelation_times_are_found() {
             .map(|_| effective(&autoregressive(phi, 50_000, &mut random)).autocorrelation_time())
             .collect();
         let found = median(&times).unwrap();
-        assert!(
-            (0.8..1.35).contains(&(found / expected)),
-            "φ = {phi}: {found} instead of {expected}"
-        );
+        assert!((0.8..1.35).contains(&(found / expected)), "φ = {phi}: {found} instead of {expected}");
     }
 }
 
@@ -62,19 +59,14 @@ fn shift_intervals_and_false_positives_have_the_nominal_rate() {
     for _ in 0..rounds {
         // Skewed, as latencies are.
         let mut draw = |offset: f64| -> Vec<f64> {
-            (0..7)
-                .map(|_| offset + Distribution::<f64>::sample(&Exp1, &mut random))
-                .collect()
+            (0..7).map(|_| offset + Distribution::<f64>::sample(&Exp1, &mut random)).collect()
         };
         let (base, new, same) = (draw(0.0), draw(0.75), draw(0.0));
         held += u32::from(shift(&base, &new).unwrap().interval.unwrap().contains(0.75));
         alarms += u32::from(mann_whitney(&base, &same).unwrap().p <= 0.05);
     }
     // Exact values with seven per side: 96.2 % and 3.8 %.
-    let (held, alarms) = (
-        f64::from(held) / f64::from(rounds),
-        f64::from(alarms) / f64::from(rounds),
-    );
+    let (held, alarms) = (f64::from(held) / f64::from(rounds), f64::from(alarms) / f64::from(rounds));
     assert!((0.945..0.98).contains(&held), "{held}");
     assert!((0.02..0.055).contains(&alarms), "{alarms}");
 }
@@ -109,9 +101,7 @@ fn mean_and_share_intervals_have_the_nominal_coverage() {
         let deviation = (series.iter().map(|x| (x - mean).powi(2)).sum::<f64>() / n).sqrt();
         mean_held += u32::from(mean_interval(mean, deviation, size).unwrap().contains(0.0));
         let mut draws = StandardNormal.sample_iter(&mut random);
-        let rare = (0..2000)
-            .filter(|_| draws.next().is_some_and(|x: f64| x > 2.326_347_874))
-            .count();
+        let rare = (0..2000).filter(|_| draws.next().is_some_and(|x: f64| x > 2.326_347_874)).count();
         share_held += u32::from(share_interval(rare as f64, 2000.0).unwrap().contains(0.01));
     }
     assert!(mean_held * 100 >= rounds * 90, "{mean_held}");
@@ -123,10 +113,7 @@ struct FastRandom(u64);
 
 impl FastRandom {
     fn draw(&mut self) -> u32 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 32) as u32
     }
 
@@ -185,11 +172,7 @@ struct MissTest {
 
 impl MissTest {
     fn add(&mut self, missed: bool) {
-        self.log_likelihood_ratio += if missed {
-            (0.10_f64 / 0.07).ln()
-        } else {
-            (0.90_f64 / 0.93).ln()
-        };
+        self.log_likelihood_ratio += if missed { (0.10_f64 / 0.07).ln() } else { (0.90_f64 / 0.93).ln() };
     }
 
     fn misses_too_often(&self) -> Option<bool> {
@@ -229,9 +212,7 @@ fn intervals_miss_too_often(
             order.record(value);
         }
         let ess_ratio = ess_ratio(&order);
-        let undecided = tests
-            .iter_mut()
-            .filter(|(_, test)| test.misses_too_often().is_none());
+        let undecided = tests.iter_mut().filter(|(_, test)| test.misses_too_often().is_none());
         for (quantile, test) in undecided {
             let effective = length as f64 * ess_ratio.at(*quantile);
             let interval = percentile_interval_among(&histogram, length, *quantile, effective);
@@ -252,11 +233,7 @@ fn intervals_miss_too_often(
 fn percentile_intervals_miss_in_at_most_7_of_100_runs() {
     let mut random = FastRandom(seed());
     for (inertia, slow_share, burst) in [(0, 0.0, 1), (3, 0.001, 1), (3, 0.02, 1), (3, 0.02, 20)] {
-        let model = Model {
-            inertia,
-            slow_share,
-            burst,
-        };
+        let model = Model { inertia, slow_share, burst };
         let too_often = intervals_miss_too_often(&model, |order| order.ess_ratio(1.0), &mut random);
         assert!(!too_often, "{model:?}");
     }
@@ -264,15 +241,7 @@ fn percentile_intervals_miss_in_at_most_7_of_100_runs() {
 
 #[test]
 fn intervals_that_ignore_dependence_miss_too_often() {
-    let drift = Model {
-        inertia: 3,
-        slow_share: 0.0,
-        burst: 1,
-    };
+    let drift = Model { inertia: 3, slow_share: 0.0, burst: 1 };
     let independent = |_: &PercentileEss| EssRatio::from(1.0);
-    assert!(intervals_miss_too_often(
-        &drift,
-        independent,
-        &mut FastRandom(seed())
-    ));
+    assert!(intervals_miss_too_often(&drift, independent, &mut FastRandom(seed())));
 }

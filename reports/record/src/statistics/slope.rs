@@ -35,10 +35,7 @@ pub fn theil_sen(points: &[(f64, f64)]) -> Option<Slope> {
         slopes.extend(later.map(|(x1, y1)| (y1 - y0) / (x1 - x0)));
     }
     slopes.sort_by(f64::total_cmp);
-    Some(Slope {
-        estimate: median_of_sorted(&slopes)?,
-        interval: interval(&slopes, points),
-    })
+    Some(Slope { estimate: median_of_sorted(&slopes)?, interval: interval(&slopes, points) })
 }
 
 fn interval(slopes: &[f64], points: &[(f64, f64)]) -> Option<Interval> {
@@ -58,10 +55,7 @@ fn interval(slopes: &[f64], points: &[(f64, f64)]) -> Option<Interval> {
         return None;
     }
     let low = low as usize;
-    Some(Interval {
-        low: slopes[low - 1],
-        high: slopes[slopes.len() - low],
-    })
+    Some(Interval { low: slopes[low - 1], high: slopes[slopes.len() - low] })
 }
 
 #[cfg(test)]
@@ -79,18 +73,13 @@ mod tests {
         let slope = theil_sen(&points).unwrap();
         assert_eq!(slope.estimate, 4.0);
         let interval = slope.interval.unwrap();
-        assert!(
-            interval.low <= 26.0 / 7.0 && interval.high >= 35.0 / 8.0,
-            "{interval:?}"
-        );
+        assert!(interval.low <= 26.0 / 7.0 && interval.high >= 35.0 / 8.0, "{interval:?}");
         assert!(interval.low > 3.0 && interval.high < 6.1, "{interval:?}");
     }
 
     #[test]
     fn outliers_do_not_change_the_slope() {
-        let mut points: Vec<(f64, f64)> = (0..40)
-            .map(|i| (f64::from(i), 5.0 + 0.5 * f64::from(i)))
-            .collect();
+        let mut points: Vec<(f64, f64)> = (0..40).map(|i| (f64::from(i), 5.0 + 0.5 * f64::from(i))).collect();
         for outlier in [3, 11, 20, 31, 38] {
             points[outlier].1 = 1e6;
         }

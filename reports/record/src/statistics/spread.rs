@@ -59,10 +59,7 @@ pub fn coefficient_of_variation(values: &[f64]) -> Option<f64> {
 pub fn mean_interval(mean: f64, standard_deviation: f64, effective_count: f64) -> Option<Interval> {
     (effective_count >= 2.0).then(|| {
         let half = Z_95 * standard_deviation / (effective_count - 1.0).sqrt();
-        Interval {
-            low: mean - half,
-            high: mean + half,
-        }
+        Interval { low: mean - half, high: mean + half }
     })
 }
 
@@ -77,10 +74,7 @@ pub fn share_interval(count: f64, n: f64) -> Option<Interval> {
     let centre = share + z2 / (2.0 * n);
     let half = Z_95 * (share * (1.0 - share) / n + z2 / (4.0 * n * n)).sqrt();
     let scale = 1.0 + z2 / n;
-    Some(Interval {
-        low: ((centre - half) / scale).max(0.0),
-        high: ((centre + half) / scale).min(1.0),
-    })
+    Some(Interval { low: ((centre - half) / scale).max(0.0), high: ((centre + half) / scale).min(1.0) })
 }
 
 /// Formats a share with its 95 % interval: `38 of 40 (83 % to 99 %)`.
@@ -127,16 +121,7 @@ mod tests {
     #[test]
     fn median_interval_ranks_match_published_tables() {
         // Ranks from the lower end, as tabulated for the sign test (for example Hollander and Wolfe, table A.2).
-        for (n, rank) in [
-            (6, 1),
-            (8, 1),
-            (9, 2),
-            (12, 3),
-            (15, 4),
-            (20, 6),
-            (25, 8),
-            (2000, 956),
-        ] {
+        for (n, rank) in [(6, 1), (8, 1), (9, 2), (12, 3), (15, 4), (20, 6), (25, 8), (2000, 956)] {
             let values: Vec<f64> = (1..=n).rev().map(f64::from).collect();
             let interval = median_interval(&values).unwrap();
             let expected = (f64::from(rank), f64::from(n + 1 - rank));
@@ -174,10 +159,7 @@ mod tests {
             (1.0, 29.0, 0.0061, 0.1718),
         ] {
             let interval = share_interval(count, n).unwrap();
-            assert!(
-                (interval.low - low).abs() < 5e-5 && (interval.high - high).abs() < 5e-5,
-                "{interval:?}"
-            );
+            assert!((interval.low - low).abs() < 5e-5 && (interval.high - high).abs() < 5e-5, "{interval:?}");
         }
         assert_eq!(share_interval(0.0, 0.0), None);
         assert_eq!(share_interval(20.0, 20.0).map(|i| i.high), Some(1.0));

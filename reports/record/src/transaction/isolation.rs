@@ -100,11 +100,7 @@ impl Isolation {
     /// The level of the model.
     #[doc(hidden)]
     pub fn level(self) -> Level {
-        [
-            Level::ReadCommitted,
-            Level::SnapshotIsolation,
-            Level::Serializable,
-        ][self as usize / 3]
+        [Level::ReadCommitted, Level::SnapshotIsolation, Level::Serializable][self as usize / 3]
     }
 
     /// The order of the model.
@@ -135,9 +131,7 @@ impl FromStr for Isolation {
         // Elle has two names for the strongest model.
         let alias = (name == "strong-serializable").then_some(Isolation::StrictSerializable);
         let named = Isolation::ALL.iter().find(|model| model.as_str() == name);
-        named.copied().or(alias).ok_or_else(|| UnknownIsolation {
-            given: given.to_owned(),
-        })
+        named.copied().or(alias).ok_or_else(|| UnknownIsolation { given: given.to_owned() })
     }
 }
 
@@ -188,10 +182,7 @@ mod tests {
             assert_eq!(name.contains("session"), model.order() == Order::Process);
             assert_eq!(!name.starts_with("str"), model.order() == Order::None);
             assert_eq!(name.ends_with("committed"), model.level() == Level::ReadCommitted);
-            assert_eq!(
-                name.ends_with("serializable"),
-                model.level() == Level::Serializable
-            );
+            assert_eq!(name.ends_with("serializable"), model.level() == Level::Serializable);
         }
         assert_eq!("READ COMMITTED".parse(), Ok(Isolation::ReadCommitted));
         assert_eq!(":strong-serializable".parse(), Ok(Isolation::StrictSerializable));

@@ -138,10 +138,7 @@ impl Proof {
         let mut involved = transaction.steps.iter().filter(|step| step.is_involved);
         transaction.outcome != EventKind::Fail
             && involved.all(|step| matches!(step.action, Action::Append | Action::Write))
-            && self
-                .edges
-                .iter()
-                .all(|edge| edge.from != index && edge.to != index)
+            && self.edges.iter().all(|edge| edge.from != index && edge.to != index)
     }
 
     /// Elle's name of the anomaly, such as `G-single-item-realtime`.
@@ -184,17 +181,9 @@ impl Proof {
         let mut operations = Vec::new();
         for (number, transaction) in (0..).zip(&self.transactions).take(SHOWN_MAX) {
             let involved = transaction.steps.iter().filter(|step| step.is_involved);
-            operations.extend(
-                involved
-                    .take(SHOWN_MAX)
-                    .map(|step| transaction.operation(number, step)),
-            );
+            operations.extend(involved.take(SHOWN_MAX).map(|step| transaction.operation(number, step)));
         }
-        Witness {
-            key: self.keys().join(", "),
-            sentence: self.sentence(),
-            operations,
-        }
+        Witness { key: self.keys().join(", "), sentence: self.sentence(), operations }
     }
 }
 
@@ -212,10 +201,8 @@ impl ProofTransaction {
         let event = |kind, value, time| {
             Event::bare(process.unwrap_or(number), kind, f, step.key.clone(), value, time)
         };
-        let completion = self.end.map(|end| Event {
-            node: self.node.clone(),
-            ..event(self.outcome, result, end)
-        });
+        let completion =
+            self.end.map(|end| Event { node: self.node.clone(), ..event(self.outcome, result, end) });
         let start = self.start.or(self.end).unwrap_or(0);
         (event(EventKind::Invoke, given, start), completion)
     }

@@ -48,10 +48,9 @@ impl Proof {
                 Some("intermediate read"),
                 "A transaction saw a key while another one was halfway through changing it. It read a state that was never committed.",
             ),
-            Phenomenon::FutureRead => (
-                None,
-                "A transaction read one of its own writes before it had made it.",
-            ),
+            Phenomenon::FutureRead => {
+                (None, "A transaction read one of its own writes before it had made it.")
+            }
             Phenomenon::ReorderedAppends => (
                 None,
                 "One transaction appended to a list several times, and a read returned these elements in another order, or only the \

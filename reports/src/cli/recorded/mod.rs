@@ -48,16 +48,11 @@ fn mark_and_describe(run: &Path, top: &Path) -> Vec<String> {
     let link = root.join(LATEST);
     let link = link.display();
     let moved = |to: &Path| {
-        lines.push(format!(
-            "note: {link} was not a link, and is now {}",
-            to.display()
-        ));
+        lines.push(format!("note: {link} was not a link, and is now {}", to.display()));
     };
     if let Err(error) = latest::mark(run, root, moved) {
         let (error, run) = (with_causes(&error), run.display());
-        lines.push(format!(
-            "warning: {error}; {link} does not lead to this run, so open its files in {run}"
-        ));
+        lines.push(format!("warning: {error}; {link} does not lead to this run, so open its files in {run}"));
     }
     lines
 }
@@ -83,11 +78,7 @@ fn run_path_in(given: &Path, here: &Path, root: &Path) -> PathBuf {
         return resolved;
     }
     // An existing path has priority, because that is what a shell completes.
-    if path.exists() || !named.is_dir() {
-        path
-    } else {
-        named
-    }
+    if path.exists() || !named.is_dir() { path } else { named }
 }
 
 /// A path with the newest run in the place of its `latest`. Outside of the default directory for runs, that name may be the user's own,
@@ -105,9 +96,5 @@ fn through_latest(path: &Path) -> Option<PathBuf> {
 
 fn below(run: PathBuf, rest: &Path) -> PathBuf {
     // Joining an empty path would leave a trailing slash.
-    if rest.as_os_str().is_empty() {
-        run
-    } else {
-        run.join(rest)
-    }
+    if rest.as_os_str().is_empty() { run } else { run.join(rest) }
 }

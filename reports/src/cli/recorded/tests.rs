@@ -39,19 +39,11 @@ impl WorkingDir {
     #[track_caller]
     fn assert_latest(&self, run: &Path) {
         let absolute = self.in_root(LATEST);
-        for given in [
-            "latest",
-            "latest/",
-            "target/runs/latest",
-            "./target/runs/latest/",
-            absolute.to_str().unwrap(),
-        ] {
+        for given in
+            ["latest", "latest/", "target/runs/latest", "./target/runs/latest/", absolute.to_str().unwrap()]
+        {
             assert_eq!(self.find(given), run, "{given}");
-            assert_eq!(
-                self.find(&format!("{given}/history.jsonl")),
-                run.join("history.jsonl"),
-                "{given}"
-            );
+            assert_eq!(self.find(&format!("{given}/history.jsonl")), run.join("history.jsonl"), "{given}");
         }
     }
 }
@@ -118,15 +110,9 @@ fn what_an_archive_made_of_the_link_is_moved_aside() {
         fs::write(link.join("notes"), "mine").unwrap();
         let run = here.run(&format!("run{second}"), second);
         let lines = mark_and_describe(&run, &run);
-        assert!(
-            lines.len() == 1 && lines[0].starts_with("note: ") && lines[0].ends_with(aside),
-            "{lines:?}"
-        );
+        assert!(lines.len() == 1 && lines[0].starts_with("note: ") && lines[0].ends_with(aside), "{lines:?}");
         assert_eq!(page(&link), page(&run));
-        assert_eq!(
-            fs::read_to_string(here.in_root(aside).join("notes")).unwrap(),
-            "mine"
-        );
+        assert_eq!(fs::read_to_string(here.in_root(aside).join("notes")).unwrap(), "mine");
         here.assert_latest(&run);
         assert_eq!(mark_and_describe(&run, &run), [""; 0]);
         fs::remove_file(&link).unwrap();
@@ -138,10 +124,7 @@ fn what_an_archive_made_of_the_link_is_moved_aside() {
 fn elsewhere_a_users_own_latest_stays_and_the_failure_is_told() {
     let here = WorkingDir::new();
     let own = write_run(here.path("results/latest"), "2019-01-01T00:00:00Z");
-    let (its_page, run) = (
-        page(&own),
-        write_run(here.path("results/new"), "2020-01-01T00:00:00Z"),
-    );
+    let (its_page, run) = (page(&own), write_run(here.path("results/new"), "2020-01-01T00:00:00Z"));
     let lines = mark_and_describe(&run, &run);
     assert!(
         lines[0].starts_with("warning: cannot replace ") && lines[0].ends_with("results/new"),
@@ -162,10 +145,7 @@ fn elsewhere_a_users_own_latest_stays_and_the_failure_is_told() {
 fn a_link_that_cannot_be_made_is_told() {
     let run = WorkingDir::new().in_root("gone");
     let lines = mark_and_describe(&run, &run);
-    assert!(
-        lines[0].starts_with("warning: cannot create the link "),
-        "{lines:?}"
-    );
+    assert!(lines[0].starts_with("warning: cannot create the link "), "{lines:?}");
 }
 
 #[test]
@@ -193,10 +173,7 @@ fn runs_of_the_same_second_are_told_apart() {
     fs::remove_file(here.in_root(LATEST)).unwrap();
     copy(&runs[0], &here.in_root(LATEST));
     here.assert_latest(&runs[0]);
-    let (second, first) = (
-        here.run("x-20200102T030402-2", 2),
-        here.run("x-20200102T030402", 2),
-    );
+    let (second, first) = (here.run("x-20200102T030402-2", 2), here.run("x-20200102T030402", 2));
     mark_and_describe(&first, &first);
     here.assert_latest(&second);
 }
@@ -205,10 +182,7 @@ fn runs_of_the_same_second_are_told_apart() {
 fn runs_in_suites_count_but_trials_do_not() {
     let here = WorkingDir::new();
     here.run("alone", 1);
-    let (top, last) = (
-        here.in_root("suite-20200102T030402"),
-        here.run("suite-20200102T030402/kill/10", 2),
-    );
+    let (top, last) = (here.in_root("suite-20200102T030402"), here.run("suite-20200102T030402/kill/10", 2));
     here.assert_latest(&last);
     here.run("suite-20200102T030402/kill/9", 2);
     let listed = |folder| {
@@ -216,10 +190,7 @@ fn runs_in_suites_count_but_trials_do_not() {
                 "reason": "", "findings": [] })
     };
     let mut suite = serde_json::to_value(Suite::default()).unwrap();
-    for runs in [
-        json!([listed("kill/9")]),
-        json!([listed("kill/9"), listed("kill/10")]),
-    ] {
+    for runs in [json!([listed("kill/9")]), json!([listed("kill/9"), listed("kill/10")])] {
         suite["runs"] = runs;
         fs::write(top.join(SUITE_FILE), suite.to_string()).unwrap();
         here.assert_latest(&last);
@@ -255,8 +226,5 @@ fn a_suite_may_be_named_latest() {
     here.run("old", 1);
     let (top, run) = (here.in_root(LATEST), here.run("latest/1", 2));
     assert_eq!(mark_and_describe(&run, &top), [""; 0]);
-    assert_eq!(
-        (here.find("latest"), here.find("target/runs/latest/1")),
-        (top, run)
-    );
+    assert_eq!((here.find("latest"), here.find("target/runs/latest/1")), (top, run));
 }

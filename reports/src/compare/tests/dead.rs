@@ -6,10 +6,7 @@ use super::*;
 
 /// A run without a successful operation.
 fn dead() -> Trial {
-    Trial {
-        metrics: [(Metric::Throughput, 0.0)].into(),
-        ..Trial::default()
-    }
+    Trial { metrics: [(Metric::Throughput, 0.0)].into(), ..Trial::default() }
 }
 
 #[test]
@@ -21,12 +18,7 @@ fn a_side_without_successful_operations_is_always_a_regression() {
         assert_eq!(comparison.verdict, ComparisonVerdict::Regressed, "{comparison:?}");
         assert_eq!(change_of(&comparison, Metric::Throughput), Change::Regressed);
         assert_eq!(change_of(&comparison, P99), Change::Regressed);
-        assert!(
-            comparison
-                .notes
-                .iter()
-                .any(|note| note.contains("any run of the second side"))
-        );
+        assert!(comparison.notes.iter().any(|note| note.contains("any run of the second side")));
         assert!(comparison.notes.iter().any(|note| note.contains("client CPU")));
         let comparison = compare(&dead, &alive, NOISE);
         assert_eq!(comparison.verdict, ComparisonVerdict::Improved);
@@ -43,9 +35,7 @@ fn runs_without_successful_operations_rank_worst() {
     let mut two_metrics = |count: usize| -> Vec<Trial> {
         let mut trials = store.trials(count);
         let wanted = [Metric::Throughput, P99];
-        trials
-            .iter_mut()
-            .for_each(|trial| trial.metrics.retain(|metric, _| wanted.contains(metric)));
+        trials.iter_mut().for_each(|trial| trial.metrics.retain(|metric, _| wanted.contains(metric)));
         trials
     };
     let base = two_metrics(8);
@@ -58,10 +48,7 @@ fn runs_without_successful_operations_rank_worst() {
     let mut new = two_metrics(8);
     new[0] = dead();
     let comparison = compare(&base, &new, NOISE);
-    assert_eq!(
-        (comparison.metrics.len(), comparison.verdict),
-        (2, ComparisonVerdict::Undecided)
-    );
+    assert_eq!((comparison.metrics.len(), comparison.verdict), (2, ComparisonVerdict::Undecided));
 }
 
 #[test]
@@ -75,16 +62,10 @@ fn throughput_excludes_the_drain() {
         .map(|at| Interval {
             start: at * second,
             end: (at + 1) * second,
-            counts: Counts {
-                ok: if at < 12 { 3500 } else { 3000 },
-                ..Counts::default()
-            },
+            counts: Counts { ok: if at < 12 { 3500 } else { 3000 }, ..Counts::default() },
             planned: 5000,
             latency: Percentiles::default(),
         })
         .collect();
-    assert_eq!(
-        Trial::of("a", &late).unwrap().metrics[&Metric::Throughput],
-        3500.0
-    );
+    assert_eq!(Trial::of("a", &late).unwrap().metrics[&Metric::Throughput], 3500.0);
 }

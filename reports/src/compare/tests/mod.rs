@@ -33,11 +33,7 @@ struct Store {
 
 impl Store {
     fn new(slower: f64, noise: f64, seed: u64) -> Store {
-        Store {
-            slower,
-            noise,
-            random: ChaCha8Rng::seed_from_u64(seed),
-        }
+        Store { slower, noise, random: ChaCha8Rng::seed_from_u64(seed) }
     }
 
     fn noise_factor(&mut self) -> f64 {
@@ -69,12 +65,7 @@ impl Store {
 }
 
 fn change_of(comparison: &Comparison, metric: Metric) -> Change {
-    comparison
-        .metrics
-        .iter()
-        .find(|found| found.metric == metric)
-        .unwrap()
-        .change
+    comparison.metrics.iter().find(|found| found.metric == metric).unwrap().change
 }
 
 #[test]
@@ -91,10 +82,7 @@ fn the_false_positive_rate_is_at_most_five_percent() {
         // 5 %, plus four standard deviations for this number of rounds.
         let expected_max = f64::from(rounds) * 0.05;
         let allowed = expected_max + 4.0 * (expected_max * 0.95).sqrt();
-        assert!(
-            (alarms as f64) < allowed,
-            "{alarms} of {rounds} with {trials} trials a side"
-        );
+        assert!((alarms as f64) < allowed, "{alarms} of {rounds} with {trials} trials a side");
     }
 }
 
@@ -106,11 +94,7 @@ fn ten_percent_more_latency_is_detected() {
     for _ in 0..rounds {
         let comparison = compare(&base.trials(8), &new.trials(8), NOISE);
         found += u32::from(comparison.verdict == ComparisonVerdict::Regressed);
-        let p99 = comparison
-            .metrics
-            .iter()
-            .find(|metric| metric.metric == P99)
-            .unwrap();
+        let p99 = comparison.metrics.iter().find(|metric| metric.metric == P99).unwrap();
         assert!((1.0..1.2).contains(&p99.ratio), "{}", p99.ratio);
     }
     assert!(found * 100 >= rounds * 95, "{found} of {rounds}");
@@ -202,29 +186,17 @@ fn too_few_runs_are_undecided_and_name_the_number_needed() {
     let comparison = compare(&one, &other, NOISE);
     assert_eq!(comparison.verdict, ComparisonVerdict::Undecided);
     let note = comparison.notes.last().unwrap();
-    assert!(
-        note.contains("one run a side cannot show run-to-run noise"),
-        "{note}"
-    );
-    assert!(
-        note.contains("response p99 differ") && note.contains("at least 6 a side"),
-        "{note}"
-    );
+    assert!(note.contains("one run a side cannot show run-to-run noise"), "{note}");
+    assert!(note.contains("response p99 differ") && note.contains("at least 6 a side"), "{note}");
 
     let comparison = compare(&store.trials(5), &slow.trials(5), NOISE);
     assert_eq!(comparison.verdict, ComparisonVerdict::Undecided);
     assert!(
-        comparison
-            .notes
-            .last()
-            .is_some_and(|note| note.contains("at least 6 a side")),
+        comparison.notes.last().is_some_and(|note| note.contains("at least 6 a side")),
         "{:?}",
         comparison.notes
     );
-    assert_eq!(
-        compare(&store.trials(6), &slow.trials(6), NOISE).verdict,
-        ComparisonVerdict::Regressed
-    );
+    assert_eq!(compare(&store.trials(6), &slow.trials(6), NOISE).verdict, ComparisonVerdict::Regressed);
     assert_eq!((trials_needed(1), trials_needed(5), trials_needed(8)), (4, 5, 6));
 
     let none = compare(&[], &store.trials(3), NOISE);
@@ -239,11 +211,7 @@ fn metrics_that_not_all_runs_have_are_skipped_with_a_note() {
     new[0].metrics.insert(Metric::ClientCpu, 0.0);
     let comparison = compare(&base, &new, NOISE);
     assert_eq!(comparison.metrics.len(), base[0].metrics.len() - 2);
-    assert!(
-        comparison
-            .notes
-            .contains(&"response p99 was skipped: only 11 of 12 runs have it".to_owned())
-    );
+    assert!(comparison.notes.contains(&"response p99 was skipped: only 11 of 12 runs have it".to_owned()));
     assert!(
         comparison
             .notes
@@ -284,10 +252,7 @@ fn run() -> Run {
                 fsync_p50: Some(1_000_000),
                 ..Machine::default()
             },
-            nodes: vec![NodeInfo {
-                id: "n1".into(),
-                endpoint: "a:1".into(),
-            }],
+            nodes: vec![NodeInfo { id: "n1".into(), endpoint: "a:1".into() }],
             configuration: json!({"load": {"workload": {"keys": 1000, "value_size": 256}, "seed": 7, "duration": "10s"}}),
             partial: false,
             ending: None,
@@ -295,10 +260,7 @@ fn run() -> Run {
         load: Some(Load {
             kind: LoopKind::Poisson,
             rate: Some(5000.0),
-            counts: Counts {
-                ok: 50_000,
-                ..Counts::default()
-            },
+            counts: Counts { ok: 50_000, ..Counts::default() },
             total: Some(total),
             client_cpu: Some(1_000_000_000),
             phases: vec![record::LoadPhase {
@@ -323,11 +285,7 @@ fn a_trial_is_built_from_the_record() {
     assert_eq!(trial.metrics[&Metric::ClientCpu], 20_000.0);
     assert!(trial.warnings.is_empty(), "{:?}", trial.warnings);
 
-    let process = |role, cpu_us_per_ok| record::ProcessUse {
-        role,
-        cpu_us_per_ok,
-        ..Default::default()
-    };
+    let process = |role, cpu_us_per_ok| record::ProcessUse { role, cpu_us_per_ok, ..Default::default() };
     let mut resources = record::Resources {
         processes: vec![
             process(ProcessRole::Client, Some(20.0)),
@@ -349,11 +307,7 @@ fn a_trial_is_built_from_the_record() {
     load.total = None;
     let trial = Trial::of("b", &bad).unwrap();
     assert_eq!(trial.metrics.len(), 3);
-    for words in [
-        "limited by the load generator: late",
-        "100 of 50100 operations",
-        "latency was skipped",
-    ] {
+    for words in ["limited by the load generator: late", "100 of 50100 operations", "latency was skipped"] {
         assert!(
             trial.warnings.iter().any(|warning| warning.contains(words)),
             "{words}: {:?}",
@@ -361,12 +315,7 @@ fn a_trial_is_built_from_the_record() {
         );
     }
     bad.load = None;
-    assert!(
-        Trial::of("c", &bad)
-            .unwrap_err()
-            .to_string()
-            .contains("c holds no load numbers")
-    );
+    assert!(Trial::of("c", &bad).unwrap_err().to_string().contains("c holds no load numbers"));
 }
 
 #[test]
@@ -380,10 +329,7 @@ fn every_latency_statistic_has_a_metric_of_its_own() {
         let metric = Metric::latency(Measure::Response, statistic, point);
         assert!(metrics.insert(metric), "{metric}");
         assert_eq!(metric.to_string(), format!("response {}", statistic.label));
-        assert_eq!(
-            (metric.unit(), metric.wants_much()),
-            (ThresholdUnit::Nanoseconds, false)
-        );
+        assert_eq!((metric.unit(), metric.wants_much()), (ThresholdUnit::Nanoseconds, false));
     }
     assert!(metrics.contains(&P99));
 }
@@ -401,31 +347,15 @@ fn all_differences_are_listed_and_relevant_ones_block() {
         assert_eq!(differences(&new, &run()).len(), 1, "{expected}");
     };
     let manifest = |run: &mut Run, change: fn(&mut Manifest)| change(run.manifest.as_mut().unwrap());
-    check(
-        &|run| manifest(run, |m| m.kind = RunKind::Chaos),
-        "kind of run: Load and Chaos",
-        true,
-    );
-    check(
-        &|run| manifest(run, |m| m.partial = true),
-        "end of the run: completed and interrupted",
-        true,
-    );
+    check(&|run| manifest(run, |m| m.kind = RunKind::Chaos), "kind of run: Load and Chaos", true);
+    check(&|run| manifest(run, |m| m.partial = true), "end of the run: completed and interrupted", true);
     check(
         &|run| manifest(run, |m| m.tool_version = "0.2.0".into()),
         "generator version: 0.1.0 and 0.2.0",
         true,
     );
-    check(
-        &|run| manifest(run, |m| m.machine.cores = Some(4)),
-        "cores: 2 and 4",
-        true,
-    );
-    check(
-        &|run| manifest(run, |m| m.machine.cpu = Some("x".into())),
-        "processor: unknown and x",
-        true,
-    );
+    check(&|run| manifest(run, |m| m.machine.cores = Some(4)), "cores: 2 and 4", true);
+    check(&|run| manifest(run, |m| m.machine.cpu = Some("x".into())), "processor: unknown and x", true);
     check(
         &|run| {
             manifest(run, |m| {
@@ -452,11 +382,7 @@ fn all_differences_are_listed_and_relevant_ones_block() {
         false,
     );
     check(&|run| manifest(run, |m| m.seed = 8), "seed: 7 and 8", false);
-    check(
-        &|run| manifest(run, |m| m.nodes[0].endpoint = "b:1".into()),
-        "endpoints: a:1 and b:1",
-        false,
-    );
+    check(&|run| manifest(run, |m| m.nodes[0].endpoint = "b:1".into()), "endpoints: a:1 and b:1", false);
     check(
         &|run| manifest(run, |m| m.configuration["load"]["workload"]["keys"] = json!(9)),
         "keys: 1000 and 9",
@@ -472,21 +398,9 @@ fn all_differences_are_listed_and_relevant_ones_block() {
         "duration: 10s and 20s",
         false,
     );
-    check(
-        &|run| run.load.as_mut().unwrap().rate = Some(6000.0),
-        "rate: 5000/s and 6000/s",
-        true,
-    );
-    check(
-        &|run| run.load.as_mut().unwrap().kind = LoopKind::Constant,
-        "loop: Poisson and Constant",
-        true,
-    );
-    check(
-        &|run| run.manifest = None,
-        "manifest.json: present and missing",
-        true,
-    );
+    check(&|run| run.load.as_mut().unwrap().rate = Some(6000.0), "rate: 5000/s and 6000/s", true);
+    check(&|run| run.load.as_mut().unwrap().kind = LoopKind::Constant, "loop: Poisson and Constant", true);
+    check(&|run| run.manifest = None, "manifest.json: present and missing", true);
     // A kernel update may reserve some memory; the machine is the same.
     let mut new = run();
     new.manifest.as_mut().unwrap().machine.memory_bytes = Some((4 << 30) - (10 << 20));
@@ -546,11 +460,7 @@ fn the_permission_to_start_without_nodes_matters_only_if_some_were_unreachable()
         (&old, with(false, None), false),
     ] {
         for (one, other) in [(one, &other), (&other, one)] {
-            assert_eq!(
-                differences(one, other).is_empty(),
-                is_comparable,
-                "{one:?} {other:?}"
-            );
+            assert_eq!(differences(one, other).is_empty(), is_comparable, "{one:?} {other:?}");
             let (one, other) = (options_of(one), options_of(other));
             let found = differing_options(&one, &other);
             assert_eq!(found.is_empty(), is_comparable, "{one:?} {other:?}");
@@ -558,10 +468,7 @@ fn the_permission_to_start_without_nodes_matters_only_if_some_were_unreachable()
     }
     let found = differences(&with(true, Some(1)), &with(true, Some(2)));
     assert_eq!(found.len(), 1);
-    assert!(
-        found[0].blocks && found[0].what == "unreachable_nodes",
-        "{found:?}"
-    );
+    assert!(found[0].blocks && found[0].what == "unreachable_nodes", "{found:?}");
 }
 
 #[test]
@@ -578,9 +485,6 @@ fn blocking_differences_come_first() {
     let mut new = run();
     new.manifest.as_mut().unwrap().seed = 8;
     new.load.as_mut().unwrap().rate = Some(1.0);
-    let blocks: Vec<bool> = differences(&run(), &new)
-        .iter()
-        .map(|difference| difference.blocks)
-        .collect();
+    let blocks: Vec<bool> = differences(&run(), &new).iter().map(|difference| difference.blocks).collect();
     assert_eq!(blocks, [true, false]);
 }

@@ -15,10 +15,7 @@ use crate::view::hunt as view;
 /// The hunt in `folder`.
 pub(crate) fn junit(hunt: &Hunt, folder: &Path) -> Result<String, NotWritten> {
     let name = format!("hunt in {}", hunt.store_name());
-    let mut suite = TestSuite::new(
-        hunt.shard
-            .map_or(name.clone(), |shard| format!("{name}, shard {shard}")),
-    );
+    let mut suite = TestSuite::new(hunt.shard.map_or(name.clone(), |shard| format!("{name}, shard {shard}")));
     let has_violation = hunt.finds.iter().any(|find| find.standing() >= Outcome::Liveness);
     suite.add_test_cases((!has_violation || hunt.error.is_some()).then(|| verdict(hunt)));
     suite.add_test_cases(hunt.finds.iter().map(|one| find(one, folder)));
@@ -71,12 +68,7 @@ fn shard(one: &MergedShard) -> TestCase {
         }
         (Some(shard), _) => format!("shard {shard}"),
     };
-    let mut case = case(
-        "hunt.shards",
-        &name,
-        &Ending::of_outcome(outcome, false, &problem),
-        &problem,
-    );
+    let mut case = case("hunt.shards", &name, &Ending::of_outcome(outcome, false, &problem), &problem);
     case.set_time(Duration::from_nanos(one.duration));
     case
 }
@@ -87,10 +79,5 @@ fn situation(one: &SituationCount) -> TestCase {
         0 => Outcome::Inconclusive,
         _ => Outcome::Pass,
     };
-    case(
-        "hunt.situations",
-        &one.name,
-        &Ending::of_outcome(outcome, false, &text),
-        &text,
-    )
+    case("hunt.situations", &one.name, &Ending::of_outcome(outcome, false, &text), &text)
 }

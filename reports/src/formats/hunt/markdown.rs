@@ -31,11 +31,7 @@ pub(crate) fn markdown_within(hunt: &Hunt, folder: &Path, bytes_max: usize) -> S
     for (number, one) in hunt.finds.iter().enumerate() {
         let details = find(number + 1, one, folder);
         if text.len() + details.len() + REST_BYTES > bytes_max {
-            return text
-                + &format!(
-                    "… and {}.\n\n",
-                    format::count(hunt.finds.len() - number, "more find")
-                );
+            return text + &format!("… and {}.\n\n", format::count(hunt.finds.len() - number, "more find"));
         }
         text += &details;
     }
@@ -44,11 +40,7 @@ pub(crate) fn markdown_within(hunt: &Hunt, folder: &Path, bytes_max: usize) -> S
 
 fn numbers(hunt: &Hunt, folder: &Path) -> Vec<(&'static str, String)> {
     let counts = &hunt.counts;
-    let time = format!(
-        "{} of {}",
-        format::duration(hunt.duration),
-        format::duration(hunt.planned)
-    );
+    let time = format!("{} of {}", format::duration(hunt.duration), format::duration(hunt.planned));
     let mut rows = vec![("time", time)];
     rows.extend(view::counted_shards(hunt).map(|shards| ("shards", format!("{shards} counted"))));
     rows.extend((counts.runs() > 0).then(|| ("runs", view::outcomes(hunt))));
@@ -57,11 +49,7 @@ fn numbers(hunt: &Hunt, folder: &Path) -> Vec<(&'static str, String)> {
     rows.extend(view::time_spent(hunt).map(|text| ("time spent", text)));
     rows.push(("situations", format!("{} reached", view::situations(hunt))));
     rows.extend(counts.missed().map(|one| ("never reached", one.about.clone())));
-    rows.extend(
-        counts
-            .unreachable()
-            .map(|(one, why)| ("not possible", format!("{} ({why})", one.about))),
-    );
+    rows.extend(counts.unreachable().map(|(one, why)| ("not possible", format!("{} ({why})", one.about))));
     rows.push(("page", folder.join(HUNT_PAGE).display().to_string()));
     rows.extend(view::explain(hunt).map(|command| ("help", command.to_string())));
     rows
@@ -70,10 +58,7 @@ fn numbers(hunt: &Hunt, folder: &Path) -> Vec<(&'static str, String)> {
 fn find(number: usize, find: &Find, folder: &Path) -> String {
     let word = view::of_find(find).word.to_lowercase();
     let (title, frequency) = (escaped(&view::title(find)), view::frequency(find));
-    let mut text = format!(
-        "**{number}. {word}**: {title}; {frequency}\n\n- {}\n",
-        escaped(&find.reason)
-    );
+    let mut text = format!("**{number}. {word}**: {title}; {frequency}\n\n- {}\n", escaped(&find.reason));
     let mut command = String::new();
     for (label, fact) in view::facts(find, folder) {
         match label {

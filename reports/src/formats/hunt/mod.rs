@@ -29,12 +29,7 @@ pub(crate) fn write(
     let text = match format.name() {
         "text" => for_terminal(&hunt_summary(hunt, folder, ColorMode::Never), Colours::Escaped).to_string(),
         "summary" | "json" => serde_json::to_string_pretty(hunt).map_err(io::Error::from)? + "\n",
-        "markdown" => {
-            markdown_within(hunt, folder, SUMMARY_BYTES_MAX)
-                .trim_end()
-                .to_owned()
-                + "\n"
-        }
+        "markdown" => markdown_within(hunt, folder, SUMMARY_BYTES_MAX).trim_end().to_owned() + "\n",
         "junit" => junit(hunt, folder).map_err(io::Error::other)?,
         "html" => hunt_page(hunt, Some(folder), &Links::None),
         other => return Err(FormatError::Missing(format!("`{other}` cannot hold a hunt"))),

@@ -5,16 +5,8 @@
 use std::fmt::Write;
 
 /// Label names that the page uses itself.
-pub const RESERVED: [&str; 8] = [
-    "endpoint",
-    "le",
-    "measure",
-    "node",
-    "operation",
-    "outcome",
-    "quantile",
-    "result",
-];
+pub const RESERVED: [&str; 8] =
+    ["endpoint", "le", "measure", "node", "operation", "outcome", "quantile", "result"];
 
 /// Labels of every sample.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -86,9 +78,7 @@ fn escape_value(value: &str) -> String {
 }
 
 pub(super) fn escape_help(text: &str) -> String {
-    edges::text::printable_lines(text)
-        .replace('\\', "\\\\")
-        .replace('\n', "\\n")
+    edges::text::printable_lines(text).replace('\\', "\\\\").replace('\n', "\\n")
 }
 
 #[cfg(test)]
@@ -99,27 +89,17 @@ mod tests {
     fn values_are_escaped() {
         let labels = Labels::new([("run", "a\"b\\c\nd} 1\r")]);
         let text = labels.map(|labels| labels.with(&[("empty", ""), ("le", "+Inf")]));
-        assert_eq!(
-            text.as_deref(),
-            Ok("{run=\"a\\\"b\\\\c\\nd} 1\u{fffd}\",le=\"+Inf\"}")
-        );
+        assert_eq!(text.as_deref(), Ok("{run=\"a\\\"b\\\\c\\nd} 1\u{fffd}\",le=\"+Inf\"}"));
         assert_eq!(Labels::default().with(&[]), "");
     }
 
     #[test]
     fn invalid_and_reserved_names_are_refused() {
         for name in ["", "1a", "__name__", "a-b", "é", "a b", "a\"", "a{"] {
-            assert_eq!(
-                Labels::new([(name, "x")]),
-                Err(LabelError::Name(name.into())),
-                "{name}"
-            );
+            assert_eq!(Labels::new([(name, "x")]), Err(LabelError::Name(name.into())), "{name}");
         }
         assert_eq!(Labels::new([("le", "1")]), Err(LabelError::Reserved("le".into())));
-        assert_eq!(
-            Labels::new([("a", "1"), ("a", "2")]),
-            Err(LabelError::Twice("a".into()))
-        );
+        assert_eq!(Labels::new([("a", "1"), ("a", "2")]), Err(LabelError::Twice("a".into())));
         assert!(Labels::new([("_run1", "x")]).is_ok());
     }
 }

@@ -143,10 +143,7 @@ pub struct Page<'a> {
 impl<'a> Page<'a> {
     /// An empty page; `labels` are added to every sample.
     pub fn new(labels: &'a Labels) -> Page<'a> {
-        Page {
-            labels,
-            text: String::new(),
-        }
+        Page { labels, text: String::new() }
     }
 
     /// The text of the page.
@@ -155,19 +152,10 @@ impl<'a> Page<'a> {
     }
 
     fn ending(&mut self, ending: &Ending, lost_writes: Option<u64>) {
-        self.family(
-            "whitewater_ending",
-            "gauge",
-            "1 for the way in which the run ended.",
-        );
+        self.family("whitewater_ending", "gauge", "1 for the way in which the run ended.");
         self.count("whitewater_ending", &[("ending", ending.kind.name())], 1);
         if let Some(code) = ending.exit_code {
-            self.single(
-                "whitewater_exit_code",
-                "gauge",
-                "Exit code of the run.",
-                code.into(),
-            );
+            self.single("whitewater_exit_code", "gauge", "Exit code of the run.", code.into());
         }
         if let Some(lost) = lost_writes {
             let help = "Acknowledged writes that the final reads lack.";
@@ -191,10 +179,7 @@ impl<'a> Page<'a> {
 
     /// Starts a family; its samples must follow.
     pub fn family(&mut self, name: &str, kind: &str, help: &str) {
-        self.text += &format!(
-            "# HELP {name} {}\n# TYPE {name} {kind}\n",
-            labels::escape_help(help)
-        );
+        self.text += &format!("# HELP {name} {}\n# TYPE {name} {kind}\n", labels::escape_help(help));
     }
 
     /// Adds a sample to the current family.
@@ -236,16 +221,8 @@ fn operations(load: &Load, page: &mut Page<'_>) {
     for (operation, numbers) in &load.operations {
         page.results(operation.as_str(), numbers.counts);
     }
-    if load
-        .operations
-        .values()
-        .any(|numbers| !numbers.outcomes.is_empty())
-    {
-        page.family(
-            "whitewater_outcomes_total",
-            "counter",
-            "Operations by how they ended, in detail.",
-        );
+    if load.operations.values().any(|numbers| !numbers.outcomes.is_empty()) {
+        page.family("whitewater_outcomes_total", "counter", "Operations by how they ended, in detail.");
         for (operation, numbers) in &load.operations {
             for (outcome, ended) in &numbers.outcomes {
                 let labels = [("operation", operation.as_str()), ("outcome", outcome.as_str())];
@@ -257,26 +234,10 @@ fn operations(load: &Load, page: &mut Page<'_>) {
 
 fn generator(load: &Load, page: &mut Page<'_>) {
     let counters = [
-        (
-            "whitewater_planned_operations_total",
-            "Operations that the plan wanted to start.",
-            load.planned,
-        ),
-        (
-            "whitewater_attempts_total",
-            "Requests sent: first ones, redirects and retries.",
-            load.attempts,
-        ),
-        (
-            "whitewater_redirects_total",
-            "Requests sent again because a node redirected.",
-            load.redirects,
-        ),
-        (
-            "whitewater_retries_total",
-            "Requests sent again for any other reason.",
-            load.retries,
-        ),
+        ("whitewater_planned_operations_total", "Operations that the plan wanted to start.", load.planned),
+        ("whitewater_attempts_total", "Requests sent: first ones, redirects and retries.", load.attempts),
+        ("whitewater_redirects_total", "Requests sent again because a node redirected.", load.redirects),
+        ("whitewater_retries_total", "Requests sent again for any other reason.", load.retries),
         (
             "whitewater_integrity_errors_total",
             "Reads that returned a value nobody can have written there.",
@@ -293,12 +254,7 @@ fn generator(load: &Load, page: &mut Page<'_>) {
     }
     if let Some(cpu) = load.client_cpu {
         let help = "CPU time of the load generator.";
-        page.single(
-            "whitewater_client_cpu_seconds_total",
-            "counter",
-            help,
-            seconds(cpu),
-        );
+        page.single("whitewater_client_cpu_seconds_total", "counter", help, seconds(cpu));
     }
     if let Some(rate) = load.rate {
         let help = "Operations a second that the plan asks for.";
@@ -306,12 +262,7 @@ fn generator(load: &Load, page: &mut Page<'_>) {
     }
     if let Some((length, _)) = load.longest_write_gap {
         let help = "Longest time without any acknowledged write.";
-        page.single(
-            "whitewater_longest_write_gap_seconds",
-            "gauge",
-            help,
-            seconds(length),
-        );
+        page.single("whitewater_longest_write_gap_seconds", "gauge", help, seconds(length));
     }
 }
 
@@ -319,21 +270,13 @@ fn endpoints(load: &Load, page: &mut Page<'_>) {
     if load.endpoints.is_empty() {
         return;
     }
-    page.family(
-        "whitewater_endpoint_attempts_total",
-        "counter",
-        "Requests sent to each endpoint.",
-    );
+    page.family("whitewater_endpoint_attempts_total", "counter", "Requests sent to each endpoint.");
     for one in &load.endpoints {
         let node = one.node.as_deref().unwrap_or_default();
         let labels = [("endpoint", one.endpoint.as_str()), ("node", node)];
         page.count("whitewater_endpoint_attempts_total", &labels, one.attempts);
     }
-    page.family(
-        "whitewater_endpoint_answers_total",
-        "counter",
-        "Requests that each endpoint answered.",
-    );
+    page.family("whitewater_endpoint_answers_total", "counter", "Requests that each endpoint answered.");
     for one in &load.endpoints {
         let node = one.node.as_deref().unwrap_or_default();
         let labels = [("endpoint", one.endpoint.as_str()), ("node", node)];
@@ -360,11 +303,7 @@ fn percentiles(load: &Load, page: &mut Page<'_>) {
                 continue;
             };
             let quantile = quantile.to_string();
-            let labels = [
-                ("operation", operation),
-                ("measure", measure),
-                ("quantile", quantile.as_str()),
-            ];
+            let labels = [("operation", operation), ("measure", measure), ("quantile", quantile.as_str())];
             page.sample(NAME, &labels, seconds(value));
         }
     }

@@ -26,20 +26,13 @@ pub fn junit_with_stores(suite: &Suite, stores: &BTreeMap<String, String>) -> Re
         let runs = || suite.runs.iter().filter(|run| run.scenario == scenario.scenario);
         let mut cases = TestSuite::new(scenario.scenario.as_str());
         cases.set_time(time(runs()));
-        cases.add_properties(
-            stores
-                .get(&scenario.scenario)
-                .map(|store| ("store", store.as_str())),
-        );
+        cases.add_properties(stores.get(&scenario.scenario).map(|store| ("store", store.as_str())));
         cases.add_test_cases(runs().map(case));
         report.add_test_suite(cases);
     }
     let missing = suite.planned.saturating_sub(suite.runs.len() as u64);
     if missing > 0 {
-        let reason = format!(
-            "{} missing: the suite ended early",
-            format::plural(missing, "run")
-        );
+        let reason = format!("{} missing: the suite ended early", format::plural(missing, "run"));
         let ending = Ending::of_outcome(Outcome::Interrupted, false, &reason);
         let mut cases = TestSuite::new(suite.name.as_str());
         cases.add_test_case(junit_xml::case(&suite.name, "missing runs", &ending, &reason));
@@ -73,10 +66,6 @@ fn description(run: &SuiteRun) -> String {
         .map(|finding| format!("{}: {}", finding.check, finding.detail))
         .filter(|finding| *finding != run.reason);
     let help = explain(run).map(|command| format!("help: {command}"));
-    let lines: Vec<String> = [run.reason.clone()]
-        .into_iter()
-        .chain(findings)
-        .chain(help)
-        .collect();
+    let lines: Vec<String> = [run.reason.clone()].into_iter().chain(findings).chain(help).collect();
     lines.join("\n")
 }

@@ -27,10 +27,7 @@ pub fn markdown_within(suite: &Suite, bytes_max: usize) -> String {
     let mut text = format!("### {}: {}\n\n", escaped(&suite.name), headline(suite));
     text += "| scenario | passed | not passed |\n|---|--:|---|\n";
     for scenario in &suite.scenarios {
-        let results: Vec<String> = not_passed(suite, scenario)
-            .into_iter()
-            .map(|(_, text)| text)
-            .collect();
+        let results: Vec<String> = not_passed(suite, scenario).into_iter().map(|(_, text)| text).collect();
         text += &format!(
             "| {} | {} | {} |\n",
             escaped(&scenario.scenario),
@@ -89,10 +86,7 @@ pub(in crate::formats) fn escaped(text: &str) -> String {
     // At the start of a line, these prefixes begin a list, a heading, or a command to GitHub Actions.
     let starts = ["- ", "+ ", "--", "==", "::"];
     let start = line.trim_start();
-    let marker = starts
-        .iter()
-        .any(|marker| start.starts_with(marker))
-        .then(|| line.len() - start.len());
+    let marker = starts.iter().any(|marker| start.starts_with(marker)).then(|| line.len() - start.len());
     for (at, character) in line.char_indices() {
         if marker == Some(at) || r"\`*_{}[]<>|#~&$!@".contains(character) {
             escaped.push('\\');

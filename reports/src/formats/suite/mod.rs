@@ -29,11 +29,8 @@ const LEGEND: &str = "times: seconds after the fault; shortfall: operations. Eac
 fn headline(suite: &Suite) -> String {
     let allowed = suite.runs.iter().filter(|run| run.is_allowed_anomaly()).count() as u64;
     let passed = suite.count(Outcome::Pass) - allowed;
-    let mut text = format!(
-        "{} of {} passed",
-        format::grouped(passed),
-        format::plural(suite.runs.len() as u64, "run")
-    );
+    let mut text =
+        format!("{} of {} passed", format::grouped(passed), format::plural(suite.runs.len() as u64, "run"));
     let others: Vec<(Outcome, u64)> = outcomes().map(|one| (one, suite.count(one))).collect();
     for (outcome, count) in others {
         if count > 0 {
@@ -52,14 +49,8 @@ fn headline(suite: &Suite) -> String {
 
 /// All outcomes except a pass, the most severe first.
 fn outcomes() -> impl Iterator<Item = Outcome> {
-    [
-        Outcome::Violation,
-        Outcome::Liveness,
-        Outcome::Error,
-        Outcome::Inconclusive,
-        Outcome::Interrupted,
-    ]
-    .into_iter()
+    [Outcome::Violation, Outcome::Liveness, Outcome::Error, Outcome::Inconclusive, Outcome::Interrupted]
+        .into_iter()
 }
 
 /// The recovery columns, in the order of [`MEASURES`]. `runs` is the number of runs of the scenario.
@@ -121,11 +112,7 @@ fn listed(suite: &Suite) -> Vec<&SuiteRun> {
 
 /// The word for the result of a run.
 fn word(run: &SuiteRun) -> String {
-    if run.is_allowed_anomaly() {
-        ALLOWED_ANOMALY.to_lowercase()
-    } else {
-        short(run.outcome).to_owned()
-    }
+    if run.is_allowed_anomaly() { ALLOWED_ANOMALY.to_lowercase() } else { short(run.outcome).to_owned() }
 }
 
 /// The reason of a run in one short line.

@@ -39,11 +39,7 @@ pub fn table(suite: &Suite) -> String {
         text += &format!("… {} more in suite.json\n", not_passed.len() - RUNS_MAX);
     }
     let worst = not_passed.iter().rev().max_by_key(|run| run.outcome);
-    text.extend(
-        worst
-            .and_then(|run| explain(run))
-            .map(|command| format!("help: {command}\n")),
-    );
+    text.extend(worst.and_then(|run| explain(run)).map(|command| format!("help: {command}\n")));
     text
 }
 
@@ -81,21 +77,11 @@ fn medians_and_intervals(recovery: &Recoveries, runs: u64) -> (Vec<String>, Vec<
 /// The lines that are not blank, each with its line break.
 fn joined(lines: &[String]) -> String {
     let lines = lines.iter().map(|line| line.trim_end());
-    lines
-        .filter(|line| !line.is_empty())
-        .flat_map(|line| [line, "\n"])
-        .collect()
+    lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
 }
 
 fn line(run: &SuiteRun) -> String {
-    format!(
-        "{}: {} run {}, seed {}: {}",
-        word(run),
-        run.scenario,
-        run.number,
-        run.seed,
-        reason(run)
-    )
+    format!("{}: {} run {}, seed {}: {}", word(run), run.scenario, run.number, run.seed, reason(run))
 }
 
 /// Truncates the names in the first column if the table would be too wide.

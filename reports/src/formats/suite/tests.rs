@@ -14,10 +14,7 @@ const MS: u64 = 1_000_000;
 fn run(scenario: &str, number: u64, outcome: Outcome, reason: &str) -> SuiteRun {
     let findings = match outcome {
         Outcome::Pass => Vec::new(),
-        _ => vec![Finding {
-            check: "lost_writes".into(),
-            detail: "k7 | <lost>\u{1b}[2J\nat 3 s".into(),
-        }],
+        _ => vec![Finding { check: "lost_writes".into(), detail: "k7 | <lost>\u{1b}[2J\nat 3 s".into() }],
     };
     SuiteRun {
         folder: PathBuf::from(scenario).join(number.to_string()),
@@ -33,11 +30,7 @@ fn run(scenario: &str, number: u64, outcome: Outcome, reason: &str) -> SuiteRun 
 }
 
 fn median(runs: u64, value: u64, interval: Option<(u64, u64)>) -> Option<Median> {
-    Some(Median {
-        runs,
-        value: Some(value),
-        interval: interval.map(|(low, high)| (Some(low), Some(high))),
-    })
+    Some(Median { runs, value: Some(value), interval: interval.map(|(low, high)| (Some(low), Some(high))) })
 }
 
 fn scenario(name: &str, runs: &[SuiteRun]) -> ScenarioRuns {
@@ -48,37 +41,19 @@ fn scenario(name: &str, runs: &[SuiteRun]) -> ScenarioRuns {
     let recovery = Recoveries {
         new_leader: median(6, 12_412 * MS, Some((10_380 * MS, 14_450 * MS))),
         first_write: median(7, 12_430 * MS, Some((10_400 * MS, 14_470 * MS))),
-        throughput_back: Some(Median {
-            runs: 7,
-            value: None,
-            interval: Some((Some(700 * MS), None)),
-        }),
+        throughput_back: Some(Median { runs: 7, value: None, interval: Some((Some(700 * MS), None)) }),
         lost_operations: None,
     };
-    let fault = FaultRuns {
-        fault: "kill leader at 5s for 2s".into(),
-        recovery: recovery.clone(),
-    };
-    ScenarioRuns {
-        scenario: name.into(),
-        outcomes,
-        recovery,
-        faults: vec![fault],
-    }
+    let fault = FaultRuns { fault: "kill leader at 5s for 2s".into(), recovery: recovery.clone() };
+    ScenarioRuns { scenario: name.into(), outcomes, recovery, faults: vec![fault] }
 }
 
 const LONG: &str = "a-scenario-with-a-name-that-nobody-would-want-to-type";
 
 fn suite() -> Suite {
-    let mut runs: Vec<SuiteRun> = (1..=6)
-        .map(|number| run("leader-kill", number, Outcome::Pass, "all checks passed"))
-        .collect();
-    runs.push(run(
-        "leader-kill",
-        7,
-        Outcome::Violation,
-        "lost_writes: 3 writes are gone",
-    ));
+    let mut runs: Vec<SuiteRun> =
+        (1..=6).map(|number| run("leader-kill", number, Outcome::Pass, "all checks passed")).collect();
+    runs.push(run("leader-kill", 7, Outcome::Violation, "lost_writes: 3 writes are gone"));
     runs.push(run(LONG, 1, Outcome::Inconclusive, "too little traffic"));
     runs.push(run(LONG, 2, Outcome::Error, "no ports"));
     runs.push(run(LONG, 3, Outcome::Liveness, "it did not come back"));
@@ -100,23 +75,12 @@ fn the_table_has_each_scenario_within_the_width() {
         "6 of 10 runs passed, 1 violation, 1 liveness, 1 error, 1 inconclusive; 4 runs missing"
     );
     let rows = lines.iter().skip_while(|line| !line.starts_with("leader-kill"));
-    let rows = rows
-        .take(2)
-        .map(|line| Vec::from_iter(line.split_whitespace()).join(" "));
+    let rows = rows.take(2).map(|line| Vec::from_iter(line.split_whitespace()).join(" "));
     assert_eq!(Vec::from_iter(rows), ["leader-kill 6/7", "1 violation"]);
-    assert!(
-        !text.contains("12.43"),
-        "a median over unlike faults is a time that never happened: {text}"
-    );
-    assert!(
-        text.contains("  1 liveness\n  1 error\n  1 inconclusive\n"),
-        "{text}"
-    );
+    assert!(!text.contains("12.43"), "a median over unlike faults is a time that never happened: {text}");
+    assert!(text.contains("  1 liveness\n  1 error\n  1 inconclusive\n"), "{text}");
     // The terminal wraps the headline, and the findings below the table.
-    for line in lines[1..]
-        .iter()
-        .take_while(|line| !line.starts_with("violation"))
-    {
+    for line in lines[1..].iter().take_while(|line| !line.starts_with("violation")) {
         assert!(line.chars().count() <= COLUMNS_MAX, "{line}");
     }
     assert!(text.contains("violation: leader-kill run 7, seed 13: lost_writes: 3 writes are gone"));
@@ -140,14 +104,8 @@ fn markdown_is_escaped() {
 fn markdown_has_each_statement_about_a_run_once() {
     let entries = |outcome, reason: &str, detail: &str| {
         let mut run = run("leader-kill", 1, outcome, reason);
-        run.findings = vec![Finding {
-            check: "converges".into(),
-            detail: detail.into(),
-        }];
-        let text = markdown(&Suite {
-            runs: vec![run],
-            ..Suite::default()
-        });
+        run.findings = vec![Finding { check: "converges".into(), detail: detail.into() }];
+        let text = markdown(&Suite { runs: vec![run], ..Suite::default() });
         let entries = text.lines().filter_map(|line| line.strip_prefix("- "));
         let entries = entries.filter(|entry| !entry.starts_with("**help:**"));
         entries.map(str::to_owned).collect::<Vec<_>>()
@@ -168,24 +126,15 @@ fn junit_separates_violations_from_environment_errors() {
     let text = junit(&suite()).unwrap();
     let report = Report::deserialize_from_str(&text).unwrap();
     let skipped: usize = report.test_suites.iter().map(|suite| suite.skipped).sum();
-    assert_eq!(
-        (report.tests, report.failures, report.errors, skipped),
-        (11, 2, 1, 2)
-    );
+    assert_eq!((report.tests, report.failures, report.errors, skipped), (11, 2, 1, 2));
     let last = report.test_suites.last().unwrap();
     assert_eq!(last.test_cases[0].name.as_str(), "missing runs");
     let lost = &report.test_suites[0].test_cases[6];
     assert_eq!(lost.name.as_str(), "run 7");
-    let TestCaseStatus::NonSuccess {
-        message, description, ..
-    } = &lost.status
-    else {
+    let TestCaseStatus::NonSuccess { message, description, .. } = &lost.status else {
         panic!("{text}");
     };
-    assert_eq!(
-        message.as_ref().unwrap().as_str(),
-        "lost_writes: 3 writes are gone"
-    );
+    assert_eq!(message.as_ref().unwrap().as_str(), "lost_writes: 3 writes are gone");
     assert!(description.as_ref().unwrap().contains("k7 | <lost>"));
     let TestCaseStatus::Skipped { message, .. } = &report.test_suites[1].test_cases[0].status else {
         panic!("{text}");

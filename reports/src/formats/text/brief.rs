@@ -67,12 +67,7 @@ fn summary(judged: &JudgedRun<'_>, more: &[String]) -> Vec<Line> {
         Some(RunKind::Chaos) => chaos_lines(judged),
         Some(RunKind::Load) | None => load_lines(run),
     });
-    lines.extend(
-        Traffic::of(run)
-            .iter()
-            .flat_map(Traffic::error_lines)
-            .map(Line::from),
-    );
+    lines.extend(Traffic::of(run).iter().flat_map(Traffic::error_lines).map(Line::from));
     lines.extend(more.iter().cloned().map(Line::from));
     lines.extend(rerun_command(run).map(|command| Line::faint("rerun:", &format!("  {command}"))));
     lines
@@ -110,10 +105,7 @@ fn table(run: &Run, traffic: &Traffic<'_>) -> Vec<String> {
         let load = run.load.as_ref();
         let rate = load.and_then(|load| load.ok_per_second_of(*name));
         let counts = operation.counts;
-        let mut row = vec![
-            name.to_string(),
-            rate.map_or_else(|| NOT_RECORDED.into(), format::rate),
-        ];
+        let mut row = vec![name.to_string(), rate.map_or_else(|| NOT_RECORDED.into(), format::rate)];
         row.extend([counts.ok, counts.failed, counts.unknown].map(format::grouped));
         row.extend(has_unsent.then(|| format::grouped(counts.unsent)));
         let latencies = view::latencies(operation, traffic.measure);
@@ -126,9 +118,7 @@ fn table(run: &Run, traffic: &Traffic<'_>) -> Vec<String> {
     }
     let marks = marks.into_iter();
     let marks = marks.map(|mark| format!("{}  {}", mark.sign(), mark.meaning()));
-    let lines = format::aligned(&rows, |column| column > 0)
-        .into_iter()
-        .chain(marks);
+    let lines = format::aligned(&rows, |column| column > 0).into_iter().chain(marks);
     lines.map(|line| format!("  {line}")).collect()
 }
 
@@ -190,11 +180,9 @@ fn load_line(traffic: &Traffic<'_>) -> String {
     let rates = rates(traffic).map_or_else(String::new, |rates| format!("{rates}; "));
     let counts = traffic.counts;
     let mut text = format!("  load:   {rates}{} ok", format::grouped(counts.ok));
-    for (count, outcome) in [
-        (counts.failed, "failed"),
-        (counts.unknown, "unknown"),
-        (counts.unsent, "unsent"),
-    ] {
+    for (count, outcome) in
+        [(counts.failed, "failed"), (counts.unknown, "unknown"), (counts.unsent, "unsent")]
+    {
         if count > 0 {
             text += &format!(", {} {outcome}", format::grouped(count));
         }
@@ -211,16 +199,8 @@ fn faults_line(judged: &JudgedRun<'_>) -> Option<String> {
         return None;
     }
     let effective = faults.iter().filter(|fault| view::effective(fault)).count();
-    let drawn = run
-        .manifest
-        .as_ref()
-        .and_then(view::drawn_by)
-        .map(|by| format!(", {by},"));
-    let text = format!(
-        "  faults: {effective} of {}{} took effect",
-        faults.len(),
-        drawn.unwrap_or_default()
-    );
+    let drawn = run.manifest.as_ref().and_then(view::drawn_by).map(|by| format!(", {by},"));
+    let text = format!("  faults: {effective} of {}{} took effect", faults.len(), drawn.unwrap_or_default());
     // A run that was stopped early has no complete recovery times.
     if timeline.halt.is_some() || run.manifest.as_ref().is_some_and(|manifest| manifest.partial) {
         return Some(text);
@@ -241,11 +221,7 @@ fn faults_line(judged: &JudgedRun<'_>) -> Option<String> {
 /// `None` for an older run, which has only its recovery times.
 fn highest_cost(judged: &JudgedRun<'_>) -> Option<String> {
     let (fault, cost) = judged.costliest_fault()?;
-    Some(format!(
-        "; highest cost: {}, by {}",
-        view::cost::phrase(cost)?,
-        fault.label
-    ))
+    Some(format!("; highest cost: {}, by {}", view::cost::phrase(cost)?, fault.label))
 }
 
 /// The longest time to a first write, and a longer one without any write, which may begin after that.
@@ -253,19 +229,12 @@ fn slowest_recovery(run: &Run) -> String {
     let Some((time, fault)) = view::slowest(run, |fault| fault.recovery.first_write) else {
         return String::new();
     };
-    let mut text = format!(
-        "; slowest recovery: {} to the first write after {}",
-        format::duration(time),
-        fault.label
-    );
+    let mut text =
+        format!("; slowest recovery: {} to the first write after {}", format::duration(time), fault.label);
     if let Some((gap, fault)) = view::slowest(run, |fault| fault.recovery.longest_write_gap)
         && gap > time
     {
-        text += &format!(
-            "; longest write gap: {} after {}",
-            format::duration(gap),
-            fault.label
-        );
+        text += &format!("; longest write gap: {} after {}", format::duration(gap), fault.label);
     }
     text
 }

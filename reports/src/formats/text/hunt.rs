@@ -16,11 +16,7 @@ const NEVER_HIT_MAX: usize = 3;
 pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
     let (headline, statements) = view::headline(hunt);
     let word = headline.word.to_uppercase();
-    let mut lines = vec![Line::headline(
-        &word,
-        headline.tone,
-        &format!("  {}", headline.reason),
-    )];
+    let mut lines = vec![Line::headline(&word, headline.tone, &format!("  {}", headline.reason))];
     lines.extend(statements.iter().map(|line| Line::from(format!("  {line}"))));
     for (number, find) in (1..).zip(&hunt.finds).take(FINDS_MAX) {
         lines.push(Line::default());
@@ -35,29 +31,17 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
         lines.push(Line::faint(label, &format!("{padding}{text}")));
     };
     if let Some(shard) = hunt.shard {
-        fact(
-            "shard:",
-            format!("{shard}; `reports merge` takes the directories of all"),
-        );
+        fact("shard:", format!("{shard}; `reports merge` takes the directories of all"));
     }
     if let Some(shards) = view::counted_shards(hunt) {
         fact("shards:", format!("{shards} counted"));
     }
     if hunt.counts.runs() > 0 {
-        let (episodes, outcomes) = (
-            format::plural(hunt.counts.episodes, "episode"),
-            view::outcomes(hunt),
-        );
+        let (episodes, outcomes) = (format::plural(hunt.counts.episodes, "episode"), view::outcomes(hunt));
         let times = view::failover_times(hunt).map(|times| format!("; T = {times}"));
-        fact(
-            "runs:",
-            format!("{outcomes}; {episodes}{}", times.unwrap_or_default()),
-        );
+        fact("runs:", format!("{outcomes}; {episodes}{}", times.unwrap_or_default()));
     }
-    for (label, text) in [
-        ("faults:", view::faults(hunt)),
-        ("time spent:", view::time_spent(hunt)),
-    ] {
+    for (label, text) in [("faults:", view::faults(hunt)), ("time spent:", view::time_spent(hunt))] {
         text.into_iter().for_each(|text| fact(label, text));
     }
     coverage(hunt, &mut fact);
@@ -75,28 +59,16 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
 fn coverage(hunt: &Hunt, fact: &mut impl FnMut(&str, String)) {
     fact("situations:", format!("{} reached", view::situations(hunt)));
     // If no situation was reached, a list of the missed ones is uninformative.
-    let missed = hunt
-        .counts
-        .missed()
-        .filter(|_| hunt.counts.reached().next().is_some());
+    let missed = hunt.counts.missed().filter(|_| hunt.counts.reached().next().is_some());
     for (number, situation) in missed.enumerate() {
-        fact(
-            if number == 0 { "never reached:" } else { "" },
-            situation.about.clone(),
-        );
+        fact(if number == 0 { "never reached:" } else { "" }, situation.about.clone());
     }
     for (number, (situation, why)) in hunt.counts.unreachable().enumerate() {
-        fact(
-            if number == 0 { "not possible:" } else { "" },
-            format!("{} ({why})", situation.about),
-        );
+        fact(if number == 0 { "not possible:" } else { "" }, format!("{} ({why})", situation.about));
     }
     let rows = hunt.counts.cells.rows();
     if !rows.is_empty() {
-        fact(
-            "cells:",
-            format!("{} reached; the page names the others", view::cells(&rows)),
-        );
+        fact("cells:", format!("{} reached; the page names the others", view::cells(&rows)));
     }
     let never = view::never_hit(&rows);
     if !never.is_empty() {
@@ -110,26 +82,12 @@ fn coverage(hunt: &Hunt, fact: &mut impl FnMut(&str, String)) {
         fact(if number == 0 { "never drawn:" } else { "" }, what.clone());
     }
     if !hunt.counts.crash_points.is_empty() {
-        let cut = hunt
-            .counts
-            .crash_points
-            .iter()
-            .filter(|point| point.before + point.after > 0)
-            .count();
+        let cut = hunt.counts.crash_points.iter().filter(|point| point.before + point.after > 0).count();
         let all = format::plural(hunt.counts.crash_points.len() as u64, "kind");
-        fact(
-            "crash points:",
-            format!("the power was cut at {cut} of {all} of operations on files"),
-        );
+        fact("crash points:", format!("the power was cut at {cut} of {all} of operations on files"));
     }
     if hunt.counts.crash_states > 0 {
-        fact(
-            "crash states:",
-            format!(
-                "nodes were started on {}",
-                format::grouped(hunt.counts.crash_states)
-            ),
-        );
+        fact("crash states:", format!("nodes were started on {}", format::grouped(hunt.counts.crash_states)));
     }
 }
 
@@ -137,12 +95,7 @@ fn find_lines(number: usize, find: &Find, folder: &Path) -> Vec<Line> {
     let headline = view::of_find(find);
     let after = format!(": {}; {}", view::title(find), view::frequency(find));
     let word = headline.word.to_lowercase();
-    let mut lines = vec![Line::marked(
-        &format!("  {number}. "),
-        &word,
-        headline.tone,
-        &after,
-    )];
+    let mut lines = vec![Line::marked(&format!("  {number}. "), &word, headline.tone, &after)];
     let mut details = vec![find.reason.clone()];
     let facts = view::facts(find, folder).into_iter();
     details.extend(facts.map(|(label, text)| format!("{:10}{text}", format!("{label}:"))));
@@ -181,10 +134,7 @@ VIOLATION  1 find in 3 runs
   never drawn:   damaged <files>
   page:          out/hunt.html
 ";
-        assert_eq!(
-            hunt_summary(&view::example(), Path::new("out"), ColorMode::Never),
-            expected
-        );
+        assert_eq!(hunt_summary(&view::example(), Path::new("out"), ColorMode::Never), expected);
     }
 
     #[test]

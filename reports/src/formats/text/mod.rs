@@ -47,17 +47,9 @@ impl Format for Text {
     fn write_suite(&self, suite: &Suite, out: &mut dyn Write) -> Result<(), FormatError> {
         let mut text = table(suite);
         for scenario in &suite.scenarios {
-            text += &format!(
-                "\n{}\n{}",
-                format::printable(&scenario.scenario),
-                faults(scenario)
-            );
+            text += &format!("\n{}\n{}", format::printable(&scenario.scenario), faults(scenario));
         }
-        Ok(writeln!(
-            out,
-            "{}",
-            for_terminal(text.trim_end(), Colours::Escaped)
-        )?)
+        Ok(writeln!(out, "{}", for_terminal(text.trim_end(), Colours::Escaped))?)
     }
 }
 
@@ -123,21 +115,11 @@ impl JudgedRun<'_> {
 
     /// The summary in colours, if standard output is to have them.
     pub fn summary_in(&self, color: ColorMode) -> String {
-        let limits = Limits {
-            lines: LINES_MAX,
-            checks: CHECKS_MAX,
-            notes: 3,
-            has_all_errors: false,
-        };
+        let limits = Limits { lines: LINES_MAX, checks: CHECKS_MAX, notes: 3, has_all_errors: false };
         let verdict_view = self.verdict_view();
         let mut lines = vec![verdict::first_line(&verdict_view)];
         let facts = verdict_view.leading.iter().flat_map(verdict::facts);
-        lines.extend(
-            facts
-                .chain(verdict::statements(&verdict_view))
-                .take(FACTS_MAX)
-                .map(Line::from),
-        );
+        lines.extend(facts.chain(verdict::statements(&verdict_view)).take(FACTS_MAX).map(Line::from));
         lines.extend(verdict::explain_line(&verdict_view));
         color.joined(&limited_summary(self, lines, &limits))
     }
@@ -149,12 +131,8 @@ impl JudgedRun<'_> {
 
     /// The full summary in colours, if standard output is to have them.
     pub fn full_summary_in(&self, color: ColorMode) -> String {
-        let limits = Limits {
-            lines: usize::MAX,
-            checks: usize::MAX,
-            notes: usize::MAX,
-            has_all_errors: true,
-        };
+        let limits =
+            Limits { lines: usize::MAX, checks: usize::MAX, notes: usize::MAX, has_all_errors: true };
         let verdict_view = VerdictView {
             // The other findings are listed among the checks.
             others: Vec::new(),
@@ -199,10 +177,7 @@ fn limited_summary(judged: &JudgedRun<'_>, mut lines: Vec<Line>, limits: &Limits
     if let Some(traffic) = Traffic::of(run) {
         lines.push((load_line(&traffic) + &missed_reads(run) + &run_statistics(run)).into());
         lines.extend(
-            traffic
-                .operations
-                .iter()
-                .map(|(f, o)| Line::from(operation_line(*f, o, traffic.measure))),
+            traffic.operations.iter().map(|(f, o)| Line::from(operation_line(*f, o, traffic.measure))),
         );
         if limits.has_all_errors {
             lines.extend(traffic.all_error_lines().into_iter().map(Line::from));
@@ -214,12 +189,8 @@ fn limited_summary(judged: &JudgedRun<'_>, mut lines: Vec<Line>, limits: &Limits
     let mut faults: Vec<_> = run.timeline.iter().flat_map(|t| &t.faults).enumerate().collect();
     // Ineffective faults first, because not all may fit and they affect the verdict.
     faults.sort_by_key(|(_, fault)| view::effective(fault));
-    let room = limits
-        .lines
-        .saturating_sub(lines.len() + usize::from(rerun.is_some()));
-    limited(&mut lines, faults, room, "fault", |(n, fault)| {
-        fault_line(n + 1, fault, judged.costs.get(n))
-    });
+    let room = limits.lines.saturating_sub(lines.len() + usize::from(rerun.is_some()));
+    limited(&mut lines, faults, room, "fault", |(n, fault)| fault_line(n + 1, fault, judged.costs.get(n)));
     lines.extend(rerun);
     lines
 }
@@ -258,20 +229,10 @@ pub(super) fn rerun_command(run: &Run) -> Option<String> {
 /// Adds at most `max` lines. If there are more items, the last line counts the rest.
 fn limited<T>(lines: &mut Vec<Line>, items: Vec<T>, max: usize, noun: &str, line: impl Fn(T) -> Line) {
     let total = items.len();
-    let shown = if total <= max {
-        total
-    } else {
-        max.saturating_sub(1)
-    };
+    let shown = if total <= max { total } else { max.saturating_sub(1) };
     lines.extend(items.into_iter().take(shown).map(line));
     if total > shown && max > 0 {
-        lines.push(
-            format!(
-                "  … {}",
-                format::plural((total - shown) as u64, &format!("more {noun}"))
-            )
-            .into(),
-        );
+        lines.push(format!("  … {}", format::plural((total - shown) as u64, &format!("more {noun}"))).into());
     }
 }
 
@@ -304,11 +265,8 @@ fn load_line(t: &Traffic<'_>) -> String {
         text += &format!(", {} {word}", format::grouped(n));
     }
     if let Some((length, began)) = t.longest_write_gap {
-        text += &format!(
-            "; longest write gap {} from {}",
-            format::duration(length),
-            format::timestamp(began)
-        );
+        text +=
+            &format!("; longest write gap {} from {}", format::duration(length), format::timestamp(began));
     }
     text
 }
@@ -374,11 +332,7 @@ fn run_statistics(run: &Run) -> String {
     let statistics = statistic::of_run(Output::Terminal, run);
     statistics
         .map(|(statistic, value)| {
-            format!(
-                "; {} {}",
-                statistic.label,
-                format::quantity(value, statistic.unit)
-            )
+            format!("; {} {}", statistic.label, format::quantity(value, statistic.unit))
         })
         .collect()
 }
@@ -415,11 +369,7 @@ fn fault_line(number: usize, fault: &FaultWindow, cost: Option<&record::cost::Fa
     if fault.healed.is_none() {
         parts.push("never confirmed healed".to_owned());
     }
-    let before = format!(
-        "  #{number} {} at {}: ",
-        fault.label,
-        format::timestamp(fault.injecting)
-    );
+    let before = format!("  #{number} {} at {}: ", fault.label, format::timestamp(fault.injecting));
     Line::marked(&before, effect, tone, &parts.join(", "))
 }
 

@@ -17,19 +17,12 @@ const EVENTS_MAX: usize = 12;
 /// The verdict and its reason.
 pub(super) fn first_line(verdict_view: &VerdictView<'_>) -> Line {
     let headline = &verdict_view.headline;
-    Line::headline(
-        &headline.word.to_uppercase(),
-        headline.tone,
-        &format!("  {}", headline.reason),
-    )
+    Line::headline(&headline.word.to_uppercase(), headline.tone, &format!("  {}", headline.reason))
 }
 
 /// What the verdict states besides its headline.
 pub(super) fn statements<'a>(verdict_view: &'a VerdictView<'_>) -> impl Iterator<Item = String> + 'a {
-    verdict_view
-        .statements
-        .iter()
-        .map(|statement| format!("  {statement}"))
+    verdict_view.statements.iter().map(|statement| format!("  {statement}"))
 }
 
 /// The whole verdict, with a line for each further finding.
@@ -71,17 +64,10 @@ fn proof(finding: &Finding<'_>) -> Vec<String> {
     let Some(witness) = finding.witness else {
         return Vec::new();
     };
-    let mut lines = vec![labelled(
-        finding,
-        "proof",
-        &format!("key {}: {}", witness.key, witness.sentence),
-    )];
+    let mut lines = vec![labelled(finding, "proof", &format!("key {}: {}", witness.key, witness.sentence))];
     let mut rows = proof_rows(witness);
     if let Some(columns) = rows.first().map(Vec::len) {
-        rows.insert(
-            0,
-            PROOF_COLUMNS[..columns].iter().map(ToString::to_string).collect(),
-        );
+        rows.insert(0, PROOF_COLUMNS[..columns].iter().map(ToString::to_string).collect());
         let table = format::aligned(&rows, is_number_in_proof);
         lines.extend(table.into_iter().map(|row| labelled(finding, "", &row)));
     }
@@ -95,14 +81,10 @@ fn transactions(finding: &Finding<'_>, proof: &Proof, others: &[Proof]) -> Vec<S
     let omitted = proof.edges.len().saturating_sub(TRANSACTIONS_MAX);
     let omission =
         (omitted > 0).then(|| format!("and so on for {};", format::plural(omitted as u64, "more edge")));
-    let rows = clauses
-        .chain(omission)
-        .chain([proof.conclusion.clone()])
-        .chain(proof_lines(proof));
+    let rows = clauses.chain(omission).chain([proof.conclusion.clone()]).chain(proof_lines(proof));
     let rows = rows.enumerate();
-    let mut lines: Vec<String> = rows
-        .map(|(number, row)| labelled(finding, if number == 0 { "proof" } else { "" }, &row))
-        .collect();
+    let mut lines: Vec<String> =
+        rows.map(|(number, row)| labelled(finding, if number == 0 { "proof" } else { "" }, &row)).collect();
     lines.extend(models(proof).map(|models| labelled(finding, "models", &models)));
     if !others.is_empty() {
         let titles: Vec<String> = others.iter().map(Proof::title).collect();
@@ -113,25 +95,19 @@ fn transactions(finding: &Finding<'_>, proof: &Proof, others: &[Proof]) -> Vec<S
 
 fn events(finding: &Finding<'_>, course: &Course) -> Vec<String> {
     let course = course.clone().limited_to(EVENTS_MAX);
-    let rows = course.steps.iter().map(|step| {
-        vec![
-            format::timestamp(step.time),
-            step.kind.name().to_owned(),
-            step.text.clone(),
-        ]
-    });
+    let rows = course
+        .steps
+        .iter()
+        .map(|step| vec![format::timestamp(step.time), step.kind.name().to_owned(), step.text.clone()]);
     let rows = format::aligned(&Vec::from_iter(rows), |column| column == 0);
     let rows = rows.into_iter().chain(course.omission()).enumerate();
-    rows.map(|(number, row)| labelled(finding, if number == 0 { "events" } else { "" }, &row))
-        .collect()
+    rows.map(|(number, row)| labelled(finding, if number == 0 { "events" } else { "" }, &row)).collect()
 }
 
 /// Cause, demand and guarantee.
 pub(super) fn facts(finding: &Finding<'_>) -> Vec<String> {
     let facts = finding.facts().into_iter();
-    let mut lines: Vec<String> = facts
-        .map(|(label, text)| labelled(finding, label, text))
-        .collect();
+    let mut lines: Vec<String> = facts.map(|(label, text)| labelled(finding, label, text)).collect();
     if let Some((label, guarantee)) = finding.guarantee {
         lines.push(labelled(finding, label, &guarantee.words));
         lines.push(labelled(finding, "", &guarantee.source));

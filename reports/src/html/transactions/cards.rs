@@ -50,11 +50,7 @@ impl Card<'_> {
 
 pub(super) fn drawing(proof: &Proof) -> Markup {
     let mut cards: Vec<Card<'_>> = Vec::new();
-    let gap = if proof.edges.is_empty() {
-        2.0 * PADDING
-    } else {
-        GAP
-    };
+    let gap = if proof.edges.is_empty() { 2.0 * PADDING } else { GAP };
     for transaction in proof.transactions.iter().take(TRANSACTIONS_MAX) {
         cards.push(Card {
             transaction,
@@ -64,11 +60,7 @@ pub(super) fn drawing(proof: &Proof) -> Markup {
     }
     let is_drawn = |edge: &&Edge| edge.from.max(edge.to) < cards.len();
     let edges = || proof.edges.iter().take(TRANSACTIONS_MAX).filter(is_drawn);
-    let below = if edges().any(|edge| edge.from + 1 == cards.len()) {
-        GAP
-    } else {
-        0.0
-    };
+    let below = if edges().any(|edge| edge.from + 1 == cards.len()) { GAP } else { 0.0 };
     let height = cards.last().map_or(0.0, Card::bottom) + below + 4.0;
     html! {
         svg.cards display="none" viewBox=(format!("0 0 {} {}", px(WIDTH), px(height))) role="img"

@@ -21,9 +21,7 @@ pub(super) fn section(
     files: RecordFiles,
     anchor: Option<&str>,
 ) -> Markup {
-    let proved = anomalies
-        .iter()
-        .filter_map(|anomaly| Some((anomaly, anomaly.proofs.split_first()?)));
+    let proved = anomalies.iter().filter_map(|anomaly| Some((anomaly, anomaly.proofs.split_first()?)));
     let proved: Vec<_> = proved.collect();
     html! {
         @if !proved.is_empty() {
@@ -95,11 +93,7 @@ fn sentence(clause: &str) -> String {
 
 fn facts(proof: &Proof) -> Markup {
     let model = |model: Isolation| html! { code { (model) } ": " (model.demand()) };
-    let noun = if proof.phenomenon.is_cycle() {
-        "group"
-    } else {
-        "transaction"
-    };
+    let noun = if proof.phenomenon.is_cycle() { "group" } else { "transaction" };
     html! {
         @if let Some(broken) = proof.broken {
             dl.facts {
@@ -118,11 +112,7 @@ fn facts(proof: &Proof) -> Markup {
 fn table(proof: &Proof) -> Markup {
     let is_time = |column: usize| (2..=3).contains(&column);
     let column = |(n, title)| {
-        if is_time(n) {
-            Column::Number(title)
-        } else {
-            Column::Text(title)
-        }
+        if is_time(n) { Column::Number(title) } else { Column::Text(title) }
     };
     let mut columns: Vec<Column> = COLUMNS.into_iter().enumerate().map(column).collect();
     columns[0] = Column::Text("name");

@@ -36,10 +36,9 @@ pub(super) fn pieces<'a>(line: &str, repeats: impl Iterator<Item = &'a str>) -> 
         characters.flat_map(|(token, differs)| token.text.chars().map(move |one| (one, differs)));
     let mut shown: Vec<(char, bool)> = characters.by_ref().take(CHARS_MAX).collect();
     shown.extend(characters.map(|(_, differs)| ('…', differs)).max());
-    let pieces = shown.chunk_by(|one, next| one.1 == next.1).map(|piece| Piece {
-        text: piece.iter().map(|(one, _)| one).collect(),
-        differs: piece[0].1,
-    });
+    let pieces = shown
+        .chunk_by(|one, next| one.1 == next.1)
+        .map(|piece| Piece { text: piece.iter().map(|(one, _)| one).collect(), differs: piece[0].1 });
     pieces.collect()
 }
 
@@ -52,10 +51,7 @@ mod tests {
         for (line, expected) in [
             ("\u{1b}[32mINFO\u{1b}[0m up\r\n", "INFO up"),
             ("é db.password=a b", "é db.password=***"),
-            (
-                r#"{"root_token": "a b","term":3}"#,
-                r#"{"root_token": "***","term":3}"#,
-            ),
+            (r#"{"root_token": "a b","term":3}"#, r#"{"root_token": "***","term":3}"#),
             ("run --requirepass a", "run --requirepass ***"),
             ("AWS_SECRET_ACCESS_KEY=x", "AWS_SECRET_ACCESS_KEY=***"),
             ("DEFAULT_PASS=x", "DEFAULT_PASS=***"),
@@ -63,10 +59,7 @@ mod tests {
             (r#"{password,<<"x">>}"#, r#"{password,<<"***">>}"#),
             ("Authorization: Bearer a", "Authorization: ***"),
             ("to redis://me:a@host now", "to redis://me:***@host now"),
-            (
-                "12:00:01 n1@host: wrong password for key=k1",
-                "12:00:01 n1@host: wrong password for key=k1",
-            ),
+            ("12:00:01 n1@host: wrong password for key=k1", "12:00:01 n1@host: wrong password for key=k1"),
         ] {
             assert_eq!(masked(line.as_bytes()), expected);
         }
@@ -76,9 +69,7 @@ mod tests {
     fn a_difference_beyond_the_end_of_a_long_line_is_marked() {
         let long = masked(&[0xff; BYTES_MAX]);
         let pieces = pieces(&format!("{long} 1"), [&*format!("{long} 2")].into_iter());
-        let lengths = pieces
-            .iter()
-            .map(|piece| (piece.text.chars().count(), piece.differs));
+        let lengths = pieces.iter().map(|piece| (piece.text.chars().count(), piece.differs));
         assert_eq!(Vec::from_iter(lengths), [(CHARS_MAX, false), (1, true)]);
     }
 }

@@ -40,12 +40,7 @@ pub(crate) struct Excerpt {
 
 /// The excerpts of the logs in `folder`, if the run has failed.
 pub(super) fn excerpts(judged: &JudgedRun<'_>, folder: &RunFolder) -> Vec<Excerpt> {
-    if judged
-        .run
-        .verdict
-        .as_ref()
-        .is_none_or(|verdict| verdict.outcome < Outcome::Liveness)
-    {
+    if judged.run.verdict.as_ref().is_none_or(|verdict| verdict.outcome < Outcome::Liveness) {
         return Vec::new();
     }
     // Without them, the page says that it has no times.
@@ -69,9 +64,7 @@ pub(super) fn excerpts(judged: &JudgedRun<'_>, folder: &RunFolder) -> Vec<Excerp
 impl JudgedRun<'_> {
     /// Prepares the links to the logs for a `page` outside the run folder. A stream has no place, and gets no links.
     pub(crate) fn placed_at(mut self, page: Option<&Path>, folder: &RunFolder) -> Self {
-        let way = page
-            .filter(|_| !folder.is_temporary())
-            .and_then(|page| way_from(page, folder.path()));
+        let way = page.filter(|_| !folder.is_temporary()).and_then(|page| way_from(page, folder.path()));
         for log in &mut self.logs {
             log.folder.clone_from(&way);
         }

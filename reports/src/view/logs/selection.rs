@@ -106,12 +106,7 @@ fn candidates(
             _ => return ControlFlow::Break(()),
         };
         total += 1;
-        let place = Place {
-            distance,
-            number,
-            time,
-            event,
-        };
+        let place = Place { distance, number, time, event };
         nearest.push((place, line[..line.len().min(line::BYTES_MAX)].to_vec()));
         if nearest.len() > CANDIDATES_MAX {
             nearest.pop();
@@ -121,10 +116,7 @@ fn candidates(
     let candidates = nearest
         .into_sorted_vec()
         .into_iter()
-        .map(|(place, bytes)| Candidate {
-            place,
-            text: line::masked(&bytes),
-        });
+        .map(|(place, bytes)| Candidate { place, text: line::masked(&bytes) });
     Ok((candidates.collect(), total))
 }
 

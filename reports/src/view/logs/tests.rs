@@ -29,20 +29,11 @@ fn the_page_begins_with_the_lines_around_the_proof_and_a_site_has_none() {
     let (folder, times) = folder_in(root.path());
     times.write(&folder).unwrap();
     write_timed_logs(&folder).unwrap();
-    assert!(
-        fs::read_to_string(folder.file("logs/n1.txt"))
-            .unwrap()
-            .contains(" 20.000 s  <b>term 2000.\n")
-    );
+    assert!(fs::read_to_string(folder.file("logs/n1.txt")).unwrap().contains(" 20.000 s  <b>term 2000.\n"));
     let judged = JudgedRun::read(&folder, &run);
     let page = judged.page(&Detail::default());
-    let order = [
-        "href=\"./logs/n1.txt\"",
-        "href=\"./nodes/n1/log\"",
-        "term 1900.",
-        "term 2300.",
-        "What this means",
-    ];
+    let order =
+        ["href=\"./logs/n1.txt\"", "href=\"./nodes/n1/log\"", "term 1900.", "term 2300.", "What this means"];
     assert!(order.map(|text| page.find(text).expect(text)).is_sorted());
     assert_eq!(page.matches("&lt;b&gt;term").count(), LINES_MAX);
     assert!(page.contains("lines left out") && !page.contains("term 8700."));
@@ -65,19 +56,12 @@ fn a_page_outside_the_run_folder_has_no_dead_links() {
     let (root, run) = (tempfile::tempdir().unwrap(), lost_write());
     let (folder, _) = folder_in(&root.path().join("run"));
     let page = |place: Option<&Path>| {
-        JudgedRun::read(&folder, &run)
-            .placed_at(place, &folder)
-            .page(&Detail::default())
+        JudgedRun::read(&folder, &run).placed_at(place, &folder).page(&Detail::default())
     };
-    for (place, link) in [
-        ("a.html", "./run/nodes"),
-        ("b/c/a.html", "./../../run/nodes"),
-        ("run/a.html", "./nodes"),
-    ] {
-        assert!(
-            page(Some(&root.path().join(place))).contains(&format!("href=\"{link}/n1/log\"")),
-            "{place}"
-        );
+    for (place, link) in
+        [("a.html", "./run/nodes"), ("b/c/a.html", "./../../run/nodes"), ("run/a.html", "./nodes")]
+    {
+        assert!(page(Some(&root.path().join(place))).contains(&format!("href=\"{link}/n1/log\"")), "{place}");
     }
     assert!(page(None).contains("<code>nodes/n1/log</code> in the run folder"));
 }

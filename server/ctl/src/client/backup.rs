@@ -74,11 +74,7 @@ impl Client {
             let (staged, backup) = self.fetch_from_any_node(args, &destination, files).await?;
             args.deliver(staged, &destination).await.map(|()| backup)
         };
-        let left = if destination.is_file() {
-            "nothing was written"
-        } else {
-            "the backup is incomplete"
-        };
+        let left = if destination.is_file() { "nothing was written" } else { "the backup is incomplete" };
         // Dropping the future removes the temporary file.
         tokio::select! {
             done = done => done,
@@ -176,9 +172,7 @@ impl Client {
                 Ok(Ok(chunk)) => chunk,
                 Ok(Err(status)) => return Err(Failed::Temporary(status.message().to_owned())),
                 Err(_) => {
-                    return Err(Failed::Temporary(format!(
-                        "it sent nothing for {receive_timeout:?}"
-                    )));
+                    return Err(Failed::Temporary(format!("it sent nothing for {receive_timeout:?}")));
                 }
             };
             let Some(chunk) = chunk else { break };
@@ -222,10 +216,7 @@ impl BackupArgs {
             ))
         })?;
         if (loaded.last_index, loaded.last_term) != (head.last_index, head.last_term) {
-            let why = format!(
-                "it announced index {} and sent {}",
-                head.last_index, loaded.last_index
-            );
+            let why = format!("it announced index {} and sent {}", head.last_index, loaded.last_index);
             return Err(Failed::Temporary(why));
         }
         Ok(Backup {
@@ -245,9 +236,7 @@ impl BackupArgs {
             // On a thread that nobody waits for, so that a signal ends the process even if the reader has stalled.
             let (sender, receiver) = oneshot::channel();
             std::thread::spawn(move || sender.send(staged.deliver(overwrite)));
-            receiver
-                .await
-                .unwrap_or_else(|error| Err(io::Error::other(error)))
+            receiver.await.unwrap_or_else(|error| Err(io::Error::other(error)))
         };
         delivered.map_err(|error| self.failed(&error))
     }
@@ -270,13 +259,7 @@ impl BackupArgs {
 impl Backup {
     /// The result as text or JSON.
     pub(crate) fn show(&self, json: bool) -> String {
-        let Backup {
-            file,
-            head,
-            keys,
-            sessions,
-            digest,
-        } = self;
+        let Backup { file, head, keys, sessions, digest } = self;
         let node = head.header.clone().unwrap_or_default().node_id;
         let (index, term, bytes) = (head.last_index, head.last_term, head.total_bytes);
         if json {
@@ -292,11 +275,7 @@ impl Backup {
             })
             .to_string()
         } else {
-            let name = if file.as_os_str() == "-" {
-                "the backup".into()
-            } else {
-                file.to_string_lossy()
-            };
+            let name = if file.as_os_str() == "-" { "the backup".into() } else { file.to_string_lossy() };
             format!(
                 "{name} holds the state up to index {index} (term {term}), from {node}: {}, {}, {bytes} bytes",
                 plural(keys, "key"),

@@ -45,11 +45,7 @@ pub(super) enum CtlError {
     #[error("{0}")]
     Usage(String),
     #[error("{}{}{hint}", status.message(), unknown(status, *purpose))]
-    Refused {
-        status: Box<Status>,
-        hint: &'static str,
-        purpose: Purpose,
-    },
+    Refused { status: Box<Status>, hint: &'static str, purpose: Purpose },
     /// A node does not respond at its intended new address.
     #[error("nothing was changed: {0}")]
     WrongAddress(String),
@@ -84,9 +80,7 @@ fn unknown(status: &Status, purpose: Purpose) -> &'static str {
 
 /// Joins the errors of several nodes.
 fn reasons<A: Display>(errors: impl IntoIterator<Item = (A, String)>) -> String {
-    let reasons = errors
-        .into_iter()
-        .map(|(address, why)| format!("{address}: {why}"));
+    let reasons = errors.into_iter().map(|(address, why)| format!("{address}: {why}"));
     reasons.collect::<Vec<_>>().join("; ")
 }
 
@@ -132,13 +126,7 @@ impl Client {
         has_tls: bool,
         timeout: Duration,
     ) -> Client {
-        Client {
-            endpoints,
-            token,
-            make_endpoint,
-            has_tls,
-            timeout,
-        }
+        Client { endpoints, token, make_endpoint, has_tls, timeout }
     }
 
     /// The status and the problems of all nodes that can be found, and the leader or the reason why there is none.
@@ -161,17 +149,12 @@ impl Client {
         let (mut answers, mut reported) = (NodeStatuses::new(), NodeProblems::new());
         let mut to_ask: BTreeSet<String> = self.endpoints.iter().cloned().collect();
         while !to_ask.is_empty() {
-            self.ask_all(Vec::from_iter(to_ask), &mut answers, &mut reported)
-                .await;
+            self.ask_all(Vec::from_iter(to_ask), &mut answers, &mut reported).await;
             let peers = answers.values().flatten().flat_map(|node| &node.peers);
             let addresses = peers.map(|peer| &peer.address);
-            to_ask = addresses
-                .filter(|address| !answers.contains_key(*address))
-                .cloned()
-                .collect();
+            to_ask = addresses.filter(|address| !answers.contains_key(*address)).cloned().collect();
         }
-        self.ask_all(health::overtaken_leaders(&answers), &mut answers, &mut reported)
-            .await;
+        self.ask_all(health::overtaken_leaders(&answers), &mut answers, &mut reported).await;
         if answers.values().any(Result::is_ok) {
             Ok((answers, reported))
         } else {
@@ -222,9 +205,7 @@ impl Client {
 
     async fn first(&self) -> Result<Channel, CtlError> {
         let address = &self.endpoints[0];
-        self.connect(address)
-            .await
-            .map_err(|why| CtlError::Unreachable(format!("{address}: {why}")))
+        self.connect(address).await.map_err(|why| CtlError::Unreachable(format!("{address}: {why}")))
     }
 
     /// Runs a call on the leader: tries all nodes, follows their hints, and retries until the timeout while nothing was
@@ -321,9 +302,7 @@ impl Client {
         let channel = self.connect(address).await?;
         let mut request = Request::new(GetClusterStatusRequest {});
         request.set_timeout(self.answer_timeout());
-        let answer = KeyValueServiceClient::new(channel)
-            .get_cluster_status(request)
-            .await;
+        let answer = KeyValueServiceClient::new(channel).get_cluster_status(request).await;
         let answer = match answer {
             Ok(answer) => answer,
             Err(status) => return Err(self.describe(address, &status).await),
@@ -339,10 +318,8 @@ impl Client {
 
     /// A hint for connections that break without a response.
     async fn hint(&self, address: &str, status: &Status) -> &'static str {
-        let breaks = matches!(
-            status.code(),
-            Code::Unavailable | Code::Unknown | Code::Internal | Code::Cancelled
-        );
+        let breaks =
+            matches!(status.code(), Code::Unavailable | Code::Unknown | Code::Internal | Code::Cancelled);
         if !breaks || outcome(status).is_some() {
             ""
         } else if closes_at_once(address).await {
@@ -355,11 +332,7 @@ impl Client {
     }
 
     async fn refused(&self, address: &str, status: Status, purpose: Purpose) -> CtlError {
-        CtlError::Refused {
-            hint: self.hint(address, &status).await,
-            status: Box::new(status),
-            purpose,
-        }
+        CtlError::Refused { hint: self.hint(address, &status).await, status: Box::new(status), purpose }
     }
 
     fn authorised<Q>(&self, request: Q) -> Request<Q> {
@@ -389,12 +362,7 @@ mod tests {
     fn describe_error(status: Status, purpose: Purpose) -> String {
         let hint = "";
         let status = Box::new(status);
-        CtlError::Refused {
-            status,
-            hint,
-            purpose,
-        }
-        .to_string()
+        CtlError::Refused { status, hint, purpose }.to_string()
     }
 
     #[test]
@@ -404,10 +372,7 @@ mod tests {
             assert_eq!(describe_error(cut(), purpose), "cut off", "{purpose:?}");
         }
         for purpose in [Purpose::Change, Purpose::Transfer] {
-            assert!(
-                describe_error(cut(), purpose).contains("may have happened"),
-                "{purpose:?}"
-            );
+            assert!(describe_error(cut(), purpose).contains("may have happened"), "{purpose:?}");
             let mut refused = Status::unavailable("no");
             let outcome = metadata::NOT_EXECUTED.parse().expect("plain ASCII");
             refused.metadata_mut().insert(metadata::OUTCOME, outcome);

@@ -39,9 +39,7 @@ pub(crate) fn overtaken_leaders(answers: &NodeStatuses) -> Vec<String> {
         let mut nodes = answers.values().flatten();
         leader.role() == Role::Leader && nodes.any(|node| is_beyond(node, leader))
     };
-    let overtaken = answers
-        .iter()
-        .filter(|(_, node)| node.as_ref().is_ok_and(is_overtaken));
+    let overtaken = answers.iter().filter(|(_, node)| node.as_ref().is_ok_and(is_overtaken));
     overtaken.map(|(address, _)| address.clone()).collect()
 }
 
@@ -64,9 +62,7 @@ impl Cluster<'_> {
                 self.leader.last_index
             ));
         }
-        let mut pairs = nodes
-            .iter()
-            .flat_map(|one| nodes.iter().map(move |other| (one, other)));
+        let mut pairs = nodes.iter().flat_map(|one| nodes.iter().map(move |other| (one, other)));
         let (one, other) = pairs.find(|(one, other)| {
             one.applied_index == other.applied_index && one.state_digest != other.state_digest
         })?;

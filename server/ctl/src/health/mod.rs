@@ -57,26 +57,17 @@ pub(super) fn leader(asked: &[String], answers: &NodeStatuses) -> Result<String,
 
 /// Whether the nodes disagree about term or leader, as they briefly do when leadership changes.
 pub(super) fn is_changing(answers: &NodeStatuses) -> bool {
-    let views = answers
-        .values()
-        .flatten()
-        .map(|node| (term(node), &node.leader_id));
+    let views = answers.values().flatten().map(|node| (term(node), &node.leader_id));
     views.collect::<BTreeSet<_>>().len() > 1
 }
 
 /// Lists each node once, preferably at the address given by the user.
 pub(super) fn deduplicated(asked: &[String], mut answers: NodeStatuses) -> NodeStatuses {
-    let found: BTreeSet<String> = answers
-        .values()
-        .flatten()
-        .map(|node| name(node).to_owned())
-        .collect();
+    let found: BTreeSet<String> = answers.values().flatten().map(|node| name(node).to_owned()).collect();
     let peers = answers.values().flatten().flat_map(|node| &node.peers);
     // Other addresses of nodes that have responded.
-    let spare: BTreeSet<String> = peers
-        .filter(|peer| found.contains(&peer.node_id))
-        .map(|peer| peer.address.clone())
-        .collect();
+    let spare: BTreeSet<String> =
+        peers.filter(|peer| found.contains(&peer.node_id)).map(|peer| peer.address.clone()).collect();
     let others: Vec<String> = answers.keys().cloned().collect();
     let mut seen = BTreeSet::new();
     let mut once = NodeStatuses::new();
@@ -118,16 +109,9 @@ impl<'a> Cluster<'a> {
     }
 
     fn of(leader: &'a GetClusterStatusResponse, answers: &'a NodeStatuses) -> Cluster<'a> {
-        let listed = leader
-            .peers
-            .iter()
-            .filter(|peer| peer.role() != MemberRole::NotAMember);
+        let listed = leader.peers.iter().filter(|peer| peer.role() != MemberRole::NotAMember);
         let members = listed.map(|peer| (peer, find_process(peer, leader, answers)));
-        Cluster {
-            leader,
-            answers,
-            members: members.collect(),
-        }
+        Cluster { leader, answers, members: members.collect() }
     }
 
     /// The number of these addresses that belong to members.
@@ -159,19 +143,13 @@ impl<'a> Cluster<'a> {
             return Some(format!("{own}, but {} leads term {}", name(next), term(next)));
         }
         let (following, voters) = self.minority(|_| true)?;
-        Some(format!(
-            "{own}, but is followed by only {following} of {}",
-            plural(voters, "voter")
-        ))
+        Some(format!("{own}, but is followed by only {following} of {}", plural(voters, "voter")))
     }
 
     /// The number of voters that follow the leader and meet a condition, and the number of all voters; `None` if the former are a majority.
     fn minority(&self, condition: impl Fn(&GetClusterStatusResponse) -> bool) -> Option<(usize, usize)> {
         // During a joint configuration, both majorities are needed.
-        let votes = [
-            &[MemberRole::Voter][..],
-            &[MemberRole::Voter, MemberRole::OutgoingVoter],
-        ];
+        let votes = [&[MemberRole::Voter][..], &[MemberRole::Voter, MemberRole::OutgoingVoter]];
         votes
             .map(|roles| self.following(roles, &condition))
             .into_iter()
@@ -187,16 +165,10 @@ impl<'a> Cluster<'a> {
     ) -> (usize, usize) {
         let own = (self.leader.own_role(), Some(self.leader));
         let members = self.members.iter().map(|(peer, node)| (peer.role(), *node));
-        let voters: Vec<_> = members
-            .chain([own])
-            .filter(|(role, _)| roles.contains(role))
-            .collect();
+        let voters: Vec<_> = members.chain([own]).filter(|(role, _)| roles.contains(role)).collect();
         let answering = voters.iter().filter_map(|(_, node)| *node);
         let following = answering.filter(|node| follows(node, self.leader) && condition(node));
-        (
-            following.map(process).collect::<BTreeSet<_>>().len(),
-            voters.len(),
-        )
+        (following.map(process).collect::<BTreeSet<_>>().len(), voters.len())
     }
 }
 
@@ -217,22 +189,17 @@ fn find_process<'a>(
         let mut leaders = node.peers.iter().filter(|peer| peer.node_id == name(leader));
         leaders.any(|peer| at(&peer.address).is_some_and(|known| process(known) != process(leader)))
     };
-    at(&peer.address)
-        .filter(is_of_cluster)
-        .filter(is_meant)
-        .or_else(|| {
-            let mut others = answers.values().flatten().filter(is_of_cluster);
-            others.find(|node| name(node) == peer.node_id && follows(node, leader) && !knows_another(node))
-        })
+    at(&peer.address).filter(is_of_cluster).filter(is_meant).or_else(|| {
+        let mut others = answers.values().flatten().filter(is_of_cluster);
+        others.find(|node| name(node) == peer.node_id && follows(node, leader) && !knows_another(node))
+    })
 }
 
 /// Whether two addresses resolve to the same socket address.
 fn resolve_to_same_address(one: &str, other: &str) -> bool {
     let resolved = |address: &str| -> BTreeSet<SocketAddr> {
         // This blocks, but nothing else is running now.
-        address
-            .to_socket_addrs()
-            .map_or_else(|_| BTreeSet::new(), Iterator::collect)
+        address.to_socket_addrs().map_or_else(|_| BTreeSet::new(), Iterator::collect)
     };
     !resolved(one).is_disjoint(&resolved(other))
 }
@@ -268,21 +235,11 @@ mod tests {
         let (name, address) = own.split_once('@').unwrap();
         let (view, peers) = rest.split_once(" and knows ").unwrap();
         let view: Vec<&str> = view.split(' ').collect();
-        let ["follows", leader, "in", term] = view[..] else {
-            panic!("{line}")
-        };
+        let ["follows", leader, "in", term] = view[..] else { panic!("{line}") };
         let peers = peers.split(' ').map(|peer| peer.split_once('@').unwrap());
         let status = GetClusterStatusResponse {
-            header: Some(ResponseHeader {
-                node_id: name.to_owned(),
-                term: term.parse().unwrap(),
-            }),
-            role: if leader == name {
-                Role::Leader
-            } else {
-                Role::Follower
-            }
-            .into(),
+            header: Some(ResponseHeader { node_id: name.to_owned(), term: term.parse().unwrap() }),
+            role: if leader == name { Role::Leader } else { Role::Follower }.into(),
             leader_id: leader.replace("nobody", ""),
             incarnation: address.as_bytes()[0].into(),
             peers: peers
@@ -301,11 +258,7 @@ mod tests {
     /// Parses statuses; an address alone is unreachable.
     pub(super) fn answers(lines: &[&str]) -> NodeStatuses {
         let answer = |line: &&str| {
-            if line.contains('@') {
-                says(line)
-            } else {
-                ((*line).to_owned(), Err("no route".to_owned()))
-            }
+            if line.contains('@') { says(line) } else { ((*line).to_owned(), Err("no route".to_owned())) }
         };
         lines.iter().map(answer).collect()
     }
@@ -327,11 +280,7 @@ mod tests {
         for asked in ["a1", "a2", "a1 a2 a3"] {
             assert_eq!(find_leader(asked, &A).unwrap(), "node1");
         }
-        assert_eq!(
-            find_leader("a1 a3", &[A[0], A[1], "a3"]).unwrap(),
-            "node1",
-            "one may be down"
-        );
+        assert_eq!(find_leader("a1 a3", &[A[0], A[1], "a3"]).unwrap(), "node1", "one may be down");
         let replaced = [
             A[0],
             "node2@a2 follows node2 in 6 and knows node1@a1 node3@a3",
@@ -344,12 +293,9 @@ mod tests {
         );
         let seceded = "node3@a3 follows nobody in 5 and knows node1@a1 node2@a2";
         assert_eq!(find_leader("a3", &[A[0], A[1], seceded]).unwrap(), "node1");
-        for lines in [
-            [A[0], "a2", "a3"],
-            [A[0], "a2", seceded],
-            [replaced[1], A[0], A[2]],
-            ["a1", A[1], A[2]],
-        ] {
+        for lines in
+            [[A[0], "a2", "a3"], [A[0], "a2", seceded], [replaced[1], A[0], A[2]], ["a1", A[1], A[2]]]
+        {
             let why = find_leader("a1 a2 a3", &lines).unwrap_err();
             assert!(why.starts_with("there is no leader"), "{lines:?}: {why}");
         }
@@ -361,10 +307,7 @@ mod tests {
         let twice = A[1].replace("@a2", "@also-a2");
         let why = find_leader("a1", &[unmet, A[1], &twice, "a3", "a4"]).unwrap_err();
         assert!(why.contains("only 2 of 5 voters"), "{why}");
-        assert_eq!(
-            find_leader("a1 a2 also-a2", &[A[0], A[1], &twice, A[2]]).unwrap(),
-            "node1"
-        );
+        assert_eq!(find_leader("a1 a2 also-a2", &[A[0], A[1], &twice, A[2]]).unwrap(), "node1");
     }
 
     #[test]
@@ -379,10 +322,7 @@ mod tests {
         // This node's only peer is down, and its list contains a node of the other cluster.
         let lost = "lost@c1 follows nobody in 2 and knows mate@c2 @a3";
         let why = find_leader("c1", &[A[0], A[1], A[2], lost, "c2"]).unwrap_err();
-        assert!(
-            why.starts_with("there is no leader") && why.contains("another cluster"),
-            "{why}"
-        );
+        assert!(why.starts_with("there is no leader") && why.contains("another cluster"), "{why}");
         let why = find_leader("a1 d1", &[A[0], A[1], A[2], "d1"]).unwrap_err();
         assert!(why.contains("knows no node at d1"), "{why}");
     }

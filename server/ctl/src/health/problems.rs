@@ -54,9 +54,9 @@ impl Health {
             index if index >= UNKNOWN_LOSS_INDEX => {
                 Some("lost acknowledged data and does not vote until a leader has sent it again".to_owned())
             }
-            index => Some(format!(
-                "lost acknowledged entries and votes only for candidates with index {index}"
-            )),
+            index => {
+                Some(format!("lost acknowledged entries and votes only for candidates with index {index}"))
+            }
         };
         let unfit = (!node.unfit.is_empty()).then(|| format!("is not eligible as leader: {}", node.unfit));
         let reported = self.reported.get(address).into_iter().flatten();
@@ -93,10 +93,7 @@ impl Cluster<'_> {
     fn write_problem(&self) -> Option<String> {
         let leader = name(self.leader);
         if !self.leader.unfit.is_empty() {
-            return Some(format!(
-                "{leader} leads, but refuses writes: {}",
-                self.leader.unfit
-            ));
+            return Some(format!("{leader} leads, but refuses writes: {}", self.leader.unfit));
         }
         let (able, voters) = self.minority(|node| node.unfit.is_empty())?;
         Some(format!(
@@ -114,11 +111,7 @@ impl Cluster<'_> {
                 Some(node) if !node.unfit.is_empty() => format!("reports that {}", node.unfit),
                 Some(_) => return None,
             };
-            let member = if peer.node_id.is_empty() {
-                &peer.address
-            } else {
-                &peer.node_id
-            };
+            let member = if peer.node_id.is_empty() { &peer.address } else { &peer.node_id };
             Some(format!("{member} {why}"))
         });
         unready.collect()
@@ -126,31 +119,17 @@ impl Cluster<'_> {
 
     /// The broken links between voters. Links between followers are needed once the leader stops.
     fn missing_links(&self) -> Vec<String> {
-        let members = self
-            .members
-            .iter()
-            .filter(|(peer, _)| peer.role() != MemberRole::Learner);
-        let voters: Vec<_> = members
-            .filter_map(|(_, node)| *node)
-            .chain([self.leader])
-            .collect();
+        let members = self.members.iter().filter(|(peer, _)| peer.role() != MemberRole::Learner);
+        let voters: Vec<_> = members.filter_map(|(_, node)| *node).chain([self.leader]).collect();
         let mut missing = Vec::new();
         for node in &voters {
-            let is_linked = |other: &str| {
-                node.peers
-                    .iter()
-                    .any(|peer| peer.node_id == other && peer.connected)
-            };
+            let is_linked =
+                |other: &str| node.peers.iter().any(|peer| peer.node_id == other && peer.connected);
             let others = voters.iter().map(|other| name(other));
-            let unlinked: Vec<&str> = others
-                .filter(|other| *other != name(node) && !is_linked(other))
-                .collect();
+            let unlinked: Vec<&str> =
+                others.filter(|other| *other != name(node) && !is_linked(other)).collect();
             if !unlinked.is_empty() {
-                missing.push(format!(
-                    "{} has no link to {}",
-                    name(node),
-                    unlinked.join(" and ")
-                ));
+                missing.push(format!("{} has no link to {}", name(node), unlinked.join(" and ")));
             }
         }
         missing
@@ -161,9 +140,7 @@ impl Cluster<'_> {
         let mut unready = Vec::new();
         for (address, problems) in reported {
             if let Some(Ok(node)) = self.answers.get(address).filter(|_| self.has(address)) {
-                let problems = problems
-                    .iter()
-                    .filter(|problem| problem.severity == Severity::Unready);
+                let problems = problems.iter().filter(|problem| problem.severity == Severity::Unready);
                 unready.extend(problems.map(|problem| format!("{} {}", name(node), problem.text)));
             }
         }
@@ -212,14 +189,8 @@ mod tests {
             ("", None),
             ("a2", None),
             ("a1", Some("node1 leads, but refuses writes: the disk is full")),
-            (
-                "a1 a2 a3",
-                Some("node1 leads, but refuses writes: the disk is full"),
-            ),
-            (
-                "a2 a3",
-                Some("node1 leads, but writes fail or soon will: only 1 of 3 voters can store them"),
-            ),
+            ("a1 a2 a3", Some("node1 leads, but refuses writes: the disk is full")),
+            ("a2 a3", Some("node1 leads, but writes fail or soon will: only 1 of 3 voters can store them")),
         ] {
             let fill = |answers: &mut NodeStatuses| {
                 for address in full.split_whitespace() {
@@ -246,11 +217,7 @@ mod tests {
         for (told, change) in cases {
             let change =
                 |answers: &mut NodeStatuses| change(answers.get_mut("a2").unwrap().as_mut().unwrap());
-            assert_eq!(
-                problem_after(change, None),
-                None,
-                "a majority is enough for writes"
-            );
+            assert_eq!(problem_after(change, None), None, "a majority is enough for writes");
             let told = format!("not every member is ready: node2 {told}");
             let mut committed = Index::MAX;
             assert_eq!(problem_after(change, Some(&mut committed)), Some(told));
@@ -273,10 +240,7 @@ mod tests {
                 NodeProblems::from([("a3".to_owned(), vec![severity.problem("is ill".to_owned())])]);
             assert_eq!(judge(|_| {}, reported.clone(), None).is_some(), fails);
             let problem = judge(|_| {}, reported, Some(&mut 9));
-            assert_eq!(
-                problem.is_some_and(|problem| problem.contains("node3")),
-                fails_to_wait
-            );
+            assert_eq!(problem.is_some_and(|problem| problem.contains("node3")), fails_to_wait);
         }
     }
 
@@ -284,10 +248,9 @@ mod tests {
     fn members_that_have_diverged_are_a_problem_even_if_none_reports_it() {
         type Change = fn(&mut GetClusterStatusResponse);
         let cases: [(&str, Change); 2] = [
-            (
-                "node3 has committed entry 354, but the log of the leader node1 ends at 9",
-                |node| node.commit_index = 354,
-            ),
+            ("node3 has committed entry 354, but the log of the leader node1 ends at 9", |node| {
+                node.commit_index = 354
+            }),
             ("node1 and node3 have different states after entry 9", |node| {
                 node.state_digest = 7;
             }),

@@ -140,10 +140,7 @@ impl Backlog {
         self.unsent.charge(bytes);
         self.memory.unsent.charge(bytes);
         let backlog = Arc::clone(self);
-        Outgoing {
-            rest: message,
-            counted: Some(Counted { bytes, backlog }),
-        }
+        Outgoing { rest: message, counted: Some(Counted { bytes, backlog }) }
     }
 
     /// Completes when a client has stopped reading one of its backlogs, and has a part of a budget that is scarce.
@@ -151,9 +148,7 @@ impl Backlog {
         loop {
             for backlog in backlogs {
                 let is_idle = backlog.is_empty();
-                backlog
-                    .progress
-                    .store(if is_idle { PROGRESS_BYTES_MIN } else { 0 }, Relaxed);
+                backlog.progress.store(if is_idle { PROGRESS_BYTES_MIN } else { 0 }, Relaxed);
             }
             sleep(STALL_PERIOD).await;
             if backlogs.iter().any(|backlog| backlog.has_stalled()) {
@@ -234,14 +229,8 @@ mod tests {
         use crate::kv::{Applied, Reply, Versioned};
 
         let backlog = Backlog::of_unary_calls(&Arc::default());
-        let found = Versioned {
-            value: Some(vec![0; 257 << 20].into()),
-            index: 1,
-        };
-        let swap = ResultValue::Applied(Applied {
-            index: 2,
-            reply: Reply::NotSwapped(found),
-        });
+        let found = Versioned { value: Some(vec![0; 257 << 20].into()), index: 1 };
+        let swap = ResultValue::Applied(Applied { index: 2, reply: Reply::NotSwapped(found) });
         assert_eq!(backlog.hold_result(&swap).err(), Some(Failure::Interrupted));
     }
 
@@ -317,10 +306,6 @@ mod tests {
         message.advance(1);
         assert!(timeout(STALL_PERIOD, &mut stalled).await.is_ok());
         let idle = Backlog::of_streams(&memory);
-        assert!(
-            timeout(3 * STALL_PERIOD, Backlog::reader_has_stalled(&[idle]))
-                .await
-                .is_err()
-        );
+        assert!(timeout(3 * STALL_PERIOD, Backlog::reader_has_stalled(&[idle])).await.is_err());
     }
 }

@@ -15,11 +15,7 @@ pub(crate) struct Budget {
 
 impl Budget {
     pub(crate) fn new(limit: usize) -> Arc<Budget> {
-        Arc::new(Budget {
-            limit,
-            used: AtomicUsize::new(0),
-            eased: Notify::new(),
-        })
+        Arc::new(Budget { limit, used: AtomicUsize::new(0), eased: Notify::new() })
     }
 
     pub(crate) fn used(&self) -> usize {
@@ -43,10 +39,7 @@ impl Budget {
     /// A share, even beyond the limit.
     pub(super) fn take(self: &Arc<Self>, amount: usize) -> Share {
         self.charge(amount);
-        Share {
-            amount,
-            budget: Arc::clone(self),
-        }
+        Share { amount, budget: Arc::clone(self) }
     }
 
     /// Returns true if this amount has used up the budget.

@@ -64,9 +64,7 @@ impl Memory {
         }
         let share = self.requests.try_take(bytes).ok_or_else(|| {
             let limit = REQUESTS_BYTES_MAX >> 20;
-            exhausted(&format!(
-                "the unfinished requests of this node's clients would exceed {limit} MiB"
-            ))
+            exhausted(&format!("the unfinished requests of this node's clients would exceed {limit} MiB"))
         })?;
         Ok(Some(share))
     }

@@ -31,18 +31,11 @@ impl<'a> Contents<'a> {
     pub(crate) fn of_result(result: &'a ResultValue) -> Contents<'a> {
         let mut contents = Contents::default();
         match result {
-            ResultValue::Found(Found {
-                read: Read::Key(version),
-                ..
-            })
-            | ResultValue::Applied(Applied {
-                reply: Reply::NotSwapped(version),
-                ..
-            }) => contents.add(0, version.value.as_ref()),
-            ResultValue::Found(Found {
-                read: Read::Range(page),
-                ..
-            }) => {
+            ResultValue::Found(Found { read: Read::Key(version), .. })
+            | ResultValue::Applied(Applied { reply: Reply::NotSwapped(version), .. }) => {
+                contents.add(0, version.value.as_ref())
+            }
+            ResultValue::Found(Found { read: Read::Range(page), .. }) => {
                 for (key, version) in &page.entries {
                     contents.add(ENTRY_BYTES + key.len(), version.value.as_ref());
                 }
@@ -85,10 +78,7 @@ pub(super) struct Results {
 
 impl Default for Results {
     fn default() -> Results {
-        Results {
-            budget: Budget::new(CONTENT_BYTES_MAX),
-            values: HeldValues::default(),
-        }
+        Results { budget: Budget::new(CONTENT_BYTES_MAX), values: HeldValues::default() }
     }
 }
 

@@ -8,32 +8,19 @@ use crate::limits::Limits;
 fn deleting_an_unknown_key_leaves_no_tombstone() {
     let mut store = filled(&[put(1, "a", "x")]);
     let (digest, keys) = (store.digest(), store.keys());
-    assert_eq!(
-        store.apply(&delete(2, "b")),
-        applied(2, Reply::Delete { existed: false })
-    );
+    assert_eq!(store.apply(&delete(2, "b")), applied(2, Reply::Delete { existed: false }));
     assert_eq!((store.digest(), store.keys()), (digest, keys));
     assert_eq!(store.get("b"), Versioned::default());
-    assert_eq!(
-        store.events("", 2, 1000).unwrap().events,
-        vec![],
-        "nothing changed"
-    );
+    assert_eq!(store.events("", 2, 1000).unwrap().events, vec![], "nothing changed");
     store.apply(&delete(3, "a"));
-    assert_eq!(
-        store.apply(&delete(4, "a")),
-        applied(4, Reply::Delete { existed: false })
-    );
+    assert_eq!(store.apply(&delete(4, "a")), applied(4, Reply::Delete { existed: false }));
     assert_eq!(store.get("a").index, 4, "deleting again renews the tombstone");
 }
 
 /// Applies empty entries up to index `until`.
 fn idle(store: &mut Store, until: Index) {
     for index in store.applied() + 1..=until {
-        store.apply(&Entry {
-            payload: Bytes::new(),
-            ..put(index, "", "")
-        });
+        store.apply(&Entry { payload: Bytes::new(), ..put(index, "", "") });
     }
 }
 
@@ -52,10 +39,7 @@ fn tombstones_are_purged_at_the_same_entry_on_every_replica() {
     idle(&mut plain, DELETION_ENTRIES + 3);
     idle(&mut store, DELETION_ENTRIES + 3);
     let copy = store.freeze().unwrap();
-    let keys = copy
-        .keys
-        .iter()
-        .map(|(key, version)| (key.clone(), version.clone()));
+    let keys = copy.keys.iter().map(|(key, version)| (key.clone(), version.clone()));
     let mut restored = Store::restore(copy.applied, keys, []);
     for store in [&plain, &store, &restored] {
         assert_eq!((store.get("a").index, store.keys()), (4, 3));
@@ -69,17 +53,8 @@ fn tombstones_are_purged_at_the_same_entry_on_every_replica() {
         idle(store, DELETION_ENTRIES + 6);
         assert_eq!(store.get("b").value.as_deref(), Some(&b"again"[..]));
         assert_eq!((store.get("c").index, store.keys()), (0, 1));
-        let only_b = Store::restore(
-            0,
-            [(
-                "b".to_owned(),
-                Versioned {
-                    value: Some("again".into()),
-                    index: 7,
-                },
-            )],
-            [],
-        );
+        let only_b =
+            Store::restore(0, [("b".to_owned(), Versioned { value: Some("again".into()), index: 7 })], []);
         assert_eq!(store.digest(), only_b.digest(), "no trace of them is left");
         assert_eq!(store.snapshot_bytes(), only_b.snapshot_bytes());
     }

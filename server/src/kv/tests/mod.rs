@@ -10,18 +10,8 @@ mod deletions;
 mod validation;
 
 fn entry(index: Index, kind: Kind) -> Entry {
-    let payload = Command {
-        kind: Some(kind),
-        ..Command::default()
-    }
-    .encode_to_vec()
-    .into();
-    Entry {
-        term: 1,
-        index,
-        kind: Default::default(),
-        payload,
-    }
+    let payload = Command { kind: Some(kind), ..Command::default() }.encode_to_vec().into();
+    Entry { term: 1, index, kind: Default::default(), payload }
 }
 
 fn applied(index: Index, reply: Reply) -> Option<Applied> {
@@ -29,25 +19,12 @@ fn applied(index: Index, reply: Reply) -> Option<Applied> {
 }
 
 fn put(index: Index, key: &str, value: &'static str) -> Entry {
-    entry(
-        index,
-        Kind::Put(Put {
-            key: key.into(),
-            value: value.into(),
-        }),
-    )
+    entry(index, Kind::Put(Put { key: key.into(), value: value.into() }))
 }
 
 fn swap(index: Index, key: &str, expected: Option<&'static str>, value: &'static str) -> Entry {
     let expected = expected.map(Bytes::from);
-    entry(
-        index,
-        Kind::CompareAndSwap(CompareAndSwap {
-            key: key.into(),
-            expected,
-            value: value.into(),
-        }),
-    )
+    entry(index, Kind::CompareAndSwap(CompareAndSwap { key: key.into(), expected, value: value.into() }))
 }
 
 fn delete(index: Index, key: &str) -> Entry {
@@ -65,87 +42,39 @@ fn filled(entries: &[Entry]) -> Store {
 #[test]
 fn a_read_sees_the_last_write_and_its_index() {
     let store = filled(&[put(1, "a", "x"), put(2, "b", "y"), put(3, "a", "z")]);
-    assert_eq!(
-        store.get("a"),
-        Versioned {
-            value: Some("z".into()),
-            index: 3
-        }
-    );
-    assert_eq!(
-        store.get("c"),
-        Versioned {
-            value: None,
-            index: 0
-        }
-    );
+    assert_eq!(store.get("a"), Versioned { value: Some("z".into()), index: 3 });
+    assert_eq!(store.get("c"), Versioned { value: None, index: 0 });
 }
 
 #[test]
 fn reading_a_deleted_key_returns_the_index_of_the_deletion() {
     let mut store = filled(&[put(1, "a", "x")]);
-    assert_eq!(
-        store.apply(&delete(2, "a")),
-        applied(2, Reply::Delete { existed: true })
-    );
-    assert_eq!(
-        store.apply(&delete(3, "a")),
-        applied(3, Reply::Delete { existed: false })
-    );
-    assert_eq!(
-        store.get("a"),
-        Versioned {
-            value: None,
-            index: 3
-        }
-    );
+    assert_eq!(store.apply(&delete(2, "a")), applied(2, Reply::Delete { existed: true }));
+    assert_eq!(store.apply(&delete(3, "a")), applied(3, Reply::Delete { existed: false }));
+    assert_eq!(store.get("a"), Versioned { value: None, index: 3 });
 }
 
 #[test]
 fn compare_and_swap_changes_nothing_on_a_mismatch() {
     let mut store = filled(&[put(1, "a", "x")]);
-    let current = Versioned {
-        value: Some("x".into()),
-        index: 1,
-    };
-    assert_eq!(
-        store.apply(&swap(2, "a", Some("y"), "z")),
-        applied(2, Reply::NotSwapped(current.clone()))
-    );
-    assert_eq!(
-        store.apply(&swap(3, "a", None, "z")),
-        applied(3, Reply::NotSwapped(current))
-    );
-    assert_eq!(
-        store.apply(&swap(4, "a", Some("x"), "z")),
-        applied(4, Reply::Swapped)
-    );
-    assert_eq!(
-        store.apply(&swap(5, "new", None, "1")),
-        applied(5, Reply::Swapped)
-    );
+    let current = Versioned { value: Some("x".into()), index: 1 };
+    assert_eq!(store.apply(&swap(2, "a", Some("y"), "z")), applied(2, Reply::NotSwapped(current.clone())));
+    assert_eq!(store.apply(&swap(3, "a", None, "z")), applied(3, Reply::NotSwapped(current)));
+    assert_eq!(store.apply(&swap(4, "a", Some("x"), "z")), applied(4, Reply::Swapped));
+    assert_eq!(store.apply(&swap(5, "new", None, "1")), applied(5, Reply::Swapped));
     assert_eq!(store.get("a").index, 4);
 }
 
 #[test]
 fn the_digest_depends_on_the_current_map_only() {
-    let opened = Entry {
-        term: 1,
-        index: 1,
-        kind: Default::default(),
-        payload: Bytes::new(),
-    };
+    let opened = Entry { term: 1, index: 1, kind: Default::default(), payload: Bytes::new() };
     let direct = filled(&[opened.clone(), put(2, "a", "x")]);
     let detour = filled(&[put(1, "a", "other"), put(2, "a", "x")]);
     assert_eq!(direct.digest(), detour.digest(), "equal maps");
     for different in [put(2, "a", "y"), put(2, "b", "x"), delete(2, "a")] {
         assert_ne!(filled(&[opened.clone(), different]).digest(), direct.digest());
     }
-    assert_ne!(
-        filled(&[put(1, "a", "x")]).digest(),
-        direct.digest(),
-        "a change at another index"
-    );
+    assert_ne!(filled(&[put(1, "a", "x")]).digest(), direct.digest(), "a change at another index");
 }
 
 #[test]
@@ -155,27 +84,13 @@ fn an_entry_is_never_applied_twice() {
 }
 
 fn stamped(index: Index, session_id: u64, sequence: u64, acknowledged: u64, kind: Kind) -> Entry {
-    let stamp = Stamp {
-        session_id,
-        sequence,
-        acknowledged,
-    };
-    let command = Command {
-        kind: Some(kind),
-        stamp: Some(stamp),
-        ..Command::default()
-    };
-    Entry {
-        payload: command.encode_to_vec().into(),
-        ..put(index, "", "")
-    }
+    let stamp = Stamp { session_id, sequence, acknowledged };
+    let command = Command { kind: Some(kind), stamp: Some(stamp), ..Command::default() };
+    Entry { payload: command.encode_to_vec().into(), ..put(index, "", "") }
 }
 
 fn put_kind(key: &str, value: &'static str) -> Kind {
-    Kind::Put(Put {
-        key: key.into(),
-        value: value.into(),
-    })
+    Kind::Put(Put { key: key.into(), value: value.into() })
 }
 
 fn open_session(index: Index) -> Entry {
@@ -192,10 +107,7 @@ fn a_retry_gets_the_first_reply_and_changes_nothing() {
             value: "y".into(),
         })
     };
-    assert_eq!(
-        store.apply(&stamped(3, 1, 1, 0, swap())),
-        applied(3, Reply::Swapped)
-    );
+    assert_eq!(store.apply(&stamped(3, 1, 1, 0, swap())), applied(3, Reply::Swapped));
     store.apply(&put(4, "a", "x"));
     assert_eq!(
         store.apply(&stamped(5, 1, 1, 0, swap())),
@@ -208,49 +120,27 @@ fn a_retry_gets_the_first_reply_and_changes_nothing() {
         1,
         2,
         1,
-        Kind::CompareAndSwap(CompareAndSwap {
-            key: "a".into(),
-            expected: None,
-            value: "z".into(),
-        }),
+        Kind::CompareAndSwap(CompareAndSwap { key: "a".into(), expected: None, value: "z".into() }),
     ));
     store.apply(&delete(7, "a"));
     let again = stamped(8, 1, 2, 1, put_kind("a", "whatever the retry says"));
-    assert_eq!(
-        store.apply(&again),
-        failed,
-        "this also holds for a failed comparison"
-    );
+    assert_eq!(store.apply(&again), failed, "this also holds for a failed comparison");
 }
 
 #[test]
 fn a_session_limits_the_size_of_unacknowledged_replies() {
-    let large = Kind::Put(Put {
-        key: "k".into(),
-        value: vec![b'v'; REPLY_BYTES_MAX / 2].into(),
-    });
+    let large = Kind::Put(Put { key: "k".into(), value: vec![b'v'; REPLY_BYTES_MAX / 2].into() });
     let mut store = filled(&[open_session(1), entry(2, large)]);
     let swap = |index, sequence, acknowledged| {
-        let swap = CompareAndSwap {
-            key: "k".into(),
-            expected: None,
-            value: "z".into(),
-        };
+        let swap = CompareAndSwap { key: "k".into(), expected: None, value: "z".into() };
         stamped(index, 1, sequence, acknowledged, Kind::CompareAndSwap(swap))
     };
     let failed = store.apply(&swap(3, 1, 0));
     store.apply(&swap(4, 2, 0));
     assert_eq!(store.apply(&swap(5, 3, 0)), applied(5, Reply::SequenceTooFar));
-    assert_eq!(
-        store.apply(&swap(6, 1, 0)),
-        failed,
-        "a retry still gets its reply"
-    );
+    assert_eq!(store.apply(&swap(6, 1, 0)), failed, "a retry still gets its reply");
     let after = store.apply(&swap(7, 3, 1)).unwrap();
-    assert!(
-        matches!(after.reply, Reply::NotSwapped(_)),
-        "acknowledged replies make room"
-    );
+    assert!(matches!(after.reply, Reply::NotSwapped(_)), "acknowledged replies make room");
 }
 
 #[test]
@@ -283,22 +173,10 @@ fn an_unknown_session_a_forgotten_reply_and_a_far_sequence_are_refused_by_name()
         applied(6, Reply::ReplyForgotten),
         "an acknowledgement cannot be withdrawn"
     );
-    assert_eq!(
-        store.apply(&one(7, 1, 1 + SEQUENCES_AHEAD_MAX + 1, 1)),
-        applied(7, Reply::SequenceTooFar)
-    );
-    assert_eq!(
-        store.apply(&one(8, 1, 1 + SEQUENCES_AHEAD_MAX, 1)),
-        applied(8, Reply::Put)
-    );
-    let close = entry(
-        9,
-        Kind::CloseSession(proto::storage::CloseSession { session_id: 1 }),
-    );
-    assert_eq!(
-        store.apply(&close),
-        applied(9, Reply::SessionClosed { existed: true })
-    );
+    assert_eq!(store.apply(&one(7, 1, 1 + SEQUENCES_AHEAD_MAX + 1, 1)), applied(7, Reply::SequenceTooFar));
+    assert_eq!(store.apply(&one(8, 1, 1 + SEQUENCES_AHEAD_MAX, 1)), applied(8, Reply::Put));
+    let close = entry(9, Kind::CloseSession(proto::storage::CloseSession { session_id: 1 }));
+    assert_eq!(store.apply(&close), applied(9, Reply::SessionClosed { existed: true }));
     assert_eq!(
         store.apply(&one(10, 1, 300, 1)),
         applied(10, Reply::SessionExpired),
@@ -316,10 +194,7 @@ fn the_least_recently_used_session_is_evicted() {
     store.apply(&open_session(count + 2));
     assert_eq!(store.sessions(), SESSIONS_MAX);
     let used = |store: &mut Store, index, session| {
-        store
-            .apply(&stamped(index, session, 1, 0, put_kind("k", "v")))
-            .unwrap()
-            .reply
+        store.apply(&stamped(index, session, 1, 0, put_kind("k", "v"))).unwrap().reply
     };
     assert_eq!(used(&mut store, count + 3, 2), Reply::SessionExpired);
     assert_eq!(used(&mut store, count + 4, 1), Reply::Put);
@@ -330,23 +205,15 @@ fn the_least_recently_used_session_is_evicted() {
 fn a_configuration_changes_nothing_but_the_index() {
     let mut store = filled(&[put(1, "a", "x")]);
     let digest = store.digest();
-    let configuration = Entry {
-        kind: EntryKind::Configuration,
-        ..put(2, "a", "not a command")
-    };
+    let configuration = Entry { kind: EntryKind::Configuration, ..put(2, "a", "not a command") };
     assert_eq!(store.apply(&configuration), None);
     assert_eq!((store.applied(), store.digest()), (2, digest));
 }
 
 #[test]
 fn a_scan_continues_where_it_ended_and_skips_tombstones() {
-    let mut store = filled(&[
-        put(1, "a", "1"),
-        put(2, "b", "2"),
-        put(3, "c", "3"),
-        put(4, "d", "4"),
-        delete(5, "b"),
-    ]);
+    let mut store =
+        filled(&[put(1, "a", "1"), put(2, "b", "2"), put(3, "c", "3"), put(4, "d", "4"), delete(5, "b")]);
     for _ in 0..2 {
         let mut found = Vec::new();
         let mut start = Some(String::new());
@@ -356,47 +223,22 @@ fn a_scan_continues_where_it_ended_and_skips_tombstones() {
             start = part.next;
         }
         assert_eq!(found, ["a", "c"]);
-        assert_eq!(
-            store.scan("a", None, 10, 1).entries.len(),
-            1,
-            "at least one, however large"
-        );
+        assert_eq!(store.scan("a", None, 10, 1).entries.len(), 1, "at least one, however large");
         assert_eq!(store.scan("b", None, 10, 4).entries.len(), 2);
-        assert!(
-            store.freeze().is_some() || store.thaw(),
-            "same result with a frozen copy"
-        );
+        assert!(store.freeze().is_some() || store.thaw(), "same result with a frozen copy");
     }
 }
 
 #[test]
 fn events_are_ordered_and_report_their_range() {
-    let store = filled(&[
-        put(1, "a1", "x"),
-        put(2, "b", "y"),
-        delete(3, "a1"),
-        put(4, "a2", "z"),
-    ]);
+    let store = filled(&[put(1, "a1", "x"), put(2, "b", "y"), delete(3, "a1"), put(4, "a2", "z")]);
     let all = store.events("a", 1, 1000).unwrap();
-    assert_eq!(
-        all.events.iter().map(|event| event.index).collect::<Vec<_>>(),
-        [1, 3, 4]
-    );
+    assert_eq!(all.events.iter().map(|event| event.index).collect::<Vec<_>>(), [1, 3, 4]);
     assert_eq!((all.up_to, all.events[1].value.clone()), (4, None));
     let first = store.events("a", 1, 1).unwrap();
-    assert_eq!(
-        (first.events.len(), first.up_to),
-        (1, 2),
-        "the entry in between does not match the prefix"
-    );
+    assert_eq!((first.events.len(), first.up_to), (1, 2), "the entry in between does not match the prefix");
     assert_eq!(store.events("a", first.up_to + 1, 1).unwrap().events[0].index, 3);
-    assert_eq!(
-        store.events("", 9, 1).unwrap(),
-        Events {
-            events: vec![],
-            up_to: 8
-        }
-    );
+    assert_eq!(store.events("", 9, 1).unwrap(), Events { events: vec![], up_to: 8 });
     assert_eq!(store.events("", 0, 1), Err(TooOld { first: 1 }));
     let later = Store::restore(7, [], []);
     assert_eq!(later.events("", 7, 1), Err(TooOld { first: 8 }));
@@ -408,10 +250,7 @@ fn recent_digests_are_kept() {
     let mut store = filled(&[put(1, "a", "1")]);
     let first = store.digest();
     store.apply(&put(2, "a", "2"));
-    assert_eq!(
-        (store.digest_at(1), store.digest_at(2)),
-        (Some(first), Some(store.digest()))
-    );
+    assert_eq!((store.digest_at(1), store.digest_at(2)), (Some(first), Some(store.digest())));
     assert_eq!((store.digest_at(0), store.digest_at(3)), (None, None));
     (3..70_000).for_each(|index| drop(store.apply(&put(index, "a", "x"))));
     assert_eq!(store.digest_at(2), None);

@@ -22,11 +22,7 @@ fn any_kind() -> impl Strategy<Value = Option<Kind>> {
 }
 
 fn command(kind: Option<Kind>, stamp: Option<Stamp>) -> Command {
-    Command {
-        kind,
-        stamp,
-        ..Command::default()
-    }
+    Command { kind, stamp, ..Command::default() }
 }
 
 fn any_command() -> impl Strategy<Value = Bytes> {
@@ -45,11 +41,7 @@ fn any_command() -> impl Strategy<Value = Bytes> {
 
 #[test]
 fn only_writes_may_have_a_session_stamp() {
-    let stamp = Some(Stamp {
-        session_id: 1,
-        sequence: 1,
-        acknowledged: 0,
-    });
+    let stamp = Some(Stamp { session_id: 1, sequence: 1, acknowledged: 0 });
     let is_valid = |kind: Kind, stamp| {
         let kind = Some(kind);
         is_command(&command(kind, stamp).encode_to_vec().into())

@@ -60,17 +60,9 @@ pub(super) struct LogIo {
 impl Log {
     /// The log found on disk. Until a leader sends its commit index, only the entries in the snapshot count as committed.
     pub(super) fn recovered(found: Recovered) -> Log {
-        let Recovered {
-            snapshot,
-            base,
-            entries,
-            ..
-        } = found;
+        let Recovered { snapshot, base, entries, .. } = found;
         for (entry, index) in entries.iter().zip(base.index + 1..) {
-            assert_eq!(
-                entry.index, index,
-                "a recovered log must be contiguous after {base:?}"
-            );
+            assert_eq!(entry.index, index, "a recovered log must be contiguous after {base:?}");
         }
         let end = entries.last().map_or(base, Entry::position);
         assert!(
@@ -78,11 +70,7 @@ impl Log {
             "a recovered log from {base:?} to {end:?} must contain the end of its snapshot, {:?}",
             snapshot.last
         );
-        let applied = if mutant!(M26) {
-            end.index
-        } else {
-            snapshot.last.index
-        };
+        let applied = if mutant!(M26) { end.index } else { snapshot.last.index };
         let again = u64::from(mutant!(M34) && applied > base.index);
         let mut log = Log {
             base,
@@ -98,11 +86,8 @@ impl Log {
             written: end.index,
             in_flight: VecDeque::new(),
         };
-        log.configurations = snapshot
-            .configuration
-            .map(|known| (snapshot.last.index, known))
-            .into_iter()
-            .collect();
+        log.configurations =
+            snapshot.configuration.map(|known| (snapshot.last.index, known)).into_iter().collect();
         let offset = (snapshot.last.index - base.index) as usize;
         let found = log.entries[offset..].iter().filter_map(configuration_in);
         if !held_out!(H04) || log.configurations.is_empty() {
@@ -209,15 +194,8 @@ impl Log {
 
     /// Appends a new entry.
     pub(super) fn push(&mut self, entry: Entry) {
-        assert_eq!(
-            entry.index,
-            self.last().index + 1,
-            "entries are appended without gaps"
-        );
-        assert!(
-            entry.term >= self.last().term,
-            "terms never decrease along the log"
-        );
+        assert_eq!(entry.index, self.last().index + 1, "entries are appended without gaps");
+        assert!(entry.term >= self.last().term, "terms never decrease along the log");
         self.configurations.extend(configuration_in(&entry));
         self.entries.push(entry);
         // Free one compacted entry, so that the next entry can reuse its memory.
@@ -298,10 +276,7 @@ impl Log {
     /// Replaces the whole log with a durable snapshot that ends after the commit index.
     pub(super) fn reset(&mut self, snapshot: SnapshotMeta) {
         let last = snapshot.last;
-        assert!(
-            last.index > self.commit,
-            "a snapshot must not end before the commit index"
-        );
+        assert!(last.index > self.commit, "a snapshot must not end before the commit index");
         self.base = last;
         self.entries.clear();
         if !mutant!(M18) {
@@ -349,11 +324,7 @@ impl Log {
         }
         // A write may complete after its entries were replaced in memory. The new entries are not durable yet, so nothing from
         // the lowest pending truncation on counts.
-        let cuts = self
-            .in_flight
-            .iter()
-            .filter_map(|io| io.truncated_from)
-            .chain(self.truncated_from);
+        let cuts = self.in_flight.iter().filter_map(|io| io.truncated_from).chain(self.truncated_from);
         let cut = cuts.min().map_or(Index::MAX, |from| from - 1);
         self.written = done.last.min(cut).min(self.last().index);
         // At least `base`: the snapshot that ends there is durable.
@@ -362,10 +333,7 @@ impl Log {
 
     /// Size of the entries `from..=to`.
     pub(super) fn range_bytes(&self, from: Index, to: Index) -> usize {
-        self.entries[self.slot(from)..self.slot(to + 1)]
-            .iter()
-            .map(entry_bytes)
-            .sum()
+        self.entries[self.slot(from)..self.slot(to + 1)].iter().map(entry_bytes).sum()
     }
 
     /// Advances the commit index; a lower `index` has no effect.

@@ -4,20 +4,12 @@ use super::*;
 use bytes::Bytes;
 
 fn entry(term: Term, index: Index) -> Entry {
-    Entry {
-        term,
-        index,
-        kind: Default::default(),
-        payload: Bytes::from(format!("{term}.{index}")),
-    }
+    Entry { term, index, kind: Default::default(), payload: Bytes::from(format!("{term}.{index}")) }
 }
 
 fn log(terms: &[Term]) -> Log {
     let entries = terms.iter().zip(1..).map(|(&term, index)| entry(term, index));
-    Log::recovered(Recovered {
-        entries: entries.collect(),
-        ..Recovered::default()
-    })
+    Log::recovered(Recovered { entries: entries.collect(), ..Recovered::default() })
 }
 
 fn terms(log: &Log) -> Vec<Term> {
@@ -116,10 +108,7 @@ fn committed_entries_are_handed_out_once_and_in_order() {
 }
 
 fn snapshot(term: Term, index: Index) -> SnapshotMeta {
-    SnapshotMeta {
-        last: Position { term, index },
-        configuration: None,
-    }
+    SnapshotMeta { last: Position { term, index }, configuration: None }
 }
 
 #[test]
@@ -129,17 +118,10 @@ fn what_a_snapshot_holds_is_forgotten_and_the_rest_keeps_its_numbers() {
     log.take_committed();
     log.compact(2);
     assert_eq!(log.base(), Position { term: 1, index: 2 });
-    assert_eq!(
-        (log.term_at(1), log.term_at(2), log.term_at(3)),
-        (None, Some(1), Some(2))
-    );
+    assert_eq!((log.term_at(1), log.term_at(2), log.term_at(3)), (None, Some(1), Some(2)));
     assert_eq!(log.batch(3, 1000).len(), 2);
     assert_eq!(log.find_conflict_by_term(1, 4), Position { term: 1, index: 2 });
-    assert_eq!(
-        log.find_conflict_by_term(0, 4),
-        Position::default(),
-        "nothing is known before the base"
-    );
+    assert_eq!(log.find_conflict_by_term(0, 4), Position::default(), "nothing is known before the base");
     log.compact(1);
     assert_eq!(log.base().index, 2, "the base never moves back");
     // A duplicate append that starts before the base.
@@ -156,11 +138,7 @@ fn compacted_entries_are_freed_in_steps() {
     log.compact(count as Index);
     assert_eq!(log.compacted.len(), 2 * FREED_PER_STEP);
     log.push(entry(1, count as Index + 1));
-    assert_eq!(
-        log.compacted.len(),
-        2 * FREED_PER_STEP - 1,
-        "a growing log does not wait for ticks"
-    );
+    assert_eq!(log.compacted.len(), 2 * FREED_PER_STEP - 1, "a growing log does not wait for ticks");
     log.free_compacted();
     log.free_compacted();
     assert_eq!(log.compacted.capacity(), 0);
@@ -185,31 +163,18 @@ fn a_write_to_the_old_log_that_ends_after_a_reset_makes_nothing_of_the_new_one_d
     log.io_done(1);
     assert_eq!(log.durable(), 5, "the snapshot is durable, entry 6 is not");
     let io = log.take_io(2);
-    assert_eq!(
-        (io.reset, io.entries.len()),
-        (Some(Position { term: 2, index: 5 }), 1)
-    );
+    assert_eq!((io.reset, io.entries.len()), (Some(Position { term: 2, index: 5 }), 1));
     log.io_done(2);
     assert_eq!(log.durable(), 6);
-    assert!(
-        log.take_committed().is_empty(),
-        "entries in the snapshot are not applied again"
-    );
+    assert!(log.take_committed().is_empty(), "entries in the snapshot are not applied again");
 }
 
 #[test]
 fn a_configuration_counts_when_it_is_appended_and_no_more_when_it_is_cut() {
     let configuration = |name: &str| {
-        let member = super::super::Member {
-            name: name.into(),
-            voter: true,
-            ..Default::default()
-        };
+        let member = super::super::Member { name: name.into(), voter: true, ..Default::default() };
         let members = [(crate::raft::NodeId::of(name), member)].into_iter().collect();
-        Configuration {
-            members,
-            ..Configuration::default()
-        }
+        Configuration { members, ..Configuration::default() }
     };
     let change = |term, index, name| Entry {
         kind: EntryKind::Configuration,
@@ -223,8 +188,7 @@ fn a_configuration_counts_when_it_is_appended_and_no_more_when_it_is_cut() {
     assert_eq!(log.configuration().map(|(index, _)| index), Some(3));
     log.merge(&[entry(2, 3)]);
     assert_eq!(
-        log.configuration()
-            .map(|(index, found)| (index, (**found).clone())),
+        log.configuration().map(|(index, found)| (index, (**found).clone())),
         Some((2, configuration("a")))
     );
     log.commit_to(3);

@@ -16,11 +16,7 @@ fn led(voters: u64) -> Cluster {
 }
 
 fn pre_vote(term: Term) -> Message {
-    Message::VoteResponse(VoteResponse {
-        term,
-        granted: true,
-        pre_vote: true,
-    })
+    Message::VoteResponse(VoteResponse { term, granted: true, pre_vote: true })
 }
 
 fn until_it_asks(cluster: &mut Cluster) {
@@ -89,10 +85,7 @@ fn while_a_configuration_is_joint_both_majorities_confirm_a_read() {
     cluster.node(1).core.read(7).unwrap();
     cluster.poll(id(1));
     cluster.settle();
-    assert!(
-        cluster.node(1).reads.is_empty(),
-        "only one of the two new voters is connected"
-    );
+    assert!(cluster.node(1).reads.is_empty(), "only one of the two new voters is connected");
     cluster.rejoin(id(2));
     cluster.run(4);
     assert_eq!(cluster.node(1).reads.len(), 1);
@@ -129,11 +122,7 @@ fn a_snapshot_takes_the_configuration_of_its_end_and_not_a_later_one() {
     let core = &cluster.node(1).core;
     assert_eq!(members(core.configuration_at(before)), 3);
     assert_eq!(members(core.configuration_at(core.last().index)), 4);
-    assert_eq!(
-        members(core.configuration_at(1)),
-        0,
-        "there was no configuration yet"
-    );
+    assert_eq!(members(core.configuration_at(1)), 0, "there was no configuration yet");
 }
 
 /// Line 59.
@@ -145,16 +134,8 @@ fn a_snapshot_that_contradicts_what_is_committed_is_reported_and_changes_nothing
     cluster.run(4);
     let (term, last) = (cluster.node(1).core.term(), Position { term: 9, index: 3 });
     assert!(cluster.node(2).core.commit() >= 3);
-    let impossible = SnapshotMeta {
-        last,
-        configuration: None,
-    };
-    let violation = Violation::Snapshot {
-        from: id(1),
-        index: 3,
-        known: term,
-        found: 9,
-    };
+    let impossible = SnapshotMeta { last, configuration: None };
+    let violation = Violation::Snapshot { from: id(1), index: 3, known: term, found: 9 };
     let before = cluster.node(2).core.last();
     let core = &mut cluster.node(2).core;
     assert_eq!(core.snapshot_arrives(id(1), term, last), Err(violation));
@@ -182,10 +163,7 @@ fn a_candidate_with_a_new_snapshot_keeps_its_log_after_a_crash() {
     }
     let last = cluster.node(1).core.last();
     assert_eq!(cluster.node(3).core.last(), last);
-    assert!(
-        !cluster.node(3).unsynced.is_empty(),
-        "the log is not reset on disk yet"
-    );
+    assert!(!cluster.node(3).unsynced.is_empty(), "the log is not reset on disk yet");
     cluster.crash(id(3));
     assert_eq!(cluster.node(3).core.last(), last);
 }

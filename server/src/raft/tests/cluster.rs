@@ -35,14 +35,8 @@ pub(super) struct Envelope {
 impl Envelope {
     /// Whether both messages use the same ordered stream. Each connection has one for log traffic and one for the rest.
     pub(super) fn same_stream(&self, other: &Envelope) -> bool {
-        let stream = |envelope: &Envelope| {
-            (
-                envelope.from,
-                envelope.to,
-                envelope.epoch,
-                envelope.message.is_append(),
-            )
-        };
+        let stream =
+            |envelope: &Envelope| (envelope.from, envelope.to, envelope.epoch, envelope.message.is_append());
         stream(self) == stream(other)
     }
 }
@@ -151,10 +145,9 @@ impl Cluster {
         let snapshot = disk.snapshot.last;
         let covered = match snapshot.index.checked_sub(disk.base.index) {
             Some(0) => snapshot.term == disk.base.term,
-            Some(behind) => disk
-                .entries
-                .get(behind as usize - 1)
-                .is_some_and(|entry| entry.term == snapshot.term),
+            Some(behind) => {
+                disk.entries.get(behind as usize - 1).is_some_and(|entry| entry.term == snapshot.term)
+            }
             None => false,
         };
         // Power was lost after a snapshot was stored, but before the log was reset to it.
@@ -187,11 +180,7 @@ impl Cluster {
         self.next_epoch += 1;
         self.epochs.insert((from, to), epoch);
         self.nodes.get_mut(&from).unwrap().core.peer_up(to, epoch);
-        self.nodes
-            .get_mut(&from)
-            .unwrap()
-            .core
-            .set_min_election_timeout(to, 150);
+        self.nodes.get_mut(&from).unwrap().core.set_min_election_timeout(to, 150);
         self.poll(from);
     }
 
@@ -199,9 +188,7 @@ impl Cluster {
     fn knows(&self, from: NodeId, to: NodeId) -> bool {
         let core = &self.nodes[&from].core;
         let told = core.voters_told() as u64;
-        let listed = core
-            .configuration()
-            .is_some_and(|(_, found)| found.members.contains_key(&to));
+        let listed = core.configuration().is_some_and(|(_, found)| found.members.contains_key(&to));
         listed || told == 0 || (1..=told).any(|number| id(number) == to)
     }
 
@@ -248,19 +235,13 @@ impl Cluster {
     }
 
     pub(super) fn others(&self, node: NodeId) -> Vec<NodeId> {
-        self.nodes
-            .keys()
-            .copied()
-            .filter(|other| *other != node)
-            .collect()
+        self.nodes.keys().copied().filter(|other| *other != node).collect()
     }
 
     /// Power loss: loses the memory and all unsynced disk requests, then restarts the node.
     pub(super) fn crash(&mut self, node: NodeId) {
         self.isolate(node);
-        let TestNode {
-            core, disk, frozen, ..
-        } = self.nodes.remove(&node).unwrap();
+        let TestNode { core, disk, frozen, .. } = self.nodes.remove(&node).unwrap();
         let voters = core.voters_told();
         self.boot(node, voters, disk, frozen);
         self.rejoin(node);
@@ -268,11 +249,7 @@ impl Cluster {
 
     /// Restarts a node with this hard state and log on its disk.
     pub(super) fn restart_from(&mut self, number: u64, hard_state: HardState, entries: Vec<Entry>) {
-        self.node(number).disk = Recovered {
-            hard_state,
-            entries,
-            ..Recovered::default()
-        };
+        self.node(number).disk = Recovered { hard_state, entries, ..Recovered::default() };
         self.crash(id(number));
     }
 
@@ -316,13 +293,7 @@ impl Cluster {
 
     /// Delivers a snapshot in flight.
     pub(super) fn deliver_snapshot(&mut self, at: usize) {
-        let SnapshotInFlight {
-            from,
-            to,
-            term,
-            meta,
-            state,
-        } = self.snapshots_in_flight.remove(at);
+        let SnapshotInFlight { from, to, term, meta, state } = self.snapshots_in_flight.remove(at);
         let last = meta.last.index;
         let node = self.nodes.get_mut(&to).unwrap();
         if last > node.disk.snapshot.last.index && last > node.core.commit() {
@@ -358,10 +329,7 @@ impl Cluster {
         state.reads_failed.extend(output.reads_failed);
         for to in output.snapshots {
             let (meta, frozen) = (state.disk.snapshot.clone(), state.frozen.clone());
-            assert!(
-                meta.last.index >= state.core.base().index,
-                "a snapshot covers all compacted entries"
-            );
+            assert!(meta.last.index >= state.core.base().index, "a snapshot covers all compacted entries");
             self.snapshots_in_flight.push(SnapshotInFlight {
                 from: node,
                 to,
@@ -372,18 +340,9 @@ impl Cluster {
         }
         for (to, message) in output.send {
             // A response returns on the connection of its request.
-            let pair = if message.is_response() {
-                (to, node)
-            } else {
-                (node, to)
-            };
+            let pair = if message.is_response() { (to, node) } else { (node, to) };
             if let Some(&epoch) = self.epochs.get(&pair) {
-                self.wire.push(Envelope {
-                    from: node,
-                    to,
-                    epoch,
-                    message,
-                });
+                self.wire.push(Envelope { from: node, to, epoch, message });
             }
         }
     }
@@ -460,11 +419,7 @@ impl Cluster {
                 self.deliver_snapshot(0);
                 continue;
             }
-            let busy = self
-                .nodes
-                .iter()
-                .find(|(_, node)| !node.unsynced.is_empty())
-                .map(|(id, _)| *id);
+            let busy = self.nodes.iter().find(|(_, node)| !node.unsynced.is_empty()).map(|(id, _)| *id);
             match busy {
                 Some(node) => self.sync_one(node),
                 None => return,
@@ -500,19 +455,12 @@ impl Cluster {
     }
 
     pub(super) fn leaders(&self) -> Vec<(NodeId, Term)> {
-        let leaders = self
-            .nodes
-            .iter()
-            .filter(|(_, node)| node.core.role() == RoleKind::Leader);
+        let leaders = self.nodes.iter().filter(|(_, node)| node.core.role() == RoleKind::Leader);
         leaders.map(|(id, node)| (*id, node.core.term())).collect()
     }
 
     pub(super) fn propose(&mut self, number: u64, payload: &'static str) -> Index {
-        let position = self
-            .node(number)
-            .core
-            .propose(Bytes::from_static(payload.as_bytes()))
-            .unwrap();
+        let position = self.node(number).core.propose(Bytes::from_static(payload.as_bytes())).unwrap();
         self.poll(id(number));
         position.index
     }
@@ -541,10 +489,7 @@ impl Cluster {
     /// Adds a learner, if the core accepts it.
     pub(super) fn try_add_learner(&mut self, leader: u64, number: u64) -> bool {
         let member = member(number, false);
-        let change = Change::AddLearner {
-            name: member.name,
-            address: member.address,
-        };
+        let change = Change::AddLearner { name: member.name, address: member.address };
         let begun = self.change(leader, change).is_ok();
         if begun {
             self.connect(id(leader), id(number));
@@ -553,10 +498,7 @@ impl Cluster {
     }
 
     pub(super) fn add_learner(&mut self, leader: u64, number: u64) {
-        assert!(
-            self.try_add_learner(leader, number),
-            "node {leader} may add node {number}"
-        );
+        assert!(self.try_add_learner(leader, number), "node {leader} may add node {number}");
     }
 
     pub(super) fn hard_state_on_disk(&self, number: u64) -> HardState {
@@ -566,10 +508,7 @@ impl Cluster {
 
 fn first_configuration(voters: u64) -> Change {
     let members = (1..=voters).map(|number| (id(number), member(number, true)));
-    Change::Begin(Configuration {
-        members: members.collect(),
-        ..Configuration::default()
-    })
+    Change::Begin(Configuration { members: members.collect(), ..Configuration::default() })
 }
 
 fn write(disk: &mut Recovered, io: &Io) {
@@ -578,10 +517,7 @@ fn write(disk: &mut Recovered, io: &Io) {
     }
     disk.suspect = io.suspect.or(disk.suspect);
     if let Some(position) = io.reset {
-        assert!(
-            disk.snapshot.last >= position,
-            "a log is only reset to a durable snapshot"
-        );
+        assert!(disk.snapshot.last >= position, "a log is only reset to a durable snapshot");
         (disk.base, disk.entries) = (position, Vec::new());
     }
     if let Some(from) = io.truncate_from {

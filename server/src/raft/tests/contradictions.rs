@@ -16,12 +16,7 @@ fn at(term: Term, index: Index) -> Position {
 }
 
 fn entries(after: Index, terms: &[Term], payload: &'static str) -> Vec<Entry> {
-    let entry = |(&term, index)| Entry {
-        term,
-        index,
-        payload: Bytes::from(payload),
-        ..Entry::default()
-    };
+    let entry = |(&term, index)| Entry { term, index, payload: Bytes::from(payload), ..Entry::default() };
     terms.iter().zip(after + 1..).map(entry).collect()
 }
 
@@ -29,10 +24,7 @@ fn entries(after: Index, terms: &[Term], payload: &'static str) -> Vec<Entry> {
 fn restarted() -> Core {
     let recovered = Recovered {
         hard_state: HardState { term: 3, vote: None },
-        snapshot: SnapshotMeta {
-            last: at(2, 10),
-            configuration: None,
-        },
+        snapshot: SnapshotMeta { last: at(2, 10), configuration: None },
         base: at(2, 10),
         entries: entries(10, &[2, 3, 3, 3], "own"),
         suspect: None,
@@ -43,10 +35,7 @@ fn restarted() -> Core {
 /// Like `restarted`, but the node knows that entry 13 is committed.
 fn node() -> Core {
     let mut core = restarted();
-    core.restore_commit(Committed {
-        last: at(3, 13),
-        known_in: 3,
-    });
+    core.restore_commit(Committed { last: at(3, 13), known_in: 3 });
     core
 }
 
@@ -64,30 +53,16 @@ fn append(term: Term, prev: Position, terms: &[Term], payload: &'static str) -> 
 fn after_a_loss() -> Core {
     let mut core = restarted();
     core.recovering_until = Some(at(3, 20));
-    core.restore_commit(Committed {
-        last: at(3, 20),
-        known_in: 3,
-    });
+    core.restore_commit(Committed { last: at(3, 20), known_in: 3 });
     core
 }
 
 /// A log in which each entry puts a key.
 fn puts(terms_and_keys: &[(Term, &str)]) -> Vec<Entry> {
     let entry = |(&(term, key), index): (&(Term, &str), Index)| {
-        let put = Put {
-            key: key.to_owned(),
-            value: Bytes::from("v"),
-        };
-        let command = Command {
-            kind: Some(Kind::Put(put)),
-            ..Command::default()
-        };
-        Entry {
-            term,
-            index,
-            payload: command.encode_to_vec().into(),
-            ..Entry::default()
-        }
+        let put = Put { key: key.to_owned(), value: Bytes::from("v") };
+        let command = Command { kind: Some(Kind::Put(put)), ..Command::default() };
+        Entry { term, index, payload: command.encode_to_vec().into(), ..Entry::default() }
     };
     terms_and_keys.iter().zip(1..).map(entry).collect()
 }
@@ -157,10 +132,7 @@ fn a_commit_index_is_restored_only_for_the_log_that_it_belongs_to() {
 fn a_leader_that_lacks_a_committed_entry_is_recognised_although_this_log_has_lost_it_too() {
     let mut core = restarted();
     let committed = at(3, 20);
-    core.restore_commit(Committed {
-        last: committed,
-        known_in: 3,
-    });
+    core.restore_commit(Committed { last: committed, known_in: 3 });
     let terms = |found| Some(Contradiction::Terms { found, committed });
     for (prev, sent, expected) in [
         (at(3, 14), &[3, 4][..], terms(at(4, 16))),
@@ -199,10 +171,7 @@ fn a_snapshot_of_a_later_term_is_compared_with_the_entries_that_outlasted_a_loss
             ..Recovered::default()
         };
         let mut core = Core::new(Config::new(id(3), 3, 1), recovered);
-        core.restore_commit(Committed {
-            last: lost,
-            known_in: 2,
-        });
+        core.restore_commit(Committed { last: lost, known_in: 2 });
         assert_eq!(core.lost_commit, Some(lost));
         let mut output = Output::default();
         core.poll(&mut output);
@@ -225,10 +194,7 @@ fn a_snapshot_that_may_contain_a_lost_entry_is_accepted_and_the_entry_is_named_u
         let mut core = after_a_loss();
         assert_eq!(core.contradiction_at(4, last), None, "{last:?}");
         assert_eq!(core.unverifiable_in(last), unverifiable, "{last:?}");
-        let snapshot = SnapshotMeta {
-            last,
-            configuration: None,
-        };
+        let snapshot = SnapshotMeta { last, configuration: None };
         assert_eq!(core.install(id(1), 4, snapshot), Ok(true));
         assert_eq!(core.suspect().is_none(), recovers, "{last:?}");
         let in_next_snapshot = core.unverifiable_in(at(4, 90));
@@ -248,10 +214,7 @@ fn a_node_that_has_its_committed_entries_has_nothing_to_verify() {
 #[test]
 fn a_commit_index_is_not_recorded_while_only_a_snapshot_has_it() {
     let mut core = node();
-    let snapshot = SnapshotMeta {
-        last: at(3, 50),
-        configuration: None,
-    };
+    let snapshot = SnapshotMeta { last: at(3, 50), configuration: None };
     assert_eq!(core.install(id(1), 3, snapshot), Ok(true));
     let mut output = Output::default();
     core.poll(&mut output);
@@ -263,10 +226,7 @@ fn a_commit_index_is_not_recorded_while_only_a_snapshot_has_it() {
 #[test]
 fn a_node_that_has_lost_a_term_gives_no_second_vote_in_it() {
     let mut core = restarted();
-    core.restore_commit(Committed {
-        last: at(3, 13),
-        known_in: 4,
-    });
+    core.restore_commit(Committed { last: at(3, 13), known_in: 4 });
     assert_eq!((core.term(), core.vote(), core.commit()), (4, Some(id(3)), 13));
 }
 
@@ -275,19 +235,12 @@ fn a_quarantined_node_keeps_its_log_and_takes_no_part_in_elections() {
     let mut core = node();
     core.peer_up(id(1), 1);
     core.quarantine();
-    let vote = Message::VoteRequest(VoteRequest {
-        term: 9,
-        last: at(8, 99),
-        pre_vote: false,
-        transfer: false,
-    });
+    let vote =
+        Message::VoteRequest(VoteRequest { term: 9, last: at(8, 99), pre_vote: false, transfer: false });
     for request in [append(4, at(3, 13), &[4], "new"), vote] {
         core.receive_request(id(1), request).unwrap();
     }
-    let snapshot = SnapshotMeta {
-        last: at(4, 50),
-        configuration: None,
-    };
+    let snapshot = SnapshotMeta { last: at(4, 50), configuration: None };
     assert_eq!(core.install(id(1), 4, snapshot), Ok(false));
     (0..1000).for_each(|_| core.tick());
     let mut output = Output::default();
@@ -305,15 +258,9 @@ fn a_delayed_recovery_does_not_end_with_the_first_message_of_a_leader() {
         let mut output = Output::default();
         core.poll(&mut output);
         output.io.into_iter().for_each(|io| core.durable(io.seq));
-        let everything = Heartbeat {
-            term: 3,
-            commit: 14,
-            leader_commit: 14,
-            read_seq: 0,
-            confirmed: at(3, 14),
-        };
-        core.receive_request(id(1), Message::Heartbeat(everything))
-            .unwrap();
+        let everything =
+            Heartbeat { term: 3, commit: 14, leader_commit: 14, read_seq: 0, confirmed: at(3, 14) };
+        core.receive_request(id(1), Message::Heartbeat(everything)).unwrap();
         assert_eq!(core.suspect().is_none(), ticks == 3, "after {ticks} ticks");
         core.tick();
     }

@@ -17,11 +17,7 @@ fn a_cluster_of_one_elects_itself_when_its_vote_is_on_disk() {
     for _ in 0..40 {
         cluster.tick(id(1));
     }
-    assert_eq!(
-        cluster.node(1).core.role(),
-        RoleKind::Candidate,
-        "its vote is not on disk yet"
-    );
+    assert_eq!(cluster.node(1).core.role(), RoleKind::Candidate, "its vote is not on disk yet");
     cluster.settle();
     assert!(cluster.leads(1));
     assert_eq!(cluster.hard_state_on_disk(1).vote, Some(id(1)));
@@ -50,12 +46,7 @@ fn a_candidate_leads_only_when_its_own_vote_is_on_disk() {
 #[test]
 fn a_vote_leaves_only_after_it_is_on_disk() {
     let mut cluster = Cluster::new(3, 1);
-    let request = VoteRequest {
-        term: 5,
-        last: Position::default(),
-        pre_vote: false,
-        transfer: false,
-    };
+    let request = VoteRequest { term: 5, last: Position::default(), pre_vote: false, transfer: false };
     ask(&mut cluster, 2, 1, request);
     assert!(cluster.wire.is_empty(), "the vote is not on disk yet");
     cluster.sync_one(id(2));
@@ -66,12 +57,7 @@ fn a_vote_leaves_only_after_it_is_on_disk() {
 #[test]
 fn a_node_votes_once_per_term_even_after_a_crash() {
     let mut cluster = Cluster::new(3, 1);
-    let request = VoteRequest {
-        term: 5,
-        last: Position::default(),
-        pre_vote: false,
-        transfer: false,
-    };
+    let request = VoteRequest { term: 5, last: Position::default(), pre_vote: false, transfer: false };
     ask(&mut cluster, 2, 1, request);
     cluster.sync_one(id(2));
     cluster.crash(id(2));
@@ -86,18 +72,10 @@ fn a_node_votes_once_per_term_even_after_a_crash() {
 #[test]
 fn a_pre_vote_changes_nothing_at_the_voter() {
     let mut cluster = Cluster::new(3, 1);
-    let request = VoteRequest {
-        term: 9,
-        last: Position::default(),
-        pre_vote: true,
-        transfer: false,
-    };
+    let request = VoteRequest { term: 9, last: Position::default(), pre_vote: true, transfer: false };
     ask(&mut cluster, 2, 1, request);
     let core = &cluster.node(2).core;
-    assert_eq!(
-        (core.term(), core.vote(), core.role()),
-        (0, None, RoleKind::Follower)
-    );
+    assert_eq!((core.term(), core.vote(), core.role()), (0, None, RoleKind::Follower));
     assert!(cluster.node(2).unsynced.is_empty());
 }
 
@@ -124,11 +102,7 @@ fn a_partitioned_node_returns_without_a_new_term() {
     let term = cluster.node(1).core.term();
     cluster.isolate(id(3));
     cluster.run(200);
-    assert_eq!(
-        cluster.node(3).core.term(),
-        term,
-        "pre-vote keeps the term from growing during a partition"
-    );
+    assert_eq!(cluster.node(3).core.term(), term, "pre-vote keeps the term from growing during a partition");
     cluster.rejoin(id(3));
     cluster.run(50);
     assert_eq!(cluster.leaders(), [(id(1), term)]);
@@ -148,12 +122,8 @@ fn a_node_that_hears_its_leader_rejects_other_candidates() {
     let mut cluster = Cluster::led(3, 5);
     let term = cluster.node(1).core.term();
     for pre_vote in [true, false] {
-        let request = VoteRequest {
-            term: term + 1,
-            last: Position { term: 99, index: 99 },
-            pre_vote,
-            transfer: false,
-        };
+        let request =
+            VoteRequest { term: term + 1, last: Position { term: 99, index: 99 }, pre_vote, transfer: false };
         ask(&mut cluster, 2, 3, request);
     }
     assert_eq!(cluster.node(2).core.term(), term);
@@ -162,12 +132,7 @@ fn a_node_that_hears_its_leader_rejects_other_candidates() {
 #[test]
 fn a_refused_pre_vote_brings_the_asker_up_to_the_present_term() {
     let mut cluster = Cluster::new(3, 5);
-    let request = VoteRequest {
-        term: 8,
-        last: Position::default(),
-        pre_vote: false,
-        transfer: false,
-    };
+    let request = VoteRequest { term: 8, last: Position::default(), pre_vote: false, transfer: false };
     ask(&mut cluster, 2, 3, request);
     cluster.settle();
     cluster.disconnect(id(1), id(3));
@@ -198,10 +163,7 @@ fn a_leader_at_an_earlier_term_learns_of_the_later_one_from_the_answer() {
     cluster.run(100);
     let leaders = cluster.leaders();
     assert_eq!(leaders.len(), 1);
-    assert!(
-        leaders[0].1 > term + 3,
-        "node 3 must not keep a later term alone: {leaders:?}"
-    );
+    assert!(leaders[0].1 > term + 3, "node 3 must not keep a later term alone: {leaders:?}");
 }
 
 #[test]
@@ -215,21 +177,13 @@ fn leadership_is_not_resumed_after_a_restart() {
 fn a_node_does_not_campaign_before_its_log_is_on_disk() {
     let mut cluster = Cluster::led(3, 5);
     cluster.propose(1, "a");
-    let append = cluster
-        .wire
-        .iter()
-        .position(|envelope| envelope.to == id(2))
-        .unwrap();
+    let append = cluster.wire.iter().position(|envelope| envelope.to == id(2)).unwrap();
     cluster.deliver(append);
     cluster.isolate(id(2));
     for _ in 0..100 {
         cluster.tick(id(2));
     }
-    assert_eq!(
-        cluster.node(2).core.role(),
-        RoleKind::Follower,
-        "the log is not on disk yet"
-    );
+    assert_eq!(cluster.node(2).core.role(), RoleKind::Follower, "the log is not on disk yet");
     cluster.sync_one(id(2));
     cluster.tick(id(2));
     assert_eq!(cluster.node(2).core.role(), RoleKind::PreCandidate);

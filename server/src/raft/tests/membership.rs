@@ -18,9 +18,7 @@ fn configuration(cluster: &Cluster, number: u64) -> Configuration {
 
 fn voters(cluster: &Cluster, number: u64) -> Vec<u64> {
     let configuration = configuration(cluster, number);
-    (1..10)
-        .filter(|node| configuration.voters().any(|voter| voter == id(*node)))
-        .collect()
+    (1..10).filter(|node| configuration.voters().any(|voter| voter == id(*node))).collect()
 }
 
 /// Like `three`, with node 4, which started with an empty disk, as a learner.
@@ -34,9 +32,7 @@ fn four_with_a_learner() -> Cluster {
 }
 
 fn refused(cluster: &mut Cluster, change: Change) -> ChangeRefused {
-    cluster
-        .change(1, change)
-        .expect_err("the change should be refused")
+    cluster.change(1, change).expect_err("the change should be refused")
 }
 
 #[test]
@@ -54,11 +50,7 @@ fn a_learner_receives_the_log_but_is_not_part_of_a_quorum() {
     let commit = cluster.node(1).core.commit();
     cluster.propose(1, "y");
     cluster.settle();
-    assert_eq!(
-        cluster.node(1).core.commit(),
-        commit,
-        "the leader and a learner are not a majority"
-    );
+    assert_eq!(cluster.node(1).core.commit(), commit, "the leader and a learner are not a majority");
     (0..100).for_each(|_| cluster.tick(id(4)));
     assert_eq!(cluster.node(4).core.term(), 1, "a learner never campaigns");
 }
@@ -93,24 +85,14 @@ fn a_learner_answers_votes_because_the_candidate_may_know_a_newer_configuration(
 fn a_learner_is_promoted_through_a_joint_configuration_that_is_left_by_itself() {
     let mut cluster = four_with_a_learner();
     let entered = cluster.change(1, Change::Promote(id(4))).unwrap();
-    assert!(
-        configuration(&cluster, 1).joint,
-        "a configuration takes effect when it is appended"
-    );
+    assert!(configuration(&cluster, 1).joint, "a configuration takes effect when it is appended");
     cluster.settle();
     for node in 1..=4 {
         assert_eq!(voters(&cluster, node), [1, 2, 3, 4], "node {node}");
-        assert!(
-            !configuration(&cluster, node).joint,
-            "node {node} has left the joint configuration"
-        );
+        assert!(!configuration(&cluster, node).joint, "node {node} has left the joint configuration");
     }
     let left = cluster.node(1).core.configuration().map(|(index, _)| index);
-    assert_eq!(
-        left,
-        Some(entered.index + 1),
-        "the joint configuration was left exactly once"
-    );
+    assert_eq!(left, Some(entered.index + 1), "the joint configuration was left exactly once");
     assert!(cluster.node(1).core.configuration_is_settled());
 }
 
@@ -142,16 +124,8 @@ fn elections_need_both_majorities_while_the_configuration_is_joint() {
     let mut cluster = four_with_a_learner();
     cluster.change(1, Change::Promote(id(4))).unwrap();
     // Until every log has the joint configuration and none has left it.
-    while cluster
-        .nodes
-        .values()
-        .any(|node| node.core.configuration().is_none_or(|(_, found)| !found.joint))
-    {
-        match cluster
-            .wire
-            .iter()
-            .position(|envelope| matches!(envelope.message, Message::AppendRequest(_)))
-        {
+    while cluster.nodes.values().any(|node| node.core.configuration().is_none_or(|(_, found)| !found.joint)) {
+        match cluster.wire.iter().position(|envelope| matches!(envelope.message, Message::AppendRequest(_))) {
             Some(at) => cluster.deliver(at),
             None => (1..=4).for_each(|node| cluster.sync_one(id(node))),
         }
@@ -168,20 +142,14 @@ fn elections_need_both_majorities_while_the_configuration_is_joint() {
     cluster.isolate(id(1));
     assert!(cluster.elect(2));
     cluster.run(10);
-    assert!(
-        !configuration(&cluster, 2).joint,
-        "the new leader leaves the joint configuration"
-    );
+    assert!(!configuration(&cluster, 2).joint, "the new leader leaves the joint configuration");
 }
 
 #[test]
 fn the_next_change_waits_for_the_last_one() {
     let mut cluster = four_with_a_learner();
     cluster.change(1, Change::Promote(id(4))).unwrap();
-    assert_eq!(
-        refused(&mut cluster, Change::Remove(id(2))),
-        ChangeRefused::InProgress
-    );
+    assert_eq!(refused(&mut cluster, Change::Remove(id(2))), ChangeRefused::InProgress);
     cluster.settle();
     cluster.change(1, Change::Remove(id(2))).unwrap();
 }
@@ -200,11 +168,7 @@ fn no_change_before_the_leader_has_committed_in_its_own_term() {
         if cluster.leads(2) {
             break;
         }
-        while let Some(at) = cluster
-            .wire
-            .iter()
-            .position(|envelope| !envelope.message.is_append())
-        {
+        while let Some(at) = cluster.wire.iter().position(|envelope| !envelope.message.is_append()) {
             cluster.deliver(at);
         }
         cluster.sync_one(id(2));
@@ -226,10 +190,7 @@ fn a_configuration_that_is_cut_from_the_log_counts_no_more() {
     cluster.propose(2, "x");
     cluster.rejoin(id(1));
     cluster.run(10);
-    assert!(
-        !configuration(&cluster, 1).members.contains_key(&id(4)),
-        "the entry was truncated"
-    );
+    assert!(!configuration(&cluster, 1).members.contains_key(&id(4)), "the entry was truncated");
 }
 
 #[test]
@@ -279,10 +240,7 @@ fn a_removed_name_never_comes_back() {
     cluster.change(1, Change::Remove(id(3))).unwrap();
     cluster.settle();
     let again = member(3, false);
-    let change = Change::AddLearner {
-        name: again.name,
-        address: again.address,
-    };
+    let change = Change::AddLearner { name: again.name, address: again.address };
     assert_eq!(refused(&mut cluster, change), ChangeRefused::WasRemoved);
 }
 
@@ -291,43 +249,25 @@ fn changes_that_make_no_sense_are_refused() {
     let mut cluster = four_with_a_learner();
     let add = |number| {
         let found = member(number, false);
-        Change::AddLearner {
-            name: found.name,
-            address: found.address,
-        }
+        Change::AddLearner { name: found.name, address: found.address }
     };
     assert_eq!(refused(&mut cluster, add(2)), ChangeRefused::AlreadyAMember);
-    assert_eq!(
-        refused(&mut cluster, Change::Promote(id(2))),
-        ChangeRefused::AlreadyAVoter
-    );
-    assert_eq!(
-        refused(&mut cluster, Change::Promote(id(9))),
-        ChangeRefused::NotAMember
-    );
-    assert_eq!(
-        refused(&mut cluster, Change::Remove(id(9))),
-        ChangeRefused::NotAMember
-    );
+    assert_eq!(refused(&mut cluster, Change::Promote(id(2))), ChangeRefused::AlreadyAVoter);
+    assert_eq!(refused(&mut cluster, Change::Promote(id(9))), ChangeRefused::NotAMember);
+    assert_eq!(refused(&mut cluster, Change::Remove(id(9))), ChangeRefused::NotAMember);
     assert_eq!(
         refused(&mut cluster, Change::Begin(Configuration::default())),
         ChangeRefused::HasConfiguration
     );
     let (name, address) = ("n9".into(), "".into());
-    assert_eq!(
-        refused(&mut cluster, Change::AddLearner { name, address }),
-        ChangeRefused::NoAddress
-    );
+    assert_eq!(refused(&mut cluster, Change::AddLearner { name, address }), ChangeRefused::NoAddress);
     let elsewhere = cluster.change(2, Change::Remove(id(3))).unwrap_err();
     assert_eq!(elsewhere, ChangeRefused::NotLeader(Some(id(1))));
     for gone in [2, 3] {
         cluster.change(1, Change::Remove(id(gone))).unwrap();
         cluster.settle();
     }
-    assert_eq!(
-        refused(&mut cluster, Change::Remove(id(1))),
-        ChangeRefused::LastVoter
-    );
+    assert_eq!(refused(&mut cluster, Change::Remove(id(1))), ChangeRefused::LastVoter);
 }
 
 #[test]
@@ -408,10 +348,7 @@ fn a_learner_that_does_not_respond_gets_no_vote_that_a_majority_needs() {
 #[test]
 fn membership_cannot_change_before_the_first_configuration() {
     let mut cluster = Cluster::led(3, 1);
-    assert_eq!(
-        refused(&mut cluster, Change::Remove(id(2))),
-        ChangeRefused::NoConfiguration
-    );
+    assert_eq!(refused(&mut cluster, Change::Remove(id(2))), ChangeRefused::NoConfiguration);
 }
 
 #[test]
@@ -434,10 +371,7 @@ fn a_joint_configuration_survives_a_restart_of_everybody() {
     assert!(configuration(&cluster, 1).joint);
     cluster.isolate(id(3));
     cluster.isolate(id(4));
-    assert!(
-        !cluster.elect(1),
-        "two nodes are not a majority of the four incoming voters"
-    );
+    assert!(!cluster.elect(1), "two nodes are not a majority of the four incoming voters");
     cluster.rejoin(id(3));
     assert!(cluster.elect(1));
 }
@@ -447,16 +381,10 @@ fn the_first_configuration_needs_all_addresses() {
     let mut cluster = Cluster::led(3, 5);
     cluster.settle();
     let members = (1..=3).map(|number| (id(number), member(number, true)));
-    let mut first = Configuration {
-        members: members.collect(),
-        ..Configuration::default()
-    };
+    let mut first = Configuration { members: members.collect(), ..Configuration::default() };
     let complete = first.clone();
     first.members.get_mut(&id(1)).unwrap().address = "".into();
-    assert_eq!(
-        cluster.change(1, Change::Begin(first)),
-        Err(ChangeRefused::NoAddress)
-    );
+    assert_eq!(cluster.change(1, Change::Begin(first)), Err(ChangeRefused::NoAddress));
     assert!(cluster.node(1).core.configuration().is_none());
     cluster.change(1, Change::Begin(complete)).unwrap();
 }

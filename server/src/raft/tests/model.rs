@@ -67,11 +67,7 @@ struct SmallCluster {
 
 impl Budget {
     fn new(elections: u8, proposals: u8, crashes: u8) -> Budget {
-        Budget {
-            elections,
-            proposals,
-            crashes,
-        }
+        Budget { elections, proposals, crashes }
     }
 }
 
@@ -112,10 +108,7 @@ impl Model for SmallCluster {
                 (left.elections > 0 && may_stand, Event::Campaign(number)),
                 (left.proposals > 0 && leads, Event::Propose(number)),
                 (!node.unsynced.is_empty(), Event::Sync(number)),
-                (
-                    left.crashes > 0 && !node.unsynced.is_empty(),
-                    Event::Crash(number),
-                ),
+                (left.crashes > 0 && !node.unsynced.is_empty(), Event::Crash(number)),
             ];
             events.extend(may.into_iter().filter(|(may, _)| *may).map(|(_, event)| event));
         }
@@ -160,9 +153,7 @@ impl Model for SmallCluster {
         vec![
             Property::always("election safety", |_, state: &State| !state.two_leaders),
             Property::always("log matching", |_, state: &State| state.logs_match()),
-            Property::always("leader completeness", |_, state: &State| {
-                state.leaders_are_complete()
-            }),
+            Property::always("leader completeness", |_, state: &State| state.leaders_are_complete()),
             Property::always("state machine safety", |_, state: &State| !state.states_diverged),
             Property::always("the protocol is kept", |_, state: &State| !state.violation_seen),
             Property::sometimes("a command is committed", |_, state: &State| {
@@ -259,13 +250,7 @@ impl fmt::Debug for State {
         for node in self.cluster.nodes.values() {
             let log: Vec<Position> = node.log().iter().map(Entry::position).collect();
             let core = &node.core;
-            writeln!(
-                f,
-                "{:?} in term {}, log {log:?}, commit {}",
-                core.role(),
-                core.term(),
-                core.commit()
-            )?;
+            writeln!(f, "{:?} in term {}, log {log:?}, commit {}", core.role(), core.term(), core.commit())?;
         }
         Ok(())
     }
@@ -275,10 +260,7 @@ fn check(model: SmallCluster) -> impl Checker<SmallCluster> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let budget = model.budget;
     let checker = model.checker().threads(threads);
-    let checked = checker
-        .finish_when(HasDiscoveries::AnyFailures)
-        .spawn_dfs()
-        .join();
+    let checked = checker.finish_when(HasDiscoveries::AnyFailures).spawn_dfs().join();
     let (states, depth) = (checked.unique_state_count(), checked.max_depth());
     println!("{budget:?}: {states} states, up to {depth} events deep");
     checked
@@ -288,10 +270,7 @@ fn budgets() -> Vec<Budget> {
     let Ok(given) = std::env::var("WHITEWATER_MODEL") else {
         return vec![Budget::new(2, 0, 1), Budget::new(1, 1, 1)];
     };
-    let numbers: Vec<u8> = given
-        .split(',')
-        .filter_map(|number| number.parse().ok())
-        .collect();
+    let numbers: Vec<u8> = given.split(',').filter_map(|number| number.parse().ok()).collect();
     let [elections, proposals, crashes] = numbers[..] else {
         panic!(
             "WHITEWATER_MODEL must be three numbers (elections, commands, crashes), such as 2,1,1, not `{given}`"
@@ -305,10 +284,7 @@ fn budgets() -> Vec<Budget> {
 fn long_proof_no_state_of_a_small_cluster_violates_safety() {
     let mut reached = BTreeSet::new();
     for budget in budgets() {
-        let checked = check(SmallCluster {
-            budget,
-            prepare: || {},
-        });
+        let checked = check(SmallCluster { budget, prepare: || {} });
         for property in checked.model().properties() {
             match property.expectation {
                 Expectation::Sometimes => {

@@ -19,11 +19,7 @@ use crate::raft::{
 };
 
 fn entries(terms: &[Term]) -> Vec<Entry> {
-    let entry = |(&term, index): (&Term, Index)| Entry {
-        term,
-        index,
-        ..Entry::default()
-    };
+    let entry = |(&term, index): (&Term, Index)| Entry { term, index, ..Entry::default() };
     terms.iter().zip(1..).map(entry).collect()
 }
 
@@ -40,10 +36,7 @@ pub(super) fn append(term: Term, prev: (Term, Index), terms: &[Term], commit: In
     entries.iter_mut().for_each(|entry| entry.index += prev.1);
     Message::AppendRequest(AppendRequest {
         term,
-        prev: Position {
-            term: prev.0,
-            index: prev.1,
-        },
+        prev: Position { term: prev.0, index: prev.1 },
         entries: entries.into(),
         commit,
         read_seq: 0,
@@ -53,10 +46,7 @@ pub(super) fn append(term: Term, prev: (Term, Index), terms: &[Term], commit: In
 fn vote(term: Term, last: (Term, Index)) -> Message {
     Message::VoteRequest(VoteRequest {
         term,
-        last: Position {
-            term: last.0,
-            index: last.1,
-        },
+        last: Position { term: last.0, index: last.1 },
         pre_vote: false,
         transfer: false,
     })
@@ -68,17 +58,13 @@ fn answers(cluster: &mut Cluster, to: u64) -> Vec<Message> {
         cluster.sync_one(id(1));
     }
     let envelopes = std::mem::take(&mut cluster.wire);
-    let to_it = envelopes
-        .into_iter()
-        .filter(|envelope| envelope.from == id(1) && envelope.to == id(to));
+    let to_it = envelopes.into_iter().filter(|envelope| envelope.from == id(1) && envelope.to == id(to));
     to_it.map(|envelope| envelope.message).collect()
 }
 
 fn terms(cluster: &mut Cluster) -> Vec<Term> {
     let last = cluster.node(1).core.last().index;
-    (1..=last)
-        .map(|index| cluster.node(1).core.term_at(index).unwrap())
-        .collect()
+    (1..=last).map(|index| cluster.node(1).core.term_at(index).unwrap()).collect()
 }
 
 /// Whether node 1, with this log, votes for a candidate whose log ends with `last`.
@@ -142,13 +128,7 @@ fn section_5_2_a_candidate_votes_for_itself_in_a_new_term() {
     let mut cluster = with_log(&[1, 4]);
     assert!(cluster.elect(1));
     assert_eq!(cluster.node(1).core.term(), 5);
-    assert_eq!(
-        cluster.hard_state_on_disk(1),
-        HardState {
-            term: 5,
-            vote: Some(id(1))
-        }
-    );
+    assert_eq!(cluster.hard_state_on_disk(1), HardState { term: 5, vote: Some(id(1)) });
 }
 
 /// §5.2: "A candidate wins an election if it receives votes from a majority of the servers in the full cluster."
@@ -214,12 +194,7 @@ fn section_5_3_committing_an_entry_commits_all_earlier_ones_on_every_node() {
     assert_eq!(cluster.node(1).core.commit(), 4);
     cluster.run(4);
     for node in 1..=3 {
-        let applied: Vec<Term> = cluster
-            .node(node)
-            .applied
-            .iter()
-            .map(|entry| entry.term)
-            .collect();
+        let applied: Vec<Term> = cluster.node(node).applied.iter().map(|entry| entry.term).collect();
         assert_eq!(applied, [1, 2, 2, 3], "node {node}");
     }
 }
@@ -228,12 +203,9 @@ fn section_5_3_committing_an_entry_commits_all_earlier_ones_on_every_node() {
 /// entries." (Figure 2, AppendEntries RPC, 2.)
 #[test]
 fn section_5_3_an_append_with_an_unknown_previous_entry_is_rejected() {
-    for (log, prev) in [
-        (&[1, 1][..], (1, 3)),
-        (&[1, 1][..], (2, 2)),
-        (&[1, 3][..], (2, 2)),
-        (&[][..], (1, 1)),
-    ] {
+    for (log, prev) in
+        [(&[1, 1][..], (1, 3)), (&[1, 1][..], (2, 2)), (&[1, 3][..], (2, 2)), (&[][..], (1, 1))]
+    {
         let mut cluster = with_log(log);
         cluster.request(2, 1, append(5, prev, &[5], 9));
         let answers = answers(&mut cluster, 2);
@@ -323,19 +295,10 @@ fn section_5_3_finding_the_matching_index_takes_one_probe_per_term() {
 #[test]
 fn section_5_4_1_the_later_term_counts_before_the_longer_log() {
     let log = [1, 1, 2, 2];
-    for (last, granted) in [
-        ((2, 4), true),
-        ((2, 5), true),
-        ((3, 1), true),
-        ((2, 3), false),
-        ((1, 99), false),
-        ((0, 0), false),
-    ] {
-        assert_eq!(
-            gets_vote(&log, last),
-            granted,
-            "a candidate whose log ends with {last:?}"
-        );
+    for (last, granted) in
+        [((2, 4), true), ((2, 5), true), ((3, 1), true), ((2, 3), false), ((1, 99), false), ((0, 0), false)]
+    {
+        assert_eq!(gets_vote(&log, last), granted, "a candidate whose log ends with {last:?}");
     }
     assert!(gets_vote(&[], (0, 0)), "two empty logs are equal");
 }
@@ -360,10 +323,7 @@ fn section_5_4_3_a_node_without_a_committed_entry_is_not_elected() {
             assert_eq!(cluster.leaders().len(), 1);
             for node in 1..=5 {
                 let applied = &cluster.node(node).applied;
-                assert!(
-                    applied.iter().any(|entry| entry.payload == "committed"),
-                    "node {node}"
-                );
+                assert!(applied.iter().any(|entry| entry.payload == "committed"), "node {node}");
             }
         }
     }
@@ -377,12 +337,7 @@ fn section_5_5_a_duplicate_request_after_a_crash_is_harmless() {
     let mut cluster = Cluster::led(3, 4);
     cluster.run(4);
     cluster.propose(1, "a");
-    let again: Vec<_> = cluster
-        .wire
-        .iter()
-        .filter(|envelope| envelope.to == id(2))
-        .cloned()
-        .collect();
+    let again: Vec<_> = cluster.wire.iter().filter(|envelope| envelope.to == id(2)).cloned().collect();
     assert!(!again.is_empty());
     cluster.settle();
     cluster.crash(id(2));

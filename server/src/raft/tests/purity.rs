@@ -24,13 +24,8 @@ const FORBIDDEN: [&str; 15] = [
 
 /// The code of the core, without comments and test modules.
 fn code(source: &str) -> String {
-    let source = source
-        .split("#[cfg(test)]\nmod tests {")
-        .next()
-        .unwrap_or_default();
-    let lines = source
-        .lines()
-        .map(|line| line.split("//").next().unwrap_or_default());
+    let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    let lines = source.lines().map(|line| line.split("//").next().unwrap_or_default());
     lines.collect::<Vec<_>>().join("\n")
 }
 
@@ -51,19 +46,12 @@ fn the_core_has_no_forbidden_dependencies() {
             assert!(found.is_empty(), "{} mentions {found:?}", path.display());
         }
     }
-    assert!(
-        files >= 9,
-        "found only {files} source files in {}",
-        folder.display()
-    );
+    assert!(files >= 9, "found only {files} source files in {}", folder.display());
 }
 
 #[test]
 fn the_source_check_finds_violations() {
     assert_eq!(offences("use std::time::Instant;"), ["std::time", "Instant"]);
     assert_eq!(offences("let x = 1; // no async here\n//! tokio"), [""; 0]);
-    assert_eq!(
-        offences("fn f() {}\n#[cfg(test)]\nmod tests {\n use std::fs;\n}"),
-        [""; 0]
-    );
+    assert_eq!(offences("fn f() {}\n#[cfg(test)]\nmod tests {\n use std::fs;\n}"), [""; 0]);
 }

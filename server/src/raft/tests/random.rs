@@ -62,10 +62,7 @@ impl Oracle {
             for (at, entry) in state.applied.iter().enumerate().skip(*seen) {
                 match self.committed.get(at) {
                     Some(known) => {
-                        assert_eq!(
-                            known, entry,
-                            "{context}: {node} applied a different entry at {at}"
-                        );
+                        assert_eq!(known, entry, "{context}: {node} applied a different entry at {at}");
                     }
                     None => self.committed.push(entry.clone()),
                 }
@@ -74,10 +71,7 @@ impl Oracle {
             for (token, index) in &state.reads {
                 if let Some(floor) = self.floor.remove(token) {
                     self.reads_answered += 1;
-                    assert!(
-                        *index >= floor,
-                        "{context}: read {token} at {index} misses a write at {floor}"
-                    );
+                    assert!(*index >= floor, "{context}: read {token} at {index} misses a write at {floor}");
                 }
             }
         }
@@ -135,27 +129,13 @@ fn step(cluster: &mut Cluster, rng: &mut Rng, oracle: &mut Oracle, number: u64, 
         700..850 => cluster.sync_one(node),
         850..920 => {
             let payload = Bytes::from(number.to_le_bytes().to_vec());
-            if cluster
-                .nodes
-                .get_mut(&node)
-                .expect("known")
-                .core
-                .propose(payload)
-                .is_ok()
-            {
+            if cluster.nodes.get_mut(&node).expect("known").core.propose(payload).is_ok() {
                 cluster.poll(node);
             }
         }
         920..960 => {
             let floor = oracle.highest_commit();
-            if cluster
-                .nodes
-                .get_mut(&node)
-                .expect("known")
-                .core
-                .read(number)
-                .is_ok()
-            {
+            if cluster.nodes.get_mut(&node).expect("known").core.read(number).is_ok() {
                 oracle.floor.insert(number, floor);
                 cluster.poll(node);
             }
@@ -200,11 +180,8 @@ fn change_members(cluster: &mut Cluster, rng: &mut Rng, one: u64) -> bool {
         }
         1 => cluster.change(one, Change::Promote(target)).is_ok(),
         _ => {
-            let voters = cluster
-                .node(one)
-                .core
-                .configuration()
-                .map_or(0, |(_, found)| found.voters().count());
+            let voters =
+                cluster.node(one).core.configuration().map_or(0, |(_, found)| found.voters().count());
             voters > 3 && cluster.change(one, Change::Remove(target)).is_ok()
         }
     }
@@ -235,24 +212,14 @@ fn run(seed: u64, voters: u64, steps: u64, reached: &mut BTreeMap<&'static str, 
         cluster.run(30);
     }
     oracle.check(&cluster, &format!("seed {seed}, after the faults"));
-    assert_eq!(
-        cluster.leaders().len(),
-        1,
-        "seed {seed}: no single leader after the faults stopped"
-    );
-    let leader = (1..9)
-        .find(|number| cluster.leads(*number))
-        .expect("there is one");
+    assert_eq!(cluster.leaders().len(), 1, "seed {seed}: no single leader after the faults stopped");
+    let leader = (1..9).find(|number| cluster.leads(*number)).expect("there is one");
     let index = cluster.propose(leader, "alive");
     cluster.run(20);
     for (what, times) in oracle.reached {
         *reached.entry(what).or_default() += times;
     }
-    let members = cluster
-        .node(leader)
-        .core
-        .configuration()
-        .map(|(_, found)| found.members.clone());
+    let members = cluster.node(leader).core.configuration().map(|(_, found)| found.members.clone());
     for (node, state) in &cluster.nodes {
         // Removed nodes and nodes that were never added do not catch up.
         let belongs = match &members {
@@ -262,15 +229,8 @@ fn run(seed: u64, voters: u64, steps: u64, reached: &mut BTreeMap<&'static str, 
         if !belongs {
             continue;
         }
-        assert_eq!(
-            state.applied.len() as Index,
-            index,
-            "seed {seed}: {node} did not catch up"
-        );
-        assert!(
-            state.applied.len() >= oracle.committed.len(),
-            "seed {seed}: {node} lost committed entries"
-        );
+        assert_eq!(state.applied.len() as Index, index, "seed {seed}: {node} did not catch up");
+        assert!(state.applied.len() >= oracle.committed.len(), "seed {seed}: {node} lost committed entries");
     }
     (oracle.committed.len(), oracle.reads_answered)
 }

@@ -37,10 +37,7 @@ fn a_follower_serves_a_read_at_the_index_from_its_leader() {
     cluster.settle();
     let reads = cluster.node(3).reads.clone();
     assert_eq!(reads.iter().map(|(token, _)| *token).collect::<Vec<_>>(), [1, 2]);
-    assert!(
-        reads[1].1 >= index,
-        "the read must see a write acknowledged before it"
-    );
+    assert!(reads[1].1 >= index, "the read must see a write acknowledged before it");
 }
 
 #[test]
@@ -77,16 +74,9 @@ fn a_late_confirmation_of_an_earlier_term_counts_for_nothing() {
         Message::ReadIndexRequest(request) => Some(request.id),
         _ => None,
     });
-    let late = crate::raft::ReadIndexResponse {
-        term: 0,
-        id: asked.unwrap(),
-        index: Some(1),
-    };
+    let late = crate::raft::ReadIndexResponse { term: 0, id: asked.unwrap(), index: Some(1) };
     cluster.respond(1, 3, Message::ReadIndexResponse(late));
-    assert_eq!(
-        (cluster.node(3).reads.len(), cluster.node(3).reads_failed.len()),
-        (0, 1)
-    );
+    assert_eq!((cluster.node(3).reads.len(), cluster.node(3).reads_failed.len()), (0, 1));
     cluster.settle();
     assert!(cluster.node(3).reads.is_empty(), "the real response is too late");
 }
@@ -96,11 +86,7 @@ fn only_the_leader_confirms_reads_of_followers() {
     let mut cluster = three();
     let ask = crate::raft::ReadIndexRequest { term: 1, id: 7 };
     cluster.request(3, 2, Message::ReadIndexRequest(ask));
-    cluster.request(
-        3,
-        1,
-        Message::ReadIndexRequest(crate::raft::ReadIndexRequest { term: 0, id: 8 }),
-    );
+    cluster.request(3, 1, Message::ReadIndexRequest(crate::raft::ReadIndexRequest { term: 0, id: 8 }));
     let refused = |envelope: &&super::cluster::Envelope| matches!(&envelope.message, Message::ReadIndexResponse(response) if response.index.is_none());
     assert_eq!(cluster.wire.iter().filter(refused).count(), 2);
     cluster.isolate(id(2));
@@ -153,21 +139,12 @@ fn without_answers_there_is_no_lease() {
     (0..3).for_each(|_| cluster.tick(id(1)));
     // Messages are lost without closing a connection.
     cluster.wire.clear();
-    assert!(
-        cluster.node(1).core.lease_read().is_some(),
-        "the old lease is still valid"
-    );
+    assert!(cluster.node(1).core.lease_read().is_some(), "the old lease is still valid");
     cluster.node(1).core.set_clock(1110);
-    assert!(
-        cluster.node(1).core.lease_read().is_none(),
-        "unanswered rounds do not extend the lease"
-    );
+    assert!(cluster.node(1).core.lease_read().is_none(), "unanswered rounds do not extend the lease");
     let mut off = three();
     off.node(1).core.set_clock(5);
-    assert!(
-        off.node(1).core.lease_read().is_none(),
-        "leases are off by default"
-    );
+    assert!(off.node(1).core.lease_read().is_none(), "leases are off by default");
 }
 
 #[test]
@@ -181,10 +158,7 @@ fn a_clock_that_goes_back_ends_the_lease() {
         "the old lease would last a second too long, even with a new leader"
     );
     cluster.run(3);
-    assert!(
-        cluster.node(1).core.lease_read().is_some(),
-        "a new round was answered"
-    );
+    assert!(cluster.node(1).core.lease_read().is_some(), "a new round was answered");
 }
 
 #[test]
@@ -210,10 +184,7 @@ fn responses_from_before_a_disconnect_do_not_extend_a_lease() {
     cluster.disconnect(id(1), id(3));
     assert!(cluster.node(1).core.lease_read().is_none());
     cluster.run(3);
-    assert!(
-        cluster.node(1).core.lease_read().is_some(),
-        "the connected nodes have answered a new round"
-    );
+    assert!(cluster.node(1).core.lease_read().is_some(), "the connected nodes have answered a new round");
 }
 
 #[test]
@@ -231,20 +202,12 @@ fn a_transfer_that_failed_ends_leases_for_the_rest_of_the_term() {
     cluster.poll(id(1));
     // `TimeoutNow` is delayed for longer than the transfer lasts.
     let asks = |envelope: &super::cluster::Envelope| matches!(envelope.message, Message::TimeoutNow { .. });
-    let late = cluster
-        .wire
-        .iter()
-        .position(asks)
-        .map(|at| cluster.wire.remove(at))
-        .unwrap();
+    let late = cluster.wire.iter().position(asks).map(|at| cluster.wire.remove(at)).unwrap();
     cluster.run(40);
     cluster.node(1).core.set_clock(1050);
     cluster.run(3);
     assert!(!cluster.node(1).core.is_transferring() && cluster.leads(1));
-    assert!(
-        cluster.node(1).core.lease_read().is_none(),
-        "`TimeoutNow` may still arrive"
-    );
+    assert!(cluster.node(1).core.lease_read().is_none(), "`TimeoutNow` may still arrive");
     // When `TimeoutNow` arrives, the election does not wait for a lease to end.
     cluster.receive(late);
     cluster.settle();
@@ -258,10 +221,7 @@ fn with_leases_a_restarted_node_honours_what_it_may_have_granted() {
     cluster.isolate(id(1));
     cluster.crash(id(3));
     cluster.isolate(id(1));
-    assert!(
-        !cluster.elect(2),
-        "node 3 may have granted a lease before the restart"
-    );
+    assert!(!cluster.elect(2), "node 3 may have granted a lease before the restart");
     (0..15).for_each(|_| cluster.tick(id(3)));
     assert!(cluster.elect(2));
 }

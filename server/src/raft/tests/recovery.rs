@@ -37,12 +37,8 @@ fn a_damaged_node_recovers_with_entries_from_the_leader() {
 fn a_damaged_node_votes_only_for_those_who_have_what_it_lost() {
     let mut cluster = one_damaged();
     cluster.isolate(id(3));
-    let ask = |index| VoteRequest {
-        term: 5,
-        last: Position { term: 1, index },
-        pre_vote: false,
-        transfer: false,
-    };
+    let ask =
+        |index| VoteRequest { term: 5, last: Position { term: 1, index }, pre_vote: false, transfer: false };
     let lost = cluster.node(1).core.last().index;
     cluster.request(2, 3, Message::VoteRequest(ask(lost - 1)));
     cluster.settle();
@@ -83,11 +79,7 @@ fn damage_does_not_lose_what_was_committed_with_the_damaged_nodes_copy() {
     cluster.run(100);
     assert_eq!(cluster.leaders().len(), 1);
     for node in 1..=3 {
-        let kept = cluster
-            .node(node)
-            .applied
-            .iter()
-            .any(|entry| entry.payload == "only on 1 and 3");
+        let kept = cluster.node(node).applied.iter().any(|entry| entry.payload == "only on 1 and 3");
         assert!(kept, "node {node}");
     }
 }
@@ -122,10 +114,7 @@ fn a_snapshot_completes_the_recovery() {
     cluster.compact(2, 0);
     cluster.run(10);
     assert!(!is_recovering(&cluster, 3));
-    assert_eq!(
-        cluster.node(3).applied.len() as u64,
-        cluster.node(1).core.commit()
-    );
+    assert_eq!(cluster.node(3).applied.len() as u64, cluster.node(1).core.commit());
 }
 
 /// The node loses its whole disk, so the lost amount is unknown.
@@ -147,10 +136,7 @@ fn a_node_that_lost_its_state_does_not_vote_until_it_has_recovered() {
     cluster.settle();
     assert!(cluster.node(3).core.state_loss_is_durable());
     cluster.crash(id(3));
-    assert!(
-        cluster.node(3).core.state_loss_is_durable(),
-        "the loss is on disk"
-    );
+    assert!(cluster.node(3).core.state_loss_is_durable(), "the loss is on disk");
     cluster.isolate(id(1));
     cluster.forget_the_leader(&[2, 3]);
     assert!(!cluster.elect(2) && !cluster.elect(3), "no leader without node 1");
@@ -184,17 +170,11 @@ fn a_heartbeat_reveals_that_a_follower_has_lost_entries() {
         _ => None,
     });
     let told = told.expect("a heartbeat to node 3");
-    assert_eq!(
-        told.confirmed, last,
-        "the leader remembers this from before the restart"
-    );
+    assert_eq!(told.confirmed, last, "the leader remembers this from before the restart");
     cluster.isolate(id(3));
     cluster.request(1, 3, Message::Heartbeat(told));
     assert_eq!(cluster.node(3).core.suspect(), Some(last));
-    let whole = Heartbeat {
-        confirmed: Position::default(),
-        ..told
-    };
+    let whole = Heartbeat { confirmed: Position::default(), ..told };
     cluster.request(1, 2, Message::Heartbeat(whole));
     assert!(!is_recovering(&cluster, 2));
     cluster.rejoin(id(3));

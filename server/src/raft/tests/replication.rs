@@ -12,10 +12,7 @@ fn a_proposal_is_committed_when_it_is_durable_on_a_majority() {
     while !cluster.wire.is_empty() {
         cluster.deliver(0);
     }
-    assert!(
-        cluster.node(1).core.commit() < index,
-        "in the memory of all nodes, but on no disk"
-    );
+    assert!(cluster.node(1).core.commit() < index, "in the memory of all nodes, but on no disk");
     cluster.sync_one(id(1));
     assert!(cluster.node(1).core.commit() < index, "only on the leader's disk");
     cluster.sync_one(id(2));
@@ -59,11 +56,7 @@ fn an_entry_of_an_earlier_term_is_committed_through_one_of_the_current_term() {
     cluster.run(5);
     cluster.isolate(id(3));
     let index = cluster.propose(1, "a");
-    let at = cluster
-        .wire
-        .iter()
-        .position(|envelope| envelope.to == id(2))
-        .unwrap();
+    let at = cluster.wire.iter().position(|envelope| envelope.to == id(2)).unwrap();
     cluster.deliver(at);
     cluster.isolate(id(1));
     cluster.sync_one(id(2));
@@ -73,11 +66,7 @@ fn an_entry_of_an_earlier_term_is_committed_through_one_of_the_current_term() {
         cluster.tick(id(3));
     }
     assert!(cluster.elect(2), "node 2 has the longest log of the majority");
-    assert_eq!(
-        cluster.node(2).core.commit(),
-        index + 1,
-        "committed together with the leader's first entry"
-    );
+    assert_eq!(cluster.node(2).core.commit(), index + 1, "committed together with the leader's first entry");
     let terms: Vec<_> = cluster.node(2).applied.iter().map(|entry| entry.term).collect();
     assert!(terms.windows(2).all(|pair| pair[0] <= pair[1]));
 }
@@ -113,11 +102,7 @@ fn proposals_pipeline_without_waiting_for_acknowledgements() {
     let appends = cluster.wire[before..]
         .iter()
         .filter(|envelope| matches!(envelope.message, Message::AppendRequest(_)));
-    assert_eq!(
-        appends.count(),
-        20,
-        "ten appends to each follower before any response"
-    );
+    assert_eq!(appends.count(), 20, "ten appends to each follower before any response");
 }
 
 #[test]
@@ -196,11 +181,7 @@ fn swallow_appends(cluster: &mut Cluster, to: u64) -> usize {
     let mut bytes = 0;
     cluster.wire.retain(|envelope| match &envelope.message {
         Message::AppendRequest(request) if envelope.to == id(to) && !request.entries.is_empty() => {
-            bytes += request
-                .entries
-                .iter()
-                .map(|entry| entry.payload.len())
-                .sum::<usize>();
+            bytes += request.entries.iter().map(|entry| entry.payload.len()).sum::<usize>();
             false
         }
         _ => true,
@@ -273,17 +254,9 @@ fn a_leader_with_a_slow_disk_limits_its_pending_proposals() {
             (0..4).for_each(|_| cluster.sync_one(id(3)));
         }
     };
-    assert_eq!(
-        (proposed, refused),
-        (4, Refused::Overloaded),
-        "each counts as 50 bytes"
-    );
+    assert_eq!((proposed, refused), (4, Refused::Overloaded), "each counts as 50 bytes");
     let core = &cluster.node(1).core;
-    assert_eq!(
-        core.commit(),
-        core.last().index,
-        "committed without the leader's disk"
-    );
+    assert_eq!(core.commit(), core.last().index, "committed without the leader's disk");
     cluster.settle();
     cluster.propose(1, "a");
 }
@@ -296,10 +269,7 @@ fn a_proposal_above_the_limit_is_taken_once_nothing_is_pending() {
     let large = Bytes::from_static(&[7; 1000]);
     for _ in 0..2 {
         assert!(cluster.node(1).core.propose(large.clone()).is_ok());
-        assert_eq!(
-            cluster.node(1).core.propose(large.clone()),
-            Err(Refused::Overloaded)
-        );
+        assert_eq!(cluster.node(1).core.propose(large.clone()), Err(Refused::Overloaded));
         cluster.poll(id(1));
         cluster.settle();
     }

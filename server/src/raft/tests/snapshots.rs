@@ -19,11 +19,7 @@ fn one_far_behind(trailing: u64) -> (Cluster, Index) {
 }
 
 fn applied(cluster: &Cluster, number: u64) -> Vec<Index> {
-    cluster.nodes[&id(number)]
-        .applied
-        .iter()
-        .map(|entry| entry.index)
-        .collect()
+    cluster.nodes[&id(number)].applied.iter().map(|entry| entry.index).collect()
 }
 
 #[test]
@@ -35,11 +31,7 @@ fn a_follower_far_behind_gets_a_snapshot_and_then_the_log() {
     cluster.run(5);
     assert_eq!(next, last + 1);
     assert_eq!(applied(&cluster, 3), (1..=next).collect::<Vec<_>>());
-    assert_eq!(
-        cluster.node(3).core.base().index,
-        last,
-        "its log starts after the snapshot"
-    );
+    assert_eq!(cluster.node(3).core.base().index, last, "its log starts after the snapshot");
     assert_eq!(cluster.node(3).core.durable_index(), next);
 }
 
@@ -86,16 +78,9 @@ fn one_snapshot_is_sent_at_a_time_and_retried_if_lost() {
             cluster.deliver(0);
         }
     }
-    assert_eq!(
-        cluster.snapshots_in_flight.len(),
-        1,
-        "the first one is still in flight"
-    );
+    assert_eq!(cluster.snapshots_in_flight.len(), 1, "the first one is still in flight");
     cluster.lose_snapshot(0);
-    assert!(
-        cluster.snapshots_in_flight.is_empty(),
-        "there is a delay before the next one"
-    );
+    assert!(cluster.snapshots_in_flight.is_empty(), "there is a delay before the next one");
     cluster.run(30);
     assert_eq!(cluster.node(3).core.commit(), cluster.node(1).core.commit());
 }
@@ -119,14 +104,9 @@ fn a_deposed_leader_sends_no_snapshots() {
     let (epoch, core) = (cluster.epoch(1, 3), &mut cluster.node(1).core);
     core.receive_response(id(3), epoch, answer.message);
     assert_eq!(core.snapshots, [id(3)]);
-    let election = VoteRequest {
-        term: 9,
-        last: Position { term: 1, index: last },
-        pre_vote: false,
-        transfer: true,
-    };
-    core.receive_request(id(2), Message::VoteRequest(election))
-        .unwrap();
+    let election =
+        VoteRequest { term: 9, last: Position { term: 1, index: last }, pre_vote: false, transfer: true };
+    core.receive_request(id(2), Message::VoteRequest(election)).unwrap();
     cluster.poll(id(1));
     assert!(cluster.snapshots_in_flight.is_empty());
 }
@@ -154,10 +134,7 @@ fn a_snapshot_of_the_past_changes_nothing() {
     cluster.propose(1, "after");
     cluster.run(5);
     let before = applied(&cluster, 3);
-    let old = SnapshotMeta {
-        last: Position { term: 1, index: last },
-        configuration: None,
-    };
+    let old = SnapshotMeta { last: Position { term: 1, index: last }, configuration: None };
     assert_eq!(cluster.node(3).core.install(id(1), 1, old), Ok(false));
     cluster.settle();
     assert_eq!(applied(&cluster, 3), before);
@@ -179,18 +156,8 @@ fn a_log_that_holds_the_snapshots_end_keeps_what_follows_it() {
     }
     cluster.sync_one(id(3));
     let end = cluster.node(3).core.last();
-    let part = SnapshotMeta {
-        last: Position {
-            index: end.index - 2,
-            ..end
-        },
-        configuration: None,
-    };
-    assert_eq!(
-        cluster.node(3).core.install(id(1), 1, part),
-        Ok(false),
-        "the log already has everything"
-    );
+    let part = SnapshotMeta { last: Position { index: end.index - 2, ..end }, configuration: None };
+    assert_eq!(cluster.node(3).core.install(id(1), 1, part), Ok(false), "the log already has everything");
     cluster.poll(id(3));
     assert_eq!(cluster.node(3).core.last(), end);
     assert_eq!(applied(&cluster, 3).last(), Some(&(end.index - 2)));
@@ -219,10 +186,7 @@ fn a_crash_between_a_snapshot_and_its_mark_in_the_log_loses_nothing() {
     let (mut cluster, last) = one_far_behind(0);
     until_sent(&mut cluster);
     cluster.deliver_snapshot(0);
-    assert!(
-        !cluster.node(3).unsynced.is_empty(),
-        "the log is not reset on disk yet"
-    );
+    assert!(!cluster.node(3).unsynced.is_empty(), "the log is not reset on disk yet");
     cluster.crash(id(3));
     assert_eq!(applied(&cluster, 3), (1..=last).collect::<Vec<_>>());
     cluster.run(40);
@@ -232,9 +196,7 @@ fn a_crash_between_a_snapshot_and_its_mark_in_the_log_loses_nothing() {
 }
 
 fn cluster_leader(cluster: &Cluster) -> u64 {
-    (1..=3)
-        .find(|node| cluster.leads(*node))
-        .expect("there is a leader")
+    (1..=3).find(|node| cluster.leads(*node)).expect("there is a leader")
 }
 
 #[test]

@@ -9,20 +9,13 @@ use crate::raft::{
 };
 
 fn matched(term: Term, index: Index) -> Message {
-    Message::AppendResponse(AppendResponse {
-        term,
-        result: AppendResult::Matched(index),
-        read_seq: 0,
-    })
+    Message::AppendResponse(AppendResponse { term, result: AppendResult::Matched(index), read_seq: 0 })
 }
 
 /// The messages from node `from` to node `to` on the wire.
 fn answers(cluster: &mut Cluster, from: u64, to: u64) -> Vec<Message> {
     cluster.sync_one(id(from));
-    let envelopes = cluster
-        .wire
-        .iter()
-        .filter(|envelope| envelope.from == id(from) && envelope.to == id(to));
+    let envelopes = cluster.wire.iter().filter(|envelope| envelope.from == id(from) && envelope.to == id(to));
     envelopes.map(|envelope| envelope.message.clone()).collect()
 }
 
@@ -32,10 +25,7 @@ fn a_leader_does_not_count_its_own_copy_before_it_is_on_disk() {
     cluster.run(5);
     let (term, index) = (cluster.node(1).core.term(), cluster.propose(1, "a"));
     cluster.respond(2, 1, matched(term, index));
-    assert!(
-        cluster.node(1).core.commit() < index,
-        "only one disk of three has it"
-    );
+    assert!(cluster.node(1).core.commit() < index, "only one disk of three has it");
     cluster.sync_one(id(1));
     assert_eq!(cluster.node(1).core.commit(), index);
 }
@@ -55,11 +45,7 @@ fn copies_of_an_entry_of_an_earlier_term_commit_nothing() {
     cluster.sync_one(id(1));
     cluster.respond(2, 1, matched(term, old));
     cluster.respond(3, 1, matched(term, old));
-    assert_eq!(
-        cluster.node(1).core.commit(),
-        0,
-        "three copies, but no entry of the new term"
-    );
+    assert_eq!(cluster.node(1).core.commit(), 0, "three copies, but no entry of the new term");
     cluster.respond(2, 1, matched(term, old + 1));
     assert_eq!(cluster.node(1).core.commit(), old + 1);
 }
@@ -88,11 +74,7 @@ fn campaign_by_hand(cluster: &mut Cluster) -> Term {
 }
 
 fn vote(term: Term, pre_vote: bool) -> Message {
-    Message::VoteResponse(VoteResponse {
-        term,
-        granted: true,
-        pre_vote,
-    })
+    Message::VoteResponse(VoteResponse { term, granted: true, pre_vote })
 }
 
 #[test]
@@ -102,11 +84,7 @@ fn a_follower_commits_only_what_the_message_has_shown_to_match() {
     // Entries 2 and 3 come from a leader that was deposed before it could commit them.
     cluster.request(1, 2, append(1, (0, 0), &[1, 1, 1], 0));
     cluster.request(3, 2, append(2, (1, 1), &[], 3));
-    assert_eq!(
-        cluster.node(2).core.commit(),
-        1,
-        "entries 2 and 3 may differ from the committed ones"
-    );
+    assert_eq!(cluster.node(2).core.commit(), 1, "entries 2 and 3 may differ from the committed ones");
     cluster.request(3, 2, append(2, (1, 1), &[2], 3));
     assert_eq!(cluster.node(2).core.commit(), 2);
 }
@@ -117,11 +95,7 @@ fn a_follower_acknowledges_only_what_the_message_has_shown_to_match() {
     cluster.request(1, 2, append(1, (0, 0), &[1, 1, 1], 0));
     cluster.sync_one(id(2));
     cluster.request(3, 2, append(2, (1, 1), &[], 0));
-    assert_eq!(
-        answers(&mut cluster, 2, 3),
-        [matched(2, 1)],
-        "its entries 2 and 3 come from another leader"
-    );
+    assert_eq!(answers(&mut cluster, 2, 3), [matched(2, 1)], "its entries 2 and 3 come from another leader");
 }
 
 #[test]
@@ -146,11 +120,7 @@ fn an_outdated_leader_learns_the_current_term() {
         confirmed: Default::default(),
     });
     cluster.request(1, 2, heartbeat);
-    let answer = Message::HeartbeatResponse(HeartbeatResponse {
-        term: 5,
-        read_seq: 0,
-        unfit: false,
-    });
+    let answer = Message::HeartbeatResponse(HeartbeatResponse { term: 5, read_seq: 0, unfit: false });
     assert!(answers(&mut cluster, 2, 1).contains(&answer));
     assert_eq!(cluster.node(2).core.commit(), 0);
 }
@@ -167,10 +137,7 @@ fn an_answer_from_an_earlier_connection_counts_for_nothing() {
     cluster.connect(id(1), id(2));
     cluster.respond_on(earlier, 2, 1, matched(term, index));
     assert_eq!(cluster.node(1).core.matched(id(2)), 0);
-    assert!(
-        cluster.node(1).core.commit() < index,
-        "the peer may have lost entries since"
-    );
+    assert!(cluster.node(1).core.commit() < index, "the peer may have lost entries since");
     cluster.respond(2, 1, matched(term, index));
     assert_eq!(cluster.node(1).core.commit(), index);
 }
@@ -203,17 +170,10 @@ fn an_answer_from_an_earlier_term_counts_for_nothing() {
     cluster.poll(id(1));
     // Acknowledgements from the first term of this leader, for the same index and a higher read round.
     cluster.respond(2, 1, matched(earlier, index));
-    let late = HeartbeatResponse {
-        term: earlier,
-        read_seq: 99,
-        unfit: false,
-    };
+    let late = HeartbeatResponse { term: earlier, read_seq: 99, unfit: false };
     cluster.respond(2, 1, Message::HeartbeatResponse(late));
     assert!(cluster.node(1).core.commit() < index);
-    assert!(
-        cluster.node(1).reads.is_empty(),
-        "no quorum has confirmed the current term"
-    );
+    assert!(cluster.node(1).reads.is_empty(), "no quorum has confirmed the current term");
 }
 
 #[test]

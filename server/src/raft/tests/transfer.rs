@@ -11,10 +11,7 @@ fn three() -> Cluster {
 
 fn asked(cluster: &Cluster, number: u64) -> bool {
     let asks = |envelope: &super::cluster::Envelope| matches!(envelope.message, Message::TimeoutNow { .. });
-    cluster
-        .wire
-        .iter()
-        .any(|envelope| envelope.to == id(number) && asks(envelope))
+    cluster.wire.iter().any(|envelope| envelope.to == id(number) && asks(envelope))
 }
 
 #[test]
@@ -55,10 +52,7 @@ fn proposals_are_refused_during_a_transfer() {
     cluster.node(1).core.transfer(Some(id(3))).unwrap();
     let refused = cluster.node(1).core.propose("y".into());
     assert_eq!(refused, Err(Refused::Transferring));
-    assert_eq!(
-        cluster.node(1).core.transfer(None),
-        Err(TransferRefused::InProgress(id(3)))
-    );
+    assert_eq!(cluster.node(1).core.transfer(None), Err(TransferRefused::InProgress(id(3))));
     cluster.wire.clear();
     for _ in 0..31 {
         cluster.tick(id(1));
@@ -71,23 +65,11 @@ fn proposals_are_refused_during_a_transfer() {
 #[test]
 fn only_the_leader_can_transfer_and_only_to_an_eligible_node() {
     let mut cluster = three();
-    assert_eq!(
-        cluster.node(2).core.transfer(None),
-        Err(TransferRefused::NotLeader(Some(id(1))))
-    );
-    assert_eq!(
-        cluster.node(1).core.transfer(Some(id(1))),
-        Err(TransferRefused::LeadsAlready)
-    );
-    assert_eq!(
-        cluster.node(1).core.transfer(Some(id(7))),
-        Err(TransferRefused::NotAVoter)
-    );
+    assert_eq!(cluster.node(2).core.transfer(None), Err(TransferRefused::NotLeader(Some(id(1)))));
+    assert_eq!(cluster.node(1).core.transfer(Some(id(1))), Err(TransferRefused::LeadsAlready));
+    assert_eq!(cluster.node(1).core.transfer(Some(id(7))), Err(TransferRefused::NotAVoter));
     cluster.isolate(id(3));
-    assert_eq!(
-        cluster.node(1).core.transfer(Some(id(3))),
-        Err(TransferRefused::NotConnected)
-    );
+    assert_eq!(cluster.node(1).core.transfer(Some(id(3))), Err(TransferRefused::NotConnected));
     cluster.isolate(id(2));
     assert_eq!(cluster.node(1).core.transfer(None), Err(TransferRefused::Nobody));
 }

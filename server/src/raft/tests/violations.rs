@@ -70,10 +70,7 @@ fn a_second_leader_in_a_term_is_reported_and_ignored() {
                 Violation::TwoLeaders { from, term, leader }
             );
             let core = &cluster.node(to).core;
-            assert_eq!(
-                (core.leader(), core.term(), core.last()),
-                (Some(leader), term, last)
-            );
+            assert_eq!((core.leader(), core.term(), core.last()), (Some(leader), term, last));
         }
     }
     assert_eq!(cluster.node(1).core.role(), RoleKind::Leader);
@@ -88,11 +85,8 @@ fn a_second_leader_in_a_term_does_not_reset_the_election_timer() {
     let term = cluster.node(1).core.term();
     let mut ticks = 0;
     while cluster.node(2).core.role() == RoleKind::Follower {
-        let _ = cluster
-            .node(2)
-            .core
-            .receive_request(id(3), heartbeat(term))
-            .expect_err("node 1 leads that term");
+        let _ =
+            cluster.node(2).core.receive_request(id(3), heartbeat(term)).expect_err("node 1 leads that term");
         cluster.tick(id(2));
         ticks += 1;
         assert!(ticks < 1000, "the leader is silent, so node 2 must campaign");
@@ -107,12 +101,7 @@ fn entries_that_conflict_with_committed_ones_are_reported_and_ignored() {
     let forged = append(term + 1, prev, &[term, term + 1, term + 1]);
     assert_eq!(
         reported(&mut cluster, 3, 2, forged),
-        Violation::CommittedEntry {
-            from: id(3),
-            index: 5,
-            known: term,
-            found: term + 1
-        }
+        Violation::CommittedEntry { from: id(3), index: 5, known: term, found: term + 1 }
     );
     assert_eq!(cluster.node(2).core.last(), last);
 }
@@ -126,17 +115,10 @@ fn entries_that_conflict_with_a_snapshot_are_reported() {
     let earlier = Position { term: 0, index: 3 };
     // The terms never decrease, but they are lower than the snapshot's term.
     let forged = append(term, earlier, &[0, 0, 0]);
-    let Message::AppendRequest(forged) = forged else {
-        unreachable!("`append` returns an append request")
-    };
+    let Message::AppendRequest(forged) = forged else { unreachable!("`append` returns an append request") };
     assert_eq!(
         reported(&mut cluster, 1, 2, Message::AppendRequest(forged)),
-        Violation::CommittedEntry {
-            from: id(1),
-            index: 5,
-            known: term,
-            found: 0
-        }
+        Violation::CommittedEntry { from: id(1), index: 5, known: term, found: 0 }
     );
 }
 
@@ -167,12 +149,7 @@ fn append_request() -> impl Strategy<Value = Message> {
 fn request() -> impl Strategy<Value = Message> {
     let vote =
         (0_u64..6, position(), any::<bool>(), any::<bool>()).prop_map(|(term, last, pre_vote, transfer)| {
-            Message::VoteRequest(VoteRequest {
-                term,
-                last,
-                pre_vote,
-                transfer,
-            })
+            Message::VoteRequest(VoteRequest { term, last, pre_vote, transfer })
         });
     prop_oneof![
         vote,
@@ -188,28 +165,16 @@ fn response() -> impl Strategy<Value = Message> {
     let rejected =
         (0_u64..12, position()).prop_map(|(rejected, hint)| AppendResult::Rejected { rejected, hint });
     let append = (0_u64..6, prop_oneof![matched, rejected], 0_u64..4).prop_map(|(term, result, read_seq)| {
-        Message::AppendResponse(AppendResponse {
-            term,
-            result,
-            read_seq,
-        })
+        Message::AppendResponse(AppendResponse { term, result, read_seq })
     });
     let read = (0_u64..6, 0_u64..3, prop::option::of(0_u64..12));
     prop_oneof![
         append,
         (0_u64..6, any::<bool>(), any::<bool>()).prop_map(|(term, granted, pre_vote)| {
-            Message::VoteResponse(VoteResponse {
-                term,
-                granted,
-                pre_vote,
-            })
+            Message::VoteResponse(VoteResponse { term, granted, pre_vote })
         }),
         (0_u64..6, 0_u64..4, any::<bool>()).prop_map(|(term, read_seq, unfit)| {
-            Message::HeartbeatResponse(HeartbeatResponse {
-                term,
-                read_seq,
-                unfit,
-            })
+            Message::HeartbeatResponse(HeartbeatResponse { term, read_seq, unfit })
         }),
         read.prop_map(|(term, id, index)| {
             Message::ReadIndexResponse(ReadIndexResponse { term, id, index })

@@ -78,15 +78,12 @@ pub(super) fn read(source: &Path) -> Result<RestoredState, RestoreError> {
 
 fn read_backup(file: &Path) -> Result<RestoredState, RestoreError> {
     match snapshot::read(Arc::new(ReadOnlyDisk), file) {
-        Ok(Loaded { store, meta, .. }) => Ok(RestoredState {
-            store,
-            history: History::of_snapshot(meta.last),
-            warnings: Vec::new(),
-        }),
-        Err(error @ SnapshotError::Bad { .. }) => Err(RestoreError::Damaged(format!(
-            "{error}{}; use another backup",
-            causes(&error)
-        ))),
+        Ok(Loaded { store, meta, .. }) => {
+            Ok(RestoredState { store, history: History::of_snapshot(meta.last), warnings: Vec::new() })
+        }
+        Err(error @ SnapshotError::Bad { .. }) => {
+            Err(RestoreError::Damaged(format!("{error}{}; use another backup", causes(&error))))
+        }
         Err(error) => Err(RestoreError::environment(&error)),
     }
 }
@@ -94,25 +91,18 @@ fn read_backup(file: &Path) -> Result<RestoredState, RestoreError> {
 fn read_data_dir(dir: &Path) -> Result<RestoredState, RestoreError> {
     let (log_dir, snapshot_dir) = (dir.join("wal"), dir.join("snapshots"));
     if !log_dir.is_dir() && !snapshot_dir.is_dir() {
-        let why = format!(
-            "{} is no data directory: it contains neither wal nor snapshots",
-            dir.display()
-        );
+        let why = format!("{} is no data directory: it contains neither wal nor snapshots", dir.display());
         return Err(RestoreError::Usage(why));
     }
     // Hold the lock until everything is read, so that the node cannot start.
-    let _lock = ReadOnlyDisk
-        .lock(&log_dir.join("lock"))
-        .map_err(|error| not_locked(dir, &error))?;
+    let _lock = ReadOnlyDisk.lock(&log_dir.join("lock")).map_err(|error| not_locked(dir, &error))?;
     let (snapshot, damaged) = if snapshot_dir.is_dir() {
         snapshot::read_newest(Arc::new(ReadOnlyDisk), &snapshot_dir)
             .map_err(|error| RestoreError::environment(&error))?
     } else {
         (None, Vec::new())
     };
-    let end = snapshot
-        .as_ref()
-        .map_or(Position::default(), |loaded| loaded.meta.last);
+    let end = snapshot.as_ref().map_or(Position::default(), |loaded| loaded.meta.last);
     let log = if log_dir.is_dir() {
         Contents::read(&ReadOnlyDisk, &log_dir, end).map_err(|error| RestoreError::environment(&error))?
     } else {
@@ -200,18 +190,11 @@ fn replay(
     warnings.extend(uncertainties(from, last, lost_until));
     let mut history = History::of_snapshot(from);
     if log.entries_after(from).is_some() {
-        history.term_runs = [log.base]
-            .into_iter()
-            .chain(log.entries.iter().map(Entry::position))
-            .collect();
+        history.term_runs = [log.base].into_iter().chain(log.entries.iter().map(Entry::position)).collect();
         history.term_runs.dedup_by_key(|position| position.term);
     }
     (history.last, history.has_unknown_loss) = (last, lost_until >= Position::UNKNOWN_LOSS.index);
-    Ok(RestoredState {
-        store,
-        history,
-        warnings,
-    })
+    Ok(RestoredState { store, history, warnings })
 }
 
 /// The last index of the entries that this node is known to have lost; 0 for none.

@@ -15,20 +15,9 @@ fn at(term: Term, index: Index) -> Position {
 
 /// An entry that sets the key named after its index to its term.
 fn entry(term: Term, index: Index) -> Entry {
-    let kind = Kind::Put(Put {
-        key: index.to_string(),
-        value: term.to_string().into(),
-    });
-    let command = Command {
-        kind: Some(kind),
-        ..Command::default()
-    };
-    Entry {
-        term,
-        index,
-        kind: EntryKind::Command,
-        payload: command.encode_to_vec().into(),
-    }
+    let kind = Kind::Put(Put { key: index.to_string(), value: term.to_string().into() });
+    let command = Command { kind: Some(kind), ..Command::default() };
+    Entry { term, index, kind: EntryKind::Command, payload: command.encode_to_vec().into() }
 }
 
 fn entries(term: Term, indexes: std::ops::RangeInclusive<Index>) -> Vec<Entry> {
@@ -38,39 +27,21 @@ fn entries(term: Term, indexes: std::ops::RangeInclusive<Index>) -> Vec<Entry> {
 /// A snapshot of the state after entries 1 to `last`, all of term 1.
 fn loaded(last: Index) -> Option<Loaded> {
     let mut store = Store::default();
-    entries(1, 1..=last)
-        .iter()
-        .for_each(|entry| drop(store.apply(entry)));
+    entries(1, 1..=last).iter().for_each(|entry| drop(store.apply(entry)));
     let last = at(1, last);
-    let meta = SnapshotMeta {
-        last,
-        ..SnapshotMeta::default()
-    };
-    Some(Loaded {
-        meta,
-        store,
-        id: 0,
-        bytes: 0,
-    })
+    let meta = SnapshotMeta { last, ..SnapshotMeta::default() };
+    Some(Loaded { meta, store, id: 0, bytes: 0 })
 }
 
 fn log(base: Position, entries: Vec<Entry>) -> Contents {
-    Contents {
-        base,
-        entries,
-        ..Contents::default()
-    }
+    Contents { base, entries, ..Contents::default() }
 }
 
 /// The last position, the number of keys, and the warnings.
 fn replayed(snapshot: Option<Loaded>, log: Contents) -> (Position, usize, String) {
     let found = replay(snapshot, &log, Vec::new()).unwrap();
     assert_eq!(found.store.applied(), found.history.last.index);
-    (
-        found.history.last,
-        found.store.live_keys(),
-        found.warnings.join("\n"),
-    )
+    (found.history.last, found.store.live_keys(), found.warnings.join("\n"))
 }
 
 #[test]
@@ -125,17 +96,11 @@ fn damage_is_reported_with_the_lost_entries() {
         index_last: Some(20),
         what: "rotten".to_owned(),
     };
-    let damaged = Contents {
-        damage: vec![damage],
-        suspect: Some(at(2, 30)),
-        ..log(at(0, 0), entries(1, 1..=3))
-    };
+    let damaged =
+        Contents { damage: vec![damage], suspect: Some(at(2, 30)), ..log(at(0, 0), entries(1, 1..=3)) };
     let (last, _, warnings) = replayed(None, damaged);
     assert_eq!(last, at(1, 3));
-    assert!(
-        warnings.contains("/d/wal/7 at byte 512, frame 3: rotten"),
-        "{warnings}"
-    );
+    assert!(warnings.contains("/d/wal/7 at byte 512, frame 3: rotten"), "{warnings}");
     assert!(warnings.contains("missing: entries 4 to 30"), "{warnings}");
 }
 

@@ -65,12 +65,7 @@ pub(super) fn open_state(args: &Args, home: &DataDir, own_address: &str) -> Resu
         identity.cluster_id = storage.cluster_id;
     }
     identity.start_incarnation(random(), own_address);
-    Ok(Opened {
-        core,
-        storage,
-        identity,
-        quarantine,
-    })
+    Ok(Opened { core, storage, identity, quarantine })
 }
 
 /// Refuses a directory that has lost the log of a cluster of one: a new log would hide the loss.
@@ -111,15 +106,8 @@ pub(super) fn open_members(
     let configuration = core.configuration().map(|(_, known)| Arc::clone(known));
     let (name, identity) = (args.node_id.0.as_str(), opened.identity.clone());
     core.set_store(NodeId::of(name), identity.store_id);
-    let members = Members::open(
-        name,
-        identity,
-        &args.peers,
-        args.join,
-        configuration.as_deref(),
-        home,
-    )
-    .map_err(members_unknown)?;
+    let members = Members::open(name, identity, &args.peers, args.join, configuration.as_deref(), home)
+        .map_err(members_unknown)?;
     let has_data = core.last().index > 0;
     let known = &opened.identity;
     // A cluster of one writes its configuration before its ID, so an ID alone indicates a larger cluster.

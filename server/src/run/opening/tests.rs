@@ -27,10 +27,7 @@ fn write_data_dir(dir: &Path, members: &str, met: &str) {
         store_id: 1,
         cluster_id: 7,
         incarnations: vec![1 << 32],
-        last_met: met
-            .split_whitespace()
-            .map(|name| (name.to_owned(), 1 << 32))
-            .collect(),
+        last_met: met.split_whitespace().map(|name| (name.to_owned(), 1 << 32)).collect(),
         ..Identity::default()
     };
     identity.save(&OsDisk, dir).unwrap();
@@ -39,29 +36,18 @@ fn write_data_dir(dir: &Path, members: &str, met: &str) {
         fs::write(dir.join("peers"), peers).unwrap();
     }
     let configuration = (!members.is_empty()).then(|| Arc::new(configuration(members)));
-    let first = configuration
-        .as_ref()
-        .map(|first| (EntryKind::Configuration, first.encode()));
+    let first = configuration.as_ref().map(|first| (EntryKind::Configuration, first.encode()));
     let set_id = Bytes::from(set_cluster_id_command(7).encode_to_vec());
     // The second command proves that the first is committed.
     let commands = [set_id.clone(), set_id].map(|payload| (EntryKind::Command, payload));
     let entries = first.into_iter().chain(commands).zip(1..);
-    let entries: Vec<Entry> = entries
-        .map(|((kind, payload), index)| Entry {
-            term: 1,
-            index,
-            kind,
-            payload,
-        })
-        .collect();
+    let entries: Vec<Entry> =
+        entries.map(|((kind, payload), index)| Entry { term: 1, index, kind, payload }).collect();
     write_log(&dir.join("wal"), &entries);
     let mut store = Store::default();
     entries.iter().for_each(|entry| drop(store.apply(entry)));
     let (snapshots, _) = SnapshotDir::open(Arc::new(OsDisk), &dir.join("snapshots")).unwrap();
-    let last = Position {
-        term: 1,
-        index: store.applied(),
-    };
+    let last = Position { term: 1, index: store.applied() };
     let meta = SnapshotMeta { last, configuration };
     snapshots.write(&store.freeze().unwrap(), meta).unwrap();
 }
@@ -76,10 +62,7 @@ fn configuration(members: &str) -> Configuration {
     let (removed, members): (Vec<&str>, Vec<&str>) =
         members.split_whitespace().partition(|name| name.starts_with('-'));
     Configuration {
-        members: members
-            .into_iter()
-            .map(|name| (NodeId::of(name), member(name)))
-            .collect(),
+        members: members.into_iter().map(|name| (NodeId::of(name), member(name))).collect(),
         removed: removed.iter().map(|name| name[1..].into()).collect(),
         ..Configuration::default()
     }
@@ -117,10 +100,7 @@ fn copy(from: &Path, to: &Path) {
 fn open(dir: &Path, flags: &str) -> Result<Option<Position>, NodeError> {
     let line = format!("server --node-id node1 --port 1 {flags}");
     let args = Args::try_parse_from(line.split_whitespace()).unwrap();
-    let home = || DataDir {
-        disk: Arc::new(OsDisk),
-        dir: dir.to_owned(),
-    };
+    let home = || DataDir { disk: Arc::new(OsDisk), dir: dir.to_owned() };
     let mut opened = open_state(&args, &home(), "localhost:1")?;
     open_members(&args, &mut opened, home(), None, None)?;
     Ok(opened.core.suspect())
@@ -139,8 +119,7 @@ fn whatever_is_left_of_a_directory_tells_a_single_node_from_a_member() {
             let is_empty = !left.iter().any(|part| whole.path().join(part).exists());
             for flags in ["--single-node", "--peers b:1,c:1", "--peers b:1,c:1 --join"] {
                 let dir = tempfile::tempdir().unwrap();
-                left.iter()
-                    .for_each(|part| copy(&whole.path().join(part), &dir.path().join(part)));
+                left.iter().for_each(|part| copy(&whole.path().join(part), &dir.path().join(part)));
                 let opened = open(dir.path(), flags);
                 let case = format!("members {members:?}, left {left:?}, {flags}: {opened:?}");
                 let fits = is_single == (flags == "--single-node");
@@ -179,11 +158,7 @@ fn a_directory_that_was_to_hold_data_does_not_start_empty() {
             assert!(dir.path().join(&remnant).exists());
             if has_empty_log {
                 let joined = open(dir.path(), "--peers b:1,c:1 --join");
-                assert_eq!(
-                    joined.is_ok(),
-                    remnant != "restore.unfinished",
-                    "{remnant}: {joined:?}"
-                );
+                assert_eq!(joined.is_ok(), remnant != "restore.unfinished", "{remnant}: {joined:?}");
             }
         }
     }
@@ -197,10 +172,7 @@ fn a_cluster_that_shrank_to_one_node_has_no_other_copy_of_a_lost_log() {
     open(dir.path(), flags).unwrap();
     fs::remove_dir_all(dir.path().join("wal")).unwrap();
     let refused = open(dir.path(), flags).unwrap_err();
-    assert!(
-        matches!(refused, NodeError::Log(WalError::Corrupt(_))),
-        "{refused}"
-    );
+    assert!(matches!(refused, NodeError::Log(WalError::Corrupt(_))), "{refused}");
 }
 
 #[test]
@@ -226,10 +198,7 @@ fn damage_is_refused_and_kept(dir: &tempfile::TempDir) {
     fs::write(&segment, &data).unwrap();
     for flags in ["--single-node", "--peers b:1", "--peers b:1 --join"] {
         let refused = open(dir.path(), flags).unwrap_err();
-        assert!(
-            matches!(refused, NodeError::Log(WalError::Corrupt(_))),
-            "{flags}: {refused}"
-        );
+        assert!(matches!(refused, NodeError::Log(WalError::Corrupt(_))), "{flags}: {refused}");
         assert!(fs::read(&segment).unwrap() == data, "{flags}");
     }
 }
@@ -237,17 +206,10 @@ fn damage_is_refused_and_kept(dir: &tempfile::TempDir) {
 #[test]
 fn a_commit_index_that_the_log_cannot_account_for_is_a_loss_of_unknown_extent() {
     // The log has three entries of term 1.
-    for (term, index, known_in, is_lost) in [
-        (1, 3, 1, false),
-        (1, 2, 1, false),
-        (1, 4, 1, true),
-        (2, 3, 2, true),
-        (1, 3, 2, true),
-    ] {
-        let committed = Committed {
-            last: Position { term, index },
-            known_in,
-        };
+    for (term, index, known_in, is_lost) in
+        [(1, 3, 1, false), (1, 2, 1, false), (1, 4, 1, true), (2, 3, 2, true), (1, 3, 2, true)]
+    {
+        let committed = Committed { last: Position { term, index }, known_in };
         let start = |members, met, flags| {
             let dir = tempfile::tempdir().unwrap();
             write_data_dir(dir.path(), members, met);
@@ -256,11 +218,7 @@ fn a_commit_index_that_the_log_cannot_account_for_is_a_loss_of_unknown_extent() 
             open(dir.path(), flags).map_err(|error| error.exit_code())
         };
         let member = start("node1 node2 node3", "node2", "--peers b:1,c:1");
-        assert_eq!(
-            member,
-            Ok(is_lost.then_some(Position::UNKNOWN_LOSS)),
-            "{committed:?}"
-        );
+        assert_eq!(member, Ok(is_lost.then_some(Position::UNKNOWN_LOSS)), "{committed:?}");
         let single = start("node1", "", "--single-node");
         assert_eq!(single.err(), is_lost.then_some(6), "{committed:?}");
     }
@@ -272,16 +230,10 @@ fn a_snapshot_does_not_hide_that_the_log_has_dropped_entries_not_even_after_anot
     write_data_dir(dir.path(), "node1 node2 node3", "node2");
     fs::remove_dir_all(dir.path().join("wal")).unwrap();
     write_log(&dir.path().join("wal"), &[]);
-    let committed = Committed {
-        last: Position { term: 1, index: 2 },
-        known_in: 1,
-    };
+    let committed = Committed { last: Position { term: 1, index: 2 }, known_in: 1 };
     fs::write(dir.path().join("committed"), evidence::committed_text(committed)).unwrap();
     for _ in 0..2 {
-        assert_eq!(
-            open(dir.path(), "--peers b:1,c:1").unwrap(),
-            Some(Position::UNKNOWN_LOSS)
-        );
+        assert_eq!(open(dir.path(), "--peers b:1,c:1").unwrap(), Some(Position::UNKNOWN_LOSS));
     }
 }
 
@@ -291,9 +243,6 @@ fn a_lease_ends_before_any_follower_may_vote_for_another_leader() {
     for ticks in 5..=6000_u32 {
         let stickiness_ms = u64::from(ticks - 1) * 10 - 5;
         let lease_ms = lease_ms(ticks);
-        assert!(
-            lease_ms > 0 && lease_ms * 10 <= stickiness_ms * 9,
-            "{ticks} ticks: {lease_ms} ms"
-        );
+        assert!(lease_ms > 0 && lease_ms * 10 <= stickiness_ms * 9, "{ticks} ticks: {lease_ms} ms");
     }
 }

@@ -14,21 +14,13 @@ pub(crate) enum MembersError {
     )]
     NotAMember { name: String, known: String },
     #[error("the node at {address} says it is {name}, but --peers calls it {expected}; correct --peers")]
-    WrongName {
-        address: String,
-        name: String,
-        expected: String,
-    },
+    WrongName { address: String, name: String, expected: String },
     #[error("the node at {address} is this node itself; remove that address from --peers")]
     OwnAddress { address: String },
     #[error(
         "two nodes call themselves {name}: at {first} and at {second}; give one of them another --node-id"
     )]
-    DuplicateName {
-        name: String,
-        first: String,
-        second: String,
-    },
+    DuplicateName { name: String, first: String, second: String },
     #[error("the names {one} and {other} have the same hash; rename one of them")]
     SameHash { one: String, other: String },
     #[error(
@@ -45,11 +37,7 @@ pub(crate) enum MembersError {
          {second} is refused. Stop the one whose --data-dir was made by copying, and remove that copy. The refused one may be the \
          original, if that was down when the copy was started"
     )]
-    TwoProcesses {
-        name: String,
-        first: Process,
-        second: Process,
-    },
+    TwoProcesses { name: String, first: Process, second: Process },
     #[error(
         "another process calls itself {name}, and the first one is connected but does not answer: the other one has to wait until \
          that connection ends"
@@ -68,11 +56,7 @@ pub(crate) enum MembersError {
          other lacks, so delete neither before you know which one you need. Then correct --peers, or start the other node with an empty \
          data directory and add it with `server ctl member add`"
     )]
-    OtherCluster {
-        name: String,
-        own: String,
-        other: String,
-    },
+    OtherCluster { name: String, own: String, other: String },
     #[error("already connected through another address")]
     LinkedAlready,
     #[error(

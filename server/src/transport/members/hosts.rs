@@ -17,16 +17,12 @@ impl Members {
         let known = self.lock();
         let id = NodeId::of(name);
         known.names.get(&id).filter(|named| named.name == name)?;
-        let slots = known
-            .slots
-            .iter()
-            .filter(|slot| slot.name.as_deref() == Some(name));
+        let slots = known.slots.iter().filter(|slot| slot.name.as_deref() == Some(name));
         let found = slots.clone().any(|slot| !slot.inactive);
         let configured = known.configured.as_ref();
         let member = configured.and_then(|configured| configured.members.get(&id));
-        let addresses = slots
-            .map(|slot| slot.address.as_str())
-            .chain(member.map(|(_, address)| address.as_str()));
+        let addresses =
+            slots.map(|slot| slot.address.as_str()).chain(member.map(|(_, address)| address.as_str()));
         let mut names: Vec<String> = addresses.filter_map(host).collect();
         names.sort_unstable();
         names.dedup();

@@ -168,10 +168,8 @@ impl Members {
         let file = members.names_file();
         let written = read(&*members.home.disk, &file)?.unwrap_or_default();
         for line in written.lines() {
-            let (name, store_id) = parse_line(line).ok_or_else(|| MembersError::Damaged {
-                path: file.clone(),
-                line: line.to_owned(),
-            })?;
+            let (name, store_id) = parse_line(line)
+                .ok_or_else(|| MembersError::Damaged { path: file.clone(), line: line.to_owned() })?;
             members.add_saved(name, store_id)?;
         }
         members.lock().version = Saved::default();
@@ -215,11 +213,7 @@ impl Members {
 
     /// The number of voters according to the command line, this node included; 0 if this node is joining a cluster.
     pub(crate) fn voters(&self) -> usize {
-        if self.joining {
-            0
-        } else {
-            self.lock().slots.iter().filter(|slot| !slot.configured).count() + 1
-        }
+        if self.joining { 0 } else { self.lock().slots.iter().filter(|slot| !slot.configured).count() + 1 }
     }
 
     /// The number of voters for a handshake: 0 also if the log has a configuration.
@@ -256,11 +250,7 @@ impl Members {
                 .iter()
                 .map(|(id, member)| (*id, (member.name.to_string(), member.address.to_string())))
                 .collect(),
-            removed: configuration
-                .removed
-                .iter()
-                .map(|name| name.to_string())
-                .collect(),
+            removed: configuration.removed.iter().map(|name| name.to_string()).collect(),
         });
         known.clear_outdated_moves(before.as_ref(), self.own_id);
         known.forget_removed_peers();
@@ -353,8 +343,7 @@ impl Members {
         if is_written {
             // Only now, because peers must not learn of an incarnation that this node could forget.
             let latest = identity.incarnations.last().copied().unwrap_or_default();
-            self.renewed
-                .send_if_modified(|known| std::mem::replace(known, latest) != latest);
+            self.renewed.send_if_modified(|known| std::mem::replace(known, latest) != latest);
         }
         Ok(is_written)
     }
@@ -410,16 +399,10 @@ impl Members {
             if other.name == name {
                 return Ok(false);
             }
-            return Err(MembersError::SameHash {
-                one: other.name.clone(),
-                other: name.to_owned(),
-            });
+            return Err(MembersError::SameHash { one: other.name.clone(), other: name.to_owned() });
         }
         if id == self.own_id {
-            return Err(MembersError::SameHash {
-                one: self.own_name.clone(),
-                other: name.to_owned(),
-            });
+            return Err(MembersError::SameHash { one: self.own_name.clone(), other: name.to_owned() });
         }
         let counted = known.configured.is_none() && !self.joining;
         if counted && known.names.len() >= known.slots.len() {
@@ -493,10 +476,7 @@ impl KnownMembers {
 
     fn not_a_member(&self, name: &str) -> MembersError {
         let names: Vec<&str> = self.names.values().map(|named| named.name.as_str()).collect();
-        MembersError::NotAMember {
-            name: name.to_owned(),
-            known: names.join(", "),
-        }
+        MembersError::NotAMember { name: name.to_owned(), known: names.join(", ") }
     }
 }
 

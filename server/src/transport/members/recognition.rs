@@ -43,12 +43,7 @@ pub(crate) struct Process {
 
 impl fmt::Display for Process {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} (incarnation {})",
-            self.address,
-            format_id(self.incarnation)
-        )
+        write!(f, "{} (incarnation {})", self.address, format_id(self.incarnation))
     }
 }
 
@@ -206,11 +201,7 @@ impl Members {
     /// This node's address if it has changed, or an empty text.
     pub(in crate::transport) fn own_new_address(&self) -> String {
         let known = self.lock();
-        if known.identity.moved {
-            known.identity.address.clone()
-        } else {
-            String::new()
-        }
+        if known.identity.moved { known.identity.address.clone() } else { String::new() }
     }
 
     /// Whether this node's address has changed.
@@ -256,9 +247,7 @@ impl Members {
         let known = self.lock();
         let own = known.recovering.then(|| self.own_name.clone());
         let others = known.names.values().filter(|named| named.recovering);
-        own.into_iter()
-            .chain(others.map(|named| named.name.clone()))
-            .collect()
+        own.into_iter().chain(others.map(|named| named.name.clone())).collect()
     }
 
     /// Whether an unknown name may still turn out to belong to this cluster.
@@ -342,10 +331,7 @@ impl KnownMembers {
             (_, Some(first)) if peer.remembers.is_some() => Err(MembersError::TwoProcesses {
                 name,
                 first: first.clone(),
-                second: Process {
-                    address: peer.address.to_owned(),
-                    incarnation: peer.incarnation,
-                },
+                second: Process { address: peer.address.to_owned(), incarnation: peer.incarnation },
             }),
             (loss, _) => Ok(loss),
         }
@@ -376,9 +362,7 @@ impl KnownMembers {
         let met = self.identity.last_met.get(peer.name);
         let is_news = has_lost_data || met.is_none_or(|met| *met < peer.incarnation);
         if peer.remembers.is_some() && is_news {
-            self.identity
-                .last_met
-                .insert(peer.name.to_owned(), peer.incarnation);
+            self.identity.last_met.insert(peer.name.to_owned(), peer.incarnation);
             self.version.identity += 1;
         }
     }

@@ -33,11 +33,7 @@ impl Slot {
 
     /// A slot for a member from the log.
     fn from_log(name: &str, address: &str) -> Slot {
-        Slot {
-            name: Some(name.to_owned()),
-            configured: true,
-            ..Slot::from_flag(address)
-        }
+        Slot { name: Some(name.to_owned()), configured: true, ..Slot::from_flag(address) }
     }
 
     fn is_of(&self, name: &str) -> bool {
@@ -49,9 +45,7 @@ impl Members {
     /// The slots to dial.
     pub(in crate::transport) fn dialled(&self) -> Vec<usize> {
         let known = self.lock();
-        (0..known.slots.len())
-            .filter(|at| !known.slots[*at].inactive)
-            .collect()
+        (0..known.slots.len()).filter(|at| !known.slots[*at].inactive).collect()
     }
 
     /// Whether the names at all addresses on the command line are known.
@@ -107,9 +101,7 @@ impl Members {
     pub(crate) fn moved(&self) -> Vec<(NodeId, String)> {
         let known = self.lock();
         let moved = known.names.iter();
-        moved
-            .filter_map(|(id, named)| Some((*id, named.moved_to.clone()?)))
-            .collect()
+        moved.filter_map(|(id, named)| Some((*id, named.moved_to.clone()?))).collect()
     }
 
     /// Applies the names given on the command line. Once the log has a configuration, unknown names cause only a
@@ -180,9 +172,7 @@ impl KnownMembers {
         own_name: &str,
     ) -> Result<(), MembersError> {
         if self.is_removed(name) {
-            return Err(MembersError::Removed {
-                name: name.to_owned(),
-            });
+            return Err(MembersError::Removed { name: name.to_owned() });
         }
         if let Some(configured) = &self.configured
             && name != own_name
@@ -222,11 +212,7 @@ impl KnownMembers {
 
     /// The address at which a node was last reached, or else its first address.
     fn slot_of(&self, name: &str) -> Option<String> {
-        let slots = || {
-            self.slots
-                .iter()
-                .filter(|slot| !slot.inactive && slot.is_of(name))
-        };
+        let slots = || self.slots.iter().filter(|slot| !slot.inactive && slot.is_of(name));
         let found = slots().find(|slot| slot.reached_last).or_else(|| slots().next());
         found.map(|slot| slot.address.clone())
     }
@@ -251,10 +237,7 @@ impl KnownMembers {
             return false;
         }
         let moved_away = |slot: &&mut Slot| slot.configured && slot.is_of(name);
-        self.slots
-            .iter_mut()
-            .filter(moved_away)
-            .for_each(|slot| slot.inactive = true);
+        self.slots.iter_mut().filter(moved_away).for_each(|slot| slot.inactive = true);
         match self.slots.iter_mut().find(|slot| here(slot)) {
             Some(slot) => slot.inactive = false,
             None => self.slots.push(Slot::from_log(name, address)),
@@ -272,11 +255,8 @@ impl KnownMembers {
         for slot in &mut self.slots {
             let member = slot.name.as_deref().map(NodeId::of);
             let belongs = member.is_none_or(|id| configured.members.contains_key(&id));
-            let left = slot.configured
-                && member
-                    .as_ref()
-                    .and_then(moved)
-                    .is_some_and(|to| *to != slot.address);
+            let left =
+                slot.configured && member.as_ref().and_then(moved).is_some_and(|to| *to != slot.address);
             let unneeded = slot.configured && member.is_some_and(|id| linked.contains(&id));
             slot.inactive = !belongs || left || unneeded;
         }
@@ -301,9 +281,7 @@ impl KnownMembers {
             let may_be_at = |slot: &Slot| slot.is_of(name) || slot.name.is_none() && slot.address == *address;
             !self.slots.iter().any(may_be_at)
         });
-        let missing: Vec<Slot> = missing
-            .map(|(name, address)| Slot::from_log(name, address))
-            .collect();
+        let missing: Vec<Slot> = missing.map(|(name, address)| Slot::from_log(name, address)).collect();
         self.slots.extend(missing);
     }
 }

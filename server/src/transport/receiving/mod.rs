@@ -34,12 +34,7 @@ pub(super) struct SnapshotReceiver {
 
 impl SnapshotReceiver {
     pub(super) fn new(dir: SnapshotDir, events: mpsc::Sender<LinkEvent>) -> SnapshotReceiver {
-        SnapshotReceiver {
-            dir,
-            events,
-            transfer_lock: Arc::default(),
-            newest: watch::Sender::new(0),
-        }
+        SnapshotReceiver { dir, events, transfer_lock: Arc::default(), newest: watch::Sender::new(0) }
     }
 
     /// Starts receiving the offered snapshot. Returns the progress reports for the peer.
@@ -49,15 +44,10 @@ impl SnapshotReceiver {
         offer: SnapshotOffer,
         frames: Streaming<SnapshotFrame>,
     ) -> Result<mpsc::Receiver<Result<SnapshotProgress, Status>>, Status> {
-        let last = Position {
-            term: offer.last_term,
-            index: offer.last_index,
-        };
+        let last = Position { term: offer.last_term, index: offer.last_index };
         let valid = offer.term.max(last.term).max(last.index) <= NUMBER_MAX && last.term <= offer.term;
         if !valid || last.index == 0 || offer.total_bytes > SNAPSHOT_BYTES_MAX {
-            return Err(Status::invalid_argument(
-                "invalid snapshot offer: term, index or size out of range",
-            ));
+            return Err(Status::invalid_argument("invalid snapshot offer: term, index or size out of range"));
         }
         let transfer = Transfer {
             peer,
@@ -146,14 +136,8 @@ impl Transfer {
         }
         let (loaded, incoming) = blocking(move || Ok((incoming.load()?, incoming))).await?;
         let (peer, term, store) = (self.peer, self.term, Box::new(loaded.store));
-        let store = self
-            .ask_node(|admitted| LinkEvent::SnapshotLoaded {
-                peer,
-                last,
-                store,
-                admitted,
-            })
-            .await?;
+        let store =
+            self.ask_node(|admitted| LinkEvent::SnapshotLoaded { peer, last, store, admitted }).await?;
         let stored = blocking(move || incoming.put_in_place(loaded.meta)).await?;
         self.ask_node(|taken| LinkEvent::SnapshotReceived {
             peer,
@@ -169,13 +153,7 @@ impl Transfer {
     /// Asks the node whether the sender is still its leader, and resets its election timer.
     async fn check_sender(&self) -> Result<(), Status> {
         let (peer, term, last) = (self.peer, self.term, self.last);
-        self.ask_node(|wanted| LinkEvent::SnapshotOffered {
-            peer,
-            term,
-            last,
-            wanted,
-        })
-        .await
+        self.ask_node(|wanted| LinkEvent::SnapshotOffered { peer, term, last, wanted }).await
     }
 
     /// Completes when a later leader has started to send a snapshot.
@@ -216,9 +194,7 @@ fn stopping() -> Status {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, IncomingError> + Send + 'static,
 ) -> Result<T, Status> {
-    let done = spawn_blocking(work)
-        .await
-        .map_err(|error| Status::internal(error.to_string()))?;
+    let done = spawn_blocking(work).await.map_err(|error| Status::internal(error.to_string()))?;
     done.map_err(|error| {
         let text = format!("{error}{}", ctl::causes::causes(&error));
         match error {

@@ -39,15 +39,8 @@ struct Node {
 
 fn members(name: &str, peers: &[String], dir: &Path) -> Arc<Members> {
     let peers: Vec<_> = peers.iter().map(|peer| peer.parse().unwrap()).collect();
-    let identity = Identity {
-        store_id: 7,
-        incarnations: vec![1],
-        ..Identity::default()
-    };
-    let home = DataDir {
-        disk: Arc::new(OsDisk),
-        dir: dir.to_owned(),
-    };
+    let identity = Identity { store_id: 7, incarnations: vec![1], ..Identity::default() };
+    let home = DataDir { disk: Arc::new(OsDisk), dir: dir.to_owned() };
     Arc::new(Members::open(name, identity, &peers, false, None, home).unwrap())
 }
 
@@ -63,25 +56,15 @@ impl Node {
         let address = listener.local_addr().unwrap().to_string();
         let peers = ["node2=localhost:2", "node3=localhost:3"].map(str::to_owned);
         let (events, links) = mpsc::channel(16);
-        let endpoint = PeerEndpoint::new(
-            members("node1", &peers, dir.path()),
-            events,
-            snapshots_in(dir.path()),
-        );
+        let endpoint =
+            PeerEndpoint::new(members("node1", &peers, dir.path()), events, snapshots_in(dir.path()));
         let serving = Server::builder()
             .add_service(PeerServiceServer::new(endpoint))
             .serve_with_incoming(TcpIncoming::from(listener));
         let term = Arc::new(AtomicU64::new(1));
-        let tasks = [
-            tokio::spawn(async { serving.await.unwrap() }),
-            tokio::spawn(follow(links, term.clone())),
-        ];
-        Node {
-            address,
-            term,
-            _tasks: tasks.map(AbortOnDrop),
-            dir,
-        }
+        let tasks =
+            [tokio::spawn(async { serving.await.unwrap() }), tokio::spawn(follow(links, term.clone()))];
+        Node { address, term, _tasks: tasks.map(AbortOnDrop), dir }
     }
 
     /// Offers a snapshot of `BYTES` bytes as a peer that leads `term`.
@@ -104,9 +87,7 @@ impl Node {
             total_bytes: BYTES,
         };
         let (frames, queue) = mpsc::channel(4);
-        let first = SnapshotFrame {
-            kind: Some(Kind::Offer(offer)),
-        };
+        let first = SnapshotFrame { kind: Some(Kind::Offer(offer)) };
         frames.send(first).await.unwrap();
         let address = format!("http://{}", self.address);
         let mut client = PeerServiceClient::connect(address).await.unwrap();
@@ -121,11 +102,7 @@ async fn follow(mut links: mpsc::Receiver<LinkEvent>, now: Arc<AtomicU64>) {
     while let Some(event) = links.recv().await {
         if let LinkEvent::SnapshotOffered { term, wanted, .. } = event {
             let before = now.fetch_max(term, SeqCst);
-            let verdict = if term < before {
-                Err(Status::aborted("that term has passed"))
-            } else {
-                Ok(())
-            };
+            let verdict = if term < before { Err(Status::aborted("that term has passed")) } else { Ok(()) };
             let _ = wanted.send(verdict);
         }
     }
@@ -139,14 +116,8 @@ struct Sending {
 impl Sending {
     async fn send_chunk(&self, offset: u64) {
         let bytes = Bytes::from_static(&[7; 10]);
-        let data = SnapshotData {
-            offset,
-            crc: crc32c::crc32c(&bytes),
-            bytes,
-        };
-        let frame = SnapshotFrame {
-            kind: Some(Kind::Data(data)),
-        };
+        let data = SnapshotData { offset, crc: crc32c::crc32c(&bytes), bytes };
+        let frame = SnapshotFrame { kind: Some(Kind::Data(data)) };
         self.frames.send(frame).await.unwrap();
     }
 
@@ -194,24 +165,16 @@ async fn an_offer_of_a_deposed_leader_does_not_disturb_a_transfer() {
 /// A snapshot of many chunks.
 fn large(dir: &Path) -> Reader {
     let mut store = Store::default();
-    let put = proto::storage::Put {
-        key: "k".to_owned(),
-        value: Bytes::from(vec![1; 1 << 20]),
-    };
-    let command = proto::storage::Command {
-        kind: Some(proto::storage::command::Kind::Put(put)),
-        ..Default::default()
-    };
+    let put = proto::storage::Put { key: "k".to_owned(), value: Bytes::from(vec![1; 1 << 20]) };
+    let command =
+        proto::storage::Command { kind: Some(proto::storage::command::Kind::Put(put)), ..Default::default() };
     store.apply(&Entry {
         term: 1,
         index: 1,
         kind: Default::default(),
         payload: prost::Message::encode_to_vec(&command).into(),
     });
-    let meta = SnapshotMeta {
-        last: Position { term: 1, index: 1 },
-        configuration: None,
-    };
+    let meta = SnapshotMeta { last: Position { term: 1, index: 1 }, configuration: None };
     let snapshots = snapshots_in(dir);
     let stored = snapshots.write(&store.freeze().unwrap(), meta).unwrap();
     snapshots.reader(&stored).unwrap()

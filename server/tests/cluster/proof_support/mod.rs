@@ -83,11 +83,7 @@ impl Load {
             ))
         };
         let tasks = known.into_iter().enumerate().map(run).collect();
-        Load {
-            stop,
-            acknowledged,
-            tasks,
-        }
+        Load { stop, acknowledged, tasks }
     }
 
     /// Waits for this many acknowledged writes.
@@ -123,18 +119,12 @@ async fn write(
         if stop.load(Ordering::Relaxed) {
             break;
         }
-        let (key, value) = (
-            format!("{writer}/{}", number % keys),
-            format!("value {prefix}/{number}"),
-        );
+        let (key, value) = (format!("{writer}/{}", number % keys), format!("value {prefix}/{number}"));
         let answer = put(&mut clients[leader], &key, &value).await;
         let refused = matches!(&answer, Err(status)
             if crate::common::outcome(status) == Some(proto::metadata::NOT_EXECUTED));
         if !refused {
-            known
-                .entry(key)
-                .or_default()
-                .note(&value, answer.as_ref().ok().copied());
+            known.entry(key).or_default().note(&value, answer.as_ref().ok().copied());
         }
         match answer {
             Ok(_) => {

@@ -62,8 +62,6 @@ impl Events {
         parsed: Option<Parsed<'_>>,
         take: &mut impl FnMut(u64, Event<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        parsed.map_or(Ok(()), |parsed| {
-            self.interpreter.pass_on(line, parsed, &mut self.summary, take)
-        })
+        parsed.map_or(Ok(()), |parsed| self.interpreter.pass_on(line, parsed, &mut self.summary, take))
     }
 }

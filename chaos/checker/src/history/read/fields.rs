@@ -106,10 +106,7 @@ impl<'a> Fields<'a> {
     /// therefore read in either spelling, each by itself. The others are not, because programs use the same words for something else: an
     /// `Index` may number the events.
     pub(super) fn of(map: &Form<'a>) -> Result<Fields<'a>, ParseError> {
-        let mut fields = Fields {
-            at: map.at,
-            ..Fields::default()
-        };
+        let mut fields = Fields { at: map.at, ..Fields::default() };
         let [mut process, mut kind, mut f, mut key, mut value, mut time] = [None; 6];
         let mut forms = map.forms();
         while let Some(name) = forms.next()? {

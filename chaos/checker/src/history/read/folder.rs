@@ -6,13 +6,8 @@ use std::path::{Path, PathBuf};
 use super::ReadError;
 
 /// The file names of histories. Jepsen writes one history in several formats, so the most detailed formats come first.
-pub(super) const NAMES: [&str; 5] = [
-    "history.jsonl",
-    "history.edn",
-    "history.json",
-    "history.txt",
-    "jepsen.log",
-];
+pub(super) const NAMES: [&str; 5] =
+    ["history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log"];
 
 pub(super) const COMPRESSIONS: [&str; 3] = ["", ".gz", ".zst"];
 

@@ -44,13 +44,7 @@ pub(super) enum Kind {
 impl<'a> Form<'a> {
     /// The map that is all of `source`.
     pub(super) fn map(syntax: Syntax, source: &'a str, at: usize) -> Form<'a> {
-        Form {
-            kind: Kind::Map,
-            syntax,
-            source,
-            at,
-            tag: "",
-        }
+        Form { kind: Kind::Map, syntax, source, at, tag: "" }
     }
 
     /// The text between quotes or brackets with its offset, or the whole text of other forms.

@@ -61,10 +61,7 @@ impl Input {
 
     pub(super) fn new(input: impl Read + Send + 'static, bytes_total: Option<u64>) -> io::Result<Input> {
         let read = Arc::new(AtomicU64::new(0));
-        let progress = Progress {
-            read: read.clone(),
-            total: bytes_total,
-        };
+        let progress = Progress { read: read.clone(), total: bytes_total };
         Ok(Input {
             input: Utf8Reader::new(decompressed(Counted { input, bytes: read })?),
             progress,

@@ -53,11 +53,7 @@ pub(super) fn value_length(text: &str) -> Option<usize> {
 /// Replaces Python's `NaN` and `Infinity` with valid JSON of the same length, for validation.
 pub(super) fn replace_non_finite(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
-    for (word, value) in [
-        ("NaN", "[ ]"),
-        ("-Infinity", "[       ]"),
-        ("Infinity", "[      ]"),
-    ] {
+    for (word, value) in [("NaN", "[ ]"), ("-Infinity", "[       ]"), ("Infinity", "[      ]")] {
         if text.contains(word) {
             text = text.replace(word, value).into();
         }
@@ -78,12 +74,7 @@ impl<'a> JsonValues<'a> {
     pub(super) fn of(text: &'a str) -> JsonValues<'a> {
         let begin = text.len() - text.trim_start().len();
         let in_array = text[begin..].starts_with('[');
-        JsonValues {
-            text,
-            at: begin + usize::from(in_array),
-            in_array,
-            is_cut_short: false,
-        }
+        JsonValues { text, at: begin + usize::from(in_array), in_array, is_cut_short: false }
     }
 
     /// The start and end of the next value; `None` at the end.
@@ -98,10 +89,7 @@ impl<'a> JsonValues<'a> {
                 self.in_array = false;
                 return match self.peek() {
                     None => Ok(None),
-                    Some(_) => Err(ParseError::new(
-                        self.at,
-                        "expected nothing after the array of events",
-                    )),
+                    Some(_) => Err(ParseError::new(self.at, "expected nothing after the array of events")),
                 };
             }
             Some(_) => {}
@@ -130,10 +118,7 @@ impl<'a> JsonValues<'a> {
         match self.peek() {
             Some(b',') if self.in_array => self.at += 1,
             Some(byte) if self.in_array && byte != b']' => {
-                return Err(ParseError::new(
-                    self.at,
-                    "expected a comma or the end of the array",
-                ));
+                return Err(ParseError::new(self.at, "expected a comma or the end of the array"));
             }
             _ => {}
         }
@@ -169,39 +154,23 @@ mod tests {
     fn event() -> impl Strategy<Value = Event> {
         const KINDS: [EventKind; 4] = [EventKind::Invoke, EventKind::Ok, EventKind::Fail, EventKind::Info];
         use record::Function::{Cas, Delete, Read, Write};
-        let asked = (
-            prop::sample::select(&KINDS[..]),
-            prop::sample::select(&[Read, Write, Cas, Delete][..]),
-        );
+        let asked = (prop::sample::select(&KINDS[..]), prop::sample::select(&[Read, Write, Cas, Delete][..]));
         let text = || prop::option::of("[ -~ä\\n]{0,4}");
-        let answer = (
-            prop::option::of(any::<u64>()),
-            text(),
-            prop::option::of(any::<u64>()),
-            text(),
-        );
-        (
-            any::<u64>(),
-            asked,
-            "[a-zä\"\\t]{0,4}",
-            value(),
-            any::<u64>(),
-            answer,
+        let answer = (prop::option::of(any::<u64>()), text(), prop::option::of(any::<u64>()), text());
+        (any::<u64>(), asked, "[a-zä\"\\t]{0,4}", value(), any::<u64>(), answer).prop_map(
+            |(process, (kind, f), key, value, time, (index, node, term, error))| Event {
+                process,
+                kind,
+                f,
+                key,
+                value,
+                time,
+                index,
+                node,
+                term,
+                error,
+            },
         )
-            .prop_map(
-                |(process, (kind, f), key, value, time, (index, node, term, error))| Event {
-                    process,
-                    kind,
-                    f,
-                    key,
-                    value,
-                    time,
-                    index,
-                    node,
-                    term,
-                    error,
-                },
-            )
     }
 
     /// Compares a scanned event with the parsed one.

@@ -146,21 +146,14 @@ impl KeyValueDecoder {
         if !is_invocation {
             self.spare.extend(self.open.remove(&event.process));
         } else if !self.has_key_field {
-            self.invoke(
-                event.process,
-                key,
-                word.map_or("", |word| word.source.of(source.text)),
-            );
+            self.invoke(event.process, key, word.map_or("", |word| word.source.of(source.text)));
         }
         Some((key, value))
     }
 
     #[inline]
     fn invoke(&mut self, process: u64, key: &str, word: &str) {
-        let invocation = self
-            .open
-            .entry(process)
-            .or_insert_with(|| self.spare.pop().unwrap_or_default());
+        let invocation = self.open.entry(process).or_insert_with(|| self.spare.pop().unwrap_or_default());
         key.clone_into(&mut invocation.key);
         word.clone_into(&mut invocation.word);
     }

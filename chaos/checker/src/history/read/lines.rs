@@ -58,16 +58,8 @@ impl Lines {
     pub(super) fn of(input: Input) -> io::Result<Lines> {
         let (sender, chunks) = sync_channel(CHUNKS_AHEAD_MAX);
         let progress = input.progress();
-        thread::Builder::new()
-            .name("history reader".into())
-            .spawn(move || read(input, &sender))?;
-        Ok(Lines {
-            chunks,
-            progress,
-            chunk: Chunk::default(),
-            next: 0,
-            number: 0,
-        })
+        thread::Builder::new().name("history reader".into()).spawn(move || read(input, &sender))?;
+        Ok(Lines { chunks, progress, chunk: Chunk::default(), next: 0, number: 0 })
     }
 
     /// Advances to the next line; false at the end of the file.
@@ -133,8 +125,7 @@ impl Lines {
 
     /// The current line without its line end.
     pub(super) fn line(&self) -> &str {
-        self.current()
-            .map_or("", |line| &self.chunk.text[line.begin..line.end])
+        self.current().map_or("", |line| &self.chunk.text[line.begin..line.end])
     }
 }
 
@@ -142,13 +133,8 @@ impl Lines {
 fn read(mut input: Input, sender: &SyncSender<io::Result<Option<Chunk>>>) {
     let mut number = 1;
     loop {
-        let chunk = input.chunk(number).map(|bytes| {
-            if bytes.is_empty() {
-                None
-            } else {
-                Some(Chunk::of(bytes))
-            }
-        });
+        let chunk =
+            input.chunk(number).map(|bytes| if bytes.is_empty() { None } else { Some(Chunk::of(bytes)) });
         let (lines, more) = match &chunk {
             Ok(Some(chunk)) => (chunk.lines.len(), true),
             Ok(None) | Err(_) => (0, false),

@@ -55,11 +55,7 @@ pub(super) fn fields(line: &str) -> Result<Option<Fields<'_>>, ParseError> {
         let form = forms.next()?;
         form.ok_or_else(|| forms.error_here(format!("the line ends before its {name}")))
     };
-    let mut fields = Fields {
-        at: begin,
-        process: Some(column("process")?),
-        ..Fields::default()
-    };
+    let mut fields = Fields { at: begin, process: Some(column("process")?), ..Fields::default() };
     // The rest of a line of the nemesis need not be EDN.
     if !is_nemesis(&fields) {
         (fields.kind, fields.f) = (Some(column("type")?), Some(column("function")?));
@@ -70,9 +66,7 @@ pub(super) fn fields(line: &str) -> Result<Option<Fields<'_>>, ParseError> {
     fields.value = Some(column("value")?);
     match forms.clone().rest() {
         Some(rest) if rest.source.starts_with(":hint") => {
-            let is_ok = fields
-                .kind
-                .is_some_and(|kind| kind.name().eq_ignore_ascii_case("ok"));
+            let is_ok = fields.kind.is_some_and(|kind| kind.name().eq_ignore_ascii_case("ok"));
             fields.raft_index = hint(forms)?.filter(|_| is_ok);
         }
         rest => fields.error = rest,
@@ -84,12 +78,8 @@ pub(super) fn fields(line: &str) -> Result<Option<Fields<'_>>, ParseError> {
 /// too.
 fn operation_at(line: &str) -> usize {
     // This also removes the colon of `:nemesis`, which is recognised without it.
-    let skipped = |at: usize| {
-        line.len()
-            - line[at..]
-                .trim_start_matches([':', '-', ' ', '\t', '\u{a0}'])
-                .len()
-    };
+    let skipped =
+        |at: usize| line.len() - line[at..].trim_start_matches([':', '-', ' ', '\t', '\u{a0}']).len();
     let behind = |logger: &&str| line.find(*logger).map(|at| at + logger.len());
     match LOGGERS.iter().filter_map(behind).min() {
         Some(behind) if !is_operation(&line[skipped(0)..]) => skipped(behind),
@@ -109,9 +99,7 @@ fn is_operation(text: &str) -> bool {
     }
     let name = process.trim_matches('"');
     let is_name = name.starts_with(char::is_alphabetic)
-        && name
-            .chars()
-            .all(|c| c.is_alphanumeric() || matches!(c, '-' | '_'));
+        && name.chars().all(|c| c.is_alphanumeric() || matches!(c, '-' | '_'));
     let is_function = |f: &str| kind == "info" || f == "txn" || Function::from_name(f).is_some();
     is_name && kind_named(kind).is_some() && keyword().is_some_and(is_function)
 }
@@ -121,13 +109,7 @@ fn is_operation(text: &str) -> bool {
 fn malformed_operation_at<'a>(line: &'a str) -> Option<usize> {
     let other = |c: char| !c.is_ascii_alphanumeric();
     // Ignores stray characters on both sides of a name.
-    let name = |column: &'a str| {
-        column
-            .trim_matches(other)
-            .rsplit(other)
-            .next()
-            .unwrap_or_default()
-    };
+    let name = |column: &'a str| column.trim_matches(other).rsplit(other).next().unwrap_or_default();
     let is_keyword = |column: &str| {
         let mut behind_colons = column.split(':').skip(1);
         behind_colons.any(|rest| rest.starts_with(|c: char| c.is_ascii_alphabetic()))

@@ -87,11 +87,8 @@ pub enum Format {
 /// the first line that is not empty.
 pub fn open(path: &Path, format: Option<Format>) -> Result<Reader, ReadError> {
     let path = &locate(path)?;
-    let file = if path == Path::new("-") {
-        String::from("standard input")
-    } else {
-        path.display().to_string()
-    };
+    let file =
+        if path == Path::new("-") { String::from("standard input") } else { path.display().to_string() };
     match Input::open(path).and_then(Lines::of) {
         Ok(lines) => Ok(Reader::new(file, lines, format)),
         Err(source) => Err(ReadError::Unreadable { file, source }),
@@ -141,11 +138,7 @@ impl Reader {
 
     /// The transactions that were read; `None` if the file has other events.
     pub(super) fn into_transactions(self) -> Result<Option<transactions::History>, ReadError> {
-        let history = self
-            .events
-            .transactions
-            .and_then(TransactionReader::finish)
-            .transpose();
+        let history = self.events.transactions.and_then(TransactionReader::finish).transpose();
         history.map_err(|invalid| ReadError::Malformed {
             file: self.file,
             line: invalid.line,
@@ -180,10 +173,7 @@ impl Reader {
         self.events.interpreter.release(&mut take)?;
         read?;
         self.end()?;
-        Ok((
-            self.events.summary.clone(),
-            std::mem::take(&mut self.events.interpreter).finish(),
-        ))
+        Ok((self.events.summary.clone(), std::mem::take(&mut self.events.interpreter).finish()))
     }
 
     fn all_lines<E: From<ReadError>>(
@@ -245,9 +235,7 @@ impl Reader {
 
     /// Takes the current line if it is a transaction that needs no parser.
     fn transaction_line(&mut self) -> Result<bool, ReadError> {
-        let syntax = [Syntax::Edn, Syntax::Json]
-            .into_iter()
-            .find(|one| self.expects(*one));
+        let syntax = [Syntax::Edn, Syntax::Json].into_iter().find(|one| self.expects(*one));
         let syntax = syntax.filter(|_| self.json.is_none() && !self.lines.has_invalid_text());
         let Some((syntax, transactions)) = syntax.zip(self.events.transactions.as_mut()) else {
             return Ok(false);
@@ -293,18 +281,12 @@ impl Reader {
         let format = match self.format {
             Some(format) => format,
             None if empty && self.leading_brackets.is_empty() => return Ok(()),
-            None if text
-                .trim()
-                .bytes()
-                .all(|byte| matches!(byte, b'[' | b'{' | b' ' | b'\t')) =>
-            {
+            None if text.trim().bytes().all(|byte| matches!(byte, b'[' | b'{' | b' ' | b'\t')) => {
                 self.leading_brackets.push_str(text);
                 self.leading_brackets.push('\n');
                 return Ok(());
             }
-            None => *self
-                .format
-                .insert(detect(&format!("{}{text}", self.leading_brackets))),
+            None => *self.format.insert(detect(&format!("{}{text}", self.leading_brackets))),
         };
         if matches!(format, Format::Edn | Format::Porcupine) {
             return self.maps(take);
@@ -358,9 +340,8 @@ impl Reader {
         };
         let standard = json::replace_non_finite(&text);
         let (mut values, mut lines) = (JsonValues::of(&standard), LineCounter::default());
-        while let Some((begin, end)) = values
-            .next()
-            .map_err(|error| self.malformed_in(first, &text, error))?
+        while let Some((begin, end)) =
+            values.next().map_err(|error| self.malformed_in(first, &text, error))?
         {
             let line = first + lines.before(&text, begin);
             match self.events.of_text(line, Syntax::Json, &text[begin..end], begin) {
@@ -392,10 +373,7 @@ impl Reader {
                 Err(error) => return Err(self.malformed_map(error).into()),
             };
             let line = self.collector.line_of(begin);
-            match self
-                .events
-                .of_text(line, Syntax::Edn, &self.collector.text[begin..end], begin)
-            {
+            match self.events.of_text(line, Syntax::Edn, &self.collector.text[begin..end], begin) {
                 Ok(parsed) => self.events.pass_on(line, parsed, take)?,
                 Err(error) => return Err(self.malformed_map(error).into()),
             }

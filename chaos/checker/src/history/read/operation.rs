@@ -109,8 +109,7 @@ impl Interpreter {
         if (f, kind) == (Function::Write, EventKind::Invoke) {
             fields.required("value", fields.value)?;
         }
-        self.has_porcupine_names
-            .get_or_insert_with(|| matches!(name.name(), "get" | "put"));
+        self.has_porcupine_names.get_or_insert_with(|| matches!(name.name(), "get" | "put"));
         let key_value = self.decoder.of(process, kind, f, fields)?;
         let is_ours = fields.is_json() && self.decoder.has_key_field;
         let is_numbered = *self.is_numbered.get_or_insert_with(|| {
@@ -140,9 +139,7 @@ impl Interpreter {
             index: index.and_then(|index| index.number()),
             term: fields.term.and_then(|term| term.number()),
             node: display_text(fields.node),
-            error: display_text(fields.error)
-                .or(key_value.error)
-                .or_else(|| display_text(fields.exception)),
+            error: display_text(fields.error).or(key_value.error).or_else(|| display_text(fields.exception)),
         }))
     }
 
@@ -155,9 +152,7 @@ impl Interpreter {
             return None;
         }
         let (key, mut value) = self.decoder.of_plain(plain, source)?;
-        if let Some(found) = plain
-            .found
-            .filter(|_| is_numbered && plain.kind == EventKind::Fail)
+        if let Some(found) = plain.found.filter(|_| is_numbered && plain.kind == EventKind::Fail)
             && let Value::Pair(expected, _) = &mut value
         {
             *expected = source.present(found).map(Cow::Borrowed);

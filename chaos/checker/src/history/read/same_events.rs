@@ -128,11 +128,7 @@ impl Writer {
     }
 
     fn word(&self, word: &str) -> String {
-        if self.is_json {
-            format!("\"{word}\"")
-        } else {
-            format!(":{word}")
-        }
+        if self.is_json { format!("\"{word}\"") } else { format!(":{word}") }
     }
 
     fn one_of(&mut self, all: &'static str, separator: char) -> &'static str {
@@ -169,11 +165,7 @@ fn plain_events_agree_with_forms() {
         assert!(!lines.iter().any(|line| is_plain(&format!("\t{line}"))));
         let [fast, general] = [" ", "\t"].map(|space| read(&lines, space));
         assert_eq!(fast, general, "seed {seed}:\n{}", lines.join("\n"));
-        plain += lines
-            .iter()
-            .take(fast.len() - 1)
-            .filter(|line| is_plain(line))
-            .count() as u64;
+        plain += lines.iter().take(fast.len() - 1).filter(|line| is_plain(line)).count() as u64;
     }
     assert!(plain > 2 * rounds, "only {plain} events were plain");
 }

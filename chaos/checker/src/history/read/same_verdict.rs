@@ -46,16 +46,8 @@ const SINGLE_OBJECTS: &[Case] = &[
         Violation,
         r##"0 both write 1 {"time":"#inst \"2026-01-01\""}; 1 both read null {"time":1.5}"##,
     ),
-    (
-        "some times",
-        Violation,
-        r#"0 both write 1 {"time":7}; 1 both read null; 1 both read 1 {"time":9}"#,
-    ),
-    (
-        "a coarse clock",
-        Violation,
-        r#"0 both write 1 {"time":7}; 1 both read null {"time":7}"#,
-    ),
+    ("some times", Violation, r#"0 both write 1 {"time":7}; 1 both read null; 1 both read 1 {"time":9}"#),
+    ("a coarse clock", Violation, r#"0 both write 1 {"time":7}; 1 both read null {"time":7}"#),
     (
         "a clock that is set back",
         Violation,
@@ -93,11 +85,7 @@ const SINGLE_OBJECTS: &[Case] = &[
         Pass,
         "0 both read null; 0 both write [1,2,3]; 0 both read [1,2,3]; 0 both cas [[1,2,3],[]]; 0 both read []",
     ),
-    (
-        "different vectors",
-        Violation,
-        "0 both write [1,2,3]; 0 both read [1,3,2]",
-    ),
+    ("different vectors", Violation, "0 both write [1,2,3]; 0 both read [1,3,2]"),
     (
         "vectors that look like keys",
         Pass,
@@ -108,26 +96,14 @@ const SINGLE_OBJECTS: &[Case] = &[
         Violation,
         "0 both write [1,2]; 0 both write [3,4]; 0 both read [1,2]",
     ),
-    (
-        "a set of pairs",
-        Violation,
-        "0 both add [1,2]; 0 both add [1,3]; 0 both read [[1,2]]",
-    ),
+    ("a set of pairs", Violation, "0 both add [1,2]; 0 both add [1,3]; 0 both read [[1,2]]"),
     (
         "a list of maps",
         Pass,
         r#"0 both append {":a":1}; 0 both append [":b",2]; 0 both read [{":a":1},[":b",2]]"#,
     ),
-    (
-        "a write of nil",
-        Pass,
-        "0 both write 1; 0 both write null; 0 both read null",
-    ),
-    (
-        "an old read after a write of nil",
-        Violation,
-        "0 both write 1; 0 both write null; 0 both read 1",
-    ),
+    ("a write of nil", Pass, "0 both write 1; 0 both write null; 0 both read null"),
+    ("an old read after a write of nil", Violation, "0 both write 1; 0 both write null; 0 both read 1"),
     (
         "versions",
         Violation,
@@ -148,11 +124,7 @@ const SINGLE_OBJECTS: &[Case] = &[
         Pass,
         r#"0 both write ":a"; 0 invoke write ":b"; 0 fail write ":b"; 0 invoke cas [":a",":c"]; 0 fail cas [":a",":c"]"#,
     ),
-    (
-        "a counter",
-        Violation,
-        "0 both add 2; 0 both add 3; 0 both read 4",
-    ),
+    ("a counter", Violation, "0 both add 2; 0 both add 3; 0 both read 4"),
     (
         "a mutex",
         Violation,
@@ -162,31 +134,15 @@ const SINGLE_OBJECTS: &[Case] = &[
 
 /// Histories whose values are `[key, value]`.
 const SEVERAL_KEYS: &[Case] = &[
-    (
-        "keys",
-        Pass,
-        "0 both write [7,1]; 0 both write [8,5]; 0 both cas [7,[1,2]]; 1 both read [7,2]",
-    ),
-    (
-        "an old read of a key",
-        Violation,
-        "0 both write [7,1]; 0 both cas [7,[1,2]]; 1 both read [7,1]",
-    ),
-    (
-        "keys without reads",
-        Violation,
-        "0 both write [7,1]; 0 both cas [8,[1,2]]",
-    ),
+    ("keys", Pass, "0 both write [7,1]; 0 both write [8,5]; 0 both cas [7,[1,2]]; 1 both read [7,2]"),
+    ("an old read of a key", Violation, "0 both write [7,1]; 0 both cas [7,[1,2]]; 1 both read [7,1]"),
+    ("keys without reads", Violation, "0 both write [7,1]; 0 both cas [8,[1,2]]"),
     (
         "keys that are collections",
         Violation,
         r#"0 both write [["t",1],1]; 0 both read [{":t":1},null]; 0 both read [["t",1],null]"#,
     ),
-    (
-        "vectors under keys",
-        Pass,
-        "0 both write [7,[1,2]]; 0 both read [7,[1,2]]",
-    ),
+    ("vectors under keys", Pass, "0 both write [7,[1,2]]; 0 both read [7,[1,2]]"),
     (
         "completions without values",
         Pass,
@@ -195,11 +151,7 @@ const SEVERAL_KEYS: &[Case] = &[
 ];
 
 /// Only an event with a field for its key can begin as an empty text.
-const PORCUPINE: Case = (
-    "texts",
-    Pass,
-    r#"0 both get ["k",""]; 0 both put ["k","a"]; 0 both get ["k","a"]"#,
-);
+const PORCUPINE: Case = ("texts", Pass, r#"0 both get ["k",""]; 0 both put ["k","a"]; 0 both get ["k","a"]"#);
 
 type Event = Map<String, Value>;
 
@@ -261,9 +213,7 @@ fn edn(value: &Value) -> String {
 fn texts(format: Format, events: &[Event]) -> Vec<String> {
     let lines = |line: &dyn Fn(&Event) -> String| events.iter().map(|event| line(event) + "\n").collect();
     let map = |event: &Event| {
-        let fields = event
-            .iter()
-            .map(|(name, value)| format!(":{name} {}", edn(value)));
+        let fields = event.iter().map(|(name, value)| format!(":{name} {}", edn(value)));
         format!("{{{}}}", fields.collect::<Vec<_>>().join(", "))
     };
     let columns = |event: &Event| {
@@ -274,10 +224,7 @@ fn texts(format: Format, events: &[Event]) -> Vec<String> {
     match format {
         Format::Jsonl => {
             let with_colons: String = lines(&|event| json!(event).to_string());
-            let plain = with_colons
-                .replace(":\":", ":\"")
-                .replace("[\":", "[\"")
-                .replace("{\":", "{\"");
+            let plain = with_colons.replace(":\":", ":\"").replace("[\":", "[\"").replace("{\":", "{\"");
             let plain = plain.replace(",\":", ",\"").replace("\"##NaN\"", "NaN");
             let plain = plain.replace("\"##-Inf\"", "-Infinity");
             let array = format!("[{}]", plain.trim_end().replace('\n', ","));
@@ -285,16 +232,8 @@ fn texts(format: Format, events: &[Event]) -> Vec<String> {
         }
         Format::Edn | Format::Porcupine => {
             let plain: String = lines(&map);
-            let (vector, pretty) = (
-                format!("[{}]", plain.replace('\n', " ")),
-                plain.replace(", ", ",\n "),
-            );
-            vec![
-                plain,
-                vector,
-                pretty,
-                lines(&|event| format!("#jepsen.history.Op{}", map(event))),
-            ]
+            let (vector, pretty) = (format!("[{}]", plain.replace('\n', " ")), plain.replace(", ", ",\n "));
+            vec![plain, vector, pretty, lines(&|event| format!("#jepsen.history.Op{}", map(event)))]
         }
         Format::Log => {
             let logged = |event: &Event| format!("INFO [jepsen worker 0] jepsen.print: {}", columns(event));
@@ -349,17 +288,11 @@ fn assert_verdict(case: &str, expected: Outcome, events: &[Event], format: Forma
     let expected = Ok((expected, events.iter().filter(is_invocation).count()));
     let folder = tempfile::tempdir().unwrap();
     for text in texts(format, events) {
-        for (ending, bytes) in COMPRESSIONS
-            .iter()
-            .flat_map(|one| encodings(&text).map(|bytes| (one, bytes)))
+        for (ending, bytes) in COMPRESSIONS.iter().flat_map(|one| encodings(&text).map(|bytes| (one, bytes)))
         {
             let file = folder.path().join(format!("{name}{ending}"));
             fs::write(&file, compressed(ending, &bytes)).unwrap();
-            assert_eq!(
-                verdict(folder.path()),
-                expected,
-                "{case} in {name}{ending}:\n{text}"
-            );
+            assert_eq!(verdict(folder.path()), expected, "{case} in {name}{ending}:\n{text}");
             fs::remove_file(file).unwrap();
         }
         let (file, exported) = (folder.path().join("file"), folder.path().join("export"));
@@ -445,25 +378,13 @@ fn what_the_check_needs_is_refused_in_every_format() {
         ("0 both enqueue 1", "unknown function enqueue"),
         ("0 both cas [1,2,3]", "expected [expected new]"),
         ("0 invoke read [7,null]; 0 ok read 1", "expected [key value]"),
-        (
-            "0 both write 1; 0 invoke read [7,null]",
-            "expected a read without [key value]",
-        ),
-        (
-            "0 invoke write [1,2,3]; 0 ok write [1,2,4]",
-            "completes another operation",
-        ),
+        ("0 both write 1; 0 invoke read [7,null]", "expected a read without [key value]"),
+        ("0 invoke write [1,2,3]; 0 ok write [1,2,4]", "completes another operation"),
         (&deep, "nested more than 64 levels"),
     ] {
-        for text in NAMES
-            .iter()
-            .flat_map(|name| texts(format_of(name), &events(case, false)))
-        {
+        for text in NAMES.iter().flat_map(|name| texts(format_of(name), &events(case, false))) {
             let error = verdict_of(&text).unwrap_err();
-            assert!(
-                error.starts_with("history:") && error.contains(problem),
-                "{error}\n{text}"
-            );
+            assert!(error.starts_with("history:") && error.contains(problem), "{error}\n{text}");
         }
     }
 }
@@ -477,10 +398,7 @@ fn invalid_json_is_refused_with_its_place() {
         (event.replace("[1 2]", "1NaN"), "1:50"),
     ] {
         let error = verdict_of(&text).unwrap_err();
-        assert!(
-            error.starts_with(&format!("history:{place}: invalid JSON: expected `,`")),
-            "{error}"
-        );
+        assert!(error.starts_with(&format!("history:{place}: invalid JSON: expected `,`")), "{error}");
     }
 }
 
@@ -492,12 +410,7 @@ fn a_folder_is_read_from_the_file_that_says_the_most() {
     let Err(super::ReadError::Unreadable { source, .. }) = super::locate(store.path()) else {
         panic!("there is no history");
     };
-    assert!(
-        source
-            .to_string()
-            .ends_with(&format!("such as {}", run.display())),
-        "{source}"
-    );
+    assert!(source.to_string().ends_with(&format!("such as {}", run.display())), "{source}");
     for name in NAMES.iter().rev() {
         fs::write(run.join(name), "").unwrap();
         assert_eq!(super::locate(&run).unwrap(), run.join(name));

@@ -47,9 +47,7 @@ impl Span {
     #[inline]
     fn new(begin: usize, end: usize) -> Option<Span> {
         let end = u32::try_from(end).ok()?;
-        NonZeroU64::new((begin as u64) << 32 | u64::from(end))
-            .filter(|_| 0 < begin)
-            .map(Span)
+        NonZeroU64::new((begin as u64) << 32 | u64::from(end)).filter(|_| 0 < begin).map(Span)
     }
 
     #[inline]
@@ -76,9 +74,7 @@ impl ScannedEvent {
             return take(self.event(text));
         }
         let key = marked(text, self.key.of(text).into());
-        take(scalar::map_event(self.event(text), &key, |value| {
-            marked(text, value)
-        }))
+        take(scalar::map_event(self.event(text), &key, |value| marked(text, value)))
     }
 
     /// The event, with strings from the scanned `text`.
@@ -187,11 +183,7 @@ struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     fn new(text: &'a str, begin: usize, end: usize) -> Scanner<'a> {
         let rest = &text.as_bytes()[begin..end];
-        Scanner {
-            rest,
-            end,
-            has_numbers: false,
-        }
+        Scanner { rest, end, has_numbers: false }
     }
 
     #[inline]
@@ -291,9 +283,7 @@ impl<'a> Scanner<'a> {
     #[inline]
     fn value(&mut self, f: Function) -> Option<ScannedValue> {
         if self.literal(b"[").is_none() {
-            return self
-                .side()
-                .map(|value| value.map_or(ScannedValue::Absent, ScannedValue::One));
+            return self.side().map(|value| value.map_or(ScannedValue::Absent, ScannedValue::One));
         }
         if f == Function::Cas {
             let expected = self.side()?;

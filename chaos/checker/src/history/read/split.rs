@@ -96,11 +96,7 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
         if is_delete && event.f == Function::Write {
             event.f = Function::Delete;
         }
-        let value = if event.f == Function::Write {
-            Field::Value.bit()
-        } else {
-            0
-        };
+        let value = if event.f == Function::Write { Field::Value.bit() } else { 0 };
         let required = Field::Process.bit() | Field::Kind.bit() | Field::F.bit() | value;
         (seen & required == required && self.at == self.text.len()).then_some(event)
     }
@@ -136,10 +132,7 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
 
     #[inline]
     fn span_from(&self, begin: usize) -> Span {
-        Span {
-            begin: begin as u32,
-            end: self.at as u32,
-        }
+        Span { begin: begin as u32, end: self.at as u32 }
     }
 
     /// Advances from the end of an element to the next one, or behind the closing bracket.
@@ -187,8 +180,7 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
 
     fn name(&mut self) -> Option<&'a str> {
         let name = self.word()?;
-        self.eat(if IS_JSON { b':' } else { b' ' })
-            .then(|| self.skip_space())?;
+        self.eat(if IS_JSON { b':' } else { b' ' }).then(|| self.skip_space())?;
         Some(name)
     }
 
@@ -318,10 +310,7 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
             ScalarKind::Keyword => (1, 0),
             ScalarKind::Atom => (0, 0),
         };
-        Some(Some(Span {
-            begin: begin + before,
-            end: end - behind,
-        }))
+        Some(Some(Span { begin: begin + before, end: end - behind }))
     }
 
     pub(super) fn skip_value(&mut self) -> Option<()> {

@@ -44,10 +44,7 @@ impl fmt::Display for Summary {
             match self.format {
                 // Without a line end, the value may be incomplete.
                 Some(Format::Log) => {
-                    write!(
-                        f,
-                        "; skipped line {line}, which has no line end and may be truncated"
-                    )?;
+                    write!(f, "; skipped line {line}, which has no line end and may be truncated")?;
                 }
                 _ => write!(f, "; the file is truncated in line {line}")?,
             }

@@ -32,12 +32,7 @@ pub(super) struct Forms<'a> {
 impl<'a> Forms<'a> {
     /// `base` is the offset of the text in the outer text, for the location of errors.
     pub(super) fn new(syntax: Syntax, text: &'a str, base: usize) -> Forms<'a> {
-        Forms {
-            syntax,
-            text,
-            at: 0,
-            base,
-        }
+        Forms { syntax, text, at: 0, base }
     }
 
     /// The next form, if there is one.
@@ -132,13 +127,7 @@ impl<'a> Forms<'a> {
     fn take(&mut self, kind: Kind, length: usize, tag: &'a str) -> Form<'a> {
         let begin = self.at;
         self.at += length;
-        Form {
-            kind,
-            syntax: self.syntax,
-            source: &self.text[begin..self.at],
-            at: self.base + begin,
-            tag,
-        }
+        Form { kind, syntax: self.syntax, source: &self.text[begin..self.at], at: self.base + begin, tag }
     }
 
     fn skip_space(&mut self) {
@@ -197,10 +186,7 @@ fn unicode(text: &str) -> Option<(char, usize)> {
 
 fn atom_end(text: &str, mut from: usize) -> usize {
     let bytes = text.as_bytes();
-    while let Some(length) = bytes[from..]
-        .iter()
-        .position(|byte| ENDS_ATOM[usize::from(*byte)])
-    {
+    while let Some(length) = bytes[from..].iter().position(|byte| ENDS_ATOM[usize::from(*byte)]) {
         from += length;
         // Other characters that start like a no-break space belong to the atom.
         if bytes[from] != 0xC2 || bytes[from..].starts_with(&NO_BREAK_SPACE) {
@@ -242,9 +228,8 @@ impl BracketMatcher {
     /// The end of the form at the start of the text; `None` if it is not complete yet.
     pub(super) fn end(&mut self, text: &str) -> Option<usize> {
         let bytes = text.as_bytes();
-        while let Some(length) = bytes
-            .get(self.at..)
-            .and_then(|rest| rest.iter().position(|byte| DELIMITERS[usize::from(*byte)]))
+        while let Some(length) =
+            bytes.get(self.at..).and_then(|rest| rest.iter().position(|byte| DELIMITERS[usize::from(*byte)]))
         {
             self.at += length + 1;
             match bytes[self.at - 1] {

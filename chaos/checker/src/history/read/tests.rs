@@ -110,26 +110,11 @@ fn json_with_capitalised_names() {
     );
     // Structs may name only some of their fields. A field name within a string is not a field.
     for (line, event) in [
-        (
-            r#""Process":3,"Type":"ok","F":"write","key":"k7","value":1"#,
-            "write \"k7\" <1>",
-        ),
-        (
-            r#""process":3,"Type":"ok","f":"write","Key":"k7","Value":1"#,
-            "write \"k7\" <1>",
-        ),
-        (
-            r#""process":3,"type":"ok","f":"read","Key":"k7","Time":"noon""#,
-            "read \"k7\" nil",
-        ),
-        (
-            r#""process":3,"type":"ok","f":"read","value":null,"Value":1"#,
-            "read \"\" nil",
-        ),
-        (
-            r#""Process":3,"Type":"ok","F":"write","Key":"process","Value":"type""#,
-            "write \"process\" <type>",
-        ),
+        (r#""Process":3,"Type":"ok","F":"write","key":"k7","value":1"#, "write \"k7\" <1>"),
+        (r#""process":3,"Type":"ok","f":"write","Key":"k7","Value":1"#, "write \"k7\" <1>"),
+        (r#""process":3,"type":"ok","f":"read","Key":"k7","Time":"noon""#, "read \"k7\" nil"),
+        (r#""process":3,"type":"ok","f":"read","value":null,"Value":1"#, "read \"\" nil"),
+        (r#""Process":3,"Type":"ok","F":"write","Key":"process","Value":"type""#, "write \"process\" <type>"),
     ] {
         let event = format!("1: 3 Ok {event}");
         check(&format!("{{{line}}}"), &[event.as_str()]);
@@ -161,15 +146,9 @@ fn edn_on_single_lines_in_a_vector_tagged_and_pretty_printed() {
     assert_eq!(found, with_lines([1, 2, 3, 5]));
     assert_eq!((summary.format, summary.nemesis), (Some(Format::Edn), 1));
 
-    assert_eq!(
-        read(format!("[{}]", plain.replace('\n', " "))).0,
-        with_lines([1; 4])
-    );
+    assert_eq!(read(format!("[{}]", plain.replace('\n', " "))).0, with_lines([1; 4]));
     let tagged = format!("; made by hand\n({})", plain.replace('{', "#jepsen.history.Op{"));
-    assert_eq!(
-        read(tagged.replace(":value #jepsen.history.Op", ":value ")).0,
-        with_lines([2, 3, 4, 6])
-    );
+    assert_eq!(read(tagged.replace(":value #jepsen.history.Op", ":value ")).0, with_lines([2, 3, 4, 6]));
     let pretty = plain.replace(", ", ",\n ");
     assert_eq!(read(pretty).0, with_lines([1, 7, 13, 25]));
 }
@@ -190,10 +169,7 @@ fn the_first_operation_decides_whether_values_have_keys() {
     );
     let list =
         "{:type :invoke, :f :read, :value nil, :process 0}\n{:type :ok, :f :read, :value [1 2], :process 0}";
-    check(
-        list,
-        &["1: 0 Invoke read \"\" nil", "2: 0 Ok read \"\" [\"1\", \"2\"]"],
-    );
+    check(list, &["1: 0 Invoke read \"\" nil", "2: 0 Ok read \"\" [\"1\", \"2\"]"]);
 
     let pairs = "{:type :invoke, :f :write, :value [1 2], :process 0}";
     assert_eq!(read(pairs).0, ["1: 0 Invoke write \"1\" <2>"]);
@@ -210,10 +186,7 @@ fn times_in_edn_follow_the_order_of_events() {
     let history =
         event("invoke", 0, 10) + &event("ok", 0, 20) + &event("invoke", 1, 15) + &event("invoke", 2, 21);
     let (events, _) = read(history + &event("ok", 1, 19));
-    let times: Vec<&str> = events
-        .iter()
-        .map(|event| event.split("time=").nth(1).unwrap())
-        .collect();
+    let times: Vec<&str> = events.iter().map(|event| event.split("time=").nth(1).unwrap()).collect();
     assert_eq!(times, ["10", "20", "21", "21", "21"]);
 }
 
@@ -299,12 +272,7 @@ fn damaged_operations_in_a_log_are_errors() {
         let problem = format!("history:2:{column}: {expected}");
         assert_rejected(&format!("{whole}{damaged}\n{whole}"), &problem);
     }
-    for other in [
-        "everything is ok: read on",
-        "Process 0 crashed",
-        "[1 2]",
-        "{:type :ok, :f :read}",
-    ] {
+    for other in ["everything is ok: read on", "Process 0 crashed", "[1 2]", "{:type :ok, :f :read}"] {
         let (events, summary) = read(format!("{whole}{other}\n"));
         let found = (events.len(), summary.other_lines, summary.format);
         assert_eq!(found, (1, 1, Some(Format::Log)), "{other}");
@@ -316,10 +284,7 @@ fn a_value_at_the_end_of_a_log_may_be_truncated() {
     let log = "0 :invoke :read nil\n0 :ok :read 12";
     let (events, summary) = read(log);
     assert_eq!(events.len(), 1);
-    assert_eq!(
-        summary.to_string(),
-        "1 event; skipped line 2, which has no line end and may be truncated"
-    );
+    assert_eq!(summary.to_string(), "1 event; skipped line 2, which has no line end and may be truncated");
     assert_eq!(read(format!("{log}\n")).0.len(), 2);
     assert_eq!(read(log.replace("12", "[1 2]")).0.len(), 2);
     assert_eq!(read(log.replace("12", "nil")).0.len(), 2);
@@ -347,18 +312,11 @@ fn a_truncated_file_keeps_its_complete_events() {
     let json = "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"key\":\"a\",\"value\":null,\"time\":1}\n";
     let edn = "[{:type :invoke, :f :read, :value nil, :process 0}\n";
     let log = "0 :invoke :read nil\n";
-    for (whole, torn) in [
-        (json, "{\"process\":0,\"ty"),
-        (edn, " {:type :o"),
-        (log, "0 :ok :re"),
-    ] {
+    for (whole, torn) in [(json, "{\"process\":0,\"ty"), (edn, " {:type :o"), (log, "0 :ok :re")] {
         let (events, summary) = read(format!("{whole}{torn}"));
         assert_eq!((events.len(), summary.cut_short), (1, Some(2)), "{torn}");
         // If another line follows, it is an error.
-        assert!(
-            read_with(reader(format!("{whole}{torn}\n{whole}"), None)).is_err(),
-            "{torn}"
-        );
+        assert!(read_with(reader(format!("{whole}{torn}\n{whole}"), None)).is_err(), "{torn}");
     }
     assert_eq!(read(edn).1.cut_short, Some(1), "the vector is never closed");
     // The line is complete but invalid, so it was not truncated.
@@ -372,28 +330,16 @@ fn json_may_be_an_array_or_pretty_printed() {
         format!("{{\n  \"process\": 0,\n  \"type\": \"{kind}\",\n  \"f\": \"write\",\n  \"value\": 1\n}}")
     });
     let all = events.join(",\n");
-    for text in [
-        format!("[{all}]"),
-        format!("[\n{all}\n]\n"),
-        format!("\n[\n\n{all}]"),
-        events.join("\n"),
-    ] {
+    for text in [format!("[{all}]"), format!("[\n{all}\n]\n"), format!("\n[\n\n{all}]"), events.join("\n")] {
         let (events, summary) = read(text.as_str());
         assert_eq!(events.len(), 2, "{text}");
-        assert_eq!(
-            (summary.format, summary.cut_short),
-            (Some(Format::Jsonl), None),
-            "{text}"
-        );
+        assert_eq!((summary.format, summary.cut_short), (Some(Format::Jsonl), None), "{text}");
     }
     for cut in [format!("[{all}"), format!("[{all}, {{\"process\": 0, \"ty")] {
         let (events, summary) = read(cut.as_str());
         assert_eq!((events.len(), summary.cut_short.is_some()), (2, true), "{cut}");
     }
-    assert_rejected(
-        &format!("[{all}] 1"),
-        "history:12:4: expected nothing after the array of events",
-    );
+    assert_rejected(&format!("[{all}] 1"), "history:12:4: expected nothing after the array of events");
     assert_rejected(
         &format!("[{} {}]", events[0], events[1]),
         "history:6:3: expected a comma or the end of the array",
@@ -427,14 +373,8 @@ fn errors_have_a_location() {
         "{:type :invoke, :f :read, :value nil, :process 0}\n{:type :ok, :f :read, :value \"3, :process 0}\n",
         "history:2:1: this event is not closed",
     );
-    assert_rejected(
-        "[\n{\"process\": 0}]",
-        "history:2:1: this event has no field `type`",
-    );
-    assert_rejected(
-        "[{\"process\": 0}]",
-        "history:1:2: this event has no field `type`",
-    );
+    assert_rejected("[\n{\"process\": 0}]", "history:2:1: this event has no field `type`");
+    assert_rejected("[{\"process\": 0}]", "history:1:2: this event has no field `type`");
     assert_rejected(
         "Dear diary,\ntoday I wrote 3.\n",
         "no events in the 2 lines of history; supported are history.jsonl, Jepsen's history.edn, history.txt and logs, and \
@@ -464,12 +404,9 @@ fn compression_is_detected_by_content_and_progress_counts_compressed_bytes() {
     // Concatenated gzip files are a valid gzip file.
     let twice = [gzip.clone(), gzip.clone()].concat();
     let zstd = ruzstd::encoding::compress_to_vec(&plain[..], ruzstd::encoding::CompressionLevel::Fastest);
-    for (content, events) in [
-        (plain, 10_000),
-        (gzip.clone(), 10_000),
-        (twice, 20_000),
-        (zstd.clone(), 10_000),
-    ] {
+    for (content, events) in
+        [(plain, 10_000), (gzip.clone(), 10_000), (twice, 20_000), (zstd.clone(), 10_000)]
+    {
         let mut seen = Vec::new();
         let take = |_, _: Event<'_>| Ok::<_, ReadError>(());
         let total = content.len() as u64;
@@ -531,9 +468,7 @@ fn errors_far_into_a_file_have_a_location_and_follow_all_events_before_them() {
             last = line;
             Ok::<_, ReadError>(())
         };
-        let error = reader(lines.join("\n"), None)
-            .for_each(|_, _| {}, take)
-            .unwrap_err();
+        let error = reader(lines.join("\n"), None).for_each(|_, _| {}, take).unwrap_err();
         let place = format!("history:{}:12: expected a non-negative integer", at + 1);
         assert!(error.to_string().starts_with(&place), "{error}");
         let before = lines[..at].iter().rposition(|line| !line.is_empty());
@@ -569,9 +504,7 @@ fn a_read_error_follows_all_events_before_it() {
         Ok::<_, ReadError>(())
     };
     let error = Reader::new(String::from("history"), lines, None).for_each(|_, _| {}, take);
-    let Err(ReadError::Unreadable { source, .. }) = error else {
-        panic!("{error:?}")
-    };
+    let Err(ReadError::Unreadable { source, .. }) = error else { panic!("{error:?}") };
     assert_eq!(source.to_string(), "disk removed");
     assert_eq!(events, 14_700);
 }

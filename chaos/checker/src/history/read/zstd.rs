@@ -64,11 +64,7 @@ impl<R: Read> ZstdDecoder<R> {
         let mut header = [0; 4];
         self.input.read_exact(&mut header[..3])?;
         let bits = u32::from_le_bytes(header);
-        let length = if (bits >> 1) & 0b11 == RLE_BLOCK {
-            1
-        } else {
-            bits >> 3
-        };
+        let length = if (bits >> 1) & 0b11 == RLE_BLOCK { 1 } else { bits >> 3 };
         self.block.resize(3 + length as usize, 0);
         self.block[..3].copy_from_slice(&header[..3]);
         self.input.read_exact(&mut self.block[3..])
@@ -78,9 +74,7 @@ impl<R: Read> ZstdDecoder<R> {
         let one = BlockDecodingStrategy::UptoBlocks(1);
         let decoded = match self.read_block() {
             // The checksum follows the last block.
-            Ok(()) => self
-                .frame
-                .decode_blocks(self.block.as_slice().chain(&mut self.input), one),
+            Ok(()) => self.frame.decode_blocks(self.block.as_slice().chain(&mut self.input), one),
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
                 self.is_truncated = true;
                 self.frame.decode_blocks(END_OF_FRAME.as_slice(), one)
@@ -161,19 +155,13 @@ mod tests {
     fn decoded(parts: &[&[u8]]) -> (String, Option<ErrorKind>) {
         let mut text = Vec::new();
         let end = ZstdDecoder::new(parts.concat().as_slice()).read_to_end(&mut text);
-        (
-            String::from_utf8_lossy(&text).into_owned(),
-            end.err().map(|error| error.kind()),
-        )
+        (String::from_utf8_lossy(&text).into_owned(), end.err().map(|error| error.kind()))
     }
 
     #[test]
     fn frames_follow_each_other() {
         assert_eq!(decoded(&[&FRAME]), (TEXT.to_owned(), None));
-        assert_eq!(
-            decoded(&[&FRAME, &SKIPPABLE, &FRAME, &SKIPPABLE]),
-            (TEXT.repeat(2), None)
-        );
+        assert_eq!(decoded(&[&FRAME, &SKIPPABLE, &FRAME, &SKIPPABLE]), (TEXT.repeat(2), None));
         // Without a checksum; the only block repeats one byte five times.
         let repeated = [0x28, 0xb5, 0x2f, 0xfd, 0x00, 0x68, (5 << 3) | 0b011, 0, 0, b'a'];
         assert_eq!(decoded(&[&repeated, &FRAME]), (format!("aaaaa{TEXT}"), None));

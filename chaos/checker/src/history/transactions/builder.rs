@@ -126,9 +126,7 @@ impl Builder {
     pub(in crate::history) fn expect(&mut self, part: u64, whole: u64) {
         let growth = whole as f64 / part.max(1) as f64 * ESTIMATE_MARGIN;
         let missing = |now: usize| (now as f64 * (growth - 1.0).clamp(0.0, GROWTH_MAX)) as usize;
-        let History {
-            transactions, steps, ..
-        } = &mut self.history;
+        let History { transactions, steps, .. } = &mut self.history;
         let _ = transactions.try_reserve_exact(missing(transactions.len()));
         let _ = steps.try_reserve_exact(missing(steps.len()));
     }
@@ -146,10 +144,7 @@ impl Builder {
         };
         let transaction = &mut self.history.transactions[number.map_err(invalid)? as usize];
         transaction.line = u32::try_from(line).unwrap_or(NONE);
-        transaction.index = event
-            .index
-            .and_then(|index| index.try_into().ok())
-            .unwrap_or(NONE);
+        transaction.index = event.index.and_then(|index| index.try_into().ok()).unwrap_or(NONE);
         transaction.is_final |= event.is_final;
         if event.node != NONE {
             transaction.node = event.node;
@@ -207,10 +202,7 @@ impl Builder {
 
     fn end(&mut self, event: &Event, time: Nanos) -> Result<u32, String> {
         let Process { open, acknowledged } = match event.process {
-            NONE => Process {
-                open: self.close_anonymous(event),
-                acknowledged: None,
-            },
+            NONE => Process { open: self.close_anonymous(event), acknowledged: None },
             process => {
                 let next = self.history.len() as u32;
                 let process = self.processes.entry(process).or_default();
@@ -238,16 +230,12 @@ impl Builder {
         let transaction = &mut self.history.transactions[number as usize];
         let line = transaction.line;
         if time < transaction.start {
-            return Err(format!(
-                "the transaction of line {line} completes before it begins"
-            ));
+            return Err(format!("the transaction of line {line} completes before it begins"));
         }
         (transaction.end, transaction.outcome) = (time, event.kind);
         if event.kind == EventKind::Ok {
             if !self.has_same_steps(number, event) {
-                return Err(format!(
-                    "the steps differ from those that were invoked in line {line}"
-                ));
+                return Err(format!("the steps differ from those that were invoked in line {line}"));
             }
             self.set_results(number, event);
         }
@@ -293,16 +281,9 @@ impl Builder {
     fn set_steps(&mut self, number: u32, event: &Event) -> Result<(), String> {
         /// The graph has a few nodes and edges for each transaction and step, and numbers them in 32 bits.
         const SIZE_MAX: usize = 1 << 29;
-        let History {
-            transactions,
-            steps,
-            keys,
-            ..
-        } = &mut self.history;
+        let History { transactions, steps, keys, .. } = &mut self.history;
         if transactions.len() + steps.len() + event.steps.len() > SIZE_MAX {
-            return Err(format!(
-                "the history has more than {SIZE_MAX} transactions and steps"
-            ));
+            return Err(format!("the history has more than {SIZE_MAX} transactions and steps"));
         }
         let transaction = &mut transactions[number as usize];
         (transaction.first_step, transaction.step_count) = (steps.len() as u32, event.steps.len() as u32);
@@ -363,12 +344,7 @@ fn index_writes(history: &History) -> Result<Groups<Write>, InvalidEvent> {
         for transaction in history.numbers() {
             for step in history.steps_of(transaction) {
                 let Some(value) = step.written() else { continue };
-                let write = Write {
-                    value,
-                    transaction,
-                    previous: NONE,
-                    is_intermediate: false,
-                };
+                let write = Write { value, transaction, previous: NONE, is_intermediate: false };
                 writes.push(step.key, write);
             }
         }
@@ -392,11 +368,7 @@ fn index_writes(history: &History) -> Result<Groups<Write>, InvalidEvent> {
         return Ok(writes);
     };
     let lines = [first, second].map(|write| history.transaction(write.transaction).line);
-    let (verb, noun) = if history.has_registers {
-        ("written", "values")
-    } else {
-        ("appended", "elements")
-    };
+    let (verb, noun) = if history.has_registers { ("written", "values") } else { ("appended", "elements") };
     let place = if first.transaction == second.transaction {
         "by one transaction".to_owned()
     } else {

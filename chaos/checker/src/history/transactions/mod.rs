@@ -169,22 +169,18 @@ impl History {
     pub fn set_initial(&mut self, value: &str) -> Result<(), String> {
         if !self.has_registers {
             return Err(
-                "this requires registers, but no transaction writes one or reads a value from one".to_owned(),
+                "this requires registers, but no transaction writes one or reads a value from one".to_owned()
             );
         }
         if matches!(value, "nil" | "null") {
             return Ok(());
         }
         let (symbols, nil) = (self.symbols.of_spelling(value), self.symbols.of_literal("nil"));
-        let rewritten = self
-            .steps
-            .iter()
-            .find(|step| step.written().is_some_and(|one| symbols.contains(&one)));
+        let rewritten =
+            self.steps.iter().find(|step| step.written().is_some_and(|one| symbols.contains(&one)));
         if let Some(step) = rewritten {
             let key = self.key_name(step.key);
-            return Err(format!(
-                "that is also written to key {key}; the values of a key must be unique"
-            ));
+            return Err(format!("that is also written to key {key}; the values of a key must be unique"));
         }
         for step in &mut self.steps {
             step.action = match step.action {
@@ -220,10 +216,7 @@ impl History {
     /// The number of the write of a value to a key.
     #[inline]
     pub(crate) fn find_write(&self, key: u32, value: Symbol) -> Option<u32> {
-        let found = self
-            .writes
-            .of(key)
-            .binary_search_by_key(&value, |write| write.value);
+        let found = self.writes.of(key).binary_search_by_key(&value, |write| write.value);
         Some((self.writes.range(key).start + found.ok()?) as u32)
     }
 
@@ -248,10 +241,6 @@ impl History {
 
     /// A key or value in a message. Different symbols have different names.
     pub(crate) fn name(&self, symbol: Symbol) -> String {
-        if self.is_of_run {
-            self.symbols.characters(symbol)
-        } else {
-            self.symbols.spelling(symbol)
-        }
+        if self.is_of_run { self.symbols.characters(symbol) } else { self.symbols.spelling(symbol) }
     }
 }

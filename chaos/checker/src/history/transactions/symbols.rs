@@ -69,8 +69,7 @@ impl Symbols {
 
     /// The value without its type.
     pub(crate) fn characters(&self, symbol: Symbol) -> String {
-        self.scalar(symbol)
-            .map_or_else(|| symbol.to_string(), |one| one.untyped().to_owned())
+        self.scalar(symbol).map_or_else(|| symbol.to_string(), |one| one.untyped().to_owned())
     }
 
     /// The value as in EDN, but a text is in quotes only if it could be taken for something else.

@@ -80,15 +80,8 @@ impl<'a> KnownChanges<'a> {
         }
         if let Some(value) = written(operation).and_then(|value| self.history.value(value)) {
             let index = operation.index().filter(|_| operation.outcome == EventKind::Ok);
-            let writer = Writer {
-                operation: number,
-                repeated: false,
-                index,
-            };
-            self.writers
-                .entry((key, value))
-                .and_modify(|known| known.repeated = true)
-                .or_insert(writer);
+            let writer = Writer { operation: number, repeated: false, index };
+            self.writers.entry((key, value)).and_modify(|known| known.repeated = true).or_insert(writer);
         }
     }
 

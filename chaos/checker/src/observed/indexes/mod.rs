@@ -45,19 +45,13 @@ pub(super) fn check(history: &History, sources: &Sources<'_>, basis: &Basis<'_>)
 /// Finds two changes with one index, and one change with two.
 fn compare<'a>(mut known: KnownChanges<'a>, sources: &Sources<'a>) -> Findings {
     let mut contradiction = |changes: &'a [Change], node: &'a str, time| {
-        changes.iter().find_map(|change| {
-            known
-                .has_key(&change.key)
-                .then(|| known.add(change, node, time).err())?
-        })
+        changes
+            .iter()
+            .find_map(|change| known.has_key(&change.key).then(|| known.add(change, node, time).err())?)
     };
     let mut messages = sources.watches.iter().flat_map(|watch| &watch.messages);
     let watches = messages.find_map(|message| contradiction(&message.changes, &message.node, message.time));
     let mut answers = sources.scans.iter().map(|scan| scan.answer);
     let scans = answers.find_map(|scan| contradiction(&scan.entries, &scan.node, scan.time));
-    Findings {
-        watches: watches.map(Finding::Violation),
-        scans,
-        exactly_once: known.applied_twice(),
-    }
+    Findings { watches: watches.map(Finding::Violation), scans, exactly_once: known.applied_twice() }
 }

@@ -33,9 +33,7 @@ pub(super) fn read<'a>(known: &mut KnownChanges<'a>, scans: &[Scan<'a>]) -> Opti
                 );
                 return Some(known.witness(&entry.key, sentence, &[]));
             }
-            known
-                .has_key(&entry.key)
-                .then(|| known.add(entry, &answer.node, answer.time).err())?
+            known.has_key(&entry.key).then(|| known.add(entry, &answer.node, answer.time).err())?
         })
     })
 }
@@ -43,9 +41,7 @@ pub(super) fn read<'a>(known: &mut KnownChanges<'a>, scans: &[Scan<'a>]) -> Opti
 /// The first scan that lacks a change.
 pub(super) fn check(known: &KnownChanges<'_>, scans: &[Scan<'_>]) -> Option<Box<Witness>> {
     let by_key = by_key(known);
-    scans
-        .iter()
-        .find_map(|scan| check_snapshot(known, &by_key, scan).err())
+    scans.iter().find_map(|scan| check_snapshot(known, &by_key, scan).err())
 }
 
 fn by_key<'a>(known: &KnownChanges<'a>) -> ByKey<'a> {
@@ -72,16 +68,10 @@ fn by_key<'a>(known: &KnownChanges<'a>) -> ByKey<'a> {
 fn check_snapshot(
     known: &KnownChanges<'_>,
     by_key: &ByKey<'_>,
-    &Scan {
-        answer: scan,
-        not_before,
-    }: &Scan<'_>,
+    &Scan { answer: scan, not_before }: &Scan<'_>,
 ) -> Result<(), Box<Witness>> {
-    let entries: HashMap<&str, &Change> = scan
-        .entries
-        .iter()
-        .map(|entry| (entry.key.as_str(), entry))
-        .collect();
+    let entries: HashMap<&str, &Change> =
+        scan.entries.iter().map(|entry| (entry.key.as_str(), entry)).collect();
     let end = scan.end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
     if scan.end.as_deref().is_some_and(|end| end <= scan.start.as_str()) {
         return Ok(());
@@ -93,9 +83,7 @@ fn check_snapshot(
         let Some(latest) = covered.max(known_before).checked_sub(1) else {
             continue;
         };
-        let VersionedChange {
-            index, known_change, ..
-        } = &changes[latest];
+        let VersionedChange { index, known_change, .. } = &changes[latest];
         let entry = entries.get(key);
         let explained = match entry {
             Some(entry) => entry.index >= *index,

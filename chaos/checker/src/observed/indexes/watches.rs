@@ -53,10 +53,7 @@ fn follow<'a>(known: &mut KnownChanges<'a>, watch: &sources::Watch<'a>) -> Resul
             } else if change.index <= latest {
                 Some(format!("after everything up to index {latest}"))
             } else if change.index > message.index {
-                Some(format!(
-                    "in a message that only covers up to index {}",
-                    message.index
-                ))
+                Some(format!("in a message that only covers up to index {}", message.index))
             } else {
                 None
             };
@@ -68,11 +65,7 @@ fn follow<'a>(known: &mut KnownChanges<'a>, watch: &sources::Watch<'a>) -> Resul
             known.add(change, &message.node, message.time)?;
         }
     }
-    Ok(Watch {
-        messages: watch.messages.clone(),
-        is_short: watch.opened.is_some(),
-        changes,
-    })
+    Ok(Watch { messages: watch.messages.clone(), is_short: watch.opened.is_some(), changes })
 }
 
 fn describe_violation(message: &WatchMessage, change: &Change, wrong: &str) -> String {
@@ -95,17 +88,14 @@ impl Watch<'_> {
     /// Finds a change that is missing, although the watch covers its index.
     fn missing(&self, known: &KnownChanges<'_>) -> Option<Box<Witness>> {
         self.messages.iter().find_map(|message| {
-            let covered = known
-                .changes
-                .range(message.from..message.index.saturating_add(1).max(message.from));
+            let covered =
+                known.changes.range(message.from..message.index.saturating_add(1).max(message.from));
             let mut missing = covered.filter(|(index, known_change)| {
                 known_change.is_certain
                     && known_change.key.starts_with(&message.prefix)
                     && !self.changes.contains(index)
             });
-            missing
-                .next()
-                .map(|(index, known_change)| missing_change(message, *index, known_change, known))
+            missing.next().map(|(index, known_change)| missing_change(message, *index, known_change, known))
         })
     }
 }

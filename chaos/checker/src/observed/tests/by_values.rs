@@ -36,21 +36,13 @@ impl Record {
         let mut record = Record::default();
         for line in text.split(';') {
             let words: Vec<&str> = line.split_whitespace().collect();
-            record.add(
-                (words[0].parse().unwrap(), words[1].parse().unwrap()),
-                words[2],
-                &words[3..],
-            );
+            record.add((words[0].parse().unwrap(), words[1].parse().unwrap()), words[2], &words[3..]);
         }
         let history = History::new(&record.events).unwrap();
         let basis = Basis {
             settled_at: text.contains("settled").then_some(90),
             scans_are_fresh: !text.contains("weak"),
-            indexes: if text.contains("compared") {
-                Indexes::Compared
-            } else {
-                Indexes::Unused
-            },
+            indexes: if text.contains("compared") { Indexes::Compared } else { Indexes::Unused },
             ..BY_VALUES
         };
         check_answers(&history, &record.observations, &record.answers, &basis)
@@ -143,13 +135,7 @@ impl Record {
             "compacted" | "forgotten" => {
                 let (request, cause) = match what {
                     "compacted" => (Refused::Watch { start_index: 5 }, Cause::Compacted(number(0))),
-                    _ => (
-                        Refused::Write {
-                            sequence: 5,
-                            acknowledged: number(0),
-                        },
-                        Cause::ReplyForgotten,
-                    ),
+                    _ => (Refused::Write { sequence: 5, acknowledged: number(0) }, Cause::ReplyForgotten),
                 };
                 Answer::Refusal(Refusal {
                     time,
@@ -183,14 +169,7 @@ impl Record {
             _ => EventKind::Ok,
         };
         let process = self.events.len() as u64;
-        self.events.push(Event::bare(
-            process,
-            EventKind::Invoke,
-            f,
-            key.clone(),
-            asked,
-            begun,
-        ));
+        self.events.push(Event::bare(process, EventKind::Invoke, f, key.clone(), asked, begun));
         self.events.push(Event {
             node: Some("n2".to_owned()),
             ..Event::bare(process, outcome, f, key, answered, time)
@@ -202,18 +181,11 @@ fn session_reply(begun: Nanos, words: &[&str]) -> SessionReply {
     match words {
         ["opened"] => SessionReply::Opened,
         ["maybe"] => SessionReply::MaybeOpened,
-        ["closed", existed] => SessionReply::Closed {
-            existed: existed.parse().unwrap(),
-        },
-        ["deleted", existed] => SessionReply::Deleted {
-            sequence: 1,
-            begun,
-            existed: existed.parse().unwrap(),
-        },
-        ["found", value] => SessionReply::Mismatch {
-            sequence: 1,
-            current: Some((*value).to_owned()),
-        },
+        ["closed", existed] => SessionReply::Closed { existed: existed.parse().unwrap() },
+        ["deleted", existed] => {
+            SessionReply::Deleted { sequence: 1, begun, existed: existed.parse().unwrap() }
+        }
+        ["found", value] => SessionReply::Mismatch { sequence: 1, current: Some((*value).to_owned()) },
         _ => SessionReply::AcceptedAfterClose,
     }
 }
@@ -223,35 +195,20 @@ fn session_reply(begun: Nanos, words: &[&str]) -> SessionReply {
 fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> OperatorCall {
     let member = "n4".to_owned();
     let listed = |role| Vec::from_iter((words[0] == role).then(|| "n4".to_owned()));
-    let option = |name: &str| {
-        words
-            .iter()
-            .find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
-    };
+    let option = |name: &str| words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
     let (request, node, says) = match what {
-        "move" => (
-            OperatorRequest::Move(member, "new".to_owned()),
-            "n1",
-            OperatorResult::Changed,
-        ),
+        "move" => (OperatorRequest::Move(member, "new".to_owned()), "n1", OperatorResult::Changed),
         "add" => (OperatorRequest::Add(member), "n1", OperatorResult::Changed),
         "promote" => (OperatorRequest::Promote(member), "n1", OperatorResult::Changed),
         "remove" => (OperatorRequest::Remove(member), "n1", OperatorResult::Changed),
-        "transfer" => (
-            OperatorRequest::Transfer(member),
-            "n1",
-            OperatorResult::Leader(words[0].to_owned()),
-        ),
+        "transfer" => (OperatorRequest::Transfer(member), "n1", OperatorResult::Leader(words[0].to_owned())),
         _ => (
             OperatorRequest::Members,
             "n2",
             OperatorResult::Members {
                 voters: listed("voter"),
                 others: listed("learner"),
-                addresses: option("at")
-                    .map(|at| ("n4".to_owned(), at.to_owned()))
-                    .into_iter()
-                    .collect(),
+                addresses: option("at").map(|at| ("n4".to_owned(), at.to_owned())).into_iter().collect(),
                 committed: option("index").map(|index| index.parse().unwrap()),
             },
         ),
@@ -259,12 +216,7 @@ fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> O
     let reply = match words[0] {
         "refused" => OperatorReply::Refused,
         "unknown" => OperatorReply::Unknown,
-        _ => OperatorReply::Done(Done {
-            time,
-            node: node.to_owned(),
-            term: 1,
-            says,
-        }),
+        _ => OperatorReply::Done(Done { time, node: node.to_owned(), term: 1, says }),
     };
     OperatorCall {
         begun,
@@ -362,10 +314,7 @@ fn a_wrong_answer_fails_one_check_and_its_twin_none() {
             checks.retain(|check| check.status != CheckStatus::Pass);
             checks
         });
-        assert!(
-            matches!(&wrong[..], [check] if check.detail.contains(words)),
-            "{text}: {wrong:#?}"
-        );
+        assert!(matches!(&wrong[..], [check] if check.detail.contains(words)), "{text}: {wrong:#?}");
         assert!(right.is_empty(), "{text}: {right:#?}");
     }
 }

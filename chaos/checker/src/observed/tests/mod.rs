@@ -109,10 +109,7 @@ impl SimulatedRun {
         };
         self.event(process, EventKind::Invoke, f, key, value.clone());
         let happens = outcome == EventKind::Ok || (outcome == EventKind::Info && self.rng.random_bool(0.5));
-        let mut answer = (
-            value.clone(),
-            self.state.get(key).map_or(0, |change| change.index),
-        );
+        let mut answer = (value.clone(), self.state.get(key).map_or(0, |change| change.index));
         match (f, &value) {
             (Function::Read, _) => {
                 let seen = self.state.get(key).and_then(|change| change.value.clone());
@@ -156,12 +153,7 @@ impl SimulatedRun {
         if self.index < from {
             return;
         }
-        let changes = self
-            .log
-            .iter()
-            .filter(|change| change.index >= from)
-            .cloned()
-            .collect();
+        let changes = self.log.iter().filter(|change| change.index >= from).cloned().collect();
         let message = WatchMessage {
             watch: number as u32,
             prefix: String::new(),
@@ -215,30 +207,24 @@ impl SimulatedRun {
     }
 
     fn watch_messages(&mut self) -> impl Iterator<Item = &mut WatchMessage> {
-        self.observations
-            .iter_mut()
-            .filter_map(|observation| match observation {
-                Observation::Watch(message) => Some(message),
-                _ => None,
-            })
+        self.observations.iter_mut().filter_map(|observation| match observation {
+            Observation::Watch(message) => Some(message),
+            _ => None,
+        })
     }
 
     fn scan_answers(&mut self) -> impl Iterator<Item = &mut ScanAnswer> {
-        self.observations
-            .iter_mut()
-            .filter_map(|observation| match observation {
-                Observation::Scan(answer) => Some(answer),
-                _ => None,
-            })
+        self.observations.iter_mut().filter_map(|observation| match observation {
+            Observation::Scan(answer) => Some(answer),
+            _ => None,
+        })
     }
 
     fn stamped_answers(&mut self) -> impl Iterator<Item = &mut StampedAnswer> {
-        self.observations
-            .iter_mut()
-            .filter_map(|observation| match observation {
-                Observation::Stamped(answer) => Some(answer),
-                _ => None,
-            })
+        self.observations.iter_mut().filter_map(|observation| match observation {
+            Observation::Stamped(answer) => Some(answer),
+            _ => None,
+        })
     }
 }
 
@@ -248,12 +234,7 @@ fn a_correct_store_passes() {
         let run = SimulatedRun::new(seed, 60);
         let checks = match seed % 2 {
             0 => run.check(),
-            _ => check_answers(
-                &History::new(&run.events).unwrap(),
-                &run.observations,
-                &[],
-                &BY_VALUES,
-            ),
+            _ => check_answers(&History::new(&run.events).unwrap(), &run.observations, &[], &BY_VALUES),
         };
         for check in checks {
             let fine = check.status == CheckStatus::Pass
@@ -287,85 +268,46 @@ const CORRUPTIONS: &[(&str, &str, &str, Corruption)] = &[
         last.changes.push(first);
         true
     }),
-    (
-        "changes are out of order",
-        "watches",
-        "after everything up to",
-        |run| {
-            let mut long = run.watch_messages().filter(|message| message.changes.len() > 1);
-            long.next().map(|message| message.changes.swap(0, 1)).is_some()
-        },
-    ),
-    (
-        "a change is beyond its message",
-        "watches",
-        "in a message that only covers up to",
-        |run| {
-            let mut long = run.watch_messages().filter(|message| !message.changes.is_empty());
-            long.next()
-                .map(|message| message.index = message.changes.last().unwrap().index - 1)
-                .is_some()
-        },
-    ),
-    (
-        "a watch has another value",
-        "watches",
-        "which was never written",
-        |run| {
-            // Only this watch may show the value.
-            run.events.iter_mut().for_each(|event| event.index = None);
-            let first = |observation: &Observation| matches!(observation, Observation::Watch(message) if message.watch == 0);
-            run.observations.retain(first);
-            let mut changes = run.watch_messages().flat_map(|message| &mut message.changes);
-            let change = changes.find(|change| change.value.is_some());
-            change
-                .map(|change| change.value = Some("garbage".into()))
-                .is_some()
-        },
-    ),
-    (
-        "a watch contradicts a response",
-        "watches",
-        "but according to the response of",
-        |run| {
-            let written = run.events.iter().filter(|event| event.f == Function::Write);
-            let Some(index) = written.filter_map(|event| event.index).next() else {
-                return false;
-            };
-            let mut changes = run.watch_messages().flat_map(|message| &mut message.changes);
-            let change = changes.find(|change| change.index == index);
-            change
-                .map(|change| change.value = Some("another".into()))
-                .is_some()
-        },
-    ),
-    (
-        "a watch receives other keys",
-        "watches",
-        "although it only watches",
-        |run| {
-            let mut long = run.watch_messages().filter(|message| !message.changes.is_empty());
-            long.next().map(|message| message.prefix = "m".into()).is_some()
-        },
-    ),
-    (
-        "a failed write is reported",
-        "watches",
-        "a write that had failed",
-        |run| {
-            let reported: Vec<String> = run
-                .watch_messages()
-                .flat_map(|message| &message.changes)
-                .filter_map(|change| change.value.clone())
-                .collect();
-            let mut ends = run
-                .events
-                .iter_mut()
-                .filter(|event| event.kind == EventKind::Info);
-            let end = ends.find(|event| matches!(&event.value, Value::One(text) if reported.contains(text)));
-            end.map(|event| event.kind = EventKind::Fail).is_some()
-        },
-    ),
+    ("changes are out of order", "watches", "after everything up to", |run| {
+        let mut long = run.watch_messages().filter(|message| message.changes.len() > 1);
+        long.next().map(|message| message.changes.swap(0, 1)).is_some()
+    }),
+    ("a change is beyond its message", "watches", "in a message that only covers up to", |run| {
+        let mut long = run.watch_messages().filter(|message| !message.changes.is_empty());
+        long.next().map(|message| message.index = message.changes.last().unwrap().index - 1).is_some()
+    }),
+    ("a watch has another value", "watches", "which was never written", |run| {
+        // Only this watch may show the value.
+        run.events.iter_mut().for_each(|event| event.index = None);
+        let first = |observation: &Observation| matches!(observation, Observation::Watch(message) if message.watch == 0);
+        run.observations.retain(first);
+        let mut changes = run.watch_messages().flat_map(|message| &mut message.changes);
+        let change = changes.find(|change| change.value.is_some());
+        change.map(|change| change.value = Some("garbage".into())).is_some()
+    }),
+    ("a watch contradicts a response", "watches", "but according to the response of", |run| {
+        let written = run.events.iter().filter(|event| event.f == Function::Write);
+        let Some(index) = written.filter_map(|event| event.index).next() else {
+            return false;
+        };
+        let mut changes = run.watch_messages().flat_map(|message| &mut message.changes);
+        let change = changes.find(|change| change.index == index);
+        change.map(|change| change.value = Some("another".into())).is_some()
+    }),
+    ("a watch receives other keys", "watches", "although it only watches", |run| {
+        let mut long = run.watch_messages().filter(|message| !message.changes.is_empty());
+        long.next().map(|message| message.prefix = "m".into()).is_some()
+    }),
+    ("a failed write is reported", "watches", "a write that had failed", |run| {
+        let reported: Vec<String> = run
+            .watch_messages()
+            .flat_map(|message| &message.changes)
+            .filter_map(|change| change.value.clone())
+            .collect();
+        let mut ends = run.events.iter_mut().filter(|event| event.kind == EventKind::Info);
+        let end = ends.find(|event| matches!(&event.value, Value::One(text) if reported.contains(text)));
+        end.map(|event| event.kind = EventKind::Fail).is_some()
+    }),
     ("a watch lags behind", "watches", "nothing beyond index", |run| {
         let Some(last) = run.log.last().map(|change| change.index) else {
             return false;
@@ -383,92 +325,57 @@ const CORRUPTIONS: &[(&str, &str, &str, Corruption)] = &[
             |event: &Event| event.f == Function::Delete && event.kind == EventKind::Info && event.key == key;
         !run.events.iter().any(loose)
     }),
-    (
-        "a scan mixes old and new versions",
-        "scans",
-        "as of index",
-        |run| {
-            let log = run.log.clone();
-            let entries = run.scan_answers().flat_map(|answer| &mut answer.entries);
-            for entry in entries {
-                let mut older = log.iter().filter(|change| {
-                    change.key == entry.key && change.index < entry.index && change.value.is_some()
-                });
-                if let Some(older) = older.next_back() {
-                    *entry = older.clone();
-                    return true;
-                }
+    ("a scan mixes old and new versions", "scans", "as of index", |run| {
+        let log = run.log.clone();
+        let entries = run.scan_answers().flat_map(|answer| &mut answer.entries);
+        for entry in entries {
+            let mut older = log.iter().filter(|change| {
+                change.key == entry.key && change.index < entry.index && change.value.is_some()
+            });
+            if let Some(older) = older.next_back() {
+                *entry = older.clone();
+                return true;
             }
-            false
-        },
-    ),
-    (
-        "a scan is older than the request",
-        "scans",
-        "as of index",
-        |run| {
-            // Returns the first full scan again at the end.
-            let Some(mut old) = run
-                .scan_answers()
-                .find(|answer| answer.start.is_empty() && answer.end.is_none())
-                .cloned()
-            else {
-                return false;
-            };
-            let outdated = |entry: &Change| run.state[&entry.key].index > entry.index;
-            // Keys that were deleted or created do not count.
-            let changed = old.entries.iter().any(outdated);
-            (old.begun, old.time) = (run.now(), run.now());
-            run.observations.push(Observation::Scan(old));
-            changed
-        },
-    ),
+        }
+        false
+    }),
+    ("a scan is older than the request", "scans", "as of index", |run| {
+        // Returns the first full scan again at the end.
+        let Some(mut old) =
+            run.scan_answers().find(|answer| answer.start.is_empty() && answer.end.is_none()).cloned()
+        else {
+            return false;
+        };
+        let outdated = |entry: &Change| run.state[&entry.key].index > entry.index;
+        // Keys that were deleted or created do not count.
+        let changed = old.entries.iter().any(outdated);
+        (old.begun, old.time) = (run.now(), run.now());
+        run.observations.push(Observation::Scan(old));
+        changed
+    }),
     ("a scan is out of order", "scans", "out of order", |run| {
         let mut long = run.scan_answers().filter(|answer| answer.entries.len() > 1);
         long.next().map(|answer| answer.entries.swap(0, 1)).is_some()
     }),
     ("a scan leaves its range", "scans", "outside the range", |run| {
         let mut long = run.scan_answers().filter(|answer| !answer.entries.is_empty());
-        long.next()
-            .map(|answer| answer.end = Some(answer.entries[0].key.clone()))
-            .is_some()
+        long.next().map(|answer| answer.end = Some(answer.entries[0].key.clone())).is_some()
     }),
-    (
-        "a second response has another index",
-        "exactly_once",
-        "was entry",
-        |run| {
-            run.stamped_answers()
-                .nth(1)
-                .map(|answer| answer.reply = StampReply::Done(9999))
-                .is_some()
-        },
-    ),
-    (
-        "a session is expired",
-        "exactly_once",
-        "had expired session",
-        |run| {
-            run.stamped_answers()
-                .nth(1)
-                .map(|answer| answer.reply = StampReply::Expired)
-                .is_some()
-        },
-    ),
-    (
-        "a write takes effect twice",
-        "exactly_once",
-        "took effect twice",
-        |run| {
-            let Some(change) = run.log.iter().find(|change| change.value.is_some()).cloned() else {
-                return false;
-            };
-            run.change(&change.key, change.value.clone());
-            run.watch(0);
-            run.watch(1);
-            true
-        },
-    ),
+    ("a second response has another index", "exactly_once", "was entry", |run| {
+        run.stamped_answers().nth(1).map(|answer| answer.reply = StampReply::Done(9999)).is_some()
+    }),
+    ("a session is expired", "exactly_once", "had expired session", |run| {
+        run.stamped_answers().nth(1).map(|answer| answer.reply = StampReply::Expired).is_some()
+    }),
+    ("a write takes effect twice", "exactly_once", "took effect twice", |run| {
+        let Some(change) = run.log.iter().find(|change| change.value.is_some()).cloned() else {
+            return false;
+        };
+        run.change(&change.key, change.value.clone());
+        run.watch(0);
+        run.watch(1);
+        true
+    }),
 ];
 
 #[test]
@@ -494,27 +401,15 @@ fn every_corruption_is_reported() {
 #[test]
 fn compacted_changes_may_be_skipped() {
     let mut run = SimulatedRun::new(3, 60);
-    let message = run
-        .watch_messages()
-        .find(|message| message.watch == 0 && message.changes.len() > 1)
-        .unwrap();
+    let message =
+        run.watch_messages().find(|message| message.watch == 0 && message.changes.len() > 1).unwrap();
     let skipped = message.changes.remove(0);
     message.from = skipped.index + 1;
     // A gap needs an earlier message.
-    let before = WatchMessage {
-        from: 1,
-        index: 0,
-        changes: Vec::new(),
-        time: 0,
-        ..message.clone()
-    };
+    let before = WatchMessage { from: 1, index: 0, changes: Vec::new(), time: 0, ..message.clone() };
     run.observations.insert(0, Observation::Watch(before));
     let checks = run.check();
     let check = checks.iter().find(|check| check.name == "watches").unwrap();
     assert_eq!(check.status, CheckStatus::Pass, "{check:#?}");
-    assert!(
-        check.detail.contains("they had been compacted"),
-        "{}",
-        check.detail
-    );
+    assert!(check.detail.contains("they had been compacted"), "{}", check.detail);
 }

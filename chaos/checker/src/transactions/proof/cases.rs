@@ -13,10 +13,7 @@ pub(in crate::transactions) fn of_case<'a>(
     case: Case,
 ) -> Draft<'a> {
     let mut draft = Draft::new(versions.history, phenomenon);
-    let read = Place {
-        transaction: case.reader,
-        step: case.step,
-    };
+    let read = Place { transaction: case.reader, step: case.step };
     let conclusion = match phenomenon {
         Phenomenon::GarbageRead => Some(draft.garbage(read, case.culprit)),
         Phenomenon::IncompatibleOrder => draft.incompatible_order(read),
@@ -24,9 +21,7 @@ pub(in crate::transactions) fn of_case<'a>(
         Phenomenon::LostUpdate => draft.lost_update(read, case.culprit),
         _ => draft.wrong_element(phenomenon, read, case.culprit),
     };
-    draft
-        .conclude(conclusion.expect("the steps that show an anomaly are in the history"))
-        .with_sources()
+    draft.conclude(conclusion.expect("the steps that show an anomaly are in the history")).with_sources()
 }
 
 /// The proof for the first acknowledged append that no read returned, although one returned an append that began after it. It has only
@@ -63,9 +58,8 @@ pub(in crate::transactions) fn of_lost_append(versions: &Versions<'_>) -> Option
         });
         lost.extend(appends.map(|write| (write, key, read, later.value)));
     }
-    let (write, key, read, later) = *lost
-        .iter()
-        .min_by_key(|(write, ..)| history.transaction(write.transaction).end)?;
+    let (write, key, read, later) =
+        *lost.iter().min_by_key(|(write, ..)| history.transaction(write.transaction).end)?;
     let append = place_of_write(history, key, write.value)?;
     let mut draft = Draft::new(history, Phenomenon::LostAppend);
     draft.follow_in_time(append.transaction, read.transaction);
@@ -76,20 +70,13 @@ pub(in crate::transactions) fn of_lost_append(versions: &Versions<'_>) -> Option
         draft.symbol(later),
         draft.value(append)
     );
-    Some(
-        draft
-            .conclude(conclusion)
-            .finish(Some(Isolation::StrongReadCommitted), lost.len() as u64),
-    )
+    Some(draft.conclude(conclusion).finish(Some(Isolation::StrongReadCommitted), lost.len() as u64))
 }
 
 /// The steps of a transaction on the key of one of them, with their places.
 fn on_same_key(history: &History, place: Place) -> impl DoubleEndedIterator<Item = (Place, Action)> {
     let steps = history.steps_of(place.transaction);
-    let same = steps
-        .iter()
-        .enumerate()
-        .filter(move |(_, step)| step.key == steps[place.step].key);
+    let same = steps.iter().enumerate().filter(move |(_, step)| step.key == steps[place.step].key);
     same.map(move |(step, one)| (Place { step, ..place }, one.action))
 }
 
@@ -124,10 +111,7 @@ impl Draft<'_> {
             Phenomenon::FutureRead => format!("{did}, before it {wrote} {value} itself"),
             Phenomenon::IntermediateRead => {
                 let (last, _) = on_same_key(history, write).rfind(is_write)?;
-                format!(
-                    "but {writer} then {wrote} {}, so that state was never committed",
-                    self.value(last)
-                )
+                format!("but {writer} then {wrote} {}, so that state was never committed", self.value(last))
             }
             _ => {
                 let previous = history.write(history.find_write(key, element)?).previous;
@@ -172,9 +156,7 @@ impl Draft<'_> {
             story += &format!(", appended {}", self.value(*write));
         }
         let result = self.value(read);
-        Some(format!(
-            "{story}, and then read that key as {result}, which does not follow from its own steps"
-        ))
+        Some(format!("{story}, and then read that key as {result}, which does not follow from its own steps"))
     }
 
     fn lost_update(&mut self, read: Place, other: u32) -> Option<String> {

@@ -31,11 +31,7 @@ pub(in crate::transactions) fn of_cycle<'a>(
         match hop.kind {
             Kind::Process if !is_earlier || model.order() != Order::Realtime => {
                 let process = history.symbols.characters(history.transaction(from).process);
-                let clause = format!(
-                    "process {process} ran {} before {}",
-                    draft.name(from),
-                    draft.name(to)
-                );
+                let clause = format!("process {process} ran {} before {}", draft.name(from), draft.name(to));
                 draft.follow(EdgeKind::Process, from, to, clause);
             }
             Kind::Process | Kind::Realtime => draft.follow_in_time(from, to),
@@ -142,9 +138,7 @@ pub(super) fn dependency(
     }
     let made = |step: &Step| versions.made_by(step.key, step.written()?);
     let is_last = |step: &Step| {
-        let write = step
-            .written()
-            .and_then(|value| history.find_write(step.key, value));
+        let write = step.written().and_then(|value| history.find_write(step.key, value));
         write.is_some_and(|write| !history.write(write).is_intermediate)
     };
     // Whether a write comes right after a version, or may do so.
@@ -167,20 +161,13 @@ pub(super) fn dependency(
         Kind::InferredRw => versions.read_by(one).is_some() && is_last(other),
         Kind::Update => {
             let is_unordered = versions.unordered(one.key).binary_search(&from).is_ok();
-            let read = versions
-                .read_by(one)
-                .filter(|read| *read == versions.ordered(one.key));
+            let read = versions.read_by(one).filter(|read| *read == versions.ordered(one.key));
             is_unordered && read.is_some_and(|version| follows(version, other))
         }
-        _ => versions
-            .read_by(one)
-            .is_some_and(|version| follows(version, other)),
+        _ => versions.read_by(one).is_some_and(|version| follows(version, other)),
     };
     places(from).find_map(|(earlier, one)| {
-        let (later, _) = later
-            .get(&one.key)?
-            .iter()
-            .find(|(_, other)| makes_edge(one, other))?;
+        let (later, _) = later.get(&one.key)?.iter().find(|(_, other)| makes_edge(one, other))?;
         Some((earlier, *later))
     })
 }
@@ -190,30 +177,20 @@ impl Draft<'_> {
     fn explain(&mut self, versions: &Versions<'_>, kind: Kind, from: Place, to: Place) {
         let (kind, from, clause) = match kind {
             Kind::Wr => (EdgeKind::Wr, from, self.read_from(from, to)),
-            Kind::InferredRw => (
-                EdgeKind::Rw,
-                from,
-                format!("{} ({OTHER_ORDER})", self.missed(from, to)),
-            ),
-            Kind::InferredWw => (
-                EdgeKind::Ww,
-                from,
-                format!("{} ({OTHER_ORDER})", self.overwritten(from, to)),
-            ),
+            Kind::InferredRw => (EdgeKind::Rw, from, format!("{} ({OTHER_ORDER})", self.missed(from, to))),
+            Kind::InferredWw => {
+                (EdgeKind::Ww, from, format!("{} ({OTHER_ORDER})", self.overwritten(from, to)))
+            }
             Kind::Ww => {
                 let later = self.step(to);
-                let is_read = later
-                    .written()
-                    .and_then(|value| versions.made_by(later.key, value));
+                let is_read = later.written().and_then(|value| versions.made_by(later.key, value));
                 let reason = is_read.map_or(" (reads returned the first, and never the second)", |_| "");
                 (EdgeKind::Ww, from, self.overwritten(from, to) + reason)
             }
             Kind::Update => {
                 let (key, state) = (self.step(from).key, self.value(from));
                 let steps = self.history.steps_of(from.transaction);
-                let step = steps
-                    .iter()
-                    .rposition(|step| step.key == key && step.written().is_some());
+                let step = steps.iter().rposition(|step| step.key == key && step.written().is_some());
                 let write = step.map_or(from, |step| Place { step, ..from });
                 let (order, name) = (self.overwritten(write, to), self.name(from.transaction));
                 let reason =

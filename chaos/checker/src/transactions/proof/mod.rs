@@ -55,11 +55,7 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn finish(self, broken: Option<Isolation>, cases: u64) -> Proof {
-        Proof {
-            broken,
-            cases,
-            ..self.proof
-        }
+        Proof { broken, cases, ..self.proof }
     }
 
     /// The name of a transaction, such as `T2`. Adds it to the proof if it is new.
@@ -72,16 +68,8 @@ impl<'a> Draft<'a> {
         let member = self.member(place.transaction);
         let step = &mut self.proof.transactions[member].steps[place.step];
         step.is_involved = true;
-        let values = step
-            .values
-            .iter()
-            .map(|value| display_value(Some(value)))
-            .collect();
-        ProofStep {
-            values,
-            ..step.clone()
-        }
-        .value_text()
+        let values = step.values.iter().map(|value| display_value(Some(value))).collect();
+        ProofStep { values, ..step.clone() }.value_text()
     }
 
     /// `T1 read key 7 as [1 2]` or `T1 appended 3 to key 7`. Marks the step as involved.
@@ -110,10 +98,8 @@ impl<'a> Draft<'a> {
     pub(super) fn follow_in_time(&mut self, from: u32, to: u32) {
         let (earlier, later) = (self.history.transaction(from), self.history.transaction(to));
         let (one, other) = (self.name(from), self.name(to));
-        let mut clause = format!(
-            "{one} was acknowledged at {}, before {other} began",
-            self.time(earlier.end)
-        );
+        let mut clause =
+            format!("{one} was acknowledged at {}, before {other} began", self.time(earlier.end));
         if later.has_invocation {
             clause += &format!(" at {}", self.time(later.start));
         }
@@ -121,14 +107,8 @@ impl<'a> Draft<'a> {
     }
 
     fn follow(&mut self, kind: EdgeKind, from: u32, to: u32, clause: String) {
-        let edge = Edge {
-            from: self.member(from),
-            to: self.member(to),
-            kind,
-            key: None,
-            steps: None,
-            clause,
-        };
+        let edge =
+            Edge { from: self.member(from), to: self.member(to), kind, key: None, steps: None, clause };
         self.proof.edges.push(edge);
     }
 
@@ -145,19 +125,11 @@ impl<'a> Draft<'a> {
     }
 
     fn time(&self, time: Nanos) -> String {
-        if self.history.has_clock {
-            seconds(time)
-        } else {
-            format!("event {time}")
-        }
+        if self.history.has_clock { seconds(time) } else { format!("event {time}") }
     }
 
     fn wrote(&self) -> &'static str {
-        if self.history.has_registers {
-            "wrote"
-        } else {
-            "appended"
-        }
+        if self.history.has_registers { "wrote" } else { "appended" }
     }
 
     fn member(&mut self, number: u32) -> usize {
@@ -197,18 +169,11 @@ fn copy(history: &History, number: u32) -> ProofTransaction {
             (_, true) => transaction::Action::ReadRegister,
         };
         let read = history.result(step).unwrap_or_default().iter().copied();
-        let initial = history
-            .initial
-            .clone()
-            .filter(|_| step.action == Action::ReadPrefix(0));
+        let initial = history.initial.clone().filter(|_| step.action == Action::ReadPrefix(0));
         ProofStep {
             action,
             key: history.key_name(step.key),
-            values: read
-                .chain(step.written())
-                .map(|value| history.name(value))
-                .chain(initial)
-                .collect(),
+            values: read.chain(step.written()).map(|value| history.name(value)).chain(initial).collect(),
             is_involved: false,
         }
     });

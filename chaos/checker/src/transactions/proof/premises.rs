@@ -52,13 +52,7 @@ impl Draft<'_> {
             versions,
             view,
             inferred: Vec::from_iter(inferred),
-            links: pairs
-                .map(|(hop, next)| Link {
-                    from: hop.from,
-                    to: next.from,
-                    kind: hop.kind,
-                })
-                .collect(),
+            links: pairs.map(|(hop, next)| Link { from: hop.from, to: next.from, kind: hop.kind }).collect(),
             transactions: hops.iter().map(|hop| view.graph.member(hop.from)).collect(),
             steps: Vec::new(),
         };
@@ -91,12 +85,7 @@ impl Draft<'_> {
         let (mut writes, mut writers) = (Vec::new(), HashSet::<u32>::from_iter(members.iter().copied()));
         for transaction in members {
             let steps = history.steps_of(transaction).iter().enumerate();
-            for (_, read) in steps.filter(|(step, _)| {
-                self.is_involved(Place {
-                    transaction,
-                    step: *step,
-                })
-            }) {
+            for (_, read) in steps.filter(|(step, _)| self.is_involved(Place { transaction, step: *step })) {
                 let values = history.result(read).unwrap_or_default().iter();
                 writes.extend(values.filter_map(|value| place_of_write(history, read.key, *value)));
             }
@@ -176,19 +165,11 @@ impl<'a> Premises<'a> {
         let (view, key, later) = (self.view, inferred.key, inferred.edge.to());
         self.add_last_write(view.graph.member(inferred.earlier), key)?;
         let path = if inferred.reached == later {
-            self.path(
-                view.snapshot(inferred.earlier),
-                view.commit(later),
-                inferred.round,
-            )
+            self.path(view.snapshot(inferred.earlier), view.commit(later), inferred.round)
         } else {
             let reader = view.graph.member(inferred.reached);
             self.add_step(find_step(self.versions.history, reader, |step| step.key == key)?)?;
-            self.path(
-                view.commit(inferred.earlier),
-                view.snapshot(inferred.reached),
-                inferred.round,
-            )
+            self.path(view.commit(inferred.earlier), view.snapshot(inferred.reached), inferred.round)
         };
         for link in path? {
             if !self.links.contains(&link) {
@@ -233,10 +214,7 @@ impl<'a> Premises<'a> {
 
     fn inference_of(&self, link: Link) -> Option<&'a Inferred> {
         let first = self.inferred.partition_point(|one| one.from < link.from);
-        let mut own = self.inferred[first..]
-            .iter()
-            .copied()
-            .take_while(|one| one.from == link.from);
+        let mut own = self.inferred[first..].iter().copied().take_while(|one| one.from == link.from);
         own.find(|one| (one.edge.to(), one.edge.kind) == (link.to, link.kind))
     }
 
@@ -245,10 +223,8 @@ impl<'a> Premises<'a> {
         let history = self.versions.history;
         let writes = history.steps_of(transaction);
         self.add_read(|read| {
-            let mut values = writes
-                .iter()
-                .filter(|write| write.key == read.key)
-                .filter_map(|write| write.written());
+            let mut values =
+                writes.iter().filter(|write| write.key == read.key).filter_map(|write| write.written());
             values.any(|value| history.result(read).is_some_and(|result| result.contains(&value)))
         })
     }

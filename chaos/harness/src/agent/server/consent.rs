@@ -19,19 +19,15 @@ pub(super) enum Consent {
 impl Consent {
     /// `is_seen` is set for an agent that need not look for the file.
     pub(super) fn new(is_seen: bool) -> Consent {
-        if is_seen {
-            Consent::Seen
-        } else {
-            Consent::File(FILE.into())
-        }
+        if is_seen { Consent::Seen } else { Consent::File(FILE.into()) }
     }
 
     /// An error if the request needs a consent that is missing.
     pub(super) fn check(&self, request: &Request) -> Result<(), NotAllowed> {
         match self {
-            Consent::File(file) if needs_consent(request) && !file.exists() => Err(NotAllowed {
-                file: file.display().to_string(),
-            }),
+            Consent::File(file) if needs_consent(request) && !file.exists() => {
+                Err(NotAllowed { file: file.display().to_string() })
+            }
             Consent::File(_) | Consent::Seen => Ok(()),
         }
     }
@@ -80,37 +76,24 @@ mod tests {
             token: String::new(),
             nodes: Vec::new(),
         };
-        Request::PrepareNode {
-            node: 0,
-            config: Box::new(config),
-        }
+        Request::PrepareNode { node: 0, config: Box::new(config) }
     }
 
     #[test]
     fn only_what_disturbs_an_external_store_needs_its_file() {
         let store = ExternalStore {
             ports: vec![2379, 2380],
-            installation: crate::store::Store::built_in("etcd")
-                .unwrap()
-                .info()
-                .installation(),
+            installation: crate::store::Store::built_in("etcd").unwrap().info().installation(),
             takes_probes: true,
             restart: None,
             is_out_of_reach: false,
         };
-        let redirect = Redirect {
-            to: vec![Ipv4Addr::new(10, 9, 0, 2)],
-            port: 2380,
-            proxy: 7777,
-        };
+        let redirect = Redirect { to: vec![Ipv4Addr::new(10, 9, 0, 2)], port: 2380, proxy: 7777 };
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("allowed");
         let (by_file, seen) = (Consent::File(file.clone()), Consent::Seen);
         let disturbing = [
-            Request::Lock {
-                ports: store.ports.clone(),
-                holder: String::new(),
-            },
+            Request::Lock { ports: store.ports.clone(), holder: String::new() },
             Request::FindStore(store.clone()),
             Request::Redirect(vec![redirect]),
             prepare(Some(store)),

@@ -59,11 +59,7 @@ fn send_folders(root: &Path, logs_only: bool, parts: &Parts) -> Result<(), (Path
 }
 
 fn send_file(root: &Path, path: &Path, parts: &Parts) -> io::Result<()> {
-    let name = path
-        .strip_prefix(root)
-        .unwrap_or(path)
-        .to_string_lossy()
-        .into_owned();
+    let name = path.strip_prefix(root).unwrap_or(path).to_string_lossy().into_owned();
     let mut file = File::open(path)?;
     let mut is_first = true;
     loop {
@@ -73,10 +69,7 @@ fn send_file(root: &Path, path: &Path, parts: &Parts) -> io::Result<()> {
             return Ok(());
         }
         is_first = false;
-        let part = FilePart {
-            path: name.clone(),
-            data: data.into(),
-        };
+        let part = FilePart { path: name.clone(), data: data.into() };
         let sent = parts.blocking_send(Ok(part));
         sent.map_err(|_| io::ErrorKind::BrokenPipe)?;
     }

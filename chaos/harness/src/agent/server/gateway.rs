@@ -73,10 +73,7 @@ impl Network {
         });
         let admit = move |caller, from| Arc::clone(&gate).admit(caller, from);
         lock(&self.listeners).spawn(accept_connections(listener, admit));
-        Ok(Gateway {
-            address: SocketAddr::new(ip, port),
-            network: own_network(),
-        })
+        Ok(Gateway { address: SocketAddr::new(ip, port), network: own_network() })
     }
 
     /// The time of a round trip to each of these gateways, or why this host cannot reach it.
@@ -274,11 +271,7 @@ pub(super) enum NetworkError {
         "cannot listen on port {port} of {ip}; `port` in the file given with --on is for the traffic between agents, so neither \
          `sshd`, the store nor another run may use it, and below 1024 it needs root: {source}"
     )]
-    FixedPort {
-        ip: IpAddr,
-        port: u16,
-        source: io::Error,
-    },
+    FixedPort { ip: IpAddr, port: u16, source: io::Error },
     #[error(
         "this host has no address at which the others could reach it; connect it to their network, for which the \
          file given with --on has settings"
@@ -342,13 +335,7 @@ mod tests {
             let forwards = taken.into_iter().zip(to);
             let forwards: Vec<Forward> = forwards.map(|(port, to)| Forward { port, to }).collect();
             here.forward(forwards.clone()).await.unwrap();
-            Route {
-                here,
-                there,
-                node,
-                forwards,
-                _ports: ports,
-            }
+            Route { here, there, node, forwards, _ports: ports }
         }
 
         /// Both ends of a new connection.
@@ -382,11 +369,7 @@ mod tests {
         let route = Route::open().await;
         for is_reset_by_caller in [true, false] {
             let (caller, callee) = route.connect().await;
-            let (left, mut other) = if is_reset_by_caller {
-                (caller, callee)
-            } else {
-                (callee, caller)
-            };
+            let (left, mut other) = if is_reset_by_caller { (caller, callee) } else { (callee, caller) };
             left.set_zero_linger().unwrap();
             drop(left);
             let error = other.read(&mut [0]).await.unwrap_err();
@@ -396,13 +379,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_port_in_use_is_named_and_free_again_after_the_end() {
-        let Route {
-            here,
-            there,
-            forwards,
-            _ports,
-            ..
-        } = Route::open().await;
+        let Route { here, there, forwards, _ports, .. } = Route::open().await;
         let error = there.forward(forwards.clone()).await.unwrap_err().to_string();
         assert!(error.contains(&forwards[0].port.to_string()), "{error}");
         here.close().await;
@@ -433,11 +410,8 @@ mod tests {
     async fn only_so_many_callers_may_wait_with_their_token() {
         let (listener, _) = node().await;
         let gateway = listener.local_addr().unwrap();
-        let gate = Arc::new(Gate {
-            token: TOKEN.into(),
-            ports: NodePorts::default(),
-            greetings: Semaphore::new(1),
-        });
+        let gate =
+            Arc::new(Gate { token: TOKEN.into(), ports: NodePorts::default(), greetings: Semaphore::new(1) });
         let admit = move |caller, from| Arc::clone(&gate).admit(caller, from);
         let mut listeners = JoinSet::new();
         listeners.spawn(accept_connections(listener, admit));
@@ -451,10 +425,7 @@ mod tests {
     #[tokio::test]
     async fn the_address_may_be_that_of_a_router_in_front_of_the_host() {
         let (host, address) = (Network::default(), IpAddr::from([192, 0, 2, 1]));
-        let gateway = host
-            .open_gateway(TOKEN.to_owned(), Some(address), None)
-            .await
-            .unwrap();
+        let gateway = host.open_gateway(TOKEN.to_owned(), Some(address), None).await.unwrap();
         assert_eq!(gateway.address.ip(), address);
         let here = (Ipv4Addr::LOCALHOST, gateway.address.port()).into();
         let tried = host.try_gateways(vec![here]).await;
@@ -470,10 +441,7 @@ mod tests {
         assert_eq!(gateway.unwrap().address.port(), port);
         let error = second.open_gateway(TOKEN.to_owned(), Some(ip), Some(port)).await;
         let error = error.unwrap_err().to_string();
-        assert!(
-            error.contains(&format!("port {port} of 127.0.0.1; `port`")),
-            "{error}"
-        );
+        assert!(error.contains(&format!("port {port} of 127.0.0.1; `port`")), "{error}");
     }
 
     #[test]

@@ -18,9 +18,7 @@ pub(super) fn remove_at_the_end(folder: &Path) -> io::Result<CleanupGuard> {
 
 /// `chaos kill-nodes`: kills the nodes in this directory, and all that they have started. Fails if a process is still there.
 pub(crate) fn kill_nodes(folder: &Path) -> ExitCode {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_time()
-        .build();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     match runtime.map(|runtime| runtime.block_on(ProcessGroups::kill_all(folder))) {
         Ok(Ok(_)) => ExitCode::SUCCESS,
         _ => ExitCode::FAILURE,

@@ -46,15 +46,7 @@ impl Nodes {
         tracers: Tracers,
         ports: NodePorts,
     ) -> Nodes {
-        Nodes {
-            command,
-            folder,
-            freezer,
-            tracers,
-            ports,
-            nodes: BTreeMap::new(),
-            plain: None,
-        }
+        Nodes { command, folder, freezer, tracers, ports, nodes: BTreeMap::new(), plain: None }
     }
 
     /// Does all jobs, until there are no more senders. A result is dropped if its caller has given up.
@@ -103,10 +95,7 @@ impl Nodes {
     async fn prepare(&mut self, number: usize, config: &NodeConfig) -> Result<(), NodeError> {
         // A node that joins during a run may get the number of one that has left.
         if let Some(node) = self.nodes.get(&number).filter(|node| !node.is_idle()) {
-            return Err(NodeError::process(
-                node.name(),
-                "is still running, or has not been healed",
-            ));
+            return Err(NodeError::process(node.name(), "is still running, or has not been healed"));
         }
         let node: Box<dyn Node> = match &config.external {
             Some(store) => Box::new(ExternalNode::prepare(store.clone(), config, number).await?),
@@ -137,10 +126,7 @@ impl Nodes {
     async fn handle(&mut self, number: usize, request: NodeRequest) -> Result<NodeResponse, NodeError> {
         match self.nodes.get_mut(&number) {
             Some(node) => request.dispatch(node.as_mut()).await,
-            None => Err(NodeError::process(
-                &node_name(number),
-                "has not been prepared on this host",
-            )),
+            None => Err(NodeError::process(&node_name(number), "has not been prepared on this host")),
         }
     }
 
@@ -168,13 +154,8 @@ mod tests {
     async fn an_external_node_outlives_the_agent() {
         let (store, folder) = (FakeStore::start().await, tempfile::tempdir().unwrap());
         let folder = folder.path().canonicalize().unwrap();
-        let mut nodes = Nodes::new(
-            Vec::new(),
-            folder,
-            Freezer::default(),
-            Tracers::default(),
-            NodePorts::default(),
-        );
+        let mut nodes =
+            Nodes::new(Vec::new(), folder, Freezer::default(), Tracers::default(), NodePorts::default());
         nodes.prepare(0, &store.config(None, false)).await.unwrap();
         let state = || ProcessStat::of(store.pid()).map(|stat| stat.state);
         // What a violation does to all nodes.

@@ -27,11 +27,8 @@ const OWNED: &str = "flags owner";
 /// The last line of a table's listing.
 const END: &str = "}";
 /// Harmless warnings of `nft`'s line editor on hosts without a terminal database, such as small images.
-const NO_TERMINAL: [&str; 3] = [
-    "Cannot read termcap database",
-    "No entry for terminal type",
-    "using dumb terminal settings",
-];
+const NO_TERMINAL: [&str; 3] =
+    ["Cannot read termcap database", "No entry for terminal type", "using dumb terminal settings"];
 
 /// The redirects of this host. They end when this is dropped.
 #[derive(Debug, Default)]
@@ -190,10 +187,7 @@ pub(super) enum FilterError {
          nftables 0.9.9 or later: {output}"
     )]
     Refused { output: String },
-    #[error(
-        "`nft` has not redirected the connections of the store within {:?}; try again",
-        ANSWER_TIMEOUT
-    )]
+    #[error("`nft` has not redirected the connections of the store within {:?}; try again", ANSWER_TIMEOUT)]
     Silent,
     #[error(
         "a host whose port {port} belongs to the cluster has no IPv4 address of its own; connect all hosts to one network"
@@ -215,19 +209,12 @@ mod tests {
     const OTHERS: [Ipv4Addr; 2] = [Ipv4Addr::new(10, 9, 0, 2), Ipv4Addr::new(10, 9, 0, 3)];
 
     fn redirect(to: &[Ipv4Addr], proxy: u16) -> Redirect {
-        Redirect {
-            to: to.to_vec(),
-            port: 2380,
-            proxy,
-        }
+        Redirect { to: to.to_vec(), port: 2380, proxy }
     }
 
     #[test]
     fn each_redirect_has_a_rule_for_new_connections_and_one_for_others() {
-        let table = table(
-            "whitewater-1",
-            &[redirect(&OTHERS, 7777), redirect(&OTHERS[..1], 8888)],
-        );
+        let table = table("whitewater-1", &[redirect(&OTHERS, 7777), redirect(&OTHERS[..1], 8888)]);
         let expected = "table ip whitewater-1 { flags owner; \
              chain redirects { type nat hook output priority -100; meta mark 119 accept; tcp flags & syn == 0 accept; \
              ip daddr { 10.9.0.2, 10.9.0.3 } tcp dport 2380 counter redirect to :7777; \
@@ -269,10 +256,7 @@ mod tests {
     async fn a_table_counts_once_it_is_listed() {
         let list = r"read table; printf 'table ip a {\n\tflags owner\n\n\tchain b {\n\t}\n}\n'; read end";
         let mut nft = start_shell(list).await.unwrap();
-        assert!(
-            nft.try_wait().unwrap().is_none(),
-            "it ends with its standard input"
-        );
+        assert!(nft.try_wait().unwrap().is_none(), "it ends with its standard input");
         drop(nft.stdin.take());
         nft.wait().await.unwrap();
 
@@ -293,13 +277,8 @@ mod tests {
 
     #[tokio::test]
     async fn errors_of_the_packet_filter_are_quoted() {
-        let error = start_shell("echo 'not permitted' >&2; read end")
-            .await
-            .unwrap_err();
-        assert!(
-            matches!(&error, FilterError::Refused { output } if output == "not permitted"),
-            "{error}"
-        );
+        let error = start_shell("echo 'not permitted' >&2; read end").await.unwrap_err();
+        assert!(matches!(&error, FilterError::Refused { output } if output == "not permitted"), "{error}");
         let error = start(&mut Command::new("/no/nft"), "").await.unwrap_err();
         assert!(error.to_string().contains("apt-get install nftables"), "{error}");
     }

@@ -55,9 +55,7 @@ fn run_to_end(
 ) -> Result<(), Box<dyn Error>> {
     start_logging();
     // The nodes end with the thread that has started them, so the runtime is single-threaded.
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let result = runtime.block_on(run(node_command, folder, Consent::new(is_allowed), new_proxies));
     // Otherwise, this would wait for files that are being copied.
     runtime.shutdown_background();
@@ -102,15 +100,7 @@ async fn run(
     // This needs a shell. A container may have none, but everything in it ends with the agent.
     let cleanup = leftovers::remove_at_the_end(folder.path()).ok();
     connection.write_all(AGENT_LINE.as_bytes()).await?;
-    let served = serve(
-        connection,
-        folder,
-        node_command,
-        consent,
-        new_proxies,
-        interrupted,
-    )
-    .await;
+    let served = serve(connection, folder, node_command, consent, new_proxies, interrupted).await;
     if let Some(cleanup) = cleanup {
         cleanup.disarm();
     }
@@ -144,21 +134,9 @@ where
     let (exit_sender, mut exits) = mpsc::unbounded_channel();
     // Errors of nodes name their files in this form.
     let path = fs::canonicalize(folder.path())?;
-    let host = Arc::new(Host::new(
-        path.clone(),
-        consent,
-        new_proxies,
-        job_sender,
-        exit_sender,
-    ));
+    let host = Arc::new(Host::new(path.clone(), consent, new_proxies, job_sender, exit_sender));
     let ports = host.network.node_ports().clone();
-    let mut nodes = Nodes::new(
-        node_command,
-        path,
-        host.freezer.clone(),
-        host.tracers.clone(),
-        ports,
-    );
+    let mut nodes = Nodes::new(node_command, path, host.freezer.clone(), host.tracers.clone(), ports);
     let (stop, stopped) = oneshot::channel::<()>();
     let mut serving = tunnel::serve(host.clone(), connection, stopped);
 

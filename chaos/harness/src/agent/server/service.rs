@@ -101,14 +101,8 @@ impl Host {
     async fn handle(&self, request: Request) -> Result<Value, Status> {
         self.consent.check(&request).map_err(|error| refusal(&error))?;
         match request {
-            Request::OpenGateway {
-                token,
-                address,
-                port,
-                seed,
-            } => {
-                self.proxies
-                    .get_or_init(|| (self.new_proxies)(self.network.callers.clone(), seed));
+            Request::OpenGateway { token, address, port, seed } => {
+                self.proxies.get_or_init(|| (self.new_proxies)(self.network.callers.clone(), seed));
                 let opened = self.network.open_gateway(token, address, port).await;
                 opened.map(json).map_err(|error| refusal(&error))
             }
@@ -137,10 +131,7 @@ impl Host {
                 let redirected = self.packet_filter.redirect(redirects).await;
                 redirected.map(json).map_err(|error| refusal(&error))
             }
-            Request::Upload(piece) => piece
-                .write(&self.folder)
-                .map(json)
-                .map_err(|error| refusal(&error)),
+            Request::Upload(piece) => piece.write(&self.folder).map(json).map_err(|error| refusal(&error)),
             Request::ReadVersion(store, settings) => {
                 let store = uploaded(&store, &self.folder).map_err(|error| refusal(&error))?;
                 let version = spawn_blocking(move || store.declared_version(&settings)).await;
@@ -154,11 +145,7 @@ impl Host {
             Request::Tracer { node, request } => {
                 let tracer = self.tracers.lock().get(&node).cloned();
                 let tracer = tracer.ok_or_else(|| Status::failed_precondition("this node has no tracer"))?;
-                tracer
-                    .ask(request)
-                    .await
-                    .map(json)
-                    .map_err(|error| refusal(&error))
+                tracer.ask(request).await.map(json).map_err(|error| refusal(&error))
             }
             Request::Freeze => {
                 self.freezer.hold();
@@ -206,9 +193,7 @@ impl AgentCalls for Host {
         let request = serde_json::from_slice(&request.json);
         let request = request.map_err(|error| unreadable(&error))?;
         let result = self.handle(request).await?;
-        Ok(with_version(wire::Result {
-            json: result.to_string().into(),
-        }))
+        Ok(with_version(wire::Result { json: result.to_string().into() }))
     }
 
     fn fetch(&self, request: FetchRequest) -> FileParts {

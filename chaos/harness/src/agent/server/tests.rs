@@ -51,9 +51,7 @@ async fn with_agent(test: impl AsyncFnOnce(Client, PathBuf)) {
         let (connection, _) = listener.accept().await.unwrap();
         let command = vec![launcher(programs.path())];
         let consent = consent::Consent::File(NO_CONSENT.into());
-        run::serve(connection, folder, command, consent, for_agent, pending())
-            .await
-            .unwrap();
+        run::serve(connection, folder, command, consent, for_agent, pending()).await.unwrap();
     };
     tokio::join!(agent, test(client, path.clone()));
     assert!(!path.exists());
@@ -223,22 +221,13 @@ async fn a_node_that_has_ended_is_not_waited_for() {
         start_node(&mut client, "echo the port is in use; exit 5").await;
         // `chaos` asks this all the time.
         let deadline = testkit::Deadline::start();
-        while ask_node(&mut client, NodeRequest::poll_exit {})
-            .await
-            .result
-            .is_ok()
-        {
+        while ask_node(&mut client, NodeRequest::poll_exit {}).await.result.is_ok() {
             sleep(deadline.pause("the node to exit", &"it runs")).await;
         }
-        let report = timeout(SOON, ask_node(&mut client, NodeRequest::ready {}))
-            .await
-            .unwrap();
+        let report = timeout(SOON, ask_node(&mut client, NodeRequest::ready {})).await.unwrap();
         let error = report.result.unwrap_err().on_host("db1");
         assert!(!error.is_crash(), "exit code 5 blames the host");
-        assert!(
-            error.to_string().contains("exit code 5") && error.to_string().contains("in use"),
-            "{error}"
-        );
+        assert!(error.to_string().contains("exit code 5") && error.to_string().contains("in use"), "{error}");
     })
     .await;
 }
@@ -249,13 +238,8 @@ async fn a_request_that_only_waits_ends_with_its_caller() {
         let process = start_node(&mut client, IDLE).await;
         let ready = ask_node(&mut client, NodeRequest::ready {});
         timeout(Duration::from_millis(100), ready).await.unwrap_err();
-        let killed = timeout(SOON, ask_node(&mut client, NodeRequest::kill {}))
-            .await
-            .unwrap();
-        assert!(
-            matches!(killed.result, Ok(NodeResponse::kill(pid)) if pid == process),
-            "{killed:?}"
-        );
+        let killed = timeout(SOON, ask_node(&mut client, NodeRequest::kill {})).await.unwrap();
+        assert!(matches!(killed.result, Ok(NodeResponse::kill(pid)) if pid == process), "{killed:?}");
     })
     .await;
 }
@@ -323,11 +307,7 @@ async fn a_reset_reaches_the_other_end() {
         let node = node().await;
         for is_reset_by_caller in [true, false] {
             let (caller, callee) = connect(&client, &node).await;
-            let (gone, mut left) = if is_reset_by_caller {
-                (caller, callee)
-            } else {
-                (callee, caller)
-            };
+            let (gone, mut left) = if is_reset_by_caller { (caller, callee) } else { (callee, caller) };
             gone.set_zero_linger().unwrap();
             drop(gone);
             let error = left.read(&mut [0]).await.unwrap_err();

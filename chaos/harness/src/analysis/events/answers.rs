@@ -121,13 +121,9 @@ mod tests {
     #[test]
     fn a_node_owes_only_what_all_nodes_have_served_at_the_same_time() {
         let mut answers = Answers::new(2);
-        for (node, is_write, began) in [
-            (0, false, 1),
-            (1, false, 2),
-            (0, false, 3),
-            (0, true, 1),
-            (1, true, 2),
-        ] {
+        for (node, is_write, began) in
+            [(0, false, 1), (1, false, 2), (0, false, 3), (0, true, 1), (1, true, 2)]
+        {
             answers.answered(Some(node), is_write, began);
         }
         assert!(!answers.node_owes(0, 5), "nothing is usual yet");
@@ -141,10 +137,7 @@ mod tests {
     fn a_node_need_not_catch_up_with_what_is_lost() {
         let mut answers = Answers::new(2);
         let mut is_behind_after = |node, time, applied| {
-            let sample = NodeSample {
-                applied,
-                ..NodeSample::bare("", time, Role::Follower)
-            };
+            let sample = NodeSample { applied, ..NodeSample::bare("", time, Role::Follower) };
             answers.sampled(node, &sample);
             answers.is_behind(1, 2)
         };

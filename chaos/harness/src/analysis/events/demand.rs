@@ -63,15 +63,9 @@ impl Demand {
         let Some(pause) = self.pause else { return true };
         let is_recent = |time: Option<Nanos>| time.is_some_and(|time| self.now < time + pause);
         let kind = self.kinds[usize::from(is_write)];
-        let failure = node.map_or(kind.last_failure, |node| {
-            self.failed_at[node][usize::from(is_write)]
-        });
+        let failure = node.map_or(kind.last_failure, |node| self.failed_at[node][usize::from(is_write)]);
         // The history tells the node of an operation only at its end.
-        let hangs = || {
-            self.open
-                .starts()
-                .any(|began| since <= began && began + pause / 2 < self.now)
-        };
+        let hangs = || self.open.starts().any(|began| since <= began && began + pause / 2 < self.now);
         is_recent(failure)
             || (is_recent(Some(since)) && (kind.open > 0 || is_recent(kind.last_event)))
             || (kind.open > 0 && hangs())
@@ -98,24 +92,12 @@ mod tests {
             demand.is_asked(true, node, 100)
         };
         let (invoke, fail) = (EventKind::Invoke, EventKind::Fail);
-        assert!(
-            !is_asked(&[(invoke, 50), (fail, 60)], 101, None),
-            "the writers had stopped before"
-        );
-        assert!(
-            is_asked(&[(invoke, 95), (EventKind::Ok, 96)], 101, None),
-            "the next one is about to come"
-        );
+        assert!(!is_asked(&[(invoke, 50), (fail, 60)], 101, None), "the writers had stopped before");
+        assert!(is_asked(&[(invoke, 95), (EventKind::Ok, 96)], 101, None), "the next one is about to come");
         assert!(is_asked(&[(invoke, 120), (fail, 121)], 125, Some(0)));
         assert!(!is_asked(&[(invoke, 120), (fail, 121)], 125, Some(1)));
         assert!(!is_asked(&[(invoke, 120), (fail, 121)], 135, None));
-        assert!(
-            is_asked(&[(invoke, 105)], 135, Some(1)),
-            "it may hang at any node"
-        );
-        assert!(
-            !is_asked(&[(invoke, 95)], 135, None),
-            "the fault may have lost it"
-        );
+        assert!(is_asked(&[(invoke, 105)], 135, Some(1)), "it may hang at any node");
+        assert!(!is_asked(&[(invoke, 95)], 135, None), "the fault may have lost it");
     }
 }

@@ -39,11 +39,7 @@ impl Leadership {
     /// For a store whose clients write only to the leader, or else to any node.
     pub(super) fn new(nodes: usize, writes_anywhere: bool) -> Leadership {
         Leadership {
-            writers: if writes_anywhere {
-                Writers::Observed(BTreeSet::new(), 0)
-            } else {
-                Writers::Leader
-            },
+            writers: if writes_anywhere { Writers::Observed(BTreeSet::new(), 0) } else { Writers::Leader },
             has_roles: false,
             claims: vec![None; nodes],
             ended: vec![0; nodes],
@@ -72,15 +68,7 @@ impl Leadership {
         }
         let is_new = match (self.newest, term) {
             (None, _) => true,
-            (
-                Some((
-                    _,
-                    Claim {
-                        term: Some(newest), ..
-                    },
-                )),
-                Some(term),
-            ) => term > newest,
+            (Some((_, Claim { term: Some(newest), .. })), Some(term)) => term > newest,
             (Some((_, newest)), _) => self.claims[node].is_none() && began >= newest.since,
         };
         is_new && self.elect(node, Claim { term, since: at })
@@ -89,14 +77,9 @@ impl Leadership {
     /// A node reports that it leads. Returns whether that shows an election.
     pub(super) fn reports_leading(&mut self, node: usize, term: u64, at: Nanos) -> bool {
         self.has_roles = true;
-        let claim = Claim {
-            term: Some(term),
-            since: at,
-        };
+        let claim = Claim { term: Some(term), since: at };
         match self.claims[node] {
-            Some(Claim {
-                term: Some(known), ..
-            }) if term <= known => false,
+            Some(Claim { term: Some(known), .. }) if term <= known => false,
             Some(Claim { term: None, since }) => {
                 // An acknowledged write revealed this leader before the poll did.
                 let claim = Claim { since, ..claim };

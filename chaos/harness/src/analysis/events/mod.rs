@@ -113,10 +113,7 @@ impl ClusterEvents {
             leader_log_start: 0,
             now: 0,
         };
-        ClusterEvents {
-            state: Arc::new(Mutex::new(state)),
-            added: Arc::default(),
-        }
+        ClusterEvents { state: Arc::new(Mutex::new(state)), added: Arc::default() }
     }
 
     /// Declares that the keys are divided among the nodes.
@@ -137,10 +134,7 @@ impl ClusterEvents {
 
     /// Whether a shard has yet to acknowledge a write that began at or after `since`.
     pub(crate) fn shard_owes(&self, since: Nanos) -> bool {
-        self.lock()
-            .shards
-            .as_ref()
-            .is_some_and(|shards| shards.written < Some(since))
+        self.lock().shards.as_ref().is_some_and(|shards| shards.written < Some(since))
     }
 
     /// With shards: the one among `leaders` that serves the busiest keys.
@@ -157,17 +151,11 @@ impl ClusterEvents {
     pub(crate) fn follow(&self, event: &Event) {
         let state = &mut *self.lock();
         state.now = state.now.max(event.time);
-        let known = state
-            .names
-            .iter()
-            .position(|name| Some(name) == event.node.as_ref());
+        let known = state.names.iter().position(|name| Some(name) == event.node.as_ref());
         let Some(began) = state.answers.demand.follow(event, known) else {
             return;
         };
-        if let Some(node) = known
-            .map(|node| &mut state.nodes[node])
-            .filter(|node| !node.is_down)
-        {
+        if let Some(node) = known.map(|node| &mut state.nodes[node]).filter(|node| !node.is_down) {
             node.served = node.served.max(Some(began));
         }
         // A node need not serve again once its shards have moved to others.
@@ -224,11 +212,7 @@ impl ClusterEvents {
     /// A node has a process that responds.
     pub(crate) fn started(&self, node: usize, at: Nanos) {
         let state = &mut *self.lock();
-        if state
-            .nodes
-            .get_mut(node)
-            .is_some_and(|node| std::mem::take(&mut node.is_down))
-        {
+        if state.nodes.get_mut(node).is_some_and(|node| std::mem::take(&mut node.is_down)) {
             self.add(state, Occurrence::Restart, node, (at, at));
         }
     }
@@ -291,10 +275,7 @@ impl ClusterEvents {
 
     /// Whether a node has served a client at or after `since`, or has reported that it leads or follows.
     pub(crate) fn has_served(&self, node: usize, since: Nanos) -> bool {
-        self.lock()
-            .nodes
-            .get(node)
-            .is_some_and(|node| node.served >= Some(since))
+        self.lock().nodes.get(node).is_some_and(|node| node.served >= Some(since))
     }
 
     /// Whether a write that began at or after `since` was acknowledged, by each shard.
@@ -329,9 +310,7 @@ impl ClusterEvents {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state
-            .lock()
-            .expect("no thread panics while it holds the lock")
+        self.state.lock().expect("no thread panics while it holds the lock")
     }
 }
 
@@ -370,17 +349,10 @@ mod tests {
         events.started(0, 7);
         events.started(1, 8);
         assert_eq!(first(&events, Occurrence::Acknowledgement, 2, &[]), Some((0, 2)));
-        assert_eq!(
-            first(&events, Occurrence::Acknowledgement, 0, &[1, 2]),
-            Some((1, 6))
-        );
+        assert_eq!(first(&events, Occurrence::Acknowledgement, 0, &[1, 2]), Some((1, 6)));
         assert_eq!(first(&events, Occurrence::Election, 0, &[]), Some((1, 6)));
         assert_eq!(first(&events, Occurrence::Restart, 0, &[]), Some((0, 7)));
-        assert_eq!(
-            first(&events, Occurrence::Restart, 8, &[]),
-            None,
-            "n2 was never down"
-        );
+        assert_eq!(first(&events, Occurrence::Restart, 8, &[]), None, "n2 was never down");
         assert!(events.has_served(1, 5) && !events.has_served(0, 0) && !events.has_written(6));
     }
 
@@ -395,11 +367,7 @@ mod tests {
     #[tokio::test]
     async fn an_event_of_another_thread_ends_the_wait() {
         let events = ClusterEvents::of(1);
-        let awaited = [Awaited {
-            kind: Occurrence::Acknowledgement,
-            since: 3,
-            nodes: Vec::new(),
-        }];
+        let awaited = [Awaited { kind: Occurrence::Acknowledgement, since: 3, nodes: Vec::new() }];
         let writer = events.clone();
         let writes =
             async { std::thread::spawn(move || [(1, 2), (3, 4)].map(|period| write(&writer, "n1", period))) };

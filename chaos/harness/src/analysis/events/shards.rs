@@ -26,11 +26,7 @@ impl Shards {
 
     /// The node among `leaders` that serves the first key; any of them if none has served one.
     pub(super) fn leader_under_load(&self, leaders: &[usize]) -> Option<usize> {
-        self.writers
-            .values()
-            .find(|node| leaders.contains(node))
-            .or(leaders.first())
-            .copied()
+        self.writers.values().find(|node| leaders.contains(node)).or(leaders.first()).copied()
     }
 }
 

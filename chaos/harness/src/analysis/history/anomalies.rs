@@ -87,20 +87,11 @@ impl<'a> Search<'a> {
                 None => {}
             }
         }
-        Search {
-            recorded,
-            operations,
-            sources,
-            deletes,
-        }
+        Search { recorded, operations, sources, deletes }
     }
 
     fn those(&self, is_wanted: impl Fn(&Operation) -> bool) -> Vec<&'a Operation> {
-        self.operations
-            .iter()
-            .copied()
-            .filter(|one| is_wanted(one))
-            .collect()
+        self.operations.iter().copied().filter(|one| is_wanted(one)).collect()
     }
 
     fn reads(&self) -> Vec<&'a Operation> {
@@ -133,12 +124,7 @@ impl<'a> Search<'a> {
         }
         let by_index = read.index().zip(index).is_some_and(|(seen, index)| seen < index);
         match read.read().flatten() {
-            Some(_) => {
-                by_index
-                    || self
-                        .source(read)
-                        .is_some_and(|source| source.latest() < write.start())
-            }
+            Some(_) => by_index || self.source(read).is_some_and(|source| source.latest() < write.start()),
             None => {
                 let mut deletes = self.deletes.get(read.key()).into_iter().flatten();
                 !deletes.any(|delete| delete.latest() >= write.start() && delete.start() <= read.finish())
@@ -170,44 +156,27 @@ impl<'a> Search<'a> {
             let (node, value) = (who(read), shown(read.read().flatten()));
             let sentence =
                 format!("{node} returned {value} to a read that began after {newer} was acknowledged");
-            (
-                self.source(read).into_iter().chain([*write, *read]).collect(),
-                sentence,
-            )
+            (self.source(read).into_iter().chain([*write, *read]).collect(), sentence)
         })
     }
 
     /// Reads that have returned an older value than an earlier read of the same client at the same node.
     pub(super) fn non_monotonic_reads(&self) -> Option<Anomaly> {
         let reads = self.those(|one| one.read().is_some() && one.node().is_some());
-        let of_values: Vec<&Operation> = reads
-            .iter()
-            .copied()
-            .filter(|read| self.source(read).is_some())
-            .collect();
+        let of_values: Vec<&Operation> =
+            reads.iter().copied().filter(|read| self.source(read).is_some()).collect();
         let rank = |read: &'a Operation| (read.index(), self.source(read).map(Operation::start));
         let session = |read: &'a Operation| (read.key(), read.node(), read.invoke.process);
         let mut pairs = after_best(&of_values, &reads, session, rank);
         pairs.retain(|(first, second)| {
-            self.source(first)
-                .is_some_and(|write| self.is_before(second, write, first.index()))
+            self.source(first).is_some_and(|write| self.is_before(second, write, first.index()))
         });
-        self.anomaly(
-            AnomalyKind::NonMonotonicReads,
-            pairs,
-            is_read,
-            |(first, second)| {
-                let [newer, older] = [first, second].map(|read| shown(read.read().flatten()));
-                let sentence = format!(
-                    "{} returned {newer} to a client, and later {older}, which is older",
-                    who(second)
-                );
-                (
-                    self.source(second).into_iter().chain([*first, *second]).collect(),
-                    sentence,
-                )
-            },
-        )
+        self.anomaly(AnomalyKind::NonMonotonicReads, pairs, is_read, |(first, second)| {
+            let [newer, older] = [first, second].map(|read| shown(read.read().flatten()));
+            let sentence =
+                format!("{} returned {newer} to a client, and later {older}, which is older", who(second));
+            (self.source(second).into_iter().chain([*first, *second]).collect(), sentence)
+        })
     }
 
     /// Values that were seen although no write can have stored them.
@@ -219,15 +188,8 @@ impl<'a> Search<'a> {
         let has_failed = |one: &Operation| one.outcome() == EventKind::Fail && one.attempted().is_some();
         let value_of = |write: &'a Operation| Some((write.key(), write.attempted()?));
         let failed = self.recorded.iter().filter(|one| has_failed(one));
-        let mut failed: HashMap<_, _> = failed
-            .filter_map(|write| Some((value_of(write)?, write)))
-            .collect();
-        for repeated in self
-            .recorded
-            .iter()
-            .filter(|one| !has_failed(one))
-            .filter_map(value_of)
-        {
+        let mut failed: HashMap<_, _> = failed.filter_map(|write| Some((value_of(write)?, write))).collect();
+        for repeated in self.recorded.iter().filter(|one| !has_failed(one)).filter_map(value_of) {
             failed.remove(&repeated);
         }
         let pairs = self.operations.iter().filter_map(|&look| {
@@ -238,40 +200,25 @@ impl<'a> Search<'a> {
         let mut pairs: Vec<_> = pairs.collect();
         pairs.sort_by_key(|(write, look)| (write.number, look.finish()));
         pairs.dedup_by_key(|(write, _)| write.number);
-        self.anomaly(
-            AnomalyKind::FailedWritesApplied,
-            pairs,
-            has_failed,
-            |&(write, look)| {
-                let sentence = format!(
-                    "{} had {} at {}, although the {} that wrote it failed at {}{}",
-                    who(look),
-                    shown(write.attempted()),
-                    seconds(look.finish()),
-                    if write.invoke.f == Function::Cas {
-                        "compare-and-swap"
-                    } else {
-                        "put"
-                    },
-                    seconds(write.finish()),
-                    write
-                        .error()
-                        .map(|error| format!(" with `{error}`"))
-                        .unwrap_or_default()
-                );
-                let mut operations = vec![write, look];
-                operations.dedup();
-                (operations, sentence)
-            },
-        )
+        self.anomaly(AnomalyKind::FailedWritesApplied, pairs, has_failed, |&(write, look)| {
+            let sentence = format!(
+                "{} had {} at {}, although the {} that wrote it failed at {}{}",
+                who(look),
+                shown(write.attempted()),
+                seconds(look.finish()),
+                if write.invoke.f == Function::Cas { "compare-and-swap" } else { "put" },
+                seconds(write.finish()),
+                write.error().map(|error| format!(" with `{error}`")).unwrap_or_default()
+            );
+            let mut operations = vec![write, look];
+            operations.dedup();
+            (operations, sentence)
+        })
     }
 
     fn unwritten_values(&self) -> Option<Anomaly> {
         let mut reads = self.those(|one| one.read().flatten().is_some());
-        reads.retain(|read| {
-            self.source(read)
-                .is_none_or(|write| write.start() > read.finish())
-        });
+        reads.retain(|read| self.source(read).is_none_or(|write| write.start() > read.finish()));
         self.anomaly(AnomalyKind::ImpossibleReads, reads, is_read, |read| {
             let sentence = format!("{} returned {}", who(read), origin::describe(self.recorded, read));
             let write = origin::foreign_write(self.recorded, read);
@@ -312,11 +259,7 @@ impl<'a> Search<'a> {
         self.anomaly(AnomalyKind::LostUpdates, pairs, is_swap, |(first, second)| {
             let by = |swap: &Operation| format!("{} at {}", shown(swap.written().flatten()), who(swap));
             let value = shown(first.replaced().flatten());
-            let sentence = format!(
-                "{value} was replaced twice, by {} and by {}",
-                by(first),
-                by(second)
-            );
+            let sentence = format!("{value} was replaced twice, by {} and by {}", by(first), by(second));
             (vec![*first, *second], sentence)
         })
     }

@@ -17,9 +17,7 @@ pub(crate) trait Demanded {
     /// The guarantees without the allowances that are forbidden.
     fn tighten(&self, guarantees: &Guarantees) -> Guarantees {
         let mut guarantees = guarantees.clone();
-        guarantees
-            .allowances
-            .retain(|allowance| self.against(allowance.allows).is_none());
+        guarantees.allowances.retain(|allowance| self.against(allowance.allows).is_none());
         guarantees
     }
 }

@@ -46,12 +46,7 @@ pub(crate) struct CheckContext<'a> {
 pub(crate) fn judge(history: &History, options: &Options, context: CheckContext<'_>) -> Judged {
     decide(context.timeline, false, |terms| {
         let sound = (!terms.trusts_all()).then(|| without_doubted(history, terms));
-        judge_with(
-            sound.as_ref().unwrap_or(history),
-            options,
-            context,
-            terms.rollbacks,
-        )
+        judge_with(sound.as_ref().unwrap_or(history), options, context, terms.rollbacks)
     })
 }
 
@@ -95,9 +90,7 @@ fn indexes_show_losses(history: &History) -> bool {
 
 /// Divides what fails the checks of the recorded history into a violation and an allowed anomaly.
 fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
-    let CheckContext {
-        guarantees, demands, ..
-    } = case.context;
+    let CheckContext { guarantees, demands, .. } = case.context;
     let found = case.anomaly(case.recorded, &checks);
     let by_manual = case.trial(guarantees, &checks, found.as_ref());
     let tightened = demands.tighten(guarantees);
@@ -110,26 +103,17 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
         (None, None) => None,
     };
     let recorded_checks = checks;
-    let mut checks: Vec<Check> = recorded_checks
-        .iter()
-        .map(|check| deciding.decide(check.clone()))
-        .collect();
+    let mut checks: Vec<Check> = recorded_checks.iter().map(|check| deciding.decide(check.clone())).collect();
     checks.extend(by_manual.monotonic_reads.clone());
     // The checks of the order all see the same anomalies, so a violation leaves none of them excused.
-    for check in checks
-        .iter_mut()
-        .filter(|check| violation.is_some() && check.name != CheckName::LostWrites)
+    for check in checks.iter_mut().filter(|check| violation.is_some() && check.name != CheckName::LostWrites)
     {
         if check.status == CheckStatus::NotPromised {
             check.status = CheckStatus::Violation;
         }
     }
-    let named = |status| {
-        checks
-            .iter()
-            .filter(move |check| check.status == status)
-            .map(|check| check.name.clone())
-    };
+    let named =
+        |status| checks.iter().filter(move |check| check.status == status).map(|check| check.name.clone());
     let violation = violation.map(|mut violation| {
         violation.checks = named(CheckStatus::Violation).collect();
         violation
@@ -139,10 +123,7 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
     let allowed = allowed.map(|found| {
         let hidden = case.hidden_loss(&found, &deciding.excuses, &recorded_checks);
         let is_loss = hidden.is_some() || found.kind == AnomalyKind::LostWrites;
-        let excuses = deciding
-            .excuses
-            .iter()
-            .filter(|excuse| excuse.is_loss() == is_loss);
+        let excuses = deciding.excuses.iter().filter(|excuse| excuse.is_loss() == is_loss);
         let mut allowed = case.excused(hidden.unwrap_or(found), excuses);
         (allowed.allowed, allowed.demand, allowed.checks) = (true, None, excused);
         allowed
@@ -155,25 +136,17 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
     for anomaly in &anomalies {
         first::align(&mut checks, anomaly);
     }
-    let hidden = anomalies
-        .iter_mut()
-        .find(|one| one.kind == AnomalyKind::ReadsOfLostWrites);
+    let hidden = anomalies.iter_mut().find(|one| one.kind == AnomalyKind::ReadsOfLostWrites);
     if let Some((loss, check)) = hidden.zip(passed_lost_writes(&mut checks)) {
         (check.detail, check.witness) = (loss.headline(), loss.witness.clone());
-        check.status = if loss.allowed {
-            CheckStatus::NotPromised
-        } else {
-            CheckStatus::Violation
-        };
+        check.status = if loss.allowed { CheckStatus::NotPromised } else { CheckStatus::Violation };
         loss.checks.push(check.name.clone());
     }
     Judged::new(checks, anomalies)
 }
 
 fn passed_lost_writes(checks: &mut [Check]) -> Option<&mut Check> {
-    checks
-        .iter_mut()
-        .find(|check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass)
+    checks.iter_mut().find(|check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass)
 }
 
 /// The check `lost_writes`, if it has proof of a loss that the run itself or an adapter may have caused.
@@ -188,9 +161,7 @@ pub(crate) fn undecided_loss(checks: &[Check]) -> Option<&Check> {
 /// The responses with a value that nobody has tried to write to their key.
 pub(crate) fn corrupt_reads(history: &History) -> Vec<Event> {
     let recorded = Operation::all(history);
-    let attempted = recorded
-        .iter()
-        .filter_map(|one| Some((one.key(), one.attempted()?)));
+    let attempted = recorded.iter().filter_map(|one| Some((one.key(), one.attempted()?)));
     let attempted: HashSet<_> = attempted.collect();
     let corrupt = recorded.iter().filter(|one| {
         let value = one.read().flatten();
@@ -249,23 +220,16 @@ impl Trial<'_> {
         match weakened.map(|weakened| (weakened.status, weakened)) {
             _ if !is_violation(&check) => check,
             // Keep the recorded check, whose count includes the excused losses.
-            Some((CheckStatus::Violation, weakened)) if check.name == CheckName::LostWrites => Check {
-                witness: weakened.witness.clone(),
-                ..check
-            },
+            Some((CheckStatus::Violation, weakened)) if check.name == CheckName::LostWrites => {
+                Check { witness: weakened.witness.clone(), ..check }
+            }
             Some((CheckStatus::Violation, weakened)) => weakened.clone(),
             // A search has given up. `lost_writes` is exempt: most pieces have no final reads.
             Some((CheckStatus::Inconclusive, weakened)) if check.name != CheckName::LostWrites => Check {
-                detail: format!(
-                    "without the anomalies that the manual allows: {}",
-                    weakened.detail
-                ),
+                detail: format!("without the anomalies that the manual allows: {}", weakened.detail),
                 ..weakened.clone()
             },
-            _ => Check {
-                status: CheckStatus::NotPromised,
-                ..check
-            },
+            _ => Check { status: CheckStatus::NotPromised, ..check },
         }
     }
 }
@@ -289,20 +253,11 @@ impl<'a> Case<'a> {
     }
 
     fn check_writes(&self, operations: &[Operation]) -> Option<Check> {
-        let writes = operations
-            .iter()
-            .filter(|one| self.checks_writes && one.written().is_some());
+        let writes = operations.iter().filter(|one| self.checks_writes && one.written().is_some());
         let writes: Vec<Operation> = writes.cloned().collect();
-        let options = Options {
-            index_order: false,
-            final_reads_from: None,
-            ..self.options.clone()
-        };
+        let options = Options { index_order: false, final_reads_from: None, ..self.options.clone() };
         let check = (!writes.is_empty()).then(|| self.check(&writes, &options).pop())??;
-        Some(Check {
-            name: CheckName::LinearizableWrites.to_string(),
-            ..check
-        })
+        Some(Check { name: CheckName::LinearizableWrites.to_string(), ..check })
     }
 
     /// Checks the pieces that remain with the allowances of `guarantees`. `recorded_checks` are the checks of the recorded history, and
@@ -337,9 +292,7 @@ impl<'a> Case<'a> {
         if let Some(anomaly) = Search::new(self.recorded, self.recorded).impossible_reads() {
             trial.checks.retain(|check| check.name != CheckName::Linearizable);
             trial.checks.push(violated(CheckName::Linearizable, &anomaly));
-            trial
-                .violation
-                .take_if(|other| other.kind != AnomalyKind::LostWrites);
+            trial.violation.take_if(|other| other.kind != AnomalyKind::LostWrites);
             trial.violation.get_or_insert(anomaly);
         }
         if let Some(statement) = guarantees.monotonic_reads {
@@ -359,10 +312,7 @@ impl<'a> Case<'a> {
         let mut excuses = Vec::new();
         for &allowance in &guarantees.allowances {
             let excuse = |rollback| Excuse { allowance, rollback };
-            let rollbacks = self
-                .rollbacks
-                .iter()
-                .filter(|rollback| rollback.allowance == allowance);
+            let rollbacks = self.rollbacks.iter().filter(|rollback| rollback.allowance == allowance);
             excuses.extend(rollbacks.map(|rollback| excuse(Some(*rollback))));
             if matches!(allowance.allows, Allows::StaleReads | Allows::LostUpdates) {
                 excuses.push(excuse(None));
@@ -372,9 +322,7 @@ impl<'a> Case<'a> {
     }
 
     fn pieces<'p>(&self, operations: &'p [Operation], rollbacks: &'p [&'p Rollback<'p>]) -> Pieces<'p> {
-        let spans = operations
-            .iter()
-            .map(|one| one.span(self.options.final_reads_from));
+        let spans = operations.iter().map(|one| one.span(self.options.final_reads_from));
         Pieces::new(rollbacks, spans.collect())
     }
 
@@ -389,13 +337,9 @@ impl<'a> Case<'a> {
             if let Some(proof) = &mut anomaly.witness {
                 let ends = proof.operations.iter().filter_map(|(_, end)| end.as_ref());
                 let mut writes = ends.filter(|end| end.f != Function::Read);
-                proof
-                    .sentence
-                    .extend(writes.find_map(|end| piece.why_kept(end.time)));
+                proof.sentence.extend(writes.find_map(|end| piece.why_kept(end.time)));
             }
-            trial
-                .violation
-                .take_if(|_| anomaly.kind == AnomalyKind::LostWrites);
+            trial.violation.take_if(|_| anomaly.kind == AnomalyKind::LostWrites);
             trial.violation.get_or_insert(anomaly);
         }
         let gravity = |check: &Check| checker::outcome(std::slice::from_ref(check));
@@ -412,10 +356,7 @@ impl<'a> Case<'a> {
     fn non_monotonic_reads(&self, rollbacks: &[&Rollback<'_>]) -> Option<Anomaly> {
         let pieces = self.pieces(self.recorded, rollbacks);
         pieces.iter().find_map(|piece| {
-            let kept = self
-                .recorded
-                .iter()
-                .filter(|one| one.written().is_some() || piece.has(one.number));
+            let kept = self.recorded.iter().filter(|one| one.written().is_some() || piece.has(one.number));
             Search::new(self.recorded, kept).non_monotonic_reads()
         })
     }
@@ -423,9 +364,7 @@ impl<'a> Case<'a> {
     /// The gravest anomaly of operations that fail some of these checks.
     fn anomaly(&self, operations: &[Operation], checks: &[Check]) -> Option<Anomaly> {
         let failed = checks.iter().find(|check| is_violation(check))?;
-        let lost = checks
-            .iter()
-            .find(|check| check.name == CheckName::LostWrites && is_violation(check));
+        let lost = checks.iter().find(|check| check.name == CheckName::LostWrites && is_violation(check));
         if let Some(from) = lost.and(self.options.final_reads_from) {
             return Some(self.lost_writes(operations, from));
         }
@@ -452,10 +391,7 @@ impl<'a> Case<'a> {
         let mut broken = violation.clone();
         broken.guarantee = broken.guarantee.or(cited(self.context.guarantees.guarantee));
         let is_more = |found: &&Anomaly| found.kind == violation.kind && found.count > violation.count;
-        if let Some(found) = found
-            .filter(is_more)
-            .filter(|found| found.kind == AnomalyKind::LostWrites)
-        {
+        if let Some(found) = found.filter(is_more).filter(|found| found.kind == AnomalyKind::LostWrites) {
             (broken.count, broken.excused) = (found.count, found.count - violation.count);
             let mut causes = excuses.iter().filter(|excuse| excuse.is_loss());
             broken.cause = causes.find_map(|excuse| excuse.cause());
@@ -474,11 +410,8 @@ impl<'a> Case<'a> {
             return None;
         }
         let mut without_losses = self.context.guarantees.clone();
-        without_losses
-            .allowances
-            .retain(|allowance| !allowance.allows.is_loss());
-        self.trial(&without_losses, recorded_checks, Some(found))
-            .violation
+        without_losses.allowances.retain(|allowance| !allowance.allows.is_loss());
+        self.trial(&without_losses, recorded_checks, Some(found)).violation
     }
 
     /// An anomaly with the excuse that fits it best, and the demand that forbids it.
@@ -487,17 +420,8 @@ impl<'a> Case<'a> {
         mut anomaly: Anomaly,
         excuses: impl IntoIterator<Item = &'e Excuse<'e>>,
     ) -> Anomaly {
-        let proof = anomaly
-            .witness
-            .iter()
-            .flat_map(|witness| witness.operations.clone());
-        let proof: Vec<Operation> = proof
-            .map(|(invoke, end)| Operation {
-                number: 0,
-                invoke,
-                end,
-            })
-            .collect();
+        let proof = anomaly.witness.iter().flat_map(|witness| witness.operations.clone());
+        let proof: Vec<Operation> = proof.map(|(invoke, end)| Operation { number: 0, invoke, end }).collect();
         let proof = Vec::from_iter(proof.iter().map(|one| one.span(self.options.final_reads_from)));
         let fit = |excuse: &&Excuse<'_>| {
             let allows = excuse.allowance.allows;
@@ -529,8 +453,5 @@ impl<'a> Case<'a> {
 }
 
 fn violated(name: CheckName, anomaly: &Anomaly) -> Check {
-    Check {
-        witness: anomaly.witness.clone(),
-        ..name.check(CheckStatus::Violation, anomaly.headline())
-    }
+    Check { witness: anomaly.witness.clone(), ..name.check(CheckStatus::Violation, anomaly.headline()) }
 }

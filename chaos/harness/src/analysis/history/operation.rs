@@ -166,10 +166,7 @@ impl Operation {
 pub(super) fn history_of(operations: &[Operation]) -> History {
     let events = operations.iter().flat_map(|operation| {
         let events = [&operation.invoke].into_iter().chain(&operation.end);
-        events.map(|event| Event {
-            process: operation.number as u64,
-            ..event.clone()
-        })
+        events.map(|event| Event { process: operation.number as u64, ..event.clone() })
     });
     History::new(&events.collect::<Vec<_>>()).expect("each process has one operation of a valid history")
 }
@@ -184,9 +181,6 @@ pub(super) fn witness(
     Witness {
         key: operations.first().map_or("", |first| first.key()).to_owned(),
         sentence,
-        operations: operations
-            .iter()
-            .map(|one| (one.invoke.clone(), one.end.clone()))
-            .collect(),
+        operations: operations.iter().map(|one| (one.invoke.clone(), one.end.clone())).collect(),
     }
 }

@@ -58,9 +58,7 @@ pub(super) fn looks_like_another_run(text: &str) -> bool {
     match text.split(':').nth(1) {
         Some(key) => Workload::name_of(key, text).is_some(),
         None => text.strip_prefix('v').is_some_and(|rest| {
-            rest.trim_start_matches(['p', 'r'])
-                .split('-')
-                .all(|number| number.parse::<u64>().is_ok())
+            rest.trim_start_matches(['p', 'r']).split('-').all(|number| number.parse::<u64>().is_ok())
         }),
     }
 }

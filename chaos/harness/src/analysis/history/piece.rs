@@ -28,17 +28,11 @@ pub(super) fn history(piece: &mut Piece<'_>, operations: &[Operation]) -> Vec<Op
         }
     }
     let place = |at: usize, write: &Operation| {
-        if write.is_ok() {
-            piece.place(at)
-        } else {
-            Place::Uncertain
-        }
+        if write.is_ok() { piece.place(at) } else { Place::Uncertain }
     };
     let mut keys = HashMap::<&str, OtherWrites>::new();
     for (at, write) in &others {
-        keys.entry(write.key())
-            .or_default()
-            .add(write, place(*at, write), seen.period.0);
+        keys.entry(write.key()).or_default().add(write, place(*at, write), seen.period.0);
     }
     let inherited = others.iter().filter_map(|&(at, write)| {
         let (key, first_seen) = (&keys[write.key()], seen.value_of(write));
@@ -94,24 +88,14 @@ struct Seen<'a> {
 
 impl<'a> Seen<'a> {
     fn by(operations: &[&'a Operation], has_indexes: bool) -> Seen<'a> {
-        let mut seen = Seen {
-            period: (Nanos::MAX, 0),
-            ..Seen::default()
-        };
+        let mut seen = Seen { period: (Nanos::MAX, 0), ..Seen::default() };
         for &operation in operations {
             let key = operation.key();
-            seen.period = (
-                seen.period.0.min(operation.start()),
-                seen.period.1.max(operation.finish()),
-            );
+            seen.period = (seen.period.0.min(operation.start()), seen.period.1.max(operation.finish()));
             seen.keys.insert(key);
             let is_change = operation.is_change(has_indexes);
             let is_idle_delete = operation.written().is_some() && !is_change;
-            match operation
-                .read()
-                .or(operation.replaced())
-                .or(is_idle_delete.then_some(None))
-            {
+            match operation.read().or(operation.replaced()).or(is_idle_delete.then_some(None)) {
                 Some(Some(value)) => {
                     let first = seen.values.entry((key, value)).or_insert(Nanos::MAX);
                     *first = operation.latest().min(*first);

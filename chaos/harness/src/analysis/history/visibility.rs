@@ -26,11 +26,7 @@ pub(super) fn blind_spot(
             || (one.is_ok() && one.replaced().is_some() && !(may_be_stale && may_ignore_condition))
     });
     let fault = context.timeline.unobserved_fault(&looks, may_be_stale)?;
-    let exception = if may_be_stale {
-        ", except by reads that may be stale"
-    } else {
-        ""
-    };
+    let exception = if may_be_stale { ", except by reads that may be stale" } else { "" };
     Some(format!(
         "a loss could not have been seen: no write from before {fault} was read after it{exception}; add keys that are written once, with \
          `fresh_keys: 50%` in the workload or `keys: fresh` in a group"
@@ -47,10 +43,7 @@ fn looks(recorded: &[Operation], looks: impl Fn(&Operation) -> bool) -> Vec<Peri
     let periods = recorded.iter().filter(|one| looks(one)).filter_map(|look| {
         let times = acknowledged.get(look.key())?;
         let from = *times[..times.partition_point(|time| *time < look.start())].last()?;
-        Some(Period {
-            from,
-            until: look.finish(),
-        })
+        Some(Period { from, until: look.finish() })
     });
     periods.collect()
 }

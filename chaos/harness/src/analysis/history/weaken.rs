@@ -20,9 +20,8 @@ pub(super) fn weaken(
     let may_be_stale = guarantees.allows(Allows::StaleReads);
     // A failed write whose value a final read has returned shows that earlier ones were overwritten, not lost.
     let final_reads = recorded.iter().filter(|one| one.span(final_reads_from).is_final);
-    let final_values: HashSet<_> = final_reads
-        .filter_map(|read| Some((read.key(), Some(read.read()??))))
-        .collect();
+    let final_values: HashSet<_> =
+        final_reads.filter_map(|read| Some((read.key(), Some(read.read()??)))).collect();
     let kept = recorded.iter().filter(|one| {
         !may_be_stale
             || one.is_change(has_indexes)

@@ -28,12 +28,8 @@ pub(super) fn count(timeline: &RunTimeline<'_>, faults: &[&FaultWindow]) -> BTre
             in_force.push(None);
         }
         for other in in_force {
-            let cell = Cell {
-                fault: fault.kind.clone(),
-                role,
-                nodes: nodes.len() as u32,
-                in_force: other.cloned(),
-            };
+            let cell =
+                Cell { fault: fault.kind.clone(), role, nodes: nodes.len() as u32, in_force: other.cloned() };
             *cells.entry(cell).or_default() += 1;
         }
     }

@@ -197,29 +197,21 @@ pub(crate) type Reached = BTreeMap<&'static str, u64>;
 /// Counts the situations of a run.
 pub(crate) fn reached(observed: Observed<'_>) -> Reached {
     let timeline = RunTimeline::of(observed);
-    let counts = SITUATIONS
-        .iter()
-        .map(|one| (one.name, (one.count)(&timeline) as u64));
+    let counts = SITUATIONS.iter().map(|one| (one.name, (one.count)(&timeline) as u64));
     counts.filter(|(_, count)| *count > 0).collect()
 }
 
 /// Counts the cells of these faults, which took effect in this order.
 pub(crate) fn cells(observed: Observed<'_>, faults: &[&FaultWindow]) -> Cells {
     // Roles follow from the samples alone.
-    let timeline = RunTimeline::of(Observed {
-        events: &[],
-        ..observed
-    });
+    let timeline = RunTimeline::of(Observed { events: &[], ..observed });
     Cells(cells::count(&timeline, faults))
 }
 
 /// The situations among `reached` that say nothing of leaders.
 pub(crate) fn without_leaders(reached: Reached) -> Reached {
     let needs_leader = |name: &str| SITUATIONS.iter().any(|one| one.name == name && one.needs_leader);
-    reached
-        .into_iter()
-        .filter(|(name, _)| !needs_leader(name))
-        .collect()
+    reached.into_iter().filter(|(name, _)| !needs_leader(name)).collect()
 }
 
 impl NodeFault<'_> {
@@ -243,10 +235,7 @@ fn reads_at_paused_leaders(timeline: &RunTimeline<'_>) -> usize {
         let mut requests = timeline.requests_to(pause.node, pause.from, pause.until);
         requests.any(|request| request.is_read && request.ended >= pause.until)
     };
-    timeline
-        .faults_of_leaders(&[Effect::Pause])
-        .filter(is_reached)
-        .count()
+    timeline.faults_of_leaders(&[Effect::Pause]).filter(is_reached).count()
 }
 
 fn writes_at_isolated_leaders(timeline: &RunTimeline<'_>) -> usize {
@@ -254,10 +243,7 @@ fn writes_at_isolated_leaders(timeline: &RunTimeline<'_>) -> usize {
         let mut requests = timeline.requests_to(cut.node, cut.from, cut.until);
         requests.any(|request| !request.is_read)
     };
-    timeline
-        .faults_of_leaders(&[Effect::Cut])
-        .filter(is_reached)
-        .count()
+    timeline.faults_of_leaders(&[Effect::Cut]).filter(is_reached).count()
 }
 
 /// The first leader was elected before the first sample, so its age is unknown.
@@ -280,12 +266,8 @@ fn restarts_during_elections(timeline: &RunTimeline<'_>) -> usize {
 }
 
 fn crashes_after_acknowledgements(timeline: &RunTimeline<'_>) -> usize {
-    let is_reached = |at: &Nanos| {
-        timeline
-            .writes
-            .count_acked(at.saturating_sub(SOON_AFTER_ACKNOWLEDGEMENT), *at)
-            > 0
-    };
+    let is_reached =
+        |at: &Nanos| timeline.writes.count_acked(at.saturating_sub(SOON_AFTER_ACKNOWLEDGEMENT), *at) > 0;
     timeline.crash_times().into_iter().filter(is_reached).count()
 }
 
@@ -295,9 +277,7 @@ fn total_outages(timeline: &RunTimeline<'_>) -> usize {
     let all = timeline.observed.nodes.len();
     let is_reached = |last: &Nanos| {
         let crashes = timeline.faults(ENDS).filter(|end| end.is_in_force(*last));
-        let without_majority = crashes
-            .map(|end| end.from)
-            .filter(|at| all - down(*at) < timeline.majority());
+        let without_majority = crashes.map(|end| end.from).filter(|at| all - down(*at) < timeline.majority());
         let is_in_flight = |at: Nanos| {
             let is_pending = |request: &Request<'_>| !request.is_read && request.ended >= at;
             timeline.requests_between(0, at).iter().rev().any(is_pending)

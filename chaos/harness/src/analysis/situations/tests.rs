@@ -25,22 +25,14 @@ impl Run {
 
     fn fault(mut self, effect: Effect, node: &'static str, from: Nanos, until: Nanos) -> Run {
         let (from, until) = (from * MS, until * MS);
-        self.faults.push(NodeFault {
-            node,
-            effect,
-            from,
-            until,
-        });
+        self.faults.push(NodeFault { node, effect, from, until });
         self
     }
 
     fn request(mut self, (f, outcome): (Function, EventKind), node: &str, from: Nanos, until: Nanos) -> Run {
         let process = self.events.len() as u64;
         let event = |kind, at: Nanos| Event::bare(process, kind, f, "k".into(), Value::Absent, at * MS);
-        let end = Event {
-            node: Some(node.to_owned()),
-            ..event(outcome, until)
-        };
+        let end = Event { node: Some(node.to_owned()), ..event(outcome, until) };
         self.events.extend([event(EventKind::Invoke, from), end]);
         self
     }
@@ -83,28 +75,16 @@ fn a_cell_has_the_role_at_the_injection_and_each_fault_in_force() {
         failover_time: 300 * MS,
     };
     let cells = cells(observed, &Vec::from_iter(&faults)).0.into_keys();
-    let cells = cells.map(|cell| {
-        format!(
-            "{} {:?} {}",
-            cell.fault,
-            cell.role,
-            cell.in_force.unwrap_or_default()
-        )
-    });
-    let expected = [
-        "kill Follower partition",
-        "kill Several ",
-        "partition Leader ",
-        "pause Leader partition",
-    ];
+    let cells =
+        cells.map(|cell| format!("{} {:?} {}", cell.fault, cell.role, cell.in_force.unwrap_or_default()));
+    let expected =
+        ["kill Follower partition", "kill Several ", "partition Leader ", "pause Leader partition"];
     assert_eq!(Vec::from_iter(cells), expected);
 }
 
 #[test]
 fn a_run_without_faults_reaches_nothing() {
-    let run = Run::new()
-        .request(WRITE, "n1", 10, 20)
-        .request(READ, "n1", 30, 40);
+    let run = Run::new().request(WRITE, "n1", 10, 20).request(READ, "n1", 30, 40);
     assert!(SITUATIONS.iter().all(|one| run.count(one.name) == 0));
 }
 
@@ -115,20 +95,12 @@ fn a_read_meets_a_deposed_leader_only_between_the_first_write_and_the_healing() 
         .role("n2", 1300, Role::Leader)
         .role("n1", 1350, Role::Leader)
         .request(WRITE, "n2", 1310, 1320);
-    let with_read = |node, at| {
-        run.clone()
-            .request(READ, node, at, at + 5)
-            .count("read_at_deposed_leader")
-    };
+    let with_read = |node, at| run.clone().request(READ, node, at, at + 5).count("read_at_deposed_leader");
     assert_eq!(with_read("n1", 1330), 1);
     assert_eq!(with_read("n1", 1315), 0, "it may be ordered before the write");
     assert_eq!(with_read("n1", 2010), 0, "the node may know its successor");
     assert_eq!(with_read("n3", 1330), 0);
-    assert_eq!(
-        run.count("short_leadership"),
-        0,
-        "the claim of n1 is no new leadership"
-    );
+    assert_eq!(run.count("short_leadership"), 0, "the claim of n1 is no new leadership");
 }
 
 #[test]
@@ -148,9 +120,7 @@ fn only_faults_of_the_leader_count_as_such() {
 #[test]
 fn a_leadership_ends_with_the_fault_and_not_when_its_successor_is_seen() {
     let second_fails_at = |at| {
-        let run = Run::new()
-            .role("n2", 1000, Role::Leader)
-            .fault(Cut, "n2", at, 3000);
+        let run = Run::new().role("n2", 1000, Role::Leader).fault(Cut, "n2", at, 3000);
         run.role("n3", 2000, Role::Leader).count("short_leadership")
     };
     assert_eq!((second_fails_at(1100), second_fails_at(1400)), (1, 0));
@@ -159,9 +129,7 @@ fn a_leadership_ends_with_the_fault_and_not_when_its_successor_is_seen() {
 #[test]
 fn a_restart_meets_an_election_only_if_the_others_are_a_majority() {
     let back_at = |at| {
-        let run = Run::new()
-            .fault(Crash, "n1", 1000, at)
-            .role("n1", 1020, Role::Down);
+        let run = Run::new().fault(Crash, "n1", 1000, at).role("n1", 1020, Role::Down);
         run.role("n2", 1400, Role::Leader)
     };
     assert_eq!(back_at(1200).count("restart_during_election"), 1);
@@ -173,23 +141,15 @@ fn a_restart_meets_an_election_only_if_the_others_are_a_majority() {
 #[test]
 fn crashes_are_related_to_writes_and_disks() {
     let acknowledged_at = |at, effect| {
-        let run = Run::new()
-            .request(WRITE, "n1", 900, at)
-            .fault(effect, "n2", 1000, 1100);
+        let run = Run::new().request(WRITE, "n1", 900, at).fault(effect, "n2", 1000, 1100);
         run.count("crash_after_acknowledgement")
     };
     assert_eq!(
-        [
-            acknowledged_at(995, Crash),
-            acknowledged_at(985, Crash),
-            acknowledged_at(995, Stop)
-        ],
+        [acknowledged_at(995, Crash), acknowledged_at(985, Crash), acknowledged_at(995, Stop)],
         [1, 0, 0]
     );
 
-    let two_down = Run::new()
-        .fault(Crash, "n1", 1000, 2000)
-        .fault(Crash, "n2", 1000, 2000);
+    let two_down = Run::new().fault(Crash, "n1", 1000, 2000).fault(Crash, "n2", 1000, 2000);
     let all_down = two_down.clone().fault(Crash, "n3", 1200, 2000);
     let with_write = |run: &Run, at| {
         let run = run.clone().request(UNANSWERED_WRITE, "n3", at, 1500);
@@ -223,13 +183,8 @@ fn a_node_lags_only_if_it_missed_a_write() {
 #[test]
 fn a_removal_counts_during_a_cut_of_the_same_node() {
     let removed = |node, at| {
-        let run = Run::new()
-            .fault(Cut, "n3", 1000, 2000)
-            .fault(Removal, node, at, 3000);
+        let run = Run::new().fault(Cut, "n3", 1000, 2000).fault(Removal, node, at, 3000);
         run.count("removal_while_cut_off")
     };
-    assert_eq!(
-        [removed("n3", 1500), removed("n2", 1500), removed("n3", 2500)],
-        [1, 0, 0]
-    );
+    assert_eq!([removed("n3", 1500), removed("n2", 1500), removed("n3", 2500)], [1, 0, 0]);
 }

@@ -8,13 +8,7 @@ use super::{Effect, NodeFault, OUTAGES, Observed};
 use crate::analysis::invocations;
 use crate::analysis::writes::Writes;
 
-const ABSENCES: &[Effect] = &[
-    Effect::Crash,
-    Effect::Stop,
-    Effect::Pause,
-    Effect::Cut,
-    Effect::Removal,
-];
+const ABSENCES: &[Effect] = &[Effect::Crash, Effect::Stop, Effect::Pause, Effect::Cut, Effect::Removal];
 
 pub(super) struct RunTimeline<'a> {
     pub(super) observed: Observed<'a>,
@@ -101,16 +95,13 @@ impl<'a> RunTimeline<'a> {
     }
 
     pub(super) fn is_out(&self, node: &str, at: Nanos) -> bool {
-        self.faults(OUTAGES)
-            .any(|fault| fault.node == node && fault.is_in_force(at))
+        self.faults(OUTAGES).any(|fault| fault.node == node && fault.is_in_force(at))
     }
 
     /// The number of the initial nodes on which one of these effects is in force.
     pub(super) fn nodes_with(&self, effects: &'static [Effect], at: Nanos) -> usize {
-        let has_it = |node: &&String| {
-            self.faults(effects)
-                .any(|fault| fault.node == *node && fault.is_in_force(at))
-        };
+        let has_it =
+            |node: &&String| self.faults(effects).any(|fault| fault.node == *node && fault.is_in_force(at));
         self.observed.nodes.iter().filter(has_it).count()
     }
 

@@ -103,9 +103,7 @@ impl Availability {
         tolerance: Tolerance,
         faults: &[Impairment<'_>],
     ) -> Availability {
-        let edges = faults
-            .iter()
-            .flat_map(|fault| [fault.begins, fault.healed, fault.ends]);
+        let edges = faults.iter().flat_map(|fault| [fault.begins, fault.healed, fault.ends]);
         let edges: BTreeSet<Nanos> = edges.chain([0, Nanos::MAX]).collect();
         let (mut in_force, mut pending) = (Vec::new(), faults.iter().peekable());
         // For each node: since when it has been in a majority.
@@ -134,9 +132,8 @@ impl Availability {
             }
 
             let disturbed = |removes: bool| {
-                let unhealed = in_force
-                    .iter()
-                    .filter(|fault| fault.healed > from && fault.removes == removes);
+                let unhealed =
+                    in_force.iter().filter(|fault| fault.healed > from && fault.removes == removes);
                 let nodes = unhealed.flat_map(|fault| &fault.disturbed);
                 nodes.map(|node| (*node).to_owned()).collect::<BTreeSet<String>>()
             };
@@ -152,10 +149,7 @@ impl Availability {
         }
         let disturbing = faults.iter().find(|fault| !fault.is_delay);
         let disturbed_from = disturbing.map(|fault| fault.begins);
-        Availability {
-            spans,
-            disturbed_from,
-        }
+        Availability { spans, disturbed_from }
     }
 
     /// Whether a quorum was available from the injection of a fault until it was healed. Absent if it was never injected.
@@ -163,9 +157,7 @@ impl Availability {
         window.injected?;
         let (from, until) = (window.injecting, window.healed.unwrap_or(Nanos::MAX));
         let later = &self.spans[self.spans.partition_point(|span| span.period.until <= from)..];
-        let mut during = later
-            .iter()
-            .take_while(|span| span.period.from < until.max(from + 1));
+        let mut during = later.iter().take_while(|span| span.period.from < until.max(from + 1));
         Some(during.all(|span| span.majority_since.is_some()))
     }
 
@@ -227,12 +219,8 @@ fn quorum_since(available_since: &[Nanos], kinds: &[Kind]) -> Nanos {
         longest_first.sort_unstable();
         longest_first[..needed].last().copied().unwrap_or_default()
     };
-    let of_kinds = kinds
-        .iter()
-        .map(|kind| of(&available_since[kind.members()], kind.quorum()));
-    of_kinds
-        .max()
-        .unwrap_or_else(|| of(available_since, available_since.len() / 2 + 1))
+    let of_kinds = kinds.iter().map(|kind| of(&available_since[kind.members()], kind.quorum()));
+    of_kinds.max().unwrap_or_else(|| of(available_since, available_since.len() / 2 + 1))
 }
 
 /// Whether a quorum is available with all these faults in force. A joining node may or may not have its vote yet, so

@@ -41,32 +41,17 @@ impl Timeline<'_> {
         let mut allowances = Vec::from_iter(guarantees.expiries.iter().filter(|one| one.allows == expiry));
         allowances.sort_by_key(|one| one.after as u8);
         allowances.dedup_by_key(|one| one.after);
-        let counts = |skew: &&Skew<'_>| {
-            skew.window
-                .targets
-                .iter()
-                .any(|node| nodes.contains(node.as_str()))
-        };
+        let counts = |skew: &&Skew<'_>| skew.window.targets.iter().any(|node| nodes.contains(node.as_str()));
         let mut parts = Vec::new();
         for skew in self.skews.iter().filter(counts) {
             let shift = |error| skew.shift(error, expiry, life, nodes.len() > 1);
-            parts.extend(
-                allowances
-                    .iter()
-                    .map(|one| (shift(one.after), skew.window, one.manual)),
-            );
+            parts.extend(allowances.iter().map(|one| (shift(one.after), skew.window, one.manual)));
         }
         let amount: Nanos = parts.iter().map(|(amount, ..)| amount).sum();
         let (_, window, manual) = parts.into_iter().max_by_key(|(amount, ..)| *amount)?;
         let healing = window.healing.filter(|at| *at <= life.until);
         let healing = healing.map(|at| format!(", healed at {}", seconds(at)));
-        (amount > 0).then(|| {
-            (
-                amount,
-                super::named(window) + &healing.unwrap_or_default(),
-                manual,
-            )
-        })
+        (amount > 0).then(|| (amount, super::named(window) + &healing.unwrap_or_default(), manual))
     }
 }
 
@@ -91,13 +76,9 @@ impl Skew<'_> {
                 only_if(overlaps(in_force), self.jump_nanos.abs() + offset.abs())
             }
             ClockError::Jump => {
-                let is_healed = window
-                    .healing
-                    .is_some_and(|from| overlaps(period(from, window.healed)));
-                only_if(
-                    overlaps(period(window.injecting, window.injected)),
-                    directed(self.jump_nanos),
-                ) + only_if(is_healed, directed(-self.jump_nanos) + directed(-offset))
+                let is_healed = window.healing.is_some_and(|from| overlaps(period(from, window.healed)));
+                only_if(overlaps(period(window.injecting, window.injected)), directed(self.jump_nanos))
+                    + only_if(is_healed, directed(-self.jump_nanos) + directed(-offset))
             }
         };
         shift as Nanos

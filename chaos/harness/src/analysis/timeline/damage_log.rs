@@ -24,9 +24,7 @@ impl DamageLog {
     }
 
     pub(crate) fn covers(&self, node: &str, time: Nanos) -> bool {
-        self.0
-            .iter()
-            .any(|(damaged, period)| damaged == node && period.contains(&time))
+        self.0.iter().any(|(damaged, period)| damaged == node && period.contains(&time))
     }
 
     /// Whether the node may still hold damaged data.
@@ -38,16 +36,10 @@ impl DamageLog {
     pub(crate) fn sound_periods(&self, node: &str) -> Vec<Period> {
         let (mut periods, mut from) = (Vec::new(), 0);
         for (_, damaged) in self.0.iter().filter(|(damaged, _)| damaged == node) {
-            periods.push(Period {
-                from,
-                until: damaged.start,
-            });
+            periods.push(Period { from, until: damaged.start });
             from = from.max(damaged.end);
         }
-        periods.push(Period {
-            from,
-            until: Nanos::MAX,
-        });
+        periods.push(Period { from, until: Nanos::MAX });
         periods
     }
 

@@ -52,9 +52,8 @@ pub(crate) fn decide(
     }
     if !is_demanded && !timeline.suspects.is_empty() && judged.checks.iter().any(has_failed) {
         let sound = on(&all, &timeline.suspects);
-        judged.needs_suspect = judged.doubt(&why_suspect(timeline), |check| {
-            has_failed(check) && sound.failure(check).is_none()
-        });
+        judged.needs_suspect =
+            judged.doubt(&why_suspect(timeline), |check| has_failed(check) && sound.failure(check).is_none());
         judged.prove_by(sound);
     }
     judged
@@ -75,19 +74,14 @@ fn why_suspect(timeline: &Timeline<'_>) -> String {
 
 impl Judged {
     pub(crate) fn new(checks: Vec<Check>, anomalies: Vec<Anomaly>) -> Judged {
-        Judged {
-            checks,
-            anomalies,
-            needs_suspect: false,
-        }
+        Judged { checks, anomalies, needs_suspect: false }
     }
 
     /// Adds further checks. Violations stay before allowed anomalies, and among those, a divergence before what follows from it.
     pub(crate) fn extend(&mut self, other: Judged) {
         self.checks.extend(other.checks);
         self.anomalies.extend(other.anomalies);
-        self.anomalies
-            .sort_by_key(|one| (one.allowed, one.allowed && one.kind != AnomalyKind::Divergence));
+        self.anomalies.sort_by_key(|one| (one.allowed, one.allowed && one.kind != AnomalyKind::Divergence));
     }
 
     /// The result of the same check, if it has failed here.
@@ -107,8 +101,7 @@ impl Judged {
             check.witness.take_if(|_| check.name != CheckName::LostWrites);
             names.push(check.name.clone());
         }
-        self.anomalies
-            .retain(|anomaly| anomaly.checks.iter().all(|name| !names.contains(name)));
+        self.anomalies.retain(|anomaly| anomaly.checks.iter().all(|name| !names.contains(name)));
         !names.is_empty()
     }
 

@@ -31,14 +31,10 @@ impl<'a> Events<'a> {
     /// Who led when, and who followed.
     pub(super) fn replication(self) -> Replication<'a> {
         // A node that is restored still runs when the healing begins.
-        let ended = self
-            .causes()
-            .filter(|cause| cause.effect.is_outage() && Ending::Restart.includes(cause.effect));
+        let ended =
+            self.causes().filter(|cause| cause.effect.is_outage() && Ending::Restart.includes(cause.effect));
         let restarts = ended.flat_map(|Cause { window, .. }| {
-            window
-                .targets
-                .iter()
-                .filter_map(|node| Some((window.healing?, node.as_str())))
+            window.targets.iter().filter_map(|node| Some((window.healing?, node.as_str())))
         });
         Replication::new(self.samples, restarts.collect())
     }
@@ -47,10 +43,7 @@ impl<'a> Events<'a> {
         assert_eq!(self.faults.len(), self.effects.len(), "each fault has its effect");
         let all = self.faults.iter().zip(self.effects);
         all.filter(|(window, _)| window.injected.is_some())
-            .map(|(window, effect)| Cause {
-                window,
-                effect: *effect,
-            })
+            .map(|(window, effect)| Cause { window, effect: *effect })
     }
 }
 

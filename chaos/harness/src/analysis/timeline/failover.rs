@@ -23,10 +23,7 @@ enum State<'a> {
 
 impl<'a> Failover<'a> {
     pub(super) fn new(tolerance: Tolerance) -> Failover<'a> {
-        Failover {
-            tolerance,
-            state: State::Whole { settled_at: 0 },
-        }
+        Failover { tolerance, state: State::Whole { settled_at: 0 } }
     }
 
     /// Whether the store has to serve without the nodes that are `out` from `now` on. Calls are in the order of time.
@@ -35,9 +32,7 @@ impl<'a> Failover<'a> {
         let settle_time = self.tolerance.settle_time.unwrap_or_default().as_nanos() as Nanos;
         self.state = match (std::mem::replace(&mut self.state, State::Unsettled), out) {
             (whole @ State::Whole { .. }, _) if is_whole => whole,
-            _ if is_whole => State::Whole {
-                settled_at: now + settle_time,
-            },
+            _ if is_whole => State::Whole { settled_at: now + settle_time },
             (State::Whole { settled_at }, Some(out)) if now >= settled_at => State::Lost(out.clone()),
             (State::Lost(lost), Some(out)) if lost == *out => State::Lost(lost),
             _ => State::Unsettled,
@@ -75,15 +70,7 @@ mod tests {
 
     #[test]
     fn only_the_first_loss_of_a_settled_cluster_is_covered() {
-        let changes = [
-            (1, "n1"),
-            (2, "n1"),
-            (3, "n2"),
-            (4, ""),
-            (8, "n3"),
-            (9, ""),
-            (14, "n3"),
-        ];
+        let changes = [(1, "n1"), (2, "n1"), (3, "n2"), (4, ""), (8, "n3"), (9, ""), (14, "n3")];
         assert_eq!(
             covered(Some(Duration::from_secs(5)), &changes),
             [true, true, false, true, false, true, true]

@@ -120,16 +120,8 @@ impl<'a> Timeline<'a> {
 
     /// When the first fault began at which the manual allows the loss of this write.
     pub(crate) fn first_allowed_loss(&self, write: Span<'_>) -> Option<Nanos> {
-        let final_read = Span {
-            node: None,
-            from: Nanos::MAX,
-            until: Nanos::MAX,
-            is_final: true,
-        };
-        let losing = self
-            .rollbacks
-            .iter()
-            .filter(|one| one.is_loss() && one.separates(write, final_read));
+        let final_read = Span { node: None, from: Nanos::MAX, until: Nanos::MAX, is_final: true };
+        let losing = self.rollbacks.iter().filter(|one| one.is_loss() && one.separates(write, final_read));
         losing.map(|rollback| rollback.caused_at).min()
     }
 
@@ -146,11 +138,7 @@ impl<'a> Timeline<'a> {
 
     /// Who led the whole store when. With shards, the samples do not show that.
     pub(crate) fn leaderships(&self) -> &[Leadership<'a>] {
-        if self.has_shards {
-            &[]
-        } else {
-            &self.replication.leaderships
-        }
+        if self.has_shards { &[] } else { &self.replication.leaderships }
     }
 
     fn absences(&self) -> Vec<Absence<'a>> {
@@ -163,11 +151,7 @@ impl<'a> Timeline<'a> {
             } else {
                 (healed.saturating_add(CATCH_UP), MARGIN)
             };
-            Absence {
-                cause,
-                until,
-                certain_until: until.min(healed.saturating_add(certain_for)),
-            }
+            Absence { cause, until, certain_until: until.min(healed.saturating_add(certain_for)) }
         });
         absences.collect()
     }
@@ -177,10 +161,8 @@ impl<'a> Timeline<'a> {
         let healed = cause.healed();
         let replicas = self.replicas.iter().filter(|node| cause.hits(node));
         let times = replicas.map(|node| {
-            let times = [
-                self.replication.caught_up(node, healed),
-                self.replication.leads_alone(node, healed),
-            ];
+            let times =
+                [self.replication.caught_up(node, healed), self.replication.leads_alone(node, healed)];
             times.into_iter().flatten().min().unwrap_or(Nanos::MAX)
         });
         times.max().unwrap_or(healed)
@@ -205,11 +187,7 @@ impl<'a> Timeline<'a> {
                     && allowances.contains(&rollback.allowance)
                     && crash.covers(rollback.period.from)
             });
-            let nodes = if spreads {
-                self.replicas
-            } else {
-                &crash.cause.window.targets
-            };
+            let nodes = if spreads { self.replicas } else { &crash.cause.window.targets };
             (at < Nanos::MAX).then_some((at, nodes))
         });
         losses.collect()

@@ -81,12 +81,7 @@ impl<'a> Pieces<'a> {
             })
         });
         let group_of = group_of.collect();
-        Pieces {
-            rollbacks,
-            spans,
-            groups,
-            group_of,
-        }
+        Pieces { rollbacks, spans, groups, group_of }
     }
 
     /// The pieces, in order of their first operations.
@@ -95,16 +90,8 @@ impl<'a> Pieces<'a> {
         certain.map(|own| {
             let mut spans = self.spans.iter().zip(&self.group_of);
             let is_final = spans.any(|(span, group)| *group == own && span.is_final);
-            let relations = self
-                .groups
-                .iter()
-                .map(|other| self.relation(&self.groups[own], other, is_final));
-            Piece {
-                pieces: self,
-                own,
-                is_final,
-                relations: relations.collect(),
-            }
+            let relations = self.groups.iter().map(|other| self.relation(&self.groups[own], other, is_final));
+            Piece { pieces: self, own, is_final, relations: relations.collect() }
         })
     }
 
@@ -146,9 +133,7 @@ impl Piece<'_> {
     /// Notes that the piece has seen this acknowledged write. It then has the writes that were acknowledged before that one began, too.
     pub(crate) fn note_survivor(&mut self, write: usize) {
         let relation = &mut self.relations[self.pieces.group_of[write]];
-        relation.survivor = relation
-            .survivor
-            .map(|last| last.max(self.pieces.spans[write].from));
+        relation.survivor = relation.survivor.map(|last| last.max(self.pieces.spans[write].from));
     }
 
     /// The end of a proof with a write that was acknowledged at this time, if only a later write shows that no rollback has lost it.

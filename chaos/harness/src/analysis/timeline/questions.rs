@@ -60,16 +60,10 @@ impl Timeline<'_> {
             match one.effect.closes {
                 Closes::Never => false,
                 Closes::AnyTime => whole.overlaps(period),
-                Closes::AtChanges => injection
-                    .iter()
-                    .chain(&healing)
-                    .any(|change| change.overlaps(period)),
+                Closes::AtChanges => injection.iter().chain(&healing).any(|change| change.overlaps(period)),
             }
         };
-        let hitting = self
-            .events
-            .causes()
-            .filter(|one| node.is_none_or(|node| one.hits(node)));
+        let hitting = self.events.causes().filter(|one| node.is_none_or(|node| one.hits(node)));
         hitting.filter(closes).map(Cause::named).next()
     }
 
@@ -141,10 +135,7 @@ impl Timeline<'_> {
             looks.any(|look| look.from <= healing && (look.until > after || after == Nanos::MAX))
         };
         let any_separates = self.events.causes().any(Cause::separates);
-        let faults = self
-            .events
-            .causes()
-            .filter(|one| one.separates() || !any_separates);
+        let faults = self.events.causes().filter(|one| one.separates() || !any_separates);
         let (seen, unseen): (Vec<_>, Vec<_>) = faults.partition(is_looked_across);
         let class = |fault: &Cause<'_>| (fault.effect, fault.window.targets.len());
         let is_unlike = |fault: &Cause<'_>| seen.iter().all(|other| class(other) != class(fault));

@@ -96,9 +96,7 @@ impl<'a> Rollback<'a> {
 
     /// Whether it separates any two operations of a proof.
     pub(crate) fn divides(&self, proof: &[Span<'_>]) -> bool {
-        let mut pairs = proof
-            .iter()
-            .flat_map(|one| proof.iter().map(move |other| (*one, *other)));
+        let mut pairs = proof.iter().flat_map(|one| proof.iter().map(move |other| (*one, *other)));
         pairs.any(|(one, other)| one.from <= other.from && self.separates(one, other))
     }
 }
@@ -119,10 +117,12 @@ pub(super) fn find<'a>(
             Allows::LossInFailover | Allows::StaleReadsInFailover => finder.failovers(allowance),
             Allows::LossInCrash { after, of, age } => finder.crashes(allowance, after, of, age),
         };
-        all.extend(found.into_iter().map(|rollback| Rollback {
-            is_per_key: rollback.is_per_key || timeline.has_shards,
-            ..rollback
-        }));
+        all.extend(
+            found.into_iter().map(|rollback| Rollback {
+                is_per_key: rollback.is_per_key || timeline.has_shards,
+                ..rollback
+            }),
+        );
     }
     all
 }
@@ -177,31 +177,18 @@ impl<'t, 'a> Finder<'t, 'a> {
     /// A rollback for each time that one address led to another leader than before.
     fn moves(&self, allowance: Allowance) -> Vec<Rollback<'a>> {
         let (mut last, mut all) = (None::<&NodeSample>, Vec::new());
-        let samples = self
-            .timeline
-            .samples
-            .iter()
-            .filter(|_| self.timeline.has_moving_addresses);
+        let samples = self.timeline.samples.iter().filter(|_| self.timeline.has_moving_addresses);
         for new in samples.filter(|sample| sample.role == Role::Leader) {
-            let Some(old) = last
-                .replace(new)
-                .filter(|old| old.node == new.node && old.incarnation != new.incarnation)
+            let Some(old) =
+                last.replace(new).filter(|old| old.node == new.node && old.incarnation != new.incarnation)
             else {
                 continue;
             };
-            let fault = self
-                .absences
-                .iter()
-                .map(|absence| absence.cause)
-                .rfind(|cause| cause.begins() <= new.time);
-            let after = fault
-                .map(|cause| format!(", after {}", cause.named()))
-                .unwrap_or_default();
-            let cause = format!(
-                "the failover behind the address of {} at {}{after}",
-                new.node,
-                seconds(new.time)
-            );
+            let fault =
+                self.absences.iter().map(|absence| absence.cause).rfind(|cause| cause.begins() <= new.time);
+            let after = fault.map(|cause| format!(", after {}", cause.named())).unwrap_or_default();
+            let cause =
+                format!("the failover behind the address of {} at {}{after}", new.node, seconds(new.time));
             // The observer and the clients each keep their connections to the old leader for a while.
             let (from, until) = (old.time.saturating_sub(MARGIN + DEMOTION), new.time + CATCH_UP);
             all.push(Rollback {
@@ -221,11 +208,8 @@ impl<'t, 'a> Finder<'t, 'a> {
         new: &Leadership<'a>,
     ) -> Rollback<'a> {
         let from = old.certain_until.min(new.began_after);
-        let until = if old.until > new.from {
-            old.until.min(new.until).saturating_add(DEMOTION)
-        } else {
-            new.from
-        };
+        let until =
+            if old.until > new.from { old.until.min(new.until).saturating_add(DEMOTION) } else { new.from };
         let faults = self.absences.iter().filter(|absence| {
             let cause = absence.cause;
             cause.begins() <= new.from
@@ -253,10 +237,7 @@ impl<'t, 'a> Finder<'t, 'a> {
         }
         if rollback.is_loss() && !rollback.is_undone {
             let replication = &self.timeline.replication;
-            let copied = earlier
-                .iter()
-                .filter_map(|one| replication.copied_until(one, new))
-                .max();
+            let copied = earlier.iter().filter_map(|one| replication.copied_until(one, new)).max();
             rollback.keeps_until = copied.unwrap_or(0).saturating_sub(MARGIN);
         }
         rollback
@@ -303,10 +284,7 @@ impl<'t, 'a> Finder<'t, 'a> {
             replicas.iter().filter(is_hit).count()
         };
         let those = |is_meant: &dyn Fn(&Absence<'a>) -> bool| -> Vec<&'t Absence<'a>> {
-            let away = self
-                .absences
-                .iter()
-                .filter(|one| one.covers(from) && hit(&[*one]) > 0);
+            let away = self.absences.iter().filter(|one| one.covers(from) && hit(&[*one]) > 0);
             away.filter(|one| is_meant(one)).collect()
         };
         let is_crash = |absence: &Absence<'_>| ending.includes(absence.cause.effect);
@@ -328,10 +306,7 @@ impl<'t, 'a> Finder<'t, 'a> {
             .map(|bound| (bound, those(&|one| lacks_from(one) <= bound)))
             .find(|(_, lacking)| suffice(lacking))?;
         let until = lacking.iter().map(|one| one.cause.healed()).max()?;
-        let unsynced_since = crashed
-            .iter()
-            .map(|one| self.unsynced_since(one.cause, age))
-            .min()?;
+        let unsynced_since = crashed.iter().map(|one| self.unsynced_since(one.cause, age)).min()?;
         let crash = crashed.iter().max_by_key(|one| one.cause.begins())?;
         let doubt = format!(
             "that is allowed only if a node had not caught up when the next one went down, which the run does not show. Leave more \
@@ -353,10 +328,7 @@ impl<'t, 'a> Finder<'t, 'a> {
         crash: Cause<'a>,
         age: Option<Duration>,
     ) -> Vec<Rollback<'a>> {
-        let (replication, restart) = (
-            &self.timeline.replication,
-            crash.window.healing.unwrap_or(Nanos::MAX),
-        );
+        let (replication, restart) = (&self.timeline.replication, crash.window.healing.unwrap_or(Nanos::MAX));
         let mut rollbacks = Vec::new();
         for node in &crash.window.targets {
             let caught_up = if replication.has_indexes() {
@@ -366,10 +338,7 @@ impl<'t, 'a> Finder<'t, 'a> {
             };
             let (own, others): (Vec<_>, Vec<_>) =
                 replication.leaderships.iter().partition(|one| one.node == node);
-            for leader in own
-                .into_iter()
-                .filter(|one| (restart..=caught_up).contains(&one.from))
-            {
+            for leader in own.into_iter().filter(|one| (restart..=caught_up).contains(&one.from)) {
                 let mut rollback = Rollback {
                     keeps_until: self.unsynced_since(crash, age),
                     is_per_key: loses_in_any_order(crash),
@@ -404,15 +373,9 @@ impl<'t, 'a> Finder<'t, 'a> {
         let earlier = causes.filter(|fault| fault.window.injecting < crashed);
         let mut blocking: Vec<Cause<'_>> = earlier.filter(blocks).filter(hits_target).collect();
         blocking.sort_by_key(|fault| Reverse(fault.window.injecting));
-        blocking
-            .into_iter()
-            .fold(crashed.saturating_sub(age), |from, fault| {
-                if fault.healed() >= from {
-                    fault.window.injecting.saturating_sub(age)
-                } else {
-                    from
-                }
-            })
+        blocking.into_iter().fold(crashed.saturating_sub(age), |from, fault| {
+            if fault.healed() >= from { fault.window.injecting.saturating_sub(age) } else { from }
+        })
     }
 }
 

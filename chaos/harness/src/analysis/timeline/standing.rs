@@ -17,11 +17,7 @@ pub(crate) struct Excuse {
 impl Excuse {
     /// The excuse of a manual that needs no cause.
     pub(crate) fn of_manual(manual: Statement, demand: Option<String>) -> Excuse {
-        Excuse {
-            cause: None,
-            manual,
-            demand,
-        }
+        Excuse { cause: None, manual, demand }
     }
 
     /// The excuse of a rollback. `demand` is that of the check; one that forbids the rollback counts too.
@@ -29,9 +25,7 @@ impl Excuse {
         Excuse {
             cause: rollback.cause.clone(),
             manual: rollback.allowance.manual,
-            demand: demand
-                .map(str::to_owned)
-                .or_else(|| context.demands.against(rollback.allowance.allows)),
+            demand: demand.map(str::to_owned).or_else(|| context.demands.against(rollback.allowance.allows)),
         }
     }
 
@@ -44,25 +38,17 @@ impl Excuse {
         proof: &[Span<'_>],
         fails: impl Fn(&[&Rollback<'_>]) -> bool,
     ) -> Standing {
-        let rank = |one: &Rollback<'_>| {
-            (
-                context.demands.against(one.allowance.allows).is_some(),
-                one.is_loss(),
-            )
-        };
+        let rank =
+            |one: &Rollback<'_>| (context.demands.against(one.allowance.allows).is_some(), one.is_loss());
         let mut ranked = rollbacks.to_vec();
         ranked.sort_by_key(|one| rank(one));
         let mut tried = 0;
-        let needed = ranked
-            .chunk_by(|one, next| rank(one) == rank(next))
-            .find(|alike| {
-                tried += alike.len();
-                tried == ranked.len() || !fails(&ranked[..tried])
-            });
+        let needed = ranked.chunk_by(|one, next| rank(one) == rank(next)).find(|alike| {
+            tried += alike.len();
+            tried == ranked.len() || !fails(&ranked[..tried])
+        });
         let cause = needed.into_iter().flatten().min_by_key(|one| !one.divides(proof));
-        cause.map_or(Standing::Unexcused, |cause| {
-            Standing::Excused(Excuse::of(cause, context, demand))
-        })
+        cause.map_or(Standing::Unexcused, |cause| Standing::Excused(Excuse::of(cause, context, demand)))
     }
 }
 
@@ -109,11 +95,7 @@ impl Standing {
                 let cause = excuse.cause.iter().map(|cause| format!("; cause: {cause}"));
                 let demand = excuse.demand.iter();
                 let demand = demand.map(|demand| format!("; {demand} forbids what the manual allows"));
-                let status = if anomaly.allowed {
-                    CheckStatus::NotPromised
-                } else {
-                    failure
-                };
+                let status = if anomaly.allowed { CheckStatus::NotPromised } else { failure };
                 (status, cause.chain(demand).collect())
             }
         }

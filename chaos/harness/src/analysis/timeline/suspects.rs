@@ -23,23 +23,12 @@ impl Suspect<'_> {
 
 pub(super) fn find<'a>(timeline: &Timeline<'a>, absences: &[Absence<'a>]) -> Vec<Suspect<'a>> {
     let mut suspects = Vec::new();
-    for damage in absences
-        .iter()
-        .filter(|absence| absence.cause.effect.alters_files())
-    {
+    for damage in absences.iter().filter(|absence| absence.cause.effect.alters_files()) {
         let window = damage.cause.window;
         let Some(restart) = window.healing else { continue };
-        let suspect = |node, from: Nanos| Suspect {
-            node,
-            from: from.max(restart),
-            cause: damage.cause.named(),
-        };
-        suspects.extend(
-            window
-                .targets
-                .iter()
-                .map(|node| suspect(Some(node.as_str()), restart)),
-        );
+        let suspect =
+            |node, from: Nanos| Suspect { node, from: from.max(restart), cause: damage.cause.named() };
+        suspects.extend(window.targets.iter().map(|node| suspect(Some(node.as_str()), restart)));
         suspects.extend(spreads_at(timeline, absences, damage).map(|from| suspect(None, from)));
     }
     suspects
@@ -55,10 +44,7 @@ fn spreads_at(timeline: &Timeline<'_>, absences: &[Absence<'_>], damage: &Absenc
     let (cause, caught_up) = (damage.cause, timeline.caught_up(damage.cause));
     let needs_its_vote = |time: Nanos| {
         let is_away = |node: &&String| {
-            cause.hits(node)
-                || absences
-                    .iter()
-                    .any(|other| other.cause.hits(node) && other.covers(time))
+            cause.hits(node) || absences.iter().any(|other| other.cause.hits(node) && other.covers(time))
         };
         (cause.window.healing.unwrap_or(Nanos::MAX)..=caught_up).contains(&time)
             && 2 * replicas.iter().filter(is_away).count() >= replicas.len()

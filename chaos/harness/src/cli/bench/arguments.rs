@@ -110,11 +110,7 @@ impl FromArgMatches for Targets {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Targets, clap::Error> {
         let positions = |flag| Vec::from_iter(matches.indices_of(flag).into_iter().flatten());
         let (flags, of_targets) = (TargetFlags::from_arg_matches(matches)?, positions("target"));
-        let stores = if flags.target.is_empty() {
-            vec![Store::Raft]
-        } else {
-            flags.target
-        };
+        let stores = if flags.target.is_empty() { vec![Store::Raft] } else { flags.target };
         let mut targets = Vec::from_iter(stores.into_iter().map(|store| Target {
             store,
             with: Vec::new(),
@@ -149,7 +145,5 @@ fn rate(text: &str) -> Result<f64, String> {
 fn length(text: &str) -> Result<Duration, String> {
     let length = edges::units::duration(text)?;
     let is_usable = (Duration::from_secs(1)..=Duration::from_secs(3600)).contains(&length);
-    is_usable
-        .then_some(length)
-        .ok_or_else(|| "expected 1s to 1h".to_owned())
+    is_usable.then_some(length).ok_or_else(|| "expected 1s to 1h".to_owned())
 }

@@ -72,13 +72,7 @@ pub(super) fn main(arguments: &BenchArgs) -> ExitCode {
         let step_lock = directory_lock::open(&root, STEP_LOCK_FILE)?;
         // A file system without locks is no reason not to start.
         let _ = step_lock.lock();
-        let benchmark = Benchmark {
-            plan,
-            root,
-            record,
-            step_lock,
-            took: HashMap::new(),
-        };
+        let benchmark = Benchmark { plan, root, record, step_lock, took: HashMap::new() };
         Ok(super::exit_code(benchmark.measure(arguments.rounds)))
     };
     measure().unwrap_or_else(|error| super::exit_code(Err(error)))
@@ -133,10 +127,8 @@ impl Benchmark<'_> {
             if *interrupt.borrow() || self.has_failed(*turn) {
                 continue;
             }
-            let (step, target) = (
-                self.plan.steps[turn.step].name.clone(),
-                &self.record.columns[turn.column].folder,
-            );
+            let (step, target) =
+                (self.plan.steps[turn.step].name.clone(), &self.record.columns[turn.column].folder);
             let (round, left) = (turn.round + 1, self.time_for(&turns[number..]));
             print_stderr(&format!(
                 "[{}/{}] round {round}: {step} on {target}; about {left} left",
@@ -144,10 +136,8 @@ impl Benchmark<'_> {
                 turns.len()
             ));
             let began = Instant::now();
-            let (result, directory) = (
-                runtime.block_on(self.take(*turn, &mut interrupt))?,
-                self.directory_of(*turn),
-            );
+            let (result, directory) =
+                (runtime.block_on(self.take(*turn, &mut interrupt))?, self.directory_of(*turn));
             self.took.insert((turn.step, turn.column), began.elapsed());
             let column = &mut self.record.columns[turn.column];
             match result {
@@ -175,27 +165,18 @@ impl Benchmark<'_> {
             })
         });
         turns
-            .filter(|turn| {
-                !self.record.columns[turn.column]
-                    .finished
-                    .contains_key(&self.directory_of(*turn))
-            })
+            .filter(|turn| !self.record.columns[turn.column].finished.contains_key(&self.directory_of(*turn)))
             .collect()
     }
 
     /// A step that has failed is not tried in later rounds.
     fn has_failed(&self, turn: Turn) -> bool {
-        self.record.columns[turn.column]
-            .failures
-            .contains_key(&self.plan.steps[turn.step].name)
+        self.record.columns[turn.column].failures.contains_key(&self.plan.steps[turn.step].name)
     }
 
     fn time_for(&self, turns: &[Turn]) -> String {
         let lengths = turns.iter().filter(|turn| !self.has_failed(**turn)).map(|turn| {
-            *self
-                .took
-                .get(&(turn.step, turn.column))
-                .unwrap_or(&self.plan.steps[turn.step].length)
+            *self.took.get(&(turn.step, turn.column)).unwrap_or(&self.plan.steps[turn.step].length)
         });
         format!("{} min", lengths.sum::<Duration>().as_secs().div_ceil(60))
     }
@@ -212,19 +193,13 @@ impl Benchmark<'_> {
         interrupt: &mut watch::Receiver<bool>,
     ) -> Result<Result<Outcome, String>, String> {
         let (step, column) = (&self.plan.steps[turn.step], &self.plan.columns[turn.column]);
-        let out = self
-            .root
-            .join(&self.record.columns[turn.column].folder)
-            .join(self.directory_of(turn));
+        let out = self.root.join(&self.record.columns[turn.column].folder).join(self.directory_of(turn));
         let log = out.with_extension("log");
         let seed = format!("--seed={}", self.record.seed.wrapping_add(turn.round.into()));
         let words = self.plan.command(step, column, &self.root).into_iter();
         let words = words.chain([seed, "--out".to_owned()]).map(OsString::from);
         let executable = super::executable();
-        let words = [executable.clone().into()]
-            .into_iter()
-            .chain(words)
-            .chain([out.clone().into()]);
+        let words = [executable.clone().into()].into_iter().chain(words).chain([out.clone().into()]);
         let mut command = Supervised::Measurement.command(&executable, &Vec::from_iter(words));
         command
             .envs(step.is_sweep().then_some((AS_LOADGEN, "1")))
@@ -247,12 +222,8 @@ impl Benchmark<'_> {
             }
             child.end(Supervised::Measurement).await.map_err(io::Error::other)
         };
-        let status = ran
-            .await
-            .map_err(|error| format!("cannot measure in {}: {error}", out.display()))?;
-        let verdict = RunFolder::open(&out)
-            .ok()
-            .and_then(|run| run.read_verdict().ok()?);
+        let status = ran.await.map_err(|error| format!("cannot measure in {}: {error}", out.display()))?;
+        let verdict = RunFolder::open(&out).ok().and_then(|run| run.read_verdict().ok()?);
         Ok(match verdict {
             Some(verdict) if verdict.outcome != Outcome::Error => Ok(verdict.outcome),
             Some(verdict) => Err(verdict.reason.lines().next().unwrap_or_default().to_owned()),
@@ -266,11 +237,9 @@ impl Benchmark<'_> {
     fn finish(&self, is_interrupted: bool) -> Result<Outcome, Box<dyn Error>> {
         let results = SideBySide::read(std::slice::from_ref(&self.root))?;
         let page = self.root.join(RESULTS_PAGE);
-        for (extension, text) in [
-            ("html", results.page(Some(&page))),
-            ("md", results.markdown()),
-            ("csv", results.csv()),
-        ] {
+        for (extension, text) in
+            [("html", results.page(Some(&page))), ("md", results.markdown()), ("csv", results.csv())]
+        {
             let path = page.with_extension(extension);
             OutputFile::write(&path, text.as_bytes()).map_err(record::io_error("write", &path))?;
         }
@@ -288,13 +257,8 @@ impl Benchmark<'_> {
                 self.root.display()
             ));
         }
-        let outcomes = columns
-            .iter()
-            .flat_map(|column| column.finished.values().copied());
-        let own = [
-            has_failures.then_some(Outcome::Error),
-            is_interrupted.then_some(Outcome::Interrupted),
-        ];
+        let outcomes = columns.iter().flat_map(|column| column.finished.values().copied());
+        let own = [has_failures.then_some(Outcome::Error), is_interrupted.then_some(Outcome::Interrupted)];
         let worst = outcomes.chain(own.into_iter().flatten()).max();
         let worst = worst.unwrap_or(Outcome::Pass);
         if let Some(command) = ExplainCommand::new(worst, false, []) {
@@ -309,8 +273,7 @@ fn first_error(log: &Path) -> Option<String> {
     let text = reports::text_file::read(log).ok()?;
     text.lines()
         .find_map(|line| {
-            line.split_once(": ")
-                .filter(|(kind, _)| *kind == "error" || kind.starts_with("error["))
+            line.split_once(": ").filter(|(kind, _)| *kind == "error" || kind.starts_with("error["))
         })
         .map(|(_, message)| message.to_owned())
 }

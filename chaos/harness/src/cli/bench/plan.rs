@@ -129,11 +129,7 @@ impl<'a> Plan<'a> {
             reports::text_file::read(file)
                 .map_err(|error| format!("error: cannot read {}: {error}", file.display()))?;
         }
-        let columns = arguments
-            .targets
-            .0
-            .iter()
-            .map(|target| Column::new(target, arguments.on.is_some()));
+        let columns = arguments.targets.0.iter().map(|target| Column::new(target, arguments.on.is_some()));
         let columns = columns.collect::<Result<Vec<_>, _>>()?;
         let mut steps = Vec::from_iter(arguments.on.is_none().then(|| Step {
             name: SWEEP.to_owned(),
@@ -142,23 +138,14 @@ impl<'a> Plan<'a> {
         }));
         let (faults, nodes) = scenarios(arguments)?;
         steps.extend(faults);
-        Ok(Plan {
-            arguments,
-            nodes,
-            steps,
-            columns,
-        })
+        Ok(Plan { arguments, nodes, steps, columns })
     }
 
     /// The record before the first step.
     pub(super) fn record(&self, seed: u64) -> Bench {
         let column = |(number, column): (usize, &Column<'_>)| {
             let target = column.target.store.to_string();
-            let name = Path::new(&target)
-                .file_stem()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into_owned();
+            let name = Path::new(&target).file_stem().unwrap_or_default().to_string_lossy().into_owned();
             let steps = self.steps.iter().map(|step| {
                 let mut words = self.words(
                     step,
@@ -167,18 +154,10 @@ impl<'a> Plan<'a> {
                     Path::new(""),
                 );
                 words.extend(
-                    column
-                        .target
-                        .programs
-                        .iter()
-                        .map(|directory| format!("PATH={}", directory.display())),
+                    column.target.programs.iter().map(|directory| format!("PATH={}", directory.display())),
                 );
                 words.push(format!("{:?}", step.length));
-                let files = column
-                    .files
-                    .iter()
-                    .map(PathBuf::as_path)
-                    .chain(self.input_of(step));
+                let files = column.files.iter().map(PathBuf::as_path).chain(self.input_of(step));
                 words.extend(files.filter_map(|file| binary_sha256(file).ok()));
                 (step.name.clone(), words)
             });
@@ -192,10 +171,9 @@ impl<'a> Plan<'a> {
             }
         };
         let row = |step: &Step| match &step.work {
-            Work::Usual(fault) => Some((
-                step.name.clone(),
-                format!("{} {} for {}", fault.role, fault.verb, Span(fault.length)),
-            )),
+            Work::Usual(fault) => {
+                Some((step.name.clone(), format!("{} {} for {}", fault.role, fault.verb, Span(fault.length))))
+            }
             Work::Sweep | Work::Given(_) => None,
         };
         Bench {
@@ -219,10 +197,8 @@ impl<'a> Plan<'a> {
 
     /// Writes the usual scenarios, so that the command of each run repeats it.
     pub(super) fn write_scenarios(&self, root: &Path) -> std::io::Result<()> {
-        for (step, column) in self
-            .steps
-            .iter()
-            .flat_map(|step| self.columns.iter().map(move |column| (step, column)))
+        for (step, column) in
+            self.steps.iter().flat_map(|step| self.columns.iter().map(move |column| (step, column)))
         {
             if let Work::Usual(fault) = &step.work {
                 std::fs::create_dir_all(root.join(SCENARIOS))?;
@@ -258,10 +234,7 @@ impl<'a> Plan<'a> {
                 let mut words = vec![
                     SWEEP.to_owned(),
                     "--target".to_owned(),
-                    format!(
-                        "{store}{scheme}{}{query}",
-                        if query.is_empty() { "" } else { "?" }
-                    ),
+                    format!("{store}{scheme}{}{query}", if query.is_empty() { "" } else { "?" }),
                     format!(
                         "--rates={}",
                         Vec::from_iter(arguments.rates.iter().map(f64::to_string)).join(",")
@@ -273,9 +246,7 @@ impl<'a> Plan<'a> {
                     "--dedicated-cores".to_owned(),
                 ];
                 words.extend(
-                    flags
-                        .iter()
-                        .map(|(name, value)| format!("--node-arg={}", setting_flag(name, value))),
+                    flags.iter().map(|(name, value)| format!("--node-arg={}", setting_flag(name, value))),
                 );
                 words.extend(self.nodes.map(|nodes| format!("--nodes={nodes}")));
                 words.push(file("ycsb", &arguments.ycsb).unwrap_or_else(|| "--mix=put=1,get=1".to_owned()));
@@ -283,16 +254,10 @@ impl<'a> Plan<'a> {
             }
         };
         // After a violation, only the final reads can count the lost writes.
-        let mut words = vec![
-            "run".to_owned(),
-            scenario,
-            format!("--target={store}"),
-            "--keep-going".to_owned(),
-        ];
+        let mut words =
+            vec!["run".to_owned(), scenario, format!("--target={store}"), "--keep-going".to_owned()];
         words.extend(
-            settings
-                .iter()
-                .flat_map(|(name, value)| ["--with".to_owned(), format!("{name}={value}")]),
+            settings.iter().flat_map(|(name, value)| ["--with".to_owned(), format!("{name}={value}")]),
         );
         words.extend(arguments.nodes.map(|nodes| format!("--nodes={nodes}")));
         words.extend(file("on", &arguments.on));
@@ -374,27 +339,12 @@ fn scenarios(arguments: &BenchArgs) -> Result<(Vec<Step>, Option<u32>), String> 
             },
         ];
         // A single node has neither links nor followers.
-        let possible = if arguments.nodes == Some(1) {
-            1
-        } else {
-            faults.len()
-        };
-        return Ok((
-            faults.into_iter().take(possible).map(Step::usual).collect(),
-            arguments.nodes,
-        ));
+        let possible = if arguments.nodes == Some(1) { 1 } else { faults.len() };
+        return Ok((faults.into_iter().take(possible).map(Step::usual).collect(), arguments.nodes));
     }
-    let scale = Scale {
-        nodes: arguments.nodes,
-        ..Scale::default()
-    };
-    let (selected, errors) = select_scenarios(
-        &arguments.scenarios,
-        &Conditions {
-            scale,
-            ..Conditions::default()
-        },
-    );
+    let scale = Scale { nodes: arguments.nodes, ..Scale::default() };
+    let (selected, errors) =
+        select_scenarios(&arguments.scenarios, &Conditions { scale, ..Conditions::default() });
     if !errors.is_empty() {
         return Err(errors.join("\n"));
     }
@@ -413,11 +363,7 @@ fn scenarios(arguments: &BenchArgs) -> Result<(Vec<Step>, Option<u32>), String> 
         return Err(format!("error: --scenario {}: {problem}", one.source));
     }
     let steps = selected.into_iter().map(|selected| Step {
-        name: if selected.label == SWEEP {
-            format!("{SWEEP}-scenario")
-        } else {
-            selected.label
-        },
+        name: if selected.label == SWEEP { format!("{SWEEP}-scenario") } else { selected.label },
         length: selected.scenario.duration.0 + OVERHEAD,
         work: Work::Given(selected.source.to_string()),
     });
@@ -426,27 +372,15 @@ fn scenarios(arguments: &BenchArgs) -> Result<(Vec<Step>, Option<u32>), String> 
 
 impl<'a> Column<'a> {
     fn settings_for(&self, step: &Step) -> &Settings {
-        if step.is_sweep() {
-            &self.sweep_settings
-        } else {
-            &self.settings
-        }
+        if step.is_sweep() { &self.sweep_settings } else { &self.settings }
     }
 
     fn new(target: &'a Target, is_elsewhere: bool) -> Result<Column<'a>, String> {
-        let store = target
-            .store
-            .resolved(Path::new(""))
-            .map_err(|error| format!("error: {error}"))?;
-        let mut settings = store
-            .file()
-            .map(|file| file.restored_defaults())
-            .unwrap_or_default();
+        let store = target.store.resolved(Path::new("")).map_err(|error| format!("error: {error}"))?;
+        let mut settings = store.file().map(|file| file.restored_defaults()).unwrap_or_default();
         settings.extend(target.with.iter().cloned());
-        let mut sweep_settings = store
-            .file()
-            .map(|file| file.for_load().restored_defaults())
-            .unwrap_or_default();
+        let mut sweep_settings =
+            store.file().map(|file| file.for_load().restored_defaults()).unwrap_or_default();
         sweep_settings.extend(target.with.iter().cloned());
         if let Some(problem) = store.settings_error(&settings) {
             return Err(format!("error: --target {}: {problem}", target.store));
@@ -454,9 +388,7 @@ impl<'a> Column<'a> {
         let search_path = target.programs.as_ref().map(|directory| {
             let refuse = |why: &str| format!("error: --programs {}: {why}", directory.display());
             if is_elsewhere || store.file().is_none() {
-                return Err(refuse(
-                    "that has no effect with --on, or on the reference store; leave it out",
-                ));
+                return Err(refuse("that has no effect with --on, or on the reference store; leave it out"));
             }
             let first = std::path::absolute(directory).ok().filter(|path| path.is_dir());
             let first = first.ok_or_else(|| refuse("there is no such directory"))?;
@@ -465,9 +397,7 @@ impl<'a> Column<'a> {
             std::env::join_paths(all).map_err(|error| refuse(&error.to_string()))
         });
         let files = store.user_file().into_iter().flat_map(|file| {
-            let named = referenced_files(file, &settings, &[])
-                .into_iter()
-                .map(|path| file.here().join(path));
+            let named = referenced_files(file, &settings, &[]).into_iter().map(|path| file.here().join(path));
             named.chain([file.path.clone()])
         });
         Ok(Column {

@@ -143,9 +143,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Err(error) if error.is_not_a_run() => return usage_error(format!("error: {}", with_causes(&error))),
         Err(error) => return super::exit_code(Err(error.into())),
     };
-    let history = unpacked
-        .as_ref()
-        .map_or(history, |folder| folder.path().to_owned());
+    let history = unpacked.as_ref().map_or(history, |folder| folder.path().to_owned());
     let arguments = &CheckArgs { history, ..arguments };
     let has_facts = arguments.history.join(FACTS_FILE).exists();
     let path = match locate(&arguments.history) {
@@ -158,10 +156,9 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     if path != arguments.history && !path.ends_with("history.jsonl") {
         say!("reading {}", path.display());
     }
-    if let Some(problem) = overwritten_input(
-        arguments,
-        unpacked.as_ref().map_or(&path, |folder| folder.origin()),
-    ) {
+    if let Some(problem) =
+        overwritten_input(arguments, unpacked.as_ref().map_or(&path, |folder| folder.origin()))
+    {
         return usage_error(format!("error: {problem}"));
     }
     // A pipe stays open, so that its reader waits for the export.
@@ -206,15 +203,10 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     }
 
     match read_history(&path, arguments.format) {
-        Ok((Loaded::Operations(history), is_truncated)) => check_operations(
-            arguments,
-            folder.as_ref(),
-            *history,
-            is_truncated,
-            started,
-            report,
-        )
-        .unwrap_or_else(|problem| usage_error(format!("error: {}: {problem}", path.display()))),
+        Ok((Loaded::Operations(history), is_truncated)) => {
+            check_operations(arguments, folder.as_ref(), *history, is_truncated, started, report)
+                .unwrap_or_else(|problem| usage_error(format!("error: {}: {problem}", path.display())))
+        }
         Ok((Loaded::Transactions(history), is_truncated)) => {
             transactions::check_file(arguments, &path, *history, is_truncated, started, report)
         }
@@ -231,8 +223,7 @@ fn overwritten_input(arguments: &CheckArgs, history: &Path) -> Option<String> {
     inputs.find_map(|(what, input)| {
         let mut outputs = [("--export", &arguments.export), ("--report", &arguments.report)].into_iter();
         let (flag, _) = outputs.find(|(_, file)| {
-            file.as_ref()
-                .is_some_and(|file| is_same_file(&input, file).unwrap_or(false))
+            file.as_ref().is_some_and(|file| is_same_file(&input, file).unwrap_or(false))
         })?;
         Some(format!("{flag} would overwrite {what}, {}", input.display()))
     })
@@ -255,9 +246,8 @@ fn check_operations(
     let demands = arguments.terms().demands(manifest.as_ref());
     let (level, mut options) = (demands.evidence(), arguments.history_options());
     options.model = Some(data_type(arguments, &history)?.to_owned());
-    options.final_reads_from = options
-        .final_reads_from
-        .or_else(|| folder?.read_timeline().ok()??.final_reads_from);
+    options.final_reads_from =
+        options.final_reads_from.or_else(|| folder?.read_timeline().ok()??.final_reads_from);
     let (observations, answers) =
         recorded_answers(&arguments.history).map_err(|error| with_causes(&error))?;
     let answers = Answers {
@@ -270,13 +260,8 @@ fn check_operations(
     checks.extend(unobserved(&history, &checks));
     checks.extend(answers.check_alone(&history, level));
     checks.extend(left_out.into_iter().chain(is_truncated.then(truncated)));
-    let recorded = folder
-        .map(Incomplete::of)
-        .transpose()
-        .map_err(|error| with_causes(&error))?;
-    let mut judgement = recorded
-        .unwrap_or_default()
-        .conclude(checks, Vec::new(), None, &demands);
+    let recorded = folder.map(Incomplete::of).transpose().map_err(|error| with_causes(&error))?;
+    let mut judgement = recorded.unwrap_or_default().conclude(checks, Vec::new(), None, &demands);
     judgement.name_evidence(level);
     judgement.lead_with_loss();
     print_stdout(if arguments.json {
@@ -286,14 +271,8 @@ fn check_operations(
             + &help_line(&judgement.verdict)
             + &times(history.operations().len(), read, started)
     });
-    let is_exported = arguments
-        .export
-        .as_ref()
-        .is_none_or(|file| write_export(&history, file));
-    let name = folder
-        .map_or(arguments.history.as_path(), RunFolder::origin)
-        .display()
-        .to_string();
+    let is_exported = arguments.export.as_ref().is_none_or(|file| write_export(&history, file));
+    let name = folder.map_or(arguments.history.as_path(), RunFolder::origin).display().to_string();
     let page = || render_check(&name, &judgement.verdict, judgement.anomalies.clone());
     let is_reported = write_report(arguments, report, page);
     Ok(exit_code(&judgement.verdict, is_exported && is_reported))
@@ -324,18 +303,14 @@ fn write_report(arguments: &CheckArgs, report: Option<Destination>, page: impl F
         return true;
     };
     let written = report.write(page().as_bytes());
-    written
-        .inspect_err(|error| say!("error: cannot write {}: {error}", file.display()))
-        .is_ok()
+    written.inspect_err(|error| say!("error: cannot write {}: {error}", file.display())).is_ok()
 }
 
 /// A history in which no answer depends on the state of a key passes whatever the store has done.
 fn unobserved(history: &History, checks: &[Check]) -> Option<Check> {
     let is_blind = |(invocation, completion): (Event, Option<Event>)| {
-        let is_unconditional = matches!(
-            invocation.f,
-            Function::Write | Function::Delete | Function::Append | Function::Add
-        );
+        let is_unconditional =
+            matches!(invocation.f, Function::Write | Function::Delete | Function::Append | Function::Add);
         let is_answered = |end: Event| end.kind == EventKind::Ok || end.error.as_deref() == Some(MISMATCH);
         is_unconditional || !completion.is_some_and(is_answered)
     };
@@ -360,21 +335,15 @@ fn data_type(arguments: &CheckArgs, history: &History) -> Result<&'static str, S
             "register" => {}
             "counter" if initial.parse::<i64>().is_ok() => {}
             "counter" => {
-                return Err(format!(
-                    "--initial {initial} is not a whole number, but the keys are counters"
-                ));
+                return Err(format!("--initial {initial} is not a whole number, but the keys are counters"));
             }
             other => {
-                return Err(format!(
-                    "--initial requires registers or counters, but the keys are {other}s"
-                ));
+                return Err(format!("--initial requires registers or counters, but the keys are {other}s"));
             }
         }
     }
     if arguments.final_reads_from.is_some() && data_type != "register" {
-        return Err(format!(
-            "--final-reads-from requires registers, but the keys are {data_type}s"
-        ));
+        return Err(format!("--final-reads-from requires registers, but the keys are {data_type}s"));
     }
     Ok(data_type)
 }
@@ -426,11 +395,7 @@ fn load_failed(error: &LoadError) -> ExitCode {
 /// The verdict as text.
 fn format_verdict(verdict: &Verdict) -> String {
     let mut text = String::new();
-    let width = verdict
-        .checks
-        .iter()
-        .map(|check| check.name.len())
-        .fold(13, usize::max);
+    let width = verdict.checks.iter().map(|check| check.name.len()).fold(13, usize::max);
     for check in &verdict.checks {
         let status = match check.status {
             CheckStatus::Pass => "pass",
@@ -441,13 +406,8 @@ fn format_verdict(verdict: &Verdict) -> String {
             CheckStatus::NotPromised => "allowed",
         };
         text += &format!("{status:12} {:width$}  {}\n", check.name, check.detail);
-        let proving = KINDS
-            .iter()
-            .map(|kind| kind.info())
-            .filter(|info| info.proves_in_detail);
-        let is_proved = proving
-            .flat_map(|info| info.checks)
-            .any(|(name, _)| check.name == *name);
+        let proving = KINDS.iter().map(|kind| kind.info()).filter(|info| info.proves_in_detail);
+        let is_proved = proving.flat_map(|info| info.checks).any(|(name, _)| check.name == *name);
         let witness = check.witness.iter().filter(|_| !is_proved);
         for (invocation, completion) in witness.flat_map(|witness| &witness.operations) {
             text += &format_operation(invocation, completion.as_ref());
@@ -474,8 +434,5 @@ fn recorded_answers(folder: &Path) -> Result<(Vec<Observation>, Vec<Answer>), Re
         return Ok(Default::default());
     };
     let observations = folder.read_observations()?;
-    Ok((
-        observations.map(|lines| lines.events).unwrap_or_default(),
-        folder.read_answers()?,
-    ))
+    Ok((observations.map(|lines| lines.events).unwrap_or_default(), folder.read_answers()?))
 }

@@ -29,19 +29,14 @@ pub(super) fn check(
         Err(problem) => return usage_error(format!("error: {}: {problem}", folder.origin().display())),
     };
     let read = started.elapsed();
-    let judgement = saved.judge(&CheckOptions {
-        history: arguments.history_options(),
-        isolation: arguments.isolation,
-    });
+    let judgement =
+        saved.judge(&CheckOptions { history: arguments.history_options(), isolation: arguments.isolation });
     let page = report.as_ref().map(|_| page(folder, &mut saved, &judgement));
     let record = saved.record;
     print_stdout(if arguments.json {
         json(&judgement)
     } else {
-        let invocations = record
-            .events
-            .iter()
-            .filter(|event| event.kind == EventKind::Invoke);
+        let invocations = record.events.iter().filter(|event| event.kind == EventKind::Invoke);
         let took = times(invocations.count(), read, started);
         let timeline = Timeline {
             phases: Vec::new(),
@@ -50,17 +45,13 @@ pub(super) fn check(
             final_reads_from: record.final_reads_from,
             halt: record.halt,
         };
-        let run = Run {
-            verdict: Some(judgement.verdict.clone()),
-            timeline: Some(timeline),
-            ..Run::default()
-        };
+        let run =
+            Run { verdict: Some(judgement.verdict.clone()), timeline: Some(timeline), ..Run::default() };
         let opening = JudgedRun::new(&run, judgement.anomalies.clone()).verdict_text();
         format!("{opening}\n{}{took}", format_verdict(&judgement.verdict))
     });
-    let is_exported = history
-        .zip(arguments.export.as_ref())
-        .is_none_or(|(history, file)| write_export(&history, file));
+    let is_exported =
+        history.zip(arguments.export.as_ref()).is_none_or(|(history, file)| write_export(&history, file));
     let is_reported = write_report(arguments, report, || page.unwrap_or_default());
     exit_code(&judgement.verdict, is_exported && is_reported)
 }
@@ -76,11 +67,7 @@ fn history_for_flags(arguments: &CheckArgs, saved: &SavedRun) -> Result<Option<H
     let mut history =
         History::new(&saved.record.events).map_err(|error| format!("invalid history: {error}"))?;
     data_type(arguments, &history)?;
-    limit_history(
-        &mut history,
-        &arguments.history_options(),
-        saved.scenario.demands.evidence(),
-    );
+    limit_history(&mut history, &arguments.history_options(), saved.scenario.demands.evidence());
     Ok(Some(history))
 }
 

@@ -40,30 +40,19 @@ pub(super) fn check_file(
     if let Some(initial) = &arguments.initial
         && let Err(problem) = history.set_initial(initial)
     {
-        return usage_error(format!(
-            "error: {}: --initial {initial}: {problem}",
-            path.display()
-        ));
+        return usage_error(format!("error: {}: --initial {initial}: {problem}", path.display()));
     }
     let read = started.elapsed();
     let judged = judge(&history, arguments.isolation.unwrap_or_default());
     let checked = started.elapsed() - read;
     let is_violation = judged.check.status == CheckStatus::Violation;
     let anomalies = Vec::from_iter(judged.to_anomaly().filter(|_| is_violation));
-    let verdict = checker::verdict(
-        [judged.check]
-            .into_iter()
-            .chain(is_truncated.then(truncated))
-            .collect(),
-    );
+    let verdict = checker::verdict([judged.check].into_iter().chain(is_truncated.then(truncated)).collect());
     print_stdout(if arguments.json {
         serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n"
     } else {
         let all = reports::count(history.len(), "transaction");
-        format!(
-            "{}{all} read in {read:.2?}, checked in {checked:.2?}\n",
-            text(&verdict, &anomalies)
-        )
+        format!("{}{all} read in {read:.2?}, checked in {checked:.2?}\n", text(&verdict, &anomalies))
     });
     let page = || render_check(&path.display().to_string(), &verdict, anomalies);
     exit_code(&verdict, write_report(arguments, report, page))

@@ -52,16 +52,8 @@ impl PartArgs {
         table: &'a Table,
         cells_of: fn(&Row, u64) -> Vec<Cell<'_>>,
     ) -> Result<Vec<Cell<'a>>, String> {
-        check_names(
-            "store",
-            &self.stores,
-            table.rows.iter().map(|row| row.name.as_str()),
-        )?;
-        check_names(
-            "scenario",
-            &self.scenarios,
-            Included::controls().map(|included| included.name),
-        )?;
+        check_names("store", &self.stores, table.rows.iter().map(|row| row.name.as_str()))?;
+        check_names("scenario", &self.scenarios, Included::controls().map(|included| included.name))?;
         let is_among = |names: &[String], name: &str| names.is_empty() || names.iter().any(|one| one == name);
         let rows = table.rows.iter().filter(|row| is_among(&self.stores, &row.name));
         let cells = rows
@@ -106,26 +98,15 @@ impl Cell<'_> {
     /// The command that runs the cell without the table.
     pub(super) fn command(&self) -> Vec<String> {
         let store = &self.row.store;
-        let target = store
-            .user_file()
-            .map_or_else(|| store.to_string(), |file| file.path.display().to_string());
+        let target =
+            store.user_file().map_or_else(|| store.to_string(), |file| file.path.display().to_string());
         let (program, seed) = (crate::cli::program(), self.inputs.seed.to_string());
-        let words = [
-            &program,
-            "run",
-            self.included.name,
-            "--seed",
-            &seed,
-            "--target",
-            &target,
-        ]
-        .map(str::to_owned);
-        let settings = self.row.settings.iter().flat_map(|(name, value)| {
-            [
-                "--with".to_owned(),
-                format!("{name}={}", mask_setting(name, value)),
-            ]
-        });
+        let words =
+            [&program, "run", self.included.name, "--seed", &seed, "--target", &target].map(str::to_owned);
+        let settings =
+            self.row.settings.iter().flat_map(|(name, value)| {
+                ["--with".to_owned(), format!("{name}={}", mask_setting(name, value))]
+            });
         words.into_iter().chain(settings).collect()
     }
 }
@@ -176,44 +157,32 @@ fn refusals(scenario: &Scenario) -> Vec<Refusal> {
 
 /// Why the store cannot start here.
 fn missing(row: &Row, version: Option<&str>) -> Option<String> {
-    let options = NodeOptions {
-        settings: row.settings.clone(),
-        ..NodeOptions::default()
-    };
+    let options = NodeOptions { settings: row.settings.clone(), ..NodeOptions::default() };
     if let Err(error) = row.store.kind(options) {
         return Some(error.to_string());
     }
     if version.is_none() && row.store.file().is_some_and(|file| file.version.is_some()) {
         return Some("the command `version` of its store file fails: install the store".to_owned());
     }
-    row.versions
-        .as_ref()?
-        .obstacle(version.unwrap_or("an unknown one"))
+    row.versions.as_ref()?.obstacle(version.unwrap_or("an unknown one"))
 }
 
 fn check_names<'a>(what: &str, given: &[String], known: impl Iterator<Item = &'a str>) -> Result<(), String> {
     let known: Vec<&str> = known.collect();
     match given.iter().find(|name| !known.contains(&name.as_str())) {
-        Some(name) => Err(format!(
-            "error: the controls have no {what} `{name}`; use {}",
-            known.join(", ")
-        )),
+        Some(name) => Err(format!("error: the controls have no {what} `{name}`; use {}", known.join(", "))),
         None => Ok(()),
     }
 }
 
 fn parse_shard(text: &str) -> Result<(usize, usize), String> {
-    let numbers = text
-        .split_once('/')
-        .and_then(|(shard, shards)| shard.parse().ok().zip(shards.parse().ok()));
+    let numbers =
+        text.split_once('/').and_then(|(shard, shards)| shard.parse().ok().zip(shards.parse().ok()));
     numbers
         .filter(|(shard, shards)| (1..=*shards).contains(shard))
         .ok_or_else(|| "expected I/N with I from 1 to N, such as 1/4".to_owned())
 }
 
 fn sha256(text: &str) -> String {
-    Sha256::digest(text)
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
 }

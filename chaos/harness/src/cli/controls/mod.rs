@@ -49,13 +49,7 @@ pub(super) struct ControlArgs {
     table: PathBuf,
 
     /// Directory of the results. A cell that has one there is compared with the table, and not run.
-    #[arg(
-        short,
-        long,
-        alias = "output",
-        value_name = "DIR",
-        default_value = "target/controls"
-    )]
+    #[arg(short, long, alias = "output", value_name = "DIR", default_value = "target/controls")]
     out: PathBuf,
 
     /// Start no cell after this time; with 0s, only compare the kept results.
@@ -98,11 +92,7 @@ pub(super) fn main(arguments: &ControlArgs) -> ExitCode {
         Ok(table) => table,
         Err(error) => return usage_error(error),
     };
-    let cells_of = if arguments.rejudge {
-        cells::in_table
-    } else {
-        cells::on_this_machine
-    };
+    let cells_of = if arguments.rejudge { cells::in_table } else { cells::on_this_machine };
     match arguments.part.select(&table, cells_of) {
         Err(error) => usage_error(error),
         Ok(cells) if arguments.rejudge => rejudge::main(cells, &arguments.out),
@@ -148,11 +138,7 @@ fn run(arguments: &ControlArgs, mut cells: Vec<Cell<'_>>) -> Result<Outcome, Box
     })?;
     let outcome = controls.report().finish(&arguments.out);
     let is_interrupted = *controls.interrupt.borrow() && outcome <= Outcome::Inconclusive;
-    Ok(if is_interrupted {
-        Outcome::Interrupted
-    } else {
-        outcome
-    })
+    Ok(if is_interrupted { Outcome::Interrupted } else { outcome })
 }
 
 /// Whether a run was made alone to confirm a missed deadline, and has not.
@@ -218,11 +204,7 @@ impl Controls<'_> {
                 }
             }
         }
-        let origin = Origin {
-            folder: &folder,
-            build: &self.build,
-            new_run,
-        };
+        let origin = Origin { folder: &folder, build: &self.build, new_run };
         let is_left = new_run.is_none() && self.is_due(cell, &results);
         match results.deciding(&cell.inputs, &cell.expected) {
             // A kept match does not stand in for a run that was asked for.
@@ -235,14 +217,12 @@ impl Controls<'_> {
     }
 
     fn is_due(&self, cell: &Cell<'_>, results: &Results) -> bool {
-        results
-            .deciding(&cell.inputs, &cell.expected)
-            .is_none_or(|run| match self.arguments.again {
-                None => false,
-                Some(Again::Mismatches) => !cell.expected.accepts(&run.verdict) || is_undecided(results, run),
-                Some(Again::OtherBuilds) => run.build != self.build,
-                Some(Again::All) => true,
-            })
+        results.deciding(&cell.inputs, &cell.expected).is_none_or(|run| match self.arguments.again {
+            None => false,
+            Some(Again::Mismatches) => !cell.expected.accepts(&run.verdict) || is_undecided(results, run),
+            Some(Again::OtherBuilds) => run.build != self.build,
+            Some(Again::All) => true,
+        })
     }
 
     /// Runs a cell once. An interrupted run has no result, unless it has proved a violation.
@@ -266,17 +246,13 @@ impl Controls<'_> {
         };
         let (started, started_at) = (Instant::now(), rfc3339(unix_time_ms()));
         let interrupted = async |_: &_| wait_for_interrupt(&mut self.interrupt.clone()).await;
-        let executed = slot
-            .run(None, cell.scenario, &options, interrupted, &|_| {})
-            .await;
+        let executed = slot.run(None, cell.scenario, &options, interrupted, &|_| {}).await;
         let finished = executed.result?;
         if *self.interrupt.borrow() && finished.verdict().outcome != Outcome::Violation {
             return Ok(None);
         }
-        let judgement = Judgement {
-            verdict: finished.verdict().clone(),
-            anomalies: finished.folder.read_anomalies()?,
-        };
+        let judgement =
+            Judgement { verdict: finished.verdict().clone(), anomalies: finished.folder.read_anomalies()? };
         let verdict = Signature::of(&judgement.verdict, &judgement.anomalies);
         let doubt = Doubt::of(&finished).filter(|_| !cell.expected.accepts(&verdict));
         let run = CellRun {
@@ -295,16 +271,9 @@ impl Controls<'_> {
             .map_err(Into::into)
             .and_then(|out| pack(&finished.folder, &judgement, &out, &record));
         if let Err(error) = &packed {
-            edges::say!(
-                "warning: {} stays unpacked: {}",
-                options.folder.display(),
-                with_causes(&**error)
-            );
+            edges::say!("warning: {} stays unpacked: {}", options.folder.display(), with_causes(&**error));
         }
-        match (
-            cell.expected.accepts(&run.verdict),
-            run.verdict.is_pass() && packed.is_ok(),
-        ) {
+        match (cell.expected.accepts(&run.verdict), run.verdict.is_pass() && packed.is_ok()) {
             (true, true) => std::fs::remove_dir_all(&options.folder)?,
             (true, false) => runner::remove_data(&finished.folder),
             (false, _) => {}

@@ -76,10 +76,7 @@ impl Tally {
         let mut places = [run.record(folder), run.folder(folder)].into_iter();
         let Some(record) = places.find(|path| path.is_file() || path.join(FACTS_FILE).is_file()) else {
             self.without_record += 1;
-            let why = format!(
-                "run {} is from before version 1.0.0, or its record was removed",
-                run.number
-            );
+            let why = format!("run {} is from before version 1.0.0, or its record was removed", run.number);
             print_stdout(format!("no record {}", line(cell, why)));
             return false;
         };
@@ -114,11 +111,7 @@ impl Tally {
 
     /// The outcome that has the exit code of the command.
     fn outcome(&self) -> Outcome {
-        match (
-            self.changed + self.mismatched,
-            self.unreadable,
-            self.without_record + self.uncompared,
-        ) {
+        match (self.changed + self.mismatched, self.unreadable, self.without_record + self.uncompared) {
             (0, 0, 0) => Outcome::Pass,
             (0, 0, _) => Outcome::Inconclusive,
             (0, _, _) => Outcome::Error,

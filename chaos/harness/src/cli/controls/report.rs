@@ -67,8 +67,7 @@ impl Report {
         let line = line(cell, describe(cell, deciding, origin));
         self.of_other_builds += usize::from(deciding.build != origin.build);
         let mut text = if let Some(finding) = cell.expected.known_bug(&deciding.verdict) {
-            self.known_bugs
-                .push(format!("{}/{} ({finding})", cell.row.name, cell.included.name));
+            self.known_bugs.push(format!("{}/{} ({finding})", cell.row.name, cell.included.name));
             format!("known bug {line}  finding:  {finding}\n")
         } else if is_match(deciding) && super::is_undecided(results, deciding) {
             self.undecided += 1;
@@ -78,24 +77,16 @@ impl Report {
             self.after_mismatch += usize::from(has_mismatched);
             format!("match     {line}")
         } else {
-            self.mismatches
-                .push(format!("{}/{}", cell.row.name, cell.included.name));
+            self.mismatches.push(format!("{}/{}", cell.row.name, cell.included.name));
             let headline = deciding.reason.lines().next().unwrap_or_default();
-            let mut text = format!(
-                "MISMATCH  {line}  expected: {}\n  verdict:  {headline}\n",
-                cell.expected
-            );
+            let mut text = format!("MISMATCH  {line}  expected: {}\n  verdict:  {headline}\n", cell.expected);
             let folder = deciding.folder(origin.folder);
             if folder.exists() {
                 text += &format!("  folder:   {}\n", folder.display());
             }
             text
         };
-        for run in results
-            .runs
-            .iter()
-            .filter(|run| has_mismatched && run.number != deciding.number)
-        {
+        for run in results.runs.iter().filter(|run| has_mismatched && run.number != deciding.number) {
             text += &format!("  run {}:    {}\n", run.number, describe(cell, run, origin));
         }
         print_stdout(text);
@@ -108,19 +99,11 @@ impl Report {
             self.matches + mismatches + not_run + self.undecided + self.known_bugs.len() + self.refused,
             "cell",
         );
-        let mut text = format!(
-            "{cells}: {} matched, {mismatches} mismatched, {not_run} not run\n",
-            self.matches
-        );
+        let mut text =
+            format!("{cells}: {} matched, {mismatches} mismatched, {not_run} not run\n", self.matches);
         for (cells, note) in [
-            (
-                mismatches,
-                format!("mismatched: {}", self.mismatches.join(" ")).as_str(),
-            ),
-            (
-                self.known_bugs.len(),
-                format!("showed a known bug: {}", self.known_bugs.join(" ")).as_str(),
-            ),
+            (mismatches, format!("mismatched: {}", self.mismatches.join(" ")).as_str()),
+            (self.known_bugs.len(), format!("showed a known bug: {}", self.known_bugs.join(" ")).as_str()),
             (self.refused, "refused by the table"),
             (
                 self.undecided,
@@ -130,14 +113,8 @@ impl Report {
                 self.after_mismatch,
                 "matched after a mismatch with another build, with other inputs, or beside other clusters",
             ),
-            (
-                self.of_other_builds,
-                "kept from another build; `--again other-builds` runs them",
-            ),
-            (
-                self.left,
-                "not started or not finished; repeat the command to go on",
-            ),
+            (self.of_other_builds, "kept from another build; `--again other-builds` runs them"),
+            (self.left, "not started or not finished; repeat the command to go on"),
         ] {
             if cells > 0 {
                 text += &format!("  {cells} {note}\n");
@@ -160,10 +137,7 @@ impl Report {
 pub(super) fn list(cells: &[Cell<'_>]) {
     for cell in cells {
         let reasons = cell.expected.reasons.iter().map(|reason| format!("  # {reason}"));
-        print_stdout(line(
-            cell,
-            format!("{}{}", cell.expected, reasons.collect::<String>()),
-        ));
+        print_stdout(line(cell, format!("{}{}", cell.expected, reasons.collect::<String>())));
     }
 }
 
@@ -173,12 +147,7 @@ pub(super) fn line(cell: &Cell<'_>, text: impl Display) -> String {
 
 fn describe(cell: &Cell<'_>, run: &CellRun, origin: &Origin<'_>) -> String {
     let mut notes = vec![format!("{} s", run.seconds)];
-    notes.extend(
-        run.inputs
-            .version
-            .as_ref()
-            .map(|version| format!("version {version}")),
-    );
+    notes.extend(run.inputs.version.as_ref().map(|version| format!("version {version}")));
     notes.extend((origin.new_run != Some(run.number)).then(|| "kept".to_owned()));
     notes.extend((run.build != origin.build).then(|| format!("build {:.8}", run.build)));
     notes.extend((run.inputs != cell.inputs).then(|| "other inputs".to_owned()));

@@ -84,13 +84,7 @@ pub(in crate::cli) struct HuntArgs {
     pub(super) resume: bool,
 
     /// The file system of the power cuts and the crash states of stores other than `raft`.
-    #[arg(
-        long,
-        value_name = "MODEL",
-        value_enum,
-        default_value_t,
-        help_heading = "Runs"
-    )]
+    #[arg(long, value_name = "MODEL", value_enum, default_value_t, help_heading = "Runs")]
     pub(super) crash_model: tracer::Model,
 
     /// How many times as fast as real time the clocks of the nodes run, in four runs of five [default: 6 for nats; else as the store file
@@ -120,12 +114,7 @@ pub(in crate::cli) struct HuntArgs {
     pub(super) on: Option<PathBuf>,
 
     /// Extra argument for every node process; may be repeated.
-    #[arg(
-        long = "node-arg",
-        value_name = "ARG",
-        allow_hyphen_values = true,
-        help_heading = "Nodes"
-    )]
+    #[arg(long = "node-arg", value_name = "ARG", allow_hyphen_values = true, help_heading = "Nodes")]
     pub(super) node_arguments: Vec<String>,
 
     /// Directory of the hunt [default: target/runs/hunt-STORE-TIME].
@@ -162,9 +151,7 @@ impl HuntArgs {
 
     /// The `--jobs` for a hunt that may use fewer processors than it sees, unless the user has given some.
     pub(in crate::cli) fn jobs_within(&self, processors: u32) -> Option<u32> {
-        self.jobs
-            .is_none()
-            .then_some(if self.engine == Engine::Sim { processors } else { 1 })
+        self.jobs.is_none().then_some(if self.engine == Engine::Sim { processors } else { 1 })
     }
 
     /// Whether the options name a file or directory for the hunt, or a place for its nodes.
@@ -203,10 +190,7 @@ impl HuntArgs {
         let settings = BTreeMap::from_iter(with.iter().cloned()).into_iter();
         let flags = [
             ("--target", store.to_owned()),
-            (
-                "--with",
-                words(settings.map(|(name, value)| format!("{name}={value}")).collect()),
-            ),
+            ("--with", words(settings.map(|(name, value)| format!("{name}={value}")).collect())),
             ("--for", time.to_string()),
             ("--engine", engine.to_string()),
             ("--seed", text(seed.map(|seed| seed.to_string()))),
@@ -271,14 +255,8 @@ impl HuntArgs {
     /// The rate of the fast clocks, if runs have such. Returns an error message if the user asks for them in vain.
     pub(super) fn clock_rate(&self, scenario: &Scenario) -> Result<Option<u32>, String> {
         let store = &scenario.cluster.target;
-        let in_file = store
-            .file()
-            .and_then(|file| Some(file.episodes.clock_rate?.value));
-        match self
-            .clock_rate
-            .or(in_file)
-            .filter(|rate| *rate > 1 && self.on.is_none())
-        {
+        let in_file = store.file().and_then(|file| Some(file.episodes.clock_rate?.value));
+        match self.clock_rate.or(in_file).filter(|rate| *rate > 1 && self.on.is_none()) {
             Some(rate) if scenario.may_have_fast_clock(&super::super::executable()) => Ok(Some(rate)),
             Some(_) if self.clock_rate.is_some() => Err(format!(
                 "error: --clock-rate needs the tracer, which cannot change the clocks of {} here; leave it out",

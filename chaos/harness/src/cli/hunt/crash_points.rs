@@ -54,17 +54,9 @@ impl CrashPoints {
             let sides = [(Moment::Before, count.before), (Moment::After, count.after)]
                 .into_iter()
                 .filter(|(_, cuts)| *cuts > 0);
-            sides.map(|(moment, _)| CrashPoint {
-                operation: *operation,
-                files: files.clone(),
-                moment,
-            })
+            sides.map(|(moment, _)| CrashPoint { operation: *operation, files: files.clone(), moment })
         });
-        CrashPoints {
-            cut: cut.collect(),
-            points,
-            ..CrashPoints::default()
-        }
+        CrashPoints { cut: cut.collect(), points, ..CrashPoints::default() }
     }
 
     /// Exchanges the cut points with a run that is under way.
@@ -82,9 +74,7 @@ impl CrashPoints {
             files: files.to_owned(),
             ..CrashPointCount::default()
         };
-        self.points
-            .entry((operation, files.to_owned()))
-            .or_insert_with(new)
+        self.points.entry((operation, files.to_owned())).or_insert_with(new)
     }
 
     pub(super) fn learn(&mut self, run: &Exploration) {
@@ -98,17 +88,9 @@ impl CrashPoints {
         for point in &run.crash_points {
             let count = self.entry(point.operation, &point.files);
             count.tries += 1;
-            *(if point.moment == Moment::Before {
-                &mut count.before
-            } else {
-                &mut count.after
-            }) += 1;
+            *(if point.moment == Moment::Before { &mut count.before } else { &mut count.after }) += 1;
         }
-        self.tried_states.extend(
-            run.crash_states
-                .iter()
-                .flat_map(|states| states.classes.iter().cloned()),
-        );
+        self.tried_states.extend(run.crash_states.iter().flat_map(|states| states.classes.iter().cloned()));
         if let Some(states) = &run.crash_states {
             self.lacks_states[usize::from(states.demand == Demand::StartAlone)] |= states.tried == 0;
         }
@@ -118,25 +100,13 @@ impl CrashPoints {
     pub(super) fn aim(&self, scenario: &mut Scenario, model: Model) {
         // A store that may lose what all nodes have acknowledged need not form again either.
         let guarantees = scenario.guarantees(&scenario.cluster.settings());
-        let may_forget = guarantees
-            .allowances
-            .iter()
-            .any(|one| matches!(one.allows, Allows::LossInCrash { .. }));
+        let may_forget =
+            guarantees.allowances.iter().any(|one| matches!(one.allows, Allows::LossInCrash { .. }));
         let survives_outages = !may_forget
-            && scenario
-                .cluster
-                .target
-                .file()
-                .is_none_or(|file| file.episodes.survives_total_outages);
-        let uncut = self
-            .points
-            .values()
-            .filter(|count| count.before + count.after == 0)
-            .count();
-        let (cuts, mut numbers) = (
-            CUTS_IN_RECOVERY[usize::from(self.points.is_empty() || uncut >= MANY_POINTS)],
-            0..,
-        );
+            && scenario.cluster.target.file().is_none_or(|file| file.episodes.survives_total_outages);
+        let uncut = self.points.values().filter(|count| count.before + count.after == 0).count();
+        let (cuts, mut numbers) =
+            (CUTS_IN_RECOVERY[usize::from(self.points.is_empty() || uncut >= MANY_POINTS)], 0..);
         for drawn in std::mem::take(&mut scenario.episodes) {
             let aimed = numbers
                 .by_ref()
@@ -153,11 +123,7 @@ impl CrashPoints {
 
 /// Gives the drawn power cuts of a scenario a model.
 pub(super) fn set_model(scenario: &mut Scenario, model: Model) {
-    for step in scenario
-        .episodes
-        .iter_mut()
-        .flat_map(|episode| &mut episode.steps)
-    {
+    for step in scenario.episodes.iter_mut().flat_map(|episode| &mut episode.steps) {
         step.value.kind.default_to_model(model);
     }
 }
@@ -167,10 +133,7 @@ fn episode(number: usize, cuts: usize, survives_outages: bool, model: Model) -> 
     let is_of_restart = number % 2 == 1;
     let patience = PATIENCE[usize::from(is_of_restart)];
     let cut = |turn: usize, target: &str| {
-        let (within, torn) = (
-            format!("{}s", (patience + LAST_CHANCE).as_secs()),
-            (number + turn) % 3 != 2,
-        );
+        let (within, torn) = (format!("{}s", (patience + LAST_CHANCE).as_secs()), (number + turn) % 3 != 2);
         let mut cut = json!({ "id": format!("s{turn}"), "target": target, "on": { "before": "sync" }, "within": within, "torn": torn, "model": model, "for": "0.1T" });
         if turn > 0 {
             cut["after"] = json!(format!("s{}", turn - 1));
@@ -192,10 +155,7 @@ fn episode(number: usize, cuts: usize, survives_outages: bool, model: Model) -> 
     let mut episode = Episode::deserialize(&written).expect("it has the syntax of an episode");
     for step in &mut episode.steps {
         if let Some(event) = step.file_event().cloned() {
-            step.value.wait_for(FileEvent {
-                first_sight: Some(patience),
-                ..event
-            });
+            step.value.wait_for(FileEvent { first_sight: Some(patience), ..event });
         }
     }
     episode
@@ -215,26 +175,14 @@ mod tests {
 
     #[test]
     fn a_point_that_was_cut_is_known_to_other_runs_and_is_recorded_as_a_plain_event() {
-        let point = CrashPoint {
-            operation: Operation::Rename,
-            files: "*.snap".to_owned(),
-            moment: Moment::After,
-        };
+        let point =
+            CrashPoint { operation: Operation::Rename, files: "*.snap".to_owned(), moment: Moment::After };
         let mut points = CrashPoints::default();
-        points.learn(&Exploration {
-            crash_points: vec![point.clone()],
-            ..Exploration::default()
-        });
+        points.learn(&Exploration { crash_points: vec![point.clone()], ..Exploration::default() });
         // A resumed hunt knows the same.
-        let (mut points, one, other) = (
-            CrashPoints::of(&points.counts()),
-            CutPoints::default(),
-            CutPoints::default(),
-        );
-        let before = CrashPoint {
-            moment: Moment::Before,
-            ..point.clone()
-        };
+        let (mut points, one, other) =
+            (CrashPoints::of(&points.counts()), CutPoints::default(), CutPoints::default());
+        let before = CrashPoint { moment: Moment::Before, ..point.clone() };
         one.lock().insert(before.clone());
         points.share(&one);
         points.share(&other);
@@ -245,19 +193,11 @@ mod tests {
         assert_eq!(sights.count(), 2 + 2 * CUTS_IN_RECOVERY[0]);
         let recorded = scenario.with_crash_points(&[(2, point, 4)]).to_yaml();
         let recorded = Scenario::parse("b.yaml", &recorded).unwrap_or_else(|error| panic!("{error}"));
-        let events = Vec::from_iter(
-            recorded
-                .steps()
-                .take(3)
-                .map(|step| step.file_event().map(FileEvent::to_string)),
-        );
+        let events =
+            Vec::from_iter(recorded.steps().take(3).map(|step| step.file_event().map(FileEvent::to_string)));
         assert_eq!(
             events,
-            [
-                Some("before sync".to_owned()),
-                None,
-                Some("after rename #5 of *.snap".to_owned())
-            ]
+            [Some("before sync".to_owned()), None, Some("after rename #5 of *.snap".to_owned())]
         );
     }
 

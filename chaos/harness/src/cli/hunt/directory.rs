@@ -81,32 +81,20 @@ impl Directory {
     pub(super) fn write(&self, hunt: &Hunt) -> Result<(), Box<dyn Error>> {
         hunt.write(&self.path)?;
         let page = self.path.join(HUNT_PAGE);
-        Ok(OutputFile::write(
-            &page,
-            reports::internal::render_hunt_in(hunt, &self.path).as_bytes(),
-        )
-        .map_err(io_error("write", &page))?)
+        Ok(OutputFile::write(&page, reports::internal::render_hunt_in(hunt, &self.path).as_bytes())
+            .map_err(io_error("write", &page))?)
     }
 
     /// Ends what a killed hunt has left running, and removes the runs that its record does not know, since their numbers are used again.
     pub(super) async fn clean(&self, hunt: &Hunt) -> Result<(), Box<dyn Error>> {
         heal_all_in(&self.path).await?;
-        let entries = |folder: &Path| {
-            fs::read_dir(folder)
-                .into_iter()
-                .flatten()
-                .flatten()
-                .map(|entry| entry.path())
-        };
-        let known = hunt
-            .paths()
-            .map(|path| Path::new(path).iter().take(2).collect::<PathBuf>());
+        let entries =
+            |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        let known = hunt.paths().map(|path| Path::new(path).iter().take(2).collect::<PathBuf>());
         let known: BTreeSet<PathBuf> = known.map(|path| self.path.join(path)).collect();
         for folder in entries(&self.path.join(RUNS)).chain(entries(&self.path.join(SHRUNK))) {
             // What does not begin with the number of a run is the user's.
-            let name = folder
-                .file_name()
-                .and_then(|name| name.to_str()?.split(['-', '.']).next());
+            let name = folder.file_name().and_then(|name| name.to_str()?.split(['-', '.']).next());
             // A search that is repeated takes over the violations that it has met.
             let is_needed = known.contains(&folder) || !other_violations(&folder).is_empty();
             if name.is_some_and(|name| name.parse::<u64>().is_ok()) && !is_needed {

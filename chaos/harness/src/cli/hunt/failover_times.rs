@@ -73,11 +73,7 @@ mod tests {
             ("with: { election-timeout: 500 }", None),
             ("nodes: 1", None),
         ] {
-            assert_eq!(
-                times.of(&etcd(cluster)),
-                seconds.map(Duration::from_secs),
-                "{cluster}"
-            );
+            assert_eq!(times.of(&etcd(cluster)), seconds.map(Duration::from_secs), "{cluster}");
         }
     }
 }

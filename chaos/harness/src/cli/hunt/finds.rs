@@ -35,10 +35,7 @@ fn episodes_to_repeat<E: Clone>(planned: &[E], ran: &Episodes) -> Vec<E> {
         return planned.iter().take(count).cloned().collect();
     }
     let last = &ran.runs[ran.runs.len() - LAST_EPISODES..];
-    last.iter()
-        .chain(last)
-        .filter_map(|run| planned.get(run.index).cloned())
-        .collect()
+    last.iter().chain(last).filter_map(|run| planned.get(run.index).cloned()).collect()
 }
 
 /// A deadline below the wait that has run out in a run, and well above each recovery that the store has made there.
@@ -87,9 +84,7 @@ impl Hunter<'_> {
         if self.ledger().confirm_by_earlier_find(number, &symptom) {
             return Ok(());
         }
-        self.progress.tell(&format!(
-            "run {number} is repeated alone, once the other runs have ended"
-        ));
+        self.progress.tell(&format!("run {number} is repeated alone, once the other runs have ended"));
         slot.be_alone().await;
         if *self.stop.borrow() {
             return Ok(());
@@ -97,32 +92,19 @@ impl Hunter<'_> {
         let (mut scenario, ran) = (first.scenario.scenario, first.folder.read_episodes()?);
         scenario.crash_states.take_if(|_| !symptom.is_of_crash_state());
         scenario.episodes = episodes_to_repeat(&scenario.episodes, &ran);
-        let load = first
-            .folder
-            .read_manifest()?
-            .map_or(0, |manifest| manifest.duration);
-        let again = Planned {
-            number,
-            seed: first.seed,
-            scenario,
-            repeats: Some(Duration::from_nanos(load)),
-        };
+        let load = first.folder.read_manifest()?.map_or(0, |manifest| manifest.duration);
+        let again = Planned { number, seed: first.seed, scenario, repeats: Some(Duration::from_nanos(load)) };
         self.run_one(&again, slot).await
     }
 
     /// Reads a run with its failure, or says why that is not possible.
     pub(super) fn failed_run(&self, run: &Path) -> Option<(RecordedRun, Symptom)> {
-        let failed = self
-            .recorded(run)
-            .and_then(|recorded| match recorded.symptom.clone() {
-                Some(symptom) => Ok((recorded, symptom)),
-                None => Err(format!("{} has no verdict", run.display())),
-            });
+        let failed = self.recorded(run).and_then(|recorded| match recorded.symptom.clone() {
+            Some(symptom) => Ok((recorded, symptom)),
+            None => Err(format!("{} has no verdict", run.display())),
+        });
         let tell = |error: &String| {
-            self.progress.tell(&format!(
-                "  not shrunk or repeated: {}",
-                error.trim_start_matches("error: ")
-            ))
+            self.progress.tell(&format!("  not shrunk or repeated: {}", error.trim_start_matches("error: ")))
         };
         failed.inspect_err(tell).ok()
     }
@@ -169,9 +151,8 @@ impl Hunter<'_> {
         let (left, first_run_max) = (self.time_left(), self.first_run_max(find));
         let is_last = self.stops_at_first_find();
         let is_due = !*self.interrupt.borrow() && self.ledger().is_to_shrink(find);
-        let budget = is_due
-            .then(|| self.ledger().begin_shrinking(find, left, first_run_max, is_last))
-            .flatten();
+        let budget =
+            is_due.then(|| self.ledger().begin_shrinking(find, left, first_run_max, is_last)).flatten();
         match budget {
             Some(budget) => self.search(find, run, budget, steering).await,
             None => Ok(None),
@@ -188,17 +169,12 @@ impl Hunter<'_> {
     ) -> Result<Option<Scenario>, Box<dyn Error>> {
         let started = Instant::now();
         let result = self.reproduce(find, run, budget, steering).await;
-        let failed = Reproduction::NotTried {
-            why: NotShrunk::Error,
-        };
-        let reproduction = result
-            .as_ref()
-            .map_or(failed, |(reproduction, _)| reproduction.clone());
+        let failed = Reproduction::NotTried { why: NotShrunk::Error };
+        let reproduction = result.as_ref().map_or(failed, |(reproduction, _)| reproduction.clone());
         match &reproduction {
             Reproduction::NotTried { .. } => {}
             Reproduction::NotReproduced { runs } => {
-                self.progress
-                    .tell(&format!("  not reproduced in {}", reports::count(runs, "run")));
+                self.progress.tell(&format!("  not reproduced in {}", reports::count(runs, "run")));
             }
             Reproduction::Shrunk(shrunk) => self.progress.tell(&format!("  shrunk to {}", shrunk.size)),
         }
@@ -215,10 +191,8 @@ impl Hunter<'_> {
     /// Reads the run of a find. The directory of a resumed hunt may come from anybody, so the run may name no program, file or host that
     /// the options do not. Returns an error message.
     pub(super) fn recorded(&self, run: &Path) -> Result<RecordedRun, String> {
-        let secrets = Secrets {
-            settings: &self.arguments.store.with,
-            node_arguments: &self.arguments.node_arguments,
-        };
+        let secrets =
+            Secrets { settings: &self.arguments.store.with, node_arguments: &self.arguments.node_arguments };
         let recorded = RecordedRun::read(run, self.arguments.on.as_deref(), secrets)?;
         let (theirs, arguments) = (&recorded.scenario.scenario, &recorded.arguments);
         let ours = draw(&self.selected.scenario, self.place.as_ref(), recorded.seed);
@@ -245,12 +219,7 @@ impl Hunter<'_> {
         steering: &Steering,
     ) -> Result<(Reproduction, Option<Scenario>), Box<dyn Error>> {
         let Some((mut recorded, symptom)) = self.failed_run(run) else {
-            return Ok((
-                Reproduction::NotTried {
-                    why: NotShrunk::Error,
-                },
-                None,
-            ));
+            return Ok((Reproduction::NotTried { why: NotShrunk::Error }, None));
         };
         // The find has missed the long deadline. A try that waited for it again would leave time for few others.
         let is_slow =
@@ -274,15 +243,8 @@ impl Hunter<'_> {
         let name = format!("{SHRUNK}/{}", self.ledger().name_of(find));
         let folder = self.folder.path().join(&name);
         self.clear_search(run, &folder)?;
-        let searched = shrink_run(
-            recorded,
-            &symptom,
-            &folder,
-            effort,
-            steering,
-            self.interrupt.clone(),
-        )
-        .await;
+        let searched =
+            shrink_run(recorded, &symptom, &folder, effort, steering, self.interrupt.clone()).await;
         self.adopt_other_violations(run, &folder)?;
         let smallest = match searched? {
             Shrinking::Found(smallest) => smallest,
@@ -334,12 +296,7 @@ mod tests {
                     steps: Vec::new(),
                     load: None,
                 })),
-                waits: vec![ServiceWait {
-                    from: 1,
-                    until: 2,
-                    has_ended,
-                    not_serving: Vec::new(),
-                }],
+                waits: vec![ServiceWait { from: 1, until: 2, has_ended, not_serving: Vec::new() }],
                 ..Episodes::default()
             };
             episodes_to_repeat(&Vec::from_iter(0..20), &ran)

@@ -54,10 +54,7 @@ pub(super) fn draw(selected: &Scenario, place: Option<&Inventory>, seed: u64) ->
         duration: Span(unit * RUN_LENGTH).into(),
         ..selected.clone()
     };
-    Scenario {
-        failover_time: None,
-        ..as_drawn(place, &scenario, &super::super::executable(), seed)
-    }
+    Scenario { failover_time: None, ..as_drawn(place, &scenario, &super::super::executable(), seed) }
 }
 
 impl Hunter<'_> {
@@ -88,34 +85,15 @@ impl Hunter<'_> {
             return Ok(ControlFlow::Break(()));
         };
         let scenario = self.scenario(number, seed, load);
-        self.run_one(
-            &Planned {
-                number,
-                seed,
-                scenario,
-                repeats: None,
-            },
-            slot,
-        )
-        .await?;
+        self.run_one(&Planned { number, seed, scenario, repeats: None }, slot).await?;
         self.follow_up(slot).await.map(ControlFlow::Continue)
     }
 
     pub(super) async fn run_one(&self, planned: &Planned, slot: &Slot<'_>) -> Result<(), Box<dyn Error>> {
-        let &Planned {
-            number,
-            seed,
-            ref scenario,
-            repeats,
-        } = planned;
+        let &Planned { number, seed, ref scenario, repeats } = planned;
         let name = format!("{RUNS}/{number}{}", repeats.map_or("", |_| "-alone"));
         let folder = self.folder.path().join(&name);
-        let Ran {
-            verdict,
-            exploration,
-            times,
-            confirmation,
-        } = match self.arguments.engine {
+        let Ran { verdict, exploration, times, confirmation } = match self.arguments.engine {
             Engine::Process => self.run_on_processes(planned, &folder, slot).await?,
             Engine::Sim => {
                 let (verdict, exploration) = sim::explore(scenario, seed, false).await;
@@ -168,11 +146,8 @@ impl Hunter<'_> {
     }
 
     fn scenario(&self, number: u64, seed: u64, load: Duration) -> Scenario {
-        let (place, executable, model) = (
-            self.place.as_ref(),
-            super::super::executable(),
-            self.arguments.crash_model,
-        );
+        let (place, executable, model) =
+            (self.place.as_ref(), super::super::executable(), self.arguments.crash_model);
         // The other runs need a tracer only if they have drawn faults of disks or clocks.
         let aims =
             |scenario: &Scenario| !number.is_multiple_of(2) && scenario.has_crash_points(place, &executable);
@@ -190,18 +165,11 @@ impl Hunter<'_> {
         if model != Model::default() && scenario.has_crash_points(place, &executable) {
             set_model(&mut scenario, model);
         }
-        if let Some(rate) = self
-            .clock_rate
-            .filter(|_| !number.is_multiple_of(RUNS_PER_REAL_CLOCK))
-        {
+        if let Some(rate) = self.clock_rate.filter(|_| !number.is_multiple_of(RUNS_PER_REAL_CLOCK)) {
             scenario.speed_up_clocks(rate);
         }
         if self.arguments.engine == Engine::Process {
-            scenario.failover_time = self
-                .ledger()
-                .failover_times
-                .of(&scenario)
-                .map(|time| Span(time).into());
+            scenario.failover_time = self.ledger().failover_times.of(&scenario).map(|time| Span(time).into());
         }
         if aims(&scenario) {
             let (points, is_single) = (&self.ledger().crash_points, scenario.cluster.nodes.value == 1);
@@ -210,17 +178,11 @@ impl Hunter<'_> {
                 scenario.episodes.truncate(EPISODES_OF_SINGLE_NODE);
             }
             // One of several nodes only has to start, which says less.
-            let time = Span(Duration::from_secs(
-                self.share_of_run().as_secs() * if is_single { 3 } else { 1 } / 2,
-            ));
+            let time =
+                Span(Duration::from_secs(self.share_of_run().as_secs() * if is_single { 3 } else { 1 } / 2));
             scenario.crash_states =
                 (has_states && !points.lacks_states[usize::from(!is_single)]).then(|| {
-                    CrashStates {
-                        time,
-                        model,
-                        asked_by: AskedBy::Hunt(points.tried_states.clone()),
-                    }
-                    .into()
+                    CrashStates { time, model, asked_by: AskedBy::Hunt(points.tried_states.clone()) }.into()
                 });
         }
         scenario
@@ -292,12 +254,7 @@ impl Hunter<'_> {
 
     /// The options of a run, which the scenario in its folder repeats.
     pub(super) fn options(&self, folder: &Path, seed: u64) -> std::io::Result<runner::RunOptions> {
-        options(
-            &self.of_runs,
-            folder.join(SCENARIO_FILE).display(),
-            folder.to_owned(),
-            seed,
-        )
+        options(&self.of_runs, folder.join(SCENARIO_FILE).display(), folder.to_owned(), seed)
     }
 
     /// Simulates a run again to record it, since the same seed gives the same run.
@@ -311,9 +268,7 @@ impl Hunter<'_> {
         let options = self.options(folder, seed)?;
         // A simulation is not interrupted: it is short, and its verdict is known.
         let never = tokio::sync::watch::channel(false).1;
-        let again = runner::run(None, scenario, &options, never, &|_| {})
-            .await
-            .verdict()?;
+        let again = runner::run(None, scenario, &options, never, &|_| {}).await.verdict()?;
         if again.outcome == verdict.outcome {
             return Ok(());
         }
@@ -339,11 +294,7 @@ impl Hunter<'_> {
         if let Some(rate) = planned.scenario.fast_clock() {
             line += &format!(" with clocks × {rate}");
         }
-        let word = if verdict.is_allowed_anomaly() {
-            "allowed anomaly"
-        } else {
-            verdict.outcome.name()
-        };
+        let word = if verdict.is_allowed_anomaly() { "allowed anomaly" } else { verdict.outcome.name() };
         let headline = headline(verdict);
         line += &match (entry.new_find, verdict.outcome) {
             (Some(_), _) => format!(": NEW {word}: {headline}"),

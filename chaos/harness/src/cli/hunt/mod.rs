@@ -119,13 +119,7 @@ fn admit(arguments: &mut HuntArgs) -> Result<Admitted, String> {
     let selected = Conditions::of(&of_runs, store.as_ref(), place.as_ref()).select_built_in(SCENARIO)?;
     let clock_rate = arguments.clock_rate(&selected.scenario)?;
     arguments.results.open()?;
-    Ok(Admitted {
-        clock_rate,
-        of_runs,
-        place,
-        selected,
-        folder,
-    })
+    Ok(Admitted { clock_rate, of_runs, place, selected, folder })
 }
 
 /// The record to go on from, whose generator the scenario gets. Returns an error message.
@@ -135,9 +129,7 @@ fn first_record(arguments: &HuntArgs, admitted: &mut Admitted, folder: &Director
     let scenario = &mut admitted.selected.scenario;
     let resume = |hunt| start::resumed(hunt, folder.path(), arguments, &scenario.cluster.target.value);
     let resumed = earlier.map(resume).transpose()?;
-    let version = resumed
-        .as_ref()
-        .map_or_else(Generator::newest_version, |hunt| hunt.generator);
+    let version = resumed.as_ref().map_or_else(Generator::newest_version, |hunt| hunt.generator);
     scenario.faults = Faults::Episodes(Generator::new(version.into()));
     Ok(resumed.unwrap_or_else(|| start::new_record(arguments, &admitted.selected, admitted.place.as_ref())))
 }
@@ -177,20 +169,13 @@ fn hunt(
     hunter.save()?;
     hunter.mark_latest();
     thread::scope(|scope| {
-        match thread::Builder::new()
-            .stack_size(JOB_STACK_BYTES)
-            .spawn_scoped(scope, || hunter.work())
-        {
+        match thread::Builder::new().stack_size(JOB_STACK_BYTES).spawn_scoped(scope, || hunter.work()) {
             Ok(jobs) => runtime.block_on(hunter.supervise(|| jobs.is_finished())),
             Err(error) => hunter.fail(&error),
         }
     });
     hunter.progress.finish();
-    hunter.ledger().end(if *hunter.interrupt.borrow() {
-        HuntEnd::Interrupted
-    } else {
-        HuntEnd::Time
-    });
+    hunter.ledger().end(if *hunter.interrupt.borrow() { HuntEnd::Interrupted } else { HuntEnd::Time });
     hunter.report()
 }
 
@@ -206,10 +191,7 @@ fn first_line(arguments: &HuntArgs, record: &Hunt, folder: &Directory) -> String
     let (verb, after) = match record.checkpoint {
         None => ("hunting", String::new()),
         Some(_) => {
-            let (time, runs) = (
-                reports::duration(record.duration),
-                plural(record.counts.runs(), "run"),
-            );
+            let (time, runs) = (reports::duration(record.duration), plural(record.counts.runs(), "run"));
             ("resuming the hunt", format!(", after {time} and {runs}"))
         }
     };
@@ -280,9 +262,7 @@ impl Hunter<'_> {
         let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
         let record = self.ledger().record(self.elapsed());
         self.folder.write(&record)?;
-        self.arguments
-            .results
-            .update_junit(Results::Hunt(&record, self.folder.path()))
+        self.arguments.results.update_junit(Results::Hunt(&record, self.folder.path()))
     }
 
     /// Shards often share a directory, in which none of them is the latest, and where an archive would turn the link into a copy.

@@ -49,11 +49,7 @@ impl Hunter<'_> {
     pub(super) fn read_try<'a>(&self, path: &'a Path) -> Result<Option<KeptTry<'a>>, Box<dyn Error>> {
         let recorded = self.recorded(path)?;
         let verdict = recorded.folder.read_verdict()?;
-        Ok(verdict.map(|verdict| KeptTry {
-            path,
-            recorded,
-            verdict,
-        }))
+        Ok(verdict.map(|verdict| KeptTry { path, recorded, verdict }))
     }
 
     /// Makes a find of a `kept` try, unless one of its check says as much.
@@ -74,11 +70,7 @@ impl Hunter<'_> {
         if doubt == Some(Doubt::MissedDeadline) && !is_fast {
             return self.adopt_unconfirmed(tried, &exploration, None);
         }
-        let folder = format!(
-            "{RUNS}/{run}-{}{}",
-            name_of(kept),
-            if is_fast { "-fast-clock" } else { "" }
-        );
+        let folder = format!("{RUNS}/{run}-{}{}", name_of(kept), if is_fast { "-fast-clock" } else { "" });
         move_try(kept, &self.folder.path().join(&folder))?;
         self.progress.tell(&format!(
             "a variant of run {run}: NEW {}: {}",
@@ -109,13 +101,7 @@ impl Hunter<'_> {
             "run {number}, a try to reproduce a find: inconclusive: {}",
             headline(&tried.verdict)
         ));
-        let ended = tried.ended(
-            exploration,
-            number,
-            &folder,
-            Confirmation::Missing,
-            self.elapsed(),
-        );
+        let ended = tried.ended(exploration, number, &folder, Confirmation::Missing, self.elapsed());
         {
             let mut ledger = self.ledger();
             ledger.add(&ended);
@@ -134,10 +120,7 @@ impl KeptTry<'_> {
         let mut saved = SavedRun::read(folder, Terms::default())?;
         let verdict = saved.judge(&CheckOptions::default()).verdict;
         let company = Company::of(&saved.scenario, &mut saved.record, &verdict);
-        let nodes = folder
-            .read_manifest()?
-            .map(|manifest| manifest.nodes)
-            .unwrap_or_default();
+        let nodes = folder.read_manifest()?.map(|manifest| manifest.nodes).unwrap_or_default();
         let exploration = Exploration::of(&saved.scenario, &nodes, &saved.record, &verdict);
         let doubt = Doubt::of_verdict(&verdict, &exploration, company);
         Ok((exploration, doubt))

@@ -40,11 +40,8 @@ impl Phases {
     /// Whether the run is interrupted once the hunt is overdue. Final checks have deadlines of their own, and a repetition gets the time
     /// of the load that it `repeats`.
     fn may_be_interrupted(&self, repeats: Option<Duration>) -> bool {
-        let has_had = |load: Duration| {
-            self.load
-                .get()
-                .is_some_and(|since| since.elapsed() > load + GRACE_MIN)
-        };
+        let has_had =
+            |load: Duration| self.load.get().is_some_and(|since| since.elapsed() > load + GRACE_MIN);
         self.final_checks.get().is_none() && repeats.is_none_or(has_had)
     }
 }
@@ -52,9 +49,7 @@ impl Phases {
 /// Turns the verdict of a run into what a hunt counts until a run alone has failed too.
 pub(super) fn put_in_doubt(verdict: &mut Verdict) {
     verdict.outcome = Outcome::Inconclusive;
-    verdict
-        .reason
-        .insert_str(0, "a deadline was missed beside other clusters: ");
+    verdict.reason.insert_str(0, "a deadline was missed beside other clusters: ");
 }
 
 impl Hunter<'_> {
@@ -82,12 +77,7 @@ impl Hunter<'_> {
                 Confirmation::Missing
             }
         };
-        Ok(Ran {
-            verdict,
-            exploration: finished.exploration,
-            times,
-            confirmation,
-        })
+        Ok(Ran { verdict, exploration: finished.exploration, times, confirmation })
     }
 
     /// Makes a run with its record. One that was aborted to spare its cluster ends the hunt.
@@ -98,11 +88,7 @@ impl Hunter<'_> {
         slot: &Slot<'_>,
     ) -> Result<(Finished, HuntTimes), Box<dyn Error>> {
         let (scenario, options) = (&planned.scenario, self.options(folder, planned.seed)?);
-        let phases = Phases {
-            start: Instant::now(),
-            load: OnceLock::new(),
-            final_checks: OnceLock::new(),
-        };
+        let phases = Phases { start: Instant::now(), load: OnceLock::new(), final_checks: OnceLock::new() };
         let on_event = |event| {
             let _ = match event {
                 RunEvent::Ready { .. } => phases.load.set(Instant::now()),
@@ -116,15 +102,11 @@ impl Hunter<'_> {
                 self.ledger().crash_points.share(&steering.cut_points);
                 let is_last = planned.repeats.is_none() && self.is_last_episode(&phases);
                 steering.last_episode.store(is_last, Ordering::Relaxed);
-                steering
-                    .few_crash_states
-                    .store(self.are_runs_to_end(), Ordering::Relaxed);
+                steering.few_crash_states.store(self.are_runs_to_end(), Ordering::Relaxed);
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        let executed = slot
-            .run(self.place.as_ref(), scenario, &options, supervise, &on_event)
-            .await;
+        let executed = slot.run(self.place.as_ref(), scenario, &options, supervise, &on_event).await;
         if let Some(notice) = executed.abort_notice {
             self.ledger().fail(notice);
         }
@@ -135,9 +117,7 @@ impl Hunter<'_> {
         {
             self.ledger().name_store(store)?;
         }
-        let Exploration {
-            load, in_episodes, ..
-        } = finished.exploration;
+        let Exploration { load, in_episodes, .. } = finished.exploration;
         let ready = *phases.load.get_or_init(Instant::now);
         let times = HuntTimes {
             starting: to_nanos(ready - phases.start),
@@ -169,11 +149,7 @@ mod tests {
 
     #[test]
     fn the_end_of_a_hunt_interrupts_no_final_checks_and_no_repetition_before_its_time() {
-        let phases = Phases {
-            start: Instant::now(),
-            load: OnceLock::new(),
-            final_checks: OnceLock::new(),
-        };
+        let phases = Phases { start: Instant::now(), load: OnceLock::new(), final_checks: OnceLock::new() };
         let interrupts =
             || [None, Some(Duration::from_secs(3600))].map(|repeats| phases.may_be_interrupted(repeats));
         assert_eq!(interrupts(), [true, false]);

@@ -39,11 +39,7 @@ impl Progress {
     pub(super) fn show(&self, status: &str) {
         let left = self.time.saturating_sub(self.elapsed()).as_secs();
         let status = format!("{}:{:02} left; {status}", left / 60, left % 60);
-        let silence = self
-            .last_line
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .elapsed();
+        let silence = self.last_line.lock().unwrap_or_else(PoisonError::into_inner).elapsed();
         if !loadgen::internal::is_drawn(&self.bar) && silence > SILENCE_MAX {
             self.tell(&status);
         }

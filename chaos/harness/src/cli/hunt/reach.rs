@@ -21,13 +21,9 @@ const SEEDS_MAX: u64 = 20;
 pub(super) fn situations(selected: &SelectedScenario, place: Option<&Inventory>) -> Vec<SituationCount> {
     let (mut effects, mut nodes) = (BTreeSet::new(), 0);
     let store = &selected.scenario.cluster.target.value;
-    let needed = SITUATIONS
-        .iter()
-        .flat_map(|situation| situation.needs.iter().copied().flatten());
-    let offered: BTreeSet<Effect> = needed
-        .copied()
-        .filter(|effect| store.offers(capability_for(*effect)))
-        .collect();
+    let needed = SITUATIONS.iter().flat_map(|situation| situation.needs.iter().copied().flatten());
+    let offered: BTreeSet<Effect> =
+        needed.copied().filter(|effect| store.offers(capability_for(*effect))).collect();
     for seed in 0..SEEDS_MAX {
         // Drawing takes time, so it ends as soon as the store itself is the only obstacle.
         let is_open = |one: &Situation| {
@@ -59,27 +55,18 @@ fn obstacle(situation: &Situation, store: &Store, nodes: u32, effects: &BTreeSet
     if situation.needs_leader && store.has_shards() {
         return Some("with shards, the samples do not show which leader replaces which".to_owned());
     }
-    let survives_total_outages = store
-        .file()
-        .is_none_or(|file| file.episodes.survives_total_outages);
+    let survives_total_outages = store.file().is_none_or(|file| file.episodes.survives_total_outages);
     if situation.needs_total_outage && !survives_total_outages {
         return Some("the store file says `survives_total_outages: false`".to_owned());
     }
     if nodes < situation.nodes_min {
         return Some(format!("it takes {} nodes", situation.nodes_min));
     }
-    let missing = situation
-        .needs
-        .iter()
-        .filter(|any| !any.iter().any(|effect| effects.contains(effect)));
+    let missing = situation.needs.iter().filter(|any| !any.iter().any(|effect| effects.contains(effect)));
     // What the store lacks is the better reason.
     let missing = missing.filter_map(|any| any.first().copied().map(capability_for));
     let capability = missing.min_by_key(|capability| store.offers(*capability))?;
-    let with = if store.offers(capability) {
-        "here"
-    } else {
-        "with this store"
-    };
+    let with = if store.offers(capability) { "here" } else { "with this store" };
     Some(format!("chaos cannot {capability} {with}"))
 }
 
@@ -92,9 +79,7 @@ mod tests {
 
     #[test]
     fn the_reference_store_can_reach_everything() {
-        let selected = Conditions::default()
-            .select_built_in(super::super::SCENARIO)
-            .unwrap();
+        let selected = Conditions::default().select_built_in(super::super::SCENARIO).unwrap();
         for situation in situations(&selected, None) {
             assert_eq!(situation.unreachable, None, "{}", situation.name);
         }
@@ -121,9 +106,6 @@ mod tests {
             why("read_at_deposed_leader", 3, &[Effect::Crash]).unwrap(),
             "chaos cannot disturb links between nodes here"
         );
-        assert_eq!(
-            why("lagging_node_needed", 2, &[Effect::Crash]).unwrap(),
-            "it takes 3 nodes"
-        );
+        assert_eq!(why("lagging_node_needed", 2, &[Effect::Crash]).unwrap(), "it takes 3 nodes");
     }
 }

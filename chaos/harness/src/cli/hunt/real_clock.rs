@@ -31,16 +31,11 @@ impl Hunter<'_> {
         slot: &Slot<'_>,
     ) -> Result<(), Box<dyn Error>> {
         let fits = self.time_on_real_clock() <= self.time_until_overdue();
-        if !self
-            .ledger()
-            .is_to_try_on_real_clock(find, fits, shrunk.is_some())
-        {
+        if !self.ledger().is_to_try_on_real_clock(find, fits, shrunk.is_some()) {
             return Ok(());
         }
         let started = Instant::now();
-        let (tries, mut failed) = self
-            .run_on_real_clock(find, run, shrunk, &slot.begin_run())
-            .await?;
+        let (tries, mut failed) = self.run_on_real_clock(find, run, shrunk, &slot.begin_run()).await?;
         let needs_run_alone = self.ledger().needs_run_alone(find);
         if let Some(example) = failed.as_ref().filter(|_| needs_run_alone)
             && let Some(tried) = self.read_try(example)?

@@ -39,18 +39,13 @@ pub(super) fn new_record(
         generator: Generator::newest_version(),
         seed: arguments.shard.map_or(seed, |shard| shard.first_seed(seed)),
         planned: arguments.time.0.as_nanos() as u64,
-        counts: HuntCounts {
-            situations: reach::situations(selected, place),
-            ..HuntCounts::default()
-        },
+        counts: HuntCounts { situations: reach::situations(selected, place), ..HuntCounts::default() },
         ..Hunt::default()
     }
 }
 
 pub(super) fn name_of(store: &Store) -> String {
-    store
-        .file()
-        .map_or_else(|| store.to_string(), |file| file.name.to_string())
+    store.file().map_or_else(|| store.to_string(), |file| file.name.to_string())
 }
 
 /// The flags, and what else has to be the same for runs to be of the same hunt.
@@ -59,19 +54,13 @@ fn options(arguments: &HuntArgs, store: &Store) -> BTreeMap<String, String> {
     options.insert(PLANTED.to_owned(), planted::assignment().unwrap_or_default());
     let short = |digest: String| digest.chars().take(DIGITS).collect::<String>();
     // Line ends differ between checkouts.
-    let file = store
-        .user_file()
-        .map(|file| Sha256::digest(file.text.replace("\r\n", "\n")));
+    let file = store.user_file().map(|file| Sha256::digest(file.text.replace("\r\n", "\n")));
     let file = file.map(|digest| short(digest.iter().map(|byte| format!("{byte:02x}")).collect()));
     options.insert("store file".to_owned(), file.unwrap_or_default());
     // The runs report the version of a user's store, which may depend on its settings. That of other hosts is not known here.
     let has_version = store.file().is_some_and(|file| file.version.is_some());
     if has_version && store.user_file().is_none() && arguments.on.is_none() {
-        options.extend(
-            store
-                .version()
-                .map(|version| ("store version".to_owned(), version)),
-        );
+        options.extend(store.version().map(|version| ("store version".to_owned(), version)));
     }
     // The reference store is a part of this program.
     if *store == Store::Raft {
@@ -88,21 +77,13 @@ pub(super) fn resumed(
     store: &Store,
 ) -> Result<Hunt, String> {
     let refuse = |why: String| {
-        reports::printable(&format!(
-            "error: the hunt in {} cannot be resumed: {why}",
-            folder.display()
-        ))
+        reports::printable(&format!("error: the hunt in {} cannot be resumed: {why}", folder.display()))
     };
     if hunt.is_merged() {
-        return Err(refuse(
-            "it was merged from shards; resume those, and merge them again".to_owned(),
-        ));
+        return Err(refuse("it was merged from shards; resume those, and merge them again".to_owned()));
     }
     if !(1..=Generator::newest_version()).contains(&hunt.generator) {
-        return Err(refuse(format!(
-            "this version has no generator {}; update `chaos`",
-            hunt.generator
-        )));
+        return Err(refuse(format!("this version has no generator {}; update `chaos`", hunt.generator)));
     }
     if hunt.options.is_empty() {
         let unknown = || refuse("this version cannot parse the command in its record".to_owned());
@@ -150,22 +131,15 @@ fn checkpoint_of_earlier_release(hunt: &mut Hunt) -> Checkpoint {
     }
     if !hunt.end.is_final() {
         hunt.counts.outcomes.remove(&Outcome::Interrupted);
-        for run in hunt
-            .runs
-            .extract_if(.., |run| run.outcome == Outcome::Interrupted)
-        {
+        for run in hunt.runs.extract_if(.., |run| run.outcome == Outcome::Interrupted) {
             hunt.counts.episodes = hunt.counts.episodes.saturating_sub(run.episodes);
             hunt.counts.acknowledged = hunt.counts.acknowledged.saturating_sub(run.acknowledged);
             open_runs.insert(run.number);
         }
     }
     let to_shrink = hunt.finds.iter().filter(|find| match find.reproduction {
-        Reproduction::NotTried {
-            why: NotShrunk::Pending | NotShrunk::Interrupted,
-        } => true,
-        Reproduction::NotTried {
-            why: NotShrunk::Unrecorded,
-        } => find.outcome != Outcome::Pass,
+        Reproduction::NotTried { why: NotShrunk::Pending | NotShrunk::Interrupted } => true,
+        Reproduction::NotTried { why: NotShrunk::Unrecorded } => find.outcome != Outcome::Pass,
         _ => false,
     });
     Checkpoint {
@@ -184,21 +158,14 @@ mod tests {
 
     /// Of the first release with hunts: runs 1 and 4 are counted, 3 was interrupted, and 2 was under way.
     fn earlier() -> Hunt {
-        serde_json::from_str(include_str!(
-            "../../../../../reports/tests/fixtures/hunt-version-1/hunt.json"
-        ))
-        .unwrap()
+        serde_json::from_str(include_str!("../../../../../reports/tests/fixtures/hunt-version-1/hunt.json"))
+            .unwrap()
     }
 
     fn resume(hunt: Hunt, options: &str) -> Result<Hunt, String> {
         let command = format!("chaos hunt --resume {options}");
         let arguments = HuntArgs::parse(&Vec::from_iter(command.split(' ').map(str::to_owned))).unwrap();
-        resumed(
-            hunt,
-            Path::new("out"),
-            &arguments,
-            &Store::built_in("etcd").unwrap(),
-        )
+        resumed(hunt, Path::new("out"), &arguments, &Store::built_in("etcd").unwrap())
     }
 
     #[test]
@@ -207,42 +174,26 @@ mod tests {
         let checkpoint = hunt.checkpoint.unwrap();
         assert_eq!((checkpoint.started_runs, checkpoint.open_runs), (4, vec![2, 3]));
         assert_eq!(checkpoint.to_shrink, ["runs/4"]);
-        assert_eq!(
-            (hunt.counts.runs(), hunt.counts.episodes, hunt.end),
-            (2, 30, HuntEnd::Unfinished)
-        );
+        assert_eq!((hunt.counts.runs(), hunt.counts.episodes, hunt.end), (2, 30, HuntEnd::Unfinished));
 
         let mut longer = earlier();
         longer.counts.outcomes.insert(Outcome::Pass, 5000);
         let checkpoint = resume(longer, "--target etcd").unwrap().checkpoint.unwrap();
-        assert_eq!(
-            (checkpoint.started_runs, checkpoint.open_runs),
-            (5002 + 1024, vec![3])
-        );
+        assert_eq!((checkpoint.started_runs, checkpoint.open_runs), (5002 + 1024, vec![3]));
     }
 
     #[test]
     fn other_options_are_refused_with_what_differs() {
         for (options, why) in [
             ("--for 1h", "--for 3600s instead of --for 600s"),
-            (
-                "--strict --seed 7",
-                "--seed 7 instead of no --seed, --strict instead of no --strict",
-            ),
+            ("--strict --seed 7", "--seed 7 instead of no --seed, --strict instead of no --strict"),
             ("--shard 1/2", "--shard 1/2 instead of no --shard"),
             ("--with password=SeCrEt", "password="),
         ] {
             let error = resume(earlier(), options).unwrap_err();
             assert!(error.contains(why) && !error.contains("SeCrEt"), "{error}");
         }
-        let newer = Hunt {
-            generator: 99,
-            ..earlier()
-        };
-        assert!(
-            resume(newer, "--target etcd")
-                .unwrap_err()
-                .contains("no generator 99")
-        );
+        let newer = Hunt { generator: 99, ..earlier() };
+        assert!(resume(newer, "--target etcd").unwrap_err().contains("no generator 99"));
     }
 }

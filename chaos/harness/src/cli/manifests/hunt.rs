@@ -66,9 +66,7 @@ impl HuntJobArgs {
             options.push(format!("--jobs={jobs}"));
         }
         // Kubernetes expands `$(NAME)`, and turns `$$` into `$`. A string of JSON is one of YAML.
-        let quoted = options
-            .iter()
-            .map(|word| serde_json::Value::from(word.replace('$', "$$")));
+        let quoted = options.iter().map(|word| serde_json::Value::from(word.replace('$', "$$")));
         let lines: String = quoted.map(|word| format!("            - {word}\n")).collect();
         let class = self.storage_class.as_ref();
         let class = class.map(|class| format!("  storageClassName: \"{class}\"\n"));
@@ -77,10 +75,7 @@ impl HuntJobArgs {
             .replace("{shards}", &shards.to_string())
             .replace("{processors}", &PROCESSORS.to_string())
             .replace("{storage}", &(shards * GIBIBYTES_PER_SHARD).to_string())
-            .replace(
-                "  storageClassName: {storage-class}\n",
-                &class.unwrap_or_default(),
-            )
+            .replace("  storageClassName: {storage-class}\n", &class.unwrap_or_default())
             // The options come last, because they may contain anything.
             .replace("{arguments}\n", &lines))
     }
@@ -91,10 +86,7 @@ impl HuntJobArgs {
     }
 
     fn filled(&self, template: &str, namespace: &str, image: &str) -> String {
-        template
-            .replace("{name}", &self.name)
-            .replace("{namespace}", namespace)
-            .replace("{image}", image)
+        template.replace("{name}", &self.name).replace("{namespace}", namespace).replace("{image}", image)
     }
 
     /// The options, as a pod reads them.

@@ -85,14 +85,10 @@ fn namespace(arguments: &ManifestArgs) -> String {
     let mut subject = None;
     if let Some(name) = &arguments.service_account {
         text += &SERVICE_ACCOUNT.replace("{service-account}", name);
-        subject = Some(format!(
-            r#"{{ kind: ServiceAccount, name: "{name}", namespace: "{namespace}" }}"#
-        ));
+        subject = Some(format!(r#"{{ kind: ServiceAccount, name: "{name}", namespace: "{namespace}" }}"#));
     }
     if let Some(name) = &arguments.user {
-        subject = Some(format!(
-            r#"{{ kind: User, apiGroup: rbac.authorization.k8s.io, name: "{name}" }}"#
-        ));
+        subject = Some(format!(r#"{{ kind: User, apiGroup: rbac.authorization.k8s.io, name: "{name}" }}"#));
     }
     // The name of a user comes last, because it may contain anything.
     let text = text.replace("{namespace}", namespace);
@@ -104,9 +100,7 @@ fn namespace(arguments: &ManifestArgs) -> String {
 /// A cluster of the reference store.
 fn store(namespace: &str, image: &str) -> String {
     let address = |node: &str| format!("{node}-0.whitewater-store.{namespace}.svc:50051");
-    let nodes: Vec<String> = (1..=STORE_NODES)
-        .map(|number| format!("whitewater-store-{number}"))
-        .collect();
+    let nodes: Vec<String> = (1..=STORE_NODES).map(|number| format!("whitewater-store-{number}")).collect();
     let manifests = nodes.iter().map(|node| {
         let peers = nodes.iter().filter(|peer| *peer != node);
         let peers: Vec<String> = peers.map(|peer| address(peer)).collect();
@@ -141,28 +135,15 @@ mod tests {
 
     /// The objects in a text, which may leave nothing to fill in.
     fn objects(text: &str) -> Vec<Value> {
-        for name in [
-            "namespace",
-            "service-account",
-            "subject",
-            "node",
-            "address",
-            "peers",
-            "image",
-        ] {
+        for name in ["namespace", "service-account", "subject", "node", "address", "peers", "image"] {
             assert!(!text.contains(&format!("{{{name}}}")), "{text}");
         }
         let documents = serde_yaml::Deserializer::from_str(text);
-        documents
-            .map(|document| Value::deserialize(document).unwrap())
-            .collect()
+        documents.map(|document| Value::deserialize(document).unwrap()).collect()
     }
 
     fn kinds(objects: &[Value]) -> Vec<&str> {
-        objects
-            .iter()
-            .map(|object| object["kind"].as_str().unwrap())
-            .collect()
+        objects.iter().map(|object| object["kind"].as_str().unwrap()).collect()
     }
 
     #[test]
@@ -178,15 +159,8 @@ mod tests {
     fn whoever_runs_tests_gets_rights_in_the_namespace_only() {
         let arguments = ["--namespace", "chaos-test", "--service-account", "ci"];
         let objects = objects(&namespace(&parse(&arguments).unwrap()));
-        assert_eq!(
-            kinds(&objects),
-            ["Namespace", "ServiceAccount", "Role", "RoleBinding"]
-        );
-        assert!(
-            objects[1..]
-                .iter()
-                .all(|object| object["metadata"]["namespace"] == "chaos-test")
-        );
+        assert_eq!(kinds(&objects), ["Namespace", "ServiceAccount", "Role", "RoleBinding"]);
+        assert!(objects[1..].iter().all(|object| object["metadata"]["namespace"] == "chaos-test"));
         assert_eq!(objects[2]["rules"][0]["resourceNames"], json!(["chaos-test"]));
         let account = json!({ "kind": "ServiceAccount", "name": "ci", "namespace": "chaos-test" });
         assert_eq!(objects[3]["subjects"], json!([account]));
@@ -196,9 +170,7 @@ mod tests {
     fn the_role_creates_and_deletes_jobs_and_only_reads_and_enters_their_pods() {
         let objects = objects(&namespace(&parse(&["--namespace", "a", "--user", "b"]).unwrap()));
         let rules = objects[1]["rules"].as_array().unwrap().iter();
-        let rights: Vec<Value> = rules
-            .map(|rule| json!([rule["resources"], rule["verbs"]]))
-            .collect();
+        let rights: Vec<Value> = rules.map(|rule| json!([rule["resources"], rule["verbs"]])).collect();
         let expected = [
             json!([["namespaces"], ["get"]]),
             json!([["jobs"], ["create", "list", "delete"]]),
@@ -244,14 +216,7 @@ mod tests {
 
     fn hunt(options: &[&str]) -> Result<String, String> {
         manifests(
-            &parse(
-                &[
-                    &["--namespace", "a", "--hunt", "3", "--name", "007", "--"],
-                    options,
-                ]
-                .concat(),
-            )
-            .unwrap(),
+            &parse(&[&["--namespace", "a", "--hunt", "3", "--name", "007", "--"], options].concat()).unwrap(),
         )
     }
 

@@ -109,13 +109,7 @@ pub(super) struct MutantArgs {
     everywhere: bool,
 
     /// Directory for the results, mutants.json, which `reports index` shows.
-    #[arg(
-        short,
-        long,
-        alias = "output",
-        value_name = "DIR",
-        default_value = "target/runs/mutants"
-    )]
+    #[arg(short, long, alias = "output", value_name = "DIR", default_value = "target/runs/mutants")]
     out: PathBuf,
 
     /// Also write the results as a Markdown page.
@@ -135,10 +129,7 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
     }
     // Removes bugs planted by the environment, since bugs are tried one at a time.
     server::mutants::plant(&[]);
-    let mutants = match (
-        select_mutants(&arguments.only),
-        select_mutants(&arguments.on_processes),
-    ) {
+    let mutants = match (select_mutants(&arguments.only), select_mutants(&arguments.on_processes)) {
         (Ok(mutants), Ok(_)) => mutants,
         (Err(error), _) | (_, Err(error)) => return usage_error(format!("error: {error}")),
     };
@@ -154,18 +145,12 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
     };
     let conditions = Conditions {
         engine: Engine::Sim,
-        scale: Scale {
-            generator: arguments.generator,
-            ..Scale::default()
-        },
+        scale: Scale { generator: arguments.generator, ..Scale::default() },
         ..Conditions::default()
     };
     let (mut selected, mut errors) = select_scenarios(&paths, &conditions);
     // The directory may come from an earlier release, which lacks this scenario.
-    if selected
-        .iter()
-        .all(|one| one.scenario.name.value != EPISODES_SCENARIO)
-    {
+    if selected.iter().all(|one| one.scenario.name.value != EPISODES_SCENARIO) {
         let (episodes, more_errors) = select_scenarios(&[EPISODES_SCENARIO.into()], &conditions);
         selected.extend(episodes);
         errors.extend(more_errors);
@@ -181,10 +166,7 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
         return usage_error(error);
     }
     // A table in the directory of the results can be checked only when that exists.
-    let table = arguments
-        .table
-        .as_deref()
-        .filter(|table| table.parent() != Some(arguments.out.as_path()));
+    let table = arguments.table.as_deref().filter(|table| table.parent() != Some(arguments.out.as_path()));
     // A pipe stays open, so that its reader waits for the table.
     let _table = match table.map(open_output).transpose() {
         Ok(opened) => opened,
@@ -203,9 +185,7 @@ fn select_mutants(only: &[String]) -> Result<Vec<Card>, String> {
         }
         if !card.is_for_checks() {
             let advice = "use `loadgen compare` as shown in chaos/MUTANTS.md";
-            return Err(format!(
-                "{id} only makes the store slow, which no check can detect: {advice}"
-            ));
+            return Err(format!("{id} only makes the store slow, which no check can detect: {advice}"));
         }
         if card.on_processes {
             let scenario = card.scenario.as_deref().unwrap_or_default();
@@ -214,9 +194,7 @@ fn select_mutants(only: &[String]) -> Result<Vec<Card>, String> {
             ));
         }
         if let Some(test) = &card.test {
-            return Err(format!(
-                "no scenario can trigger {id}; a test in {test}.rs of the store finds it"
-            ));
+            return Err(format!("no scenario can trigger {id}; a test in {test}.rs of the store finds it"));
         }
     }
     let is_selected = |card: &Card| match only {
@@ -240,11 +218,8 @@ fn run(
     selected: Vec<SelectedScenario>,
 ) -> Result<Outcome, Box<dyn Error>> {
     let runtime = super::runtime()?;
-    let session = &Session {
-        arguments,
-        interrupt: runtime.block_on(async { super::watch_for_interrupt() })?,
-        runtime,
-    };
+    let session =
+        &Session { arguments, interrupt: runtime.block_on(async { super::watch_for_interrupt() })?, runtime };
     std::fs::create_dir_all(&arguments.out)?;
     let mut results = Results {
         scenarios: MutantScore {
@@ -258,28 +233,19 @@ fn run(
         episodes: None,
         processes: Vec::new(),
     };
-    let (episodes, others): (Vec<_>, Vec<_>) = selected
-        .into_iter()
-        .partition(|one| one.scenario.name.value == EPISODES_SCENARIO);
-    let episodes = episodes
-        .first()
-        .ok_or("a file named `episodes` hides the built-in scenario")?;
+    let (episodes, others): (Vec<_>, Vec<_>) =
+        selected.into_iter().partition(|one| one.scenario.name.value == EPISODES_SCENARIO);
+    let episodes = episodes.first().ok_or("a file named `episodes` hides the built-in scenario")?;
     let mut outcomes = vec![Outcome::Pass];
     if arguments.parts.contains(&Part::Episodes) {
         let score = results.episodes.insert(session.score_episodes(episodes, mutants));
         outcomes.extend((!score.alarms.is_empty()).then_some(Outcome::Violation));
-        outcomes.extend(
-            score
-                .cut_short_of(score.limits.first_runs)
-                .map(|_| Outcome::Inconclusive),
-        );
+        outcomes.extend(score.cut_short_of(score.limits.first_runs).map(|_| Outcome::Inconclusive));
     }
     if arguments.parts.contains(&Part::Processes) {
         let mut bugs = arguments.on_processes.clone();
         if bugs.is_empty() {
-            let marked = mutants
-                .iter()
-                .filter(|card| CardFlags::of(card).also_on_processes);
+            let marked = mutants.iter().filter(|card| CardFlags::of(card).also_on_processes);
             bugs.extend(marked.map(|card| card.id.clone()));
         }
         results.processes = processes::run(session, episodes, &bugs)?;
@@ -336,28 +302,17 @@ impl Session<'_> {
         work: impl Fn(u64) -> T + Sync,
     ) -> Vec<T> {
         let mut ended = Vec::new();
-        let runs = ParallelRuns {
-            jobs: self.arguments.jobs,
-            count,
-            unit: "run",
-            label,
-        };
+        let runs = ParallelRuns { jobs: self.arguments.jobs, count, unit: "run", label };
         runs.run(work, |one| {
             ended.extend(one);
-            if self.is_over(started) {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            }
+            if self.is_over(started) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         ended
     }
 
     fn score_episodes(&self, selected: &SelectedScenario, mutants: &[Card]) -> LevelScore {
         let arguments = self.arguments;
-        let runs = arguments
-            .runs
-            .unwrap_or(arguments.seeds.saturating_mul(RUNS_FACTOR));
+        let runs = arguments.runs.unwrap_or(arguments.seeds.saturating_mul(RUNS_FACTOR));
         let limits = Limits {
             first_seed: arguments.seed,
             first_runs: arguments.seeds.min(runs),
@@ -367,9 +322,7 @@ impl Session<'_> {
             keeps_going: arguments.keep_going,
         };
         let bench = LevelBench::new(selected.scenario.clone(), mutants, limits);
-        self.simulate(EPISODES_SCENARIO, bench.tasks(), Instant::now(), |task| {
-            bench.run(task)
-        });
+        self.simulate(EPISODES_SCENARIO, bench.tasks(), Instant::now(), |task| bench.run(task));
         let score = bench.score();
         for false_alarm in &score.alarms {
             print_stderr(&format!("false alarm: {false_alarm}"));

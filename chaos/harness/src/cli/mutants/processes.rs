@@ -21,10 +21,7 @@ pub(super) fn run(
     selected: &SelectedScenario,
     bugs: &[String],
 ) -> Result<Vec<ProcessRuns>, Box<dyn Error>> {
-    let untried = |id: &String| ProcessRuns {
-        id: id.clone(),
-        ..ProcessRuns::default()
-    };
+    let untried = |id: &String| ProcessRuns { id: id.clone(), ..ProcessRuns::default() };
     let (mut all, started): (Vec<ProcessRuns>, _) = (bugs.iter().map(untried).collect(), Instant::now());
     for _ in 0..session.arguments.seeds {
         for bug in all.iter_mut().filter(|bug| bug.checks.is_empty()) {
@@ -45,10 +42,7 @@ fn run_once(
     let planted = format!("--node-arg=--mutant={}", bug.id);
     let words = ["chaos", "run", &selected.label, "--evidence", "service", &planted];
     let arguments = parse(&words.map(str::to_owned)).expect("these are options of `chaos run`");
-    let scenario = selected
-        .scenario
-        .clone()
-        .judged_by(arguments.evidence.level.unwrap_or_default());
+    let scenario = selected.scenario.clone().judged_by(arguments.evidence.level.unwrap_or_default());
     let folder = default_run_path(&session.arguments.out, &bug.id, unix_time_ms())?;
     let options = options(&arguments, &selected.source, folder.clone(), seed)?;
     let run = runner::run(None, &scenario, &options, session.interrupt.clone(), &|_| {});

@@ -61,10 +61,7 @@ fn format_missed(score: &MutantScore) -> String {
             text += &format!("not caught: {} by {}: {}\n", runs.id, missed.join(", "), runs.bug);
         }
         if runs.scenarios.iter().any(|trials| trials.runs == 0) {
-            text += &format!(
-                "not tried with every scenario, because time ran out: {}\n",
-                runs.id
-            );
+            text += &format!("not tried with every scenario, because time ran out: {}\n", runs.id);
         }
     }
     text
@@ -76,12 +73,8 @@ fn unexpected_checks(score: &MutantScore) -> String {
     let lines = score.mutants.iter().filter_map(|runs| {
         let card = cards.iter().find(|card| card.id == runs.id)?;
         let aimed = runs.trials(Aim::Aimed);
-        let found: Vec<&str> = aimed
-            .flat_map(|trials| trials.checks.keys().map(String::as_str))
-            .collect();
-        let is_expected = found
-            .iter()
-            .any(|check| card.checks.iter().any(|named| named == check));
+        let found: Vec<&str> = aimed.flat_map(|trials| trials.checks.keys().map(String::as_str)).collect();
+        let is_expected = found.iter().any(|check| card.checks.iter().any(|named| named == check));
         (!found.is_empty() && !is_expected).then(|| {
             let (found, named) = (found.join(", "), card.checks.join(", "));
             format!("{} was caught by {found}, but its card names {named}\n", runs.id)

@@ -64,10 +64,9 @@ pub(super) fn main(arguments: &NewArgs) -> ExitCode {
             let done = format!("wrote {file}, a copy of the built-in scenario {from}\nrun it with: {run}\n");
             return write_all(&[(file, renamed(original, name))], &done);
         }
-        (None, name, Some(original)) => store::copy(
-            original,
-            &name.clone().unwrap_or_else(|| format!("my-{original}")),
-        ),
+        (None, name, Some(original)) => {
+            store::copy(original, &name.clone().unwrap_or_else(|| format!("my-{original}")))
+        }
         (None, Some(name), None) => store::blank(name, arguments.client.unwrap_or_default()),
         (None, None, None) => unreachable!("the command line demands one of them"),
     };
@@ -141,14 +140,8 @@ mod tests {
                 );
                 assert_eq!(copy.unwrap(), expected, "{text}");
                 let pairs = text.lines().zip(original.text.lines());
-                let changed: Vec<&str> = pairs
-                    .filter(|(new, old)| new != old)
-                    .map(|(new, _)| new)
-                    .collect();
-                assert!(
-                    changed.len() == 1 && changed[0].starts_with("name: "),
-                    "{changed:?}"
-                );
+                let changed: Vec<&str> = pairs.filter(|(new, old)| new != old).map(|(new, _)| new).collect();
+                assert!(changed.len() == 1 && changed[0].starts_with("name: "), "{changed:?}");
             }
         }
     }

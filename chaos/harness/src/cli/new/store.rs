@@ -38,10 +38,7 @@ impl ClientKind {
             ClientKind::Python => Skeleton {
                 files: &[
                     ("client.py", include_str!("templates/client.py")),
-                    (
-                        "whitewater.py",
-                        include_str!("../../../../examples/clients/whitewater.py"),
-                    ),
+                    ("whitewater.py", include_str!("../../../../examples/clients/whitewater.py")),
                 ],
                 command: "[python3, '{here}/DIRECTORY/client.py']",
                 build: None,
@@ -49,10 +46,7 @@ impl ClientKind {
             ClientKind::Go => Skeleton {
                 files: &[
                     ("client.go", include_str!("templates/client.go")),
-                    (
-                        "whitewater.go",
-                        include_str!("../../../../examples/clients/whitewater.go"),
-                    ),
+                    ("whitewater.go", include_str!("../../../../examples/clients/whitewater.go")),
                     ("go.mod", "module client\n\ngo 1.18\n"),
                 ],
                 command: "['{here}/DIRECTORY/client']",
@@ -61,10 +55,7 @@ impl ClientKind {
             ClientKind::Java => Skeleton {
                 files: &[
                     ("Client.java", include_str!("templates/Client.java")),
-                    (
-                        "Whitewater.java",
-                        include_str!("../../../../examples/clients/Whitewater.java"),
-                    ),
+                    ("Whitewater.java", include_str!("../../../../examples/clients/Whitewater.java")),
                 ],
                 command: "[java, -cp, '{here}/DIRECTORY', Client]",
                 build: Some("javac DIRECTORY/*.java"),
@@ -87,26 +78,16 @@ pub(super) fn blank(name: &str, kind: ClientKind) -> Draft {
     let mut files = vec![(format!("{name}.yaml"), text.replace("CLIENT\n", &client))];
     let programs = skeleton.iter().flat_map(|skeleton| skeleton.files);
     files.extend(programs.map(|(file, text)| (format!("{directory}/{file}"), (*text).to_owned())));
-    Draft {
-        files,
-        build: skeleton.and_then(|skeleton| skeleton.build).map(placed),
-    }
+    Draft { files, build: skeleton.and_then(|skeleton| skeleton.build).map(placed) }
 }
 
 /// The file of a built-in store, with another name.
 pub(super) fn copy(original: &str, name: &str) -> Draft {
     let text = stores::builtin::text(original).expect("the command line accepts no other names");
     let lines = text.lines().map(|line| {
-        if line.starts_with("name:") {
-            format!("name: '{name}'\n")
-        } else {
-            format!("{line}\n")
-        }
+        if line.starts_with("name:") { format!("name: '{name}'\n") } else { format!("{line}\n") }
     });
-    Draft {
-        files: vec![(format!("{name}.yaml"), lines.collect())],
-        build: None,
-    }
+    Draft { files: vec![(format!("{name}.yaml"), lines.collect())], build: None }
 }
 
 #[cfg(test)]
@@ -125,9 +106,7 @@ mod tests {
     fn what_is_written_is_a_valid_store_file() {
         for name in ["my-store", "null"] {
             let blanks = ClientKind::value_variants().iter().map(|kind| blank(name, *kind));
-            let copies = stores::builtin::names()
-                .into_iter()
-                .map(|original| copy(original, name));
+            let copies = stores::builtin::names().into_iter().map(|original| copy(original, name));
             for draft in blanks.chain(copies) {
                 assert_eq!(parse(&draft.files[0].1).name.value, name);
             }
@@ -145,9 +124,7 @@ mod tests {
                 let [original, copy] = stores.each_ref().map(|store| {
                     let mut scenario = included.load(Some(store)).ok()?;
                     scenario.failover_time = Some(crate::syntax::Span(scenario.duration.0 / 20).into());
-                    let mut run = scenario
-                        .for_run(None, 1)
-                        .timed_for(crate::runner::Engine::Process);
+                    let mut run = scenario.for_run(None, 1).timed_for(crate::runner::Engine::Process);
                     let measures_deadlines = run.measures_deadlines();
                     run.cluster.target = Store::Raft.into();
                     Some((run, measures_deadlines))
@@ -163,10 +140,7 @@ mod tests {
         let text = &blank("my-store", ClientKind::Http).files[0].1;
         let lines = text.lines().map(|line| {
             let (indent, comment) = line.split_once("# ").unwrap_or_default();
-            let first = comment
-                .split(' ')
-                .find(|word| !word.is_empty())
-                .unwrap_or_default();
+            let first = comment.split(' ').find(|word| !word.is_empty()).unwrap_or_default();
             let is_field = first == "-" || first.ends_with(':');
             if indent.trim().is_empty() && is_field {
                 format!("{indent}{comment}\n")

@@ -28,25 +28,16 @@ impl Commands {
     pub(super) fn of(scenario: &Scenario, folder: &RunFolder) -> Commands {
         let programs = scenario.commands().filter_map(Words::written_program);
         let quotes = programs.map(|program| format!("`{}", reports::shell_command(&[program.to_owned()])));
-        let timeline = scenario
-            .commands()
-            .next()
-            .and_then(|_| folder.read_timeline().ok()?);
-        let labels = timeline
-            .into_iter()
-            .flat_map(|timeline| timeline.faults)
-            .filter_map(|fault| {
-                let label = fault.label.trim_end_matches(" (not run)");
-                let (program, _) = label.strip_prefix(LABEL)?.split_once([' ', '…'])?;
-                Some((label.to_owned(), format!("{LABEL}{program}")))
-            });
+        let timeline = scenario.commands().next().and_then(|_| folder.read_timeline().ok()?);
+        let labels = timeline.into_iter().flat_map(|timeline| timeline.faults).filter_map(|fault| {
+            let label = fault.label.trim_end_matches(" (not run)");
+            let (program, _) = label.strip_prefix(LABEL)?.split_once([' ', '…'])?;
+            Some((label.to_owned(), format!("{LABEL}{program}")))
+        });
         let mut labels = Vec::from_iter(labels);
         labels.sort_by_key(|(label, _)| Reverse(label.len()));
         labels.dedup();
-        Commands {
-            quotes: quotes.collect(),
-            labels,
-        }
+        Commands { quotes: quotes.collect(), labels }
     }
 
     /// A file of the run without the arguments, if it lists commands.

@@ -54,54 +54,35 @@ impl Mask {
         let known = [
             folder.path().canonicalize().ok(),
             env::current_dir().ok(),
-            env::current_exe()
-                .ok()
-                .and_then(|program| Some(program.parent()?.to_owned())),
+            env::current_exe().ok().and_then(|program| Some(program.parent()?.to_owned())),
             env::var_os("HOME").map(PathBuf::from),
             store.user_file().map(|file| file.here().to_owned()),
         ];
         let above = known.iter().flatten().flat_map(|path| path.ancestors());
         let mut directories = Vec::from_iter(
-            above
-                .filter(|path| path.file_name().is_some())
-                .map(|path| path.display().to_string()),
+            above.filter(|path| path.file_name().is_some()).map(|path| path.display().to_string()),
         );
         directories.sort_by_key(|directory| Reverse(directory.len()));
 
         let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
         let of_run = Vec::from_iter(nodes.map(|node| node.id.clone()).chain([store.to_string()]));
         let mut names = users_and_hosts(folder, manifest.as_ref());
-        let store_lines = store
-            .user_file()
-            .map(|file| masked_lines(file, &mut names))
-            .unwrap_or_default();
+        let store_lines = store.user_file().map(|file| masked_lines(file, &mut names)).unwrap_or_default();
         for file in [SCENARIO_FILE, STORE_FILE] {
             let text = reports::text_file::read(&folder.file(file)).unwrap_or_default();
             add_secrets(&serde_yaml::from_str(&text).unwrap_or_default(), "", &mut names);
         }
         names.retain(|name| {
-            let is_local = name
-                .parse()
-                .is_ok_and(|address: IpAddr| address.is_loopback() || address.is_unspecified());
+            let is_local =
+                name.parse().is_ok_and(|address: IpAddr| address.is_loopback() || address.is_unspecified());
             !(is_local
                 || COMMON_NAMES.contains(&name.as_str())
                 || of_run.contains(name)
                 || name.parse::<u64>().is_ok())
         });
-        let mut names = Vec::from_iter(
-            names
-                .into_iter()
-                .zip((1..).map(|number| format!("masked{number}"))),
-        );
+        let mut names = Vec::from_iter(names.into_iter().zip((1..).map(|number| format!("masked{number}"))));
         names.sort_by_key(|(name, _)| Reverse(name.len()));
-        Ok(Mask {
-            commands,
-            roots,
-            directories,
-            names,
-            store_lines,
-            keeps_single_words: false,
-        })
+        Ok(Mask { commands, roots, directories, names, store_lines, keeps_single_words: false })
     }
 
     /// A line of the file with this name, without its line ending.
@@ -151,12 +132,7 @@ impl Mask {
     }
 
     fn value(&self, value: &str) -> String {
-        if self.keeps_single_words
-            && value
-                .trim()
-                .chars()
-                .all(|letter| is_in_word(letter) || letter == '-')
-        {
+        if self.keeps_single_words && value.trim().chars().all(|letter| is_in_word(letter) || letter == '-') {
             return value.to_owned();
         }
         self.text(value)
@@ -215,17 +191,9 @@ fn is_in_word(letter: char) -> bool {
 
 /// This user and this machine, and those that the run has reached.
 fn users_and_hosts(folder: &RunFolder, manifest: Option<&Manifest>) -> BTreeSet<String> {
-    let mut names = BTreeSet::from_iter(
-        ["USER", "LOGNAME", "SUDO_USER", "HOSTNAME"]
-            .into_iter()
-            .flat_map(env::var),
-    );
-    names.extend(
-        User::from_uid(Uid::current())
-            .ok()
-            .flatten()
-            .map(|user| user.name),
-    );
+    let mut names =
+        BTreeSet::from_iter(["USER", "LOGNAME", "SUDO_USER", "HOSTNAME"].into_iter().flat_map(env::var));
+    names.extend(User::from_uid(Uid::current()).ok().flatten().map(|user| user.name));
     let mut addresses = Vec::from_iter(fs::read_to_string("/proc/sys/kernel/hostname"));
     addresses.extend(crate::agent::host_addresses().iter().map(ToString::to_string));
     let mut given = reports::text_file::read(&folder.file(PLACE_FILE)).unwrap_or_default();
@@ -237,9 +205,8 @@ fn users_and_hosts(folder: &RunFolder, manifest: Option<&Manifest>) -> BTreeSet<
     let urls = given
         .split_whitespace()
         .filter_map(|word| word.split_once("://")?.1.split(['/', '?', '"', '\'']).next());
-    for address in urls
-        .flat_map(|hosts| hosts.split(','))
-        .chain(addresses.iter().map(|address| address.trim()))
+    for address in
+        urls.flat_map(|hosts| hosts.split(',')).chain(addresses.iter().map(|address| address.trim()))
     {
         let (login, host) = address.rsplit_once('@').unwrap_or(("", address));
         let host = match host.strip_prefix('[') {
@@ -248,12 +215,7 @@ fn users_and_hosts(folder: &RunFolder, manifest: Option<&Manifest>) -> BTreeSet<
             None => host.split([':', ']']).next(),
         };
         let short = host.and_then(|host| host.split('.').next());
-        names.extend(
-            [login.split(':').next(), host, short]
-                .into_iter()
-                .flatten()
-                .map(str::to_owned),
-        );
+        names.extend([login.split(':').next(), host, short].into_iter().flatten().map(str::to_owned));
     }
     names
 }
@@ -288,10 +250,8 @@ fn add_secrets(value: &Value, name: &str, names: &mut BTreeSet<String>) {
 fn masked_lines(file: &StoreFile, names: &mut BTreeSet<String>) -> BTreeMap<String, String> {
     let mut lines = BTreeMap::new();
     for line in file.text.lines() {
-        let letters = Vec::from_iter(
-            line.chars()
-                .zip(mask_yaml_line(line).chars().map(|letter| letter == '*')),
-        );
+        let letters =
+            Vec::from_iter(line.chars().zip(mask_yaml_line(line).chars().map(|letter| letter == '*')));
         let (mut masked, mut end) = (line.to_owned(), 0);
         for part in letters.chunk_by(|one, next| one.1 == next.1) {
             let text = String::from_iter(part.iter().map(|(letter, _)| letter));

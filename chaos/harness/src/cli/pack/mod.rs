@@ -49,16 +49,10 @@ pub(super) fn main(arguments: &PackArgs) -> ExitCode {
         Ok(folder) => folder,
         Err(error) => return usage_error(format!("error: {}", with_causes(&error))),
     };
-    let path = arguments
-        .out
-        .clone()
-        .unwrap_or_else(|| format!("{}.tar.gz", folder.name()).into());
+    let path = arguments.out.clone().unwrap_or_else(|| format!("{}.tar.gz", folder.name()).into());
     let is_output = |name| checker::history::is_same_file(&folder.file(name), &path).unwrap_or(false);
     if record_files().chain(RESULT_FILES).any(is_output) {
-        return usage_error(format!(
-            "error: --out would overwrite a file of the run, {}",
-            path.display()
-        ));
+        return usage_error(format!("error: --out would overwrite a file of the run, {}", path.display()));
     }
     let out = match open_output(&path) {
         Ok(out) if out.is_terminal() => {
@@ -125,9 +119,7 @@ fn is_alike(one: &Judgement, other: &Judgement) -> bool {
 
 /// The size of a file of the run. No link is followed, since it may lead to any file of this machine.
 fn size_of_file(folder: &RunFolder, name: &str) -> Option<u64> {
-    let mut parts = Path::new(name)
-        .ancestors()
-        .filter(|part| part.file_name().is_some());
+    let mut parts = Path::new(name).ancestors().filter(|part| part.file_name().is_some());
     let has_link = parts.any(|part| folder.path().join(part).is_symlink());
     let file = folder.file(name).metadata().ok()?;
     (file.is_file() && !has_link).then_some(file.len())
@@ -143,10 +135,7 @@ fn nodes_with_logs(folder: &RunFolder) -> Vec<String> {
     nodes.sort();
     nodes.retain(|node| match size_of_file(folder, &log_of(node)) {
         Some(bytes) if bytes > LOG_BYTES_MAX => {
-            say!(
-                "note: the log of {node} is left out, since it has more than {} MiB",
-                LOG_BYTES_MAX >> 20
-            );
+            say!("note: the log of {node} is left out, since it has more than {} MiB", LOG_BYTES_MAX >> 20);
             false
         }
         size => size.is_some(),
@@ -161,10 +150,7 @@ fn copy_run(
     nodes: &[String],
     mask: &Mask,
 ) -> Result<Vec<String>, RecordError> {
-    for name in record_files()
-        .chain(RESULT_FILES)
-        .filter(|name| size_of_file(from, name).is_some())
-    {
+    for name in record_files().chain(RESULT_FILES).filter(|name| size_of_file(from, name).is_some()) {
         copy_file(from, to, name, mask, |_, _| {}).map_err(io_error("copy", &from.file(name)))?;
     }
     let mut times = LogTimes::read(from).unwrap_or_default();

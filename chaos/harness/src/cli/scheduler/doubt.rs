@@ -16,10 +16,7 @@ pub(in crate::cli) enum Doubt {
 
 /// The checks of an inconclusive run that have the proof of an anomaly, for which the store may not be to blame.
 pub(in crate::cli) fn doubted_proofs(verdict: &Verdict) -> impl Iterator<Item = &str> {
-    let checks = verdict
-        .checks
-        .iter()
-        .filter(|_| verdict.outcome == Outcome::Inconclusive);
+    let checks = verdict.checks.iter().filter(|_| verdict.outcome == Outcome::Inconclusive);
     let doubted = checks.filter(|check| check.status == CheckStatus::Inconclusive && check.witness.is_some());
     doubted.map(|check| check.name.as_str())
 }

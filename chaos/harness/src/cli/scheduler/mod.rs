@@ -182,10 +182,7 @@ impl Scheduler {
         let is_reserved = state.waiting > 0 || state.slots.values().any(|one| one.is_alone);
         let is_admitted =
             !is_reserved && (self.jobs != Jobs::Auto || state.slots.is_empty() || state.has_room());
-        is_admitted.then(|| Slot {
-            scheduler: self,
-            number: state.occupy(false),
-        })
+        is_admitted.then(|| Slot { scheduler: self, number: state.occupy(false) })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -196,12 +193,7 @@ impl Scheduler {
 impl State {
     fn occupy(&mut self, is_alone: bool) -> u64 {
         self.last_number += 1;
-        let occupant = Occupant {
-            since: Instant::now(),
-            is_loaded: false,
-            is_alone,
-            steering: None,
-        };
+        let occupant = Occupant { since: Instant::now(), is_loaded: false, is_alone, steering: None };
         self.slots.insert(self.last_number, occupant);
         self.last_number
     }
@@ -212,10 +204,7 @@ impl State {
         self.meter
             .usage(loaded as f64 + STARTING_WEIGHT * starting as f64)
             .is_some_and(|usage| fits(usage, loaded, starting))
-            && self
-                .slots
-                .values()
-                .all(|one| one.since.elapsed() >= START_INTERVAL)
+            && self.slots.values().all(|one| one.since.elapsed() >= START_INTERVAL)
     }
 }
 
@@ -278,9 +267,7 @@ impl Slot<'_> {
         let state = self.scheduler.state();
         let running = Vec::from_iter(state.slots.values().filter_map(|one| one.steering.as_ref()));
         if running.len() > 1 {
-            running
-                .iter()
-                .for_each(|one| one.has_company.store(true, Ordering::Relaxed));
+            running.iter().for_each(|one| one.has_company.store(true, Ordering::Relaxed));
         }
         steering
     }

@@ -8,36 +8,9 @@ use super::*;
 fn a_further_cluster_needs_idle_processors_and_free_memory() {
     for (cluster_cores, other_cores, idle_cores, free_gib, loaded, starting, does_fit, why) in [
         (0.4, 0.0, 1.6, 8, 1, 0, true, "a light cluster"),
-        (
-            0.4,
-            0.0,
-            1.5,
-            8,
-            4,
-            0,
-            false,
-            "our clusters are idle only during an outage",
-        ),
-        (
-            0.4,
-            0.0,
-            0.1,
-            8,
-            3,
-            0,
-            false,
-            "they would take more if they got it",
-        ),
-        (
-            0.2,
-            1.4,
-            0.4,
-            8,
-            1,
-            0,
-            false,
-            "other programs take the processors",
-        ),
+        (0.4, 0.0, 1.5, 8, 4, 0, false, "our clusters are idle only during an outage"),
+        (0.4, 0.0, 0.1, 8, 3, 0, false, "they would take more if they got it"),
+        (0.2, 1.4, 0.4, 8, 1, 0, false, "other programs take the processors"),
         (0.8, 0.0, 1.8, 8, 0, 2, false, "two heavy loads are yet to begin"),
         (0.3, 0.0, 1.7, 8, 1, 2, true, "two light loads are yet to begin"),
         (0.4, 0.0, 1.6, 1, 1, 0, false, "no memory would be left"),
@@ -91,9 +64,7 @@ fn every_run_is_made_and_one_that_is_alone_meets_no_other() {
         ended.fetch_add(1, SeqCst);
         ControlFlow::Continue(())
     };
-    Scheduler::new(Jobs::Fixed(4))
-        .run(&crate::cli::runtime().unwrap(), job)
-        .unwrap();
+    Scheduler::new(Jobs::Fixed(4)).run(&crate::cli::runtime().unwrap(), job).unwrap();
     assert_eq!(ended.into_inner(), RUNS);
 }
 
@@ -110,10 +81,7 @@ fn only_a_failure_alone_ends_the_doubt_about_a_missed_deadline() {
         Some(Violation),
     ];
     let remains = |doubt: Doubt| alone.map(|alone| doubt.remains(alone));
-    assert_eq!(
-        remains(Doubt::MissedDeadline),
-        [true, true, true, true, true, false, false]
-    );
+    assert_eq!(remains(Doubt::MissedDeadline), [true, true, true, true, true, false, false]);
     assert_eq!(remains(Doubt::NoVerdict), [false; 7]);
 }
 

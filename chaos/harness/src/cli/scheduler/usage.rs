@@ -45,11 +45,7 @@ struct Reading {
 impl Meter {
     /// The usage while so many `clusters` run; absent until there are two readings.
     pub(super) fn usage(&mut self, clusters: f64) -> Option<Usage> {
-        if self
-            .last
-            .as_ref()
-            .is_some_and(|last| last.at.elapsed() < INTERVAL)
-        {
+        if self.last.as_ref().is_some_and(|last| last.at.elapsed() < INTERVAL) {
             return self.usage;
         }
         let before = self.last.replace(Reading::now()?)?;
@@ -84,9 +80,7 @@ impl Reading {
         let own = std::process::id();
         for (pid, stat) in sampled_tree(&mut reader, own, ProcessStat::read(own.cast_signed())?) {
             own_cpu += stat.cpu_user + stat.cpu_system;
-            let status = reader
-                .read(format_args!("/proc/{pid}/status"))
-                .unwrap_or_default();
+            let status = reader.read(format_args!("/proc/{pid}/status")).unwrap_or_default();
             own_bytes += line_number(status, "VmRSS").unwrap_or(0) << 10;
         }
         let available = line_number(reader.read(format_args!("/proc/meminfo")).ok()?, "MemAvailable")? << 10;

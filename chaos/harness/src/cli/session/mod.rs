@@ -76,10 +76,7 @@ pub(super) fn run_with_retries(
 ) -> Result<SessionResult, Box<dyn Error>> {
     let runtime = super::runtime().map_err(|error| format!("cannot start the runtime: {error}"))?;
     let interrupt = runtime.block_on(async {
-        if entries
-            .iter()
-            .all(|entry| entry.selected.scenario.is_manual_drill())
-        {
+        if entries.iter().all(|entry| entry.selected.scenario.is_manual_drill()) {
             super::watch_for_interrupt_with("reading every key back, and deleting it")
         } else {
             super::watch_for_interrupt()
@@ -110,11 +107,7 @@ enum FolderLayout {
     /// The only run.
     Run(PathBuf),
     /// Several runs, in subdirectories by scenario name, by number, or both.
-    Suite {
-        root: PathBuf,
-        by_name: bool,
-        by_number: bool,
-    },
+    Suite { root: PathBuf, by_name: bool, by_number: bool },
 }
 
 impl FolderLayout {
@@ -123,16 +116,10 @@ impl FolderLayout {
             Some(out) => out.clone(),
             None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), name, unix_time_ms())?,
         };
-        let (by_name, by_number) = (
-            entries.len() > 1 || arguments.gallery,
-            entries.iter().any(|entry| entry.seeds.len() > 1),
-        );
+        let (by_name, by_number) =
+            (entries.len() > 1 || arguments.gallery, entries.iter().any(|entry| entry.seeds.len() > 1));
         Ok(if by_name || by_number {
-            FolderLayout::Suite {
-                root,
-                by_name,
-                by_number,
-            }
+            FolderLayout::Suite { root, by_name, by_number }
         } else {
             FolderLayout::Run(root)
         })
@@ -148,9 +135,7 @@ impl FolderLayout {
     fn folder(&self, label: &str, number: usize) -> PathBuf {
         match self {
             FolderLayout::Run(_) => PathBuf::new(),
-            FolderLayout::Suite {
-                by_name, by_number, ..
-            } => {
+            FolderLayout::Suite { by_name, by_number, .. } => {
                 let number = (number + 1).to_string();
                 let parts = [by_name.then_some(label), by_number.then_some(number.as_str())];
                 parts.into_iter().flatten().collect()
@@ -186,10 +171,7 @@ impl<'a> Session<'a> {
 
     /// Whether no further run may start.
     fn is_over(&self) -> bool {
-        let has_failed = self
-            .verdicts
-            .iter()
-            .any(|verdict| verdict.outcome >= Outcome::Error);
+        let has_failed = self.verdicts.iter().any(|verdict| verdict.outcome >= Outcome::Error);
         (self.arguments.fail_fast && has_failed) || self.abort_notice.is_some() || *self.interrupt.borrow()
     }
 
@@ -229,8 +211,7 @@ impl<'a> Session<'a> {
         }
         let finished = finished.as_ref().ok();
         let store = finished.and_then(|finished| record::Label::of(finished.manifest()));
-        self.stores
-            .extend(store.map(|store| (selected.label.clone(), store.to_string())));
+        self.stores.extend(store.map(|store| (selected.label.clone(), store.to_string())));
         // A run that was stopped early has no complete recovery times.
         let complete = finished.filter(|finished| !finished.manifest().partial && finished.halt().is_none());
         let timeline = complete.and_then(|finished| finished.run.timeline.as_ref());
@@ -290,9 +271,7 @@ impl<'a> Session<'a> {
         if let FolderLayout::Suite { root, .. } = &self.layout {
             self.collection.write(root)?;
         }
-        self.arguments
-            .results
-            .update_junit(Results::Suite(self.collection.suite(), &self.stores))
+        self.arguments.results.update_junit(Results::Suite(self.collection.suite(), &self.stores))
     }
 
     fn report_failure(&mut self, result: Result<(), Box<dyn Error>>) {
@@ -359,15 +338,9 @@ impl<'a> Session<'a> {
         if let Some(Ok(())) = written {
             text += &format!("page:  {}\n", page.display());
         }
-        print_stdout(if self.arguments.json {
-            format!("{}\n", serde_json::to_string(suite)?)
-        } else {
-            text
-        });
+        print_stdout(if self.arguments.json { format!("{}\n", serde_json::to_string(suite)?) } else { text });
         let written = written.transpose();
-        Ok(written
-            .map(drop)
-            .map_err(|error| format!("cannot write {}: {error}", page.display()))?)
+        Ok(written.map(drop).map_err(|error| format!("cannot write {}: {error}", page.display()))?)
     }
 
     fn append_summary(&self, runs: Option<&SideBySide>) -> Result<(), Box<dyn Error>> {
@@ -392,9 +365,5 @@ pub(super) fn print_warnings(selected: &SelectedScenario) {
 
 /// The verdict of a run that could not be completed.
 fn error_verdict(error: &dyn Error) -> Verdict {
-    Verdict {
-        outcome: Outcome::Error,
-        reason: with_causes(error),
-        checks: Vec::new(),
-    }
+    Verdict { outcome: Outcome::Error, reason: with_causes(error), checks: Vec::new() }
 }

@@ -39,18 +39,12 @@ pub(super) struct Attempt {
 
 impl Attempt {
     fn outcome(&self) -> Outcome {
-        self.finished
-            .as_ref()
-            .map_or(Outcome::Error, |run| run.verdict().outcome)
+        self.finished.as_ref().map_or(Outcome::Error, |run| run.verdict().outcome)
     }
 
     /// Adds a note about the run beside other clusters. If the doubt about that one `remains`, this one is neither a pass nor a find.
     fn noting(mut self, note: String, remains: bool) -> Attempt {
-        let verdict = self
-            .finished
-            .as_mut()
-            .ok()
-            .and_then(|finished| finished.run.verdict.as_mut());
+        let verdict = self.finished.as_mut().ok().and_then(|finished| finished.run.verdict.as_mut());
         if let Some(verdict) =
             verdict.filter(|verdict| remains && matches!(verdict.outcome, Outcome::Pass | Outcome::Liveness))
         {
@@ -60,10 +54,7 @@ impl Attempt {
                 "a deadline was missed beside other clusters, which no run alone has confirmed\n",
             );
         }
-        Attempt {
-            note: Some(note),
-            ..self
-        }
+        Attempt { note: Some(note), ..self }
     }
 }
 
@@ -93,9 +84,8 @@ impl<'a> Runs<'a> {
         let arguments = session.arguments;
         let seeds = |scenario: usize| (0..entries[scenario].seeds.len()).map(move |seed| (scenario, seed));
         let plan = Vec::from_iter((0..entries.len()).flat_map(seeds));
-        let sharing = plan
-            .iter()
-            .filter(|(scenario, _)| !entries[*scenario].needs_to_be_alone(arguments.jobs));
+        let sharing =
+            plan.iter().filter(|(scenario, _)| !entries[*scenario].needs_to_be_alone(arguments.jobs));
         Runs {
             arguments,
             place: session.place,
@@ -103,17 +93,9 @@ impl<'a> Runs<'a> {
             layout: session.layout.clone(),
             entries,
             retry,
-            jobs: if sharing.count() > 1 {
-                arguments.suite_jobs()
-            } else {
-                Jobs::ONE
-            },
+            jobs: if sharing.count() > 1 { arguments.suite_jobs() } else { Jobs::ONE },
             plan,
-            results: Mutex::new(Results {
-                session,
-                reported: 0,
-                early: BTreeMap::new(),
-            }),
+            results: Mutex::new(Results { session, reported: 0, early: BTreeMap::new() }),
         }
     }
 
@@ -137,11 +119,7 @@ impl<'a> Runs<'a> {
             let missing = self.results().reported;
             self.report(missing, Vec::new());
         }
-        Ok(self
-            .results
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner)
-            .session)
+        Ok(self.results.into_inner().unwrap_or_else(PoisonError::into_inner).session)
     }
 
     fn results(&self) -> MutexGuard<'_, Results<'a>> {
@@ -166,10 +144,7 @@ impl<'a> Runs<'a> {
             (1..tries.len()).for_each(|_| results.session.collection.plan_another());
             for attempt in tries {
                 if self.jobs != Jobs::ONE {
-                    print_stderr(&format!(
-                        "{} has ended",
-                        self.name(results.reported, &selected.label)
-                    ));
+                    print_stderr(&format!("{} has ended", self.name(results.reported, &selected.label)));
                 }
                 results.session.add(scenario, selected, attempt);
             }
@@ -200,19 +175,12 @@ impl<'a> Runs<'a> {
         }
         let (mut tries, mut label) = (Vec::new(), selected.label.clone());
         loop {
-            let (name, seed) = (
-                self.name(position, &label),
-                seeds[number].wrapping_add(tries.len() as u64),
-            );
-            let first = self
-                .execute(selected, &name, self.layout.folder(&label, number), seed, slot)
-                .await;
+            let (name, seed) = (self.name(position, &label), seeds[number].wrapping_add(tries.len() as u64));
+            let first = self.execute(selected, &name, self.layout.folder(&label, number), seed, slot).await;
             let attempt = self.confirmed(first, selected, &name, slot).await;
             let made = tries.len() as u64 + 1;
-            let is_tried_again = attempt
-                .finished
-                .as_ref()
-                .is_ok_and(|last| (self.retry)(scenario, made, last));
+            let is_tried_again =
+                attempt.finished.as_ref().is_ok_and(|last| (self.retry)(scenario, made, last));
             tries.push(attempt);
             if is_tried_again {
                 // The other clusters may have spoilt the timing that the problem needs.
@@ -233,11 +201,8 @@ impl<'a> Runs<'a> {
         name: &str,
         slot: &mut Slot<'_>,
     ) -> Attempt {
-        let Some((finished, doubt)) = first
-            .finished
-            .as_ref()
-            .ok()
-            .and_then(|run| Some((run, Doubt::of(run)?)))
+        let Some((finished, doubt)) =
+            first.finished.as_ref().ok().and_then(|run| Some((run, Doubt::of(run)?)))
         else {
             return first;
         };
@@ -256,9 +221,7 @@ impl<'a> Runs<'a> {
             verdict.reason.lines().next().unwrap_or_default(),
         );
         let name = format!("{name}, again and alone");
-        let alone = self
-            .execute(selected, &name, first.subfolder, first.seed, slot)
-            .await;
+        let alone = self.execute(selected, &name, first.subfolder, first.seed, slot).await;
         let remains = doubt.remains(Some(alone.outcome()));
         alone.noting(note, remains)
     }
@@ -293,26 +256,13 @@ impl<'a> Runs<'a> {
                     }
                 };
                 let interrupted = async |_: &_| wait_for_interrupt(&mut self.interrupt.clone()).await;
-                let executed = slot
-                    .run(self.place, &selected.scenario, &options, interrupted, &on_event)
-                    .await;
+                let executed =
+                    slot.run(self.place, &selected.scenario, &options, interrupted, &on_event).await;
                 display.into_iter().for_each(RunDisplay::finish);
-                (
-                    options.command,
-                    executed.result.map_err(Into::into),
-                    executed.abort_notice,
-                )
+                (options.command, executed.result.map_err(Into::into), executed.abort_notice)
             }
         };
-        Attempt {
-            subfolder,
-            seed,
-            command,
-            took: started.elapsed(),
-            finished,
-            abort_notice,
-            note: None,
-        }
+        Attempt { subfolder, seed, command, took: started.elapsed(), finished, abort_notice, note: None }
     }
 
     /// The progress of a run is shown unless that of others would mix with it.

@@ -98,12 +98,10 @@ fn require_violation(recorded: RecordedRun) -> Result<(RecordedRun, Symptom), St
             "error: {run} ended as {symptom}, which `--evidence {level}` leaves out; repeat it with `chaos replay --evidence {level}`, and shrink that run if it fails"
         )),
         Some(symptom) if symptom.is_violation() => Ok((recorded, symptom)),
-        Some(symptom) => Err(format!(
-            "error: {run} ended as {symptom}, so there is no violation to reproduce"
-        )),
-        None => Err(format!(
-            "error: {run} was killed before its verdict; repeat it with `chaos replay`"
-        )),
+        Some(symptom) => {
+            Err(format!("error: {run} ended as {symptom}, so there is no violation to reproduce"))
+        }
+        None => Err(format!("error: {run} was killed before its verdict; repeat it with `chaos replay`")),
     }
 }
 
@@ -133,15 +131,8 @@ async fn shrink(
             format!("increase --tries above {}, or --budget", arguments.tries)
         }
     });
-    let shrunk = shrink_run(
-        recorded,
-        &symptom,
-        &folder,
-        effort,
-        &Steering::default(),
-        interrupt.clone(),
-    )
-    .await?;
+    let shrunk =
+        shrink_run(recorded, &symptom, &folder, effort, &Steering::default(), interrupt.clone()).await?;
     match &shrunk {
         Shrinking::Found(smallest) => print_stdout(if arguments.json {
             format!("{}\n", smallest.document)
@@ -154,15 +145,12 @@ async fn shrink(
         } else {
             "no run reached a verdict in time; increase --budget"
         }),
-        Shrinking::NotReproduced { .. } => print_stderr(&format!(
-            "the runs did not reproduce the failure ({symptom}); {advice}"
-        )),
+        Shrinking::NotReproduced { .. } => {
+            print_stderr(&format!("the runs did not reproduce the failure ({symptom}); {advice}"))
+        }
     }
     for run in other_violations(&folder) {
-        print_stderr(&format!(
-            "note: a run had another violation, and is kept in {}",
-            run.display()
-        ));
+        print_stderr(&format!("note: a run had another violation, and is kept in {}", run.display()));
     }
     Ok(match shrunk {
         _ if *interrupt.borrow() => Outcome::Interrupted,
@@ -190,10 +178,7 @@ fn format_result(original: &str, result: &Smallest, symptom: &Symptom) -> String
         _ => format!("reproduces {symptom} in {smallest}; the recorded scenario did in {recorded}\n"),
     };
     if let Some(example) = &result.example {
-        text += &format!(
-            "example run, with its report and the data of all nodes: {}\n",
-            example.display()
-        );
+        text += &format!("example run, with its report and the data of all nodes: {}\n", example.display());
     }
     text + &format!("run it with: {}\n", reports::shell_command(&result.command))
 }

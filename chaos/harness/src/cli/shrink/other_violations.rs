@@ -18,16 +18,9 @@ pub(super) fn destination(search: &Path, sought: &Symptom, verdict: &Verdict) ->
     let is_sought = sought.outcome == found.outcome && sought.shows_in(verdict);
     let check = match crash(verdict) {
         Some(crash) if !sought.checks.contains(&crash.name) => &crash.name,
-        _ => found
-            .checks
-            .first()
-            .filter(|_| found.is_violation() && !is_sought)?,
+        _ => found.checks.first().filter(|_| found.is_violation() && !is_sought)?,
     };
-    let suffix = if found.outcome == Outcome::Liveness {
-        "-liveness"
-    } else {
-        ""
-    };
+    let suffix = if found.outcome == Outcome::Liveness { "-liveness" } else { "" };
     Some(search.join(FOLDER).join(format!("{check}{suffix}")))
 }
 
@@ -35,11 +28,7 @@ pub(super) fn destination(search: &Path, sought: &Symptom, verdict: &Verdict) ->
 pub(in crate::cli) fn crash(verdict: &Verdict) -> Option<&Check> {
     let is_crash =
         |check: &&Check| check.name == CheckName::NoCrashes && check.status == CheckStatus::Liveness;
-    verdict
-        .checks
-        .iter()
-        .find(is_crash)
-        .filter(|_| verdict.outcome == Outcome::Liveness)
+    verdict.checks.iter().find(is_crash).filter(|_| verdict.outcome == Outcome::Liveness)
 }
 
 /// The runs that the search in this directory has kept.
@@ -56,10 +45,7 @@ pub(in crate::cli) fn move_try(from: &Path, to: &Path) -> Result<(), Box<dyn Err
     fs::rename(from, to).map_err(io_error("move", from))?;
     let folder = RunFolder::open(to)?;
     if let Some(mut manifest) = folder.read_manifest()?
-        && let Some(scenario) = manifest
-            .command
-            .iter_mut()
-            .find(|word| word.ends_with(SCENARIO_FILE))
+        && let Some(scenario) = manifest.command.iter_mut().find(|word| word.ends_with(SCENARIO_FILE))
     {
         *scenario = to.join(SCENARIO_FILE).display().to_string();
         folder.write_manifest(&manifest)?;
@@ -85,26 +71,14 @@ mod tests {
     #[test]
     fn only_a_violation_that_is_not_sought_is_kept() {
         let verdict = |checks: &[(CheckName, CheckStatus)]| {
-            checker::verdict(
-                checks
-                    .iter()
-                    .map(|(name, status)| name.check(*status, String::new()))
-                    .collect(),
-            )
+            checker::verdict(checks.iter().map(|(name, status)| name.check(*status, String::new())).collect())
         };
         let place = |sought, found: &[_]| {
-            destination(
-                Path::new("search"),
-                &Symptom::of(&verdict(&[sought])),
-                &verdict(found),
-            )
+            destination(Path::new("search"), &Symptom::of(&verdict(&[sought])), &verdict(found))
         };
         let is_kept = |sought, found: &[_]| place(sought, found).is_some();
-        let (late, stale, lost) = (
-            (RecoversWithin, Liveness),
-            (Linearizable, Violation),
-            (LostWrites, Violation),
-        );
+        let (late, stale, lost) =
+            ((RecoversWithin, Liveness), (Linearizable, Violation), (LostWrites, Violation));
         assert!(is_kept(late, &[lost]) && is_kept(late, &[late, lost]) && is_kept(stale, &[lost]));
         let crash = (NoCrashes, Liveness);
         assert!(is_kept(stale, &[late]) && is_kept(late, &[crash]) && !is_kept(crash, &[late, crash]));
@@ -112,9 +86,6 @@ mod tests {
         assert!(!is_kept(stale, &[lost, stale]) && !is_kept(late, &[late]));
         assert!(!is_kept(late, &[(LostWrites, Inconclusive)]));
         // Replicas that are late must not take the place of replicas that differ.
-        assert_ne!(
-            place(stale, &[(Converges, Liveness)]),
-            place(stale, &[(Converges, Violation)])
-        );
+        assert_ne!(place(stale, &[(Converges, Liveness)]), place(stale, &[(Converges, Violation)]));
     }
 }

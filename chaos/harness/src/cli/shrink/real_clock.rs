@@ -27,24 +27,11 @@ pub(in crate::cli) async fn try_real_clock(
     interrupt: watch::Receiver<bool>,
 ) -> Result<(u32, Option<PathBuf>), Box<dyn Error>> {
     let (whole, until) = (recorded.scenario.scenario.clone(), Instant::now() + effort.budget);
-    let mut trials = TrialRunner::new(
-        recorded,
-        symptom.clone(),
-        folder.to_owned(),
-        interrupt,
-        effort,
-        steering,
-    );
-    let scenarios = shrunk.map_or_else(
-        || starting_points(&whole, trials.suspect, trials.last_relevant),
-        |shrunk| vec![shrunk],
-    );
-    for scenario in scenarios
-        .iter()
-        .map(Scenario::on_real_clock)
-        .cycle()
-        .take(effort.tries as usize)
-    {
+    let mut trials =
+        TrialRunner::new(recorded, symptom.clone(), folder.to_owned(), interrupt, effort, steering);
+    let scenarios = shrunk
+        .map_or_else(|| starting_points(&whole, trials.suspect, trials.last_relevant), |shrunk| vec![shrunk]);
+    for scenario in scenarios.iter().map(Scenario::on_real_clock).cycle().take(effort.tries as usize) {
         if let (_, example @ Some(_)) = trials.measure(&scenario, 1, None, until).await? {
             return Ok((
                 trials.decided_runs - trials.inconclusive_runs,

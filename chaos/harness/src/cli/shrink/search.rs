@@ -88,27 +88,12 @@ pub(in crate::cli) async fn shrink_run(
 ) -> Result<Shrinking, Box<dyn Error>> {
     let folder = RunFolder::create(folder)?;
     // They take longer than the rest of a run.
-    recorded
-        .scenario
-        .scenario
-        .crash_states
-        .take_if(|_| !symptom.is_of_crash_state());
-    let (original, of) = (
-        recorded.scenario.scenario.clone(),
-        recorded.folder.path().to_owned(),
-    );
-    let mut trials = TrialRunner::new(
-        recorded,
-        symptom.clone(),
-        folder.path().to_owned(),
-        interrupt,
-        effort,
-        steering,
-    );
-    let about = format!(
-        "The smallest scenario found that reproduces the failure of {}: {symptom}.",
-        of.display()
-    );
+    recorded.scenario.scenario.crash_states.take_if(|_| !symptom.is_of_crash_state());
+    let (original, of) = (recorded.scenario.scenario.clone(), recorded.folder.path().to_owned());
+    let mut trials =
+        TrialRunner::new(recorded, symptom.clone(), folder.path().to_owned(), interrupt, effort, steering);
+    let about =
+        format!("The smallest scenario found that reproduces the failure of {}: {symptom}.", of.display());
     let Some(result) = search(&original, &about, effort, &mut trials).await? else {
         let (runs, had_errors) = (trials.decided_runs, trials.had_errors);
         drop(trials);
@@ -116,10 +101,7 @@ pub(in crate::cli) async fn shrink_run(
         let _ = std::fs::remove_dir(folder.path());
         return Ok(Shrinking::NotReproduced { runs, had_errors });
     };
-    let Candidate {
-        mut scenario,
-        example,
-    } = result.smallest;
+    let Candidate { mut scenario, example } = result.smallest;
     let seed = example.as_ref().map_or(trials.seed, |example| example.seed);
     scenario.seed = scenario.seed.map(|_| seed);
     let path = scenario.write_to(&folder)?;
@@ -177,30 +159,22 @@ async fn search(
     };
     if scenario.episodes.is_empty() {
         let (schedule, plan) = Schedule::of(&scenario);
-        smallest(plan, violation_at, async |plan: &Plan| {
-            match schedule.scenario(plan, about) {
-                Some(scenario) => reproduces(scenario).await,
-                None => Answer::No,
-            }
+        smallest(plan, violation_at, async |plan: &Plan| match schedule.scenario(plan, about) {
+            Some(scenario) => reproduces(scenario).await,
+            None => Answer::No,
         })
         .await;
     } else {
         let scenario = with_about(&scenario, about);
-        episodes::smallest(scenario, suspect, async |smaller: &Scenario| {
-            reproduces(smaller.clone()).await
-        })
-        .await;
+        episodes::smallest(scenario, suspect, async |smaller: &Scenario| reproduces(smaller.clone()).await)
+            .await;
     }
     if let Some(failure) = failure {
         return Err(failure);
     }
-    let stopped_because = trials.is_out_of_time(search_end).then(|| {
-        if trials.is_interrupted() {
-            "it was interrupted"
-        } else {
-            "time ran out"
-        }
-    });
+    let stopped_because = trials
+        .is_out_of_time(search_end)
+        .then(|| if trials.is_interrupted() { "it was interrupted" } else { "time ran out" });
     let final_runs = if trials.is_deterministic {
         1
     } else if effort.is_part_of_hunt && !trials.is_simulated() {
@@ -214,11 +188,7 @@ async fn search(
     let was_misled = last_accepted.is_some_and(|scenario| scenario != smallest.scenario);
     let stopped_because =
         stopped_because.or(was_misled.then_some("a smaller scenario reproduced the failure only by chance"));
-    Ok(Some(Searched {
-        smallest,
-        rates: (trials.recorded_rate, rate),
-        stopped_because,
-    }))
+    Ok(Some(Searched { smallest, rates: (trials.recorded_rate, rate), stopped_because }))
 }
 
 /// The first scenario that reproduces the failure, among the [`episodes::starting_points`]. Also returns the rule for
@@ -236,11 +206,7 @@ async fn first_reproduction(
             break;
         }
         let is_recorded = scenario == recorded;
-        let how = if is_recorded {
-            "as recorded"
-        } else {
-            "up to the failure"
-        };
+        let how = if is_recorded { "as recorded" } else { "up to the failure" };
         trials.print_line(&format!("{}, {how}", describe(&scenario)));
         let (rate, example) = trials.measure(&scenario, effort.tries, None, until).await?;
         if is_recorded {
@@ -255,10 +221,7 @@ async fn first_reproduction(
 }
 
 fn with_about(scenario: &Scenario, about: &str) -> Scenario {
-    Scenario {
-        about: about.to_owned(),
-        ..scenario.clone()
-    }
+    Scenario { about: about.to_owned(), ..scenario.clone() }
 }
 
 /// Measures how often the smallest scenario reproduces the failure. Few runs accepted it, which may have been luck: if it
@@ -278,9 +241,7 @@ async fn confirm(
             "{}: measuring how often it reproduces the failure",
             describe(&candidate.scenario)
         ));
-        let (mut rate, example) = trials
-            .measure(&candidate.scenario, tries, Some(rule), until)
-            .await?;
+        let (mut rate, example) = trials.measure(&candidate.scenario, tries, Some(rule), until).await?;
         let rejected = rule.decide(rate) == Some(false) || (rate.runs > 0 && rate.shown == 0);
         if rejected && !accepted.is_empty() {
             trials.print_line(&format!("  rejected, reproduced in {rate}"));

@@ -105,9 +105,7 @@ impl TrialRunner {
             varies_seeds: has_episodes && recorded.arguments.engine == Engine::Sim,
             violation_at: halt.map(|halt| Duration::from_nanos(halt.seen)),
             suspect: recorded.suspect(),
-            last_relevant: verdict
-                .as_ref()
-                .and_then(|verdict| last_relevant(verdict, &episodes)),
+            last_relevant: verdict.as_ref().and_then(|verdict| last_relevant(verdict, &episodes)),
             arguments: recorded.arguments,
             place: recorded.place,
             seed: recorded.seed,
@@ -149,11 +147,7 @@ impl TrialRunner {
             self.runs += 1;
             let until = until.max(Instant::now() + std::mem::take(&mut self.first_run_max));
             let (mut run, verdict, explored, halted_at) = if self.varies_seeds {
-                let skipped = if self.takes_fresh_seeds {
-                    FIRST_FRESH_SEED + self.runs
-                } else {
-                    attempt
-                };
+                let skipped = if self.takes_fresh_seeds { FIRST_FRESH_SEED + self.runs } else { attempt };
                 let seed = self.seed.wrapping_add(skipped.into());
                 self.show_progress(&format!("seed {seed}"));
                 let (verdict, explored) = sim::explore(scenario, seed, self.arguments.keep_going).await;
@@ -163,12 +157,7 @@ impl TrialRunner {
                 let finished = self.run_one(scenario, &folder, self.seed, until).await?;
                 let halted_at = finished.halt().map(|halt| Duration::from_nanos(halt.seen));
                 let (seed, folder) = (self.seed, Some(folder));
-                (
-                    Example { seed, folder },
-                    finished.verdict().clone(),
-                    finished.exploration,
-                    halted_at,
-                )
+                (Example { seed, folder }, finished.verdict().clone(), finished.exploration, halted_at)
             };
             let is_unsafe = verdict.outcome == Outcome::Violation;
             if (is_unsafe || explored.has_crash || self.keeps_missed_deadlines)
@@ -213,15 +202,12 @@ impl TrialRunner {
     ) -> Result<Option<PathBuf>, Box<dyn Error>> {
         let kept = self.folder.join(EXAMPLE_FOLDER);
         match example {
-            Some(Example {
-                folder: Some(run), ..
-            }) => {
+            Some(Example { folder: Some(run), .. }) => {
                 fs::rename(&run, &kept).map_err(|error| format!("cannot move {}: {error}", run.display()))?;
             }
             // An interrupted run would show nothing.
             Some(Example { seed, folder: None }) if !self.is_interrupted() => {
-                self.run_one(scenario, &kept, seed, Instant::now() + RECORDING_TIME_MAX)
-                    .await?;
+                self.run_one(scenario, &kept, seed, Instant::now() + RECORDING_TIME_MAX).await?;
             }
             _ => return Ok(None),
         }
@@ -270,15 +256,9 @@ impl TrialRunner {
                 self.show_progress(&format!("{} of {}", Span(elapsed), Span(total)));
             }
         };
-        let executed = runner::run_until(
-            self.place.as_ref(),
-            scenario,
-            &options,
-            stopping,
-            &self.steering,
-            &on_event,
-        )
-        .await;
+        let executed =
+            runner::run_until(self.place.as_ref(), scenario, &options, stopping, &self.steering, &on_event)
+                .await;
         match (executed.result, executed.abort_notice) {
             (result, None) => Ok(result?),
             (Ok(_), Some(notice)) => Err(notice.into()),

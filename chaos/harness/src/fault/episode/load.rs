@@ -36,10 +36,7 @@ pub(crate) struct Load {
 impl Load {
     /// `before` and `after`, as far as they are given.
     pub(crate) fn times(&self) -> impl Iterator<Item = Time> + use<> {
-        [self.before, self.after]
-            .into_iter()
-            .flatten()
-            .map(|time| time.value)
+        [self.before, self.after].into_iter().flatten().map(|time| time.value)
     }
 
     pub(crate) fn shape(&self) -> Shape {

@@ -106,9 +106,7 @@ impl Episode {
     fn longest_steps(&self, failover_time: Duration) -> Duration {
         let mut periods: Vec<(Duration, Duration)> = Vec::new();
         for step in &self.steps {
-            let offset = step
-                .offset
-                .map_or(Duration::ZERO, |offset| offset.at(failover_time));
+            let offset = step.offset.map_or(Duration::ZERO, |offset| offset.at(failover_time));
             let members = step.sides().flat_map(|nodes| nodes.members(&self.roles));
             let may_wait =
                 step.on.is_some() || members.into_iter().any(|who| *who == NodeSelector::Successor);
@@ -129,13 +127,9 @@ impl Episode {
 impl Step {
     /// The steps that the step refers to. In a valid scenario, that is at most one.
     pub(crate) fn relations(&self) -> impl Iterator<Item = (Relation, &Spanned<String>)> {
-        let all = [
-            (Relation::With, &self.with),
-            (Relation::During, &self.during),
-            (Relation::After, &self.after),
-        ];
-        all.into_iter()
-            .filter_map(|(relation, id)| Some((relation, id.as_ref()?)))
+        let all =
+            [(Relation::With, &self.with), (Relation::During, &self.during), (Relation::After, &self.after)];
+        all.into_iter().filter_map(|(relation, id)| Some((relation, id.as_ref()?)))
     }
 
     /// The step's relation to one of `steps`, and the index of that step.
@@ -171,10 +165,8 @@ impl Step {
 
     /// Whether any of the step's times depends on `T`.
     pub(crate) fn uses_failover_time(&self) -> bool {
-        let mut times = [self.length, self.within, self.offset]
-            .into_iter()
-            .flatten()
-            .chain(self.kind.times());
+        let mut times =
+            [self.length, self.within, self.offset].into_iter().flatten().chain(self.kind.times());
         times.any(|time| time.is_relative())
     }
 
@@ -185,14 +177,11 @@ impl Step {
 
     /// How long the step waits for its event, or for its nodes.
     fn wait_timeout(&self, failover_time: Duration) -> Duration {
-        self.within
-            .map_or(WITHIN_DEFAULT, |within| within.value)
-            .at(failover_time)
+        self.within.map_or(WITHIN_DEFAULT, |within| within.value).at(failover_time)
     }
 
     /// The step's `for`; zero without one.
     pub(crate) fn length_at(&self, failover_time: Duration) -> Duration {
-        self.length
-            .map_or(Duration::ZERO, |length| length.at(failover_time))
+        self.length.map_or(Duration::ZERO, |length| length.at(failover_time))
     }
 }

@@ -77,9 +77,7 @@ impl Nodes {
         roles: &'a BTreeMap<String, Spanned<Nodes>>,
     ) -> Vec<&'a NodeSelector> {
         let members = |who: &'a NodeSelector| match who {
-            NodeSelector::Role(name) => roles
-                .get(name)
-                .map_or_else(Vec::new, |nodes| nodes.members(roles)),
+            NodeSelector::Role(name) => roles.get(name).map_or_else(Vec::new, |nodes| nodes.members(roles)),
             other => vec![other],
         };
         self.0.iter().flat_map(members).collect()
@@ -102,11 +100,7 @@ impl Nodes {
             | NodeSelector::Previous(_)
             | NodeSelector::Role(_) => 1,
         };
-        self.members(roles)
-            .into_iter()
-            .map(count)
-            .sum::<usize>()
-            .min(nodes)
+        self.members(roles).into_iter().map(count).sum::<usize>().min(nodes)
     }
 }
 

@@ -46,11 +46,7 @@ pub(crate) struct Faults<'a> {
 }
 
 impl Wakeup {
-    pub(crate) const NEVER: Wakeup = Wakeup {
-        at: Nanos::MAX,
-        awaited: Vec::new(),
-        awaits_condition: false,
-    };
+    pub(crate) const NEVER: Wakeup = Wakeup { at: Nanos::MAX, awaited: Vec::new(), awaits_condition: false };
 
     /// Makes the runner wake up no later than `time`.
     pub(crate) fn by(&mut self, time: Nanos) {

@@ -79,11 +79,7 @@ impl Roles {
         });
         let has_free_leader = leader.is_some_and(|leader| !taken.contains(&leader));
         for (name, target) in targets {
-            let target = if target == Target::Leader && !has_free_leader {
-                Target::Random
-            } else {
-                target
-            };
+            let target = if target == Target::Leader && !has_free_leader { Target::Random } else { target };
             let nodes = if NodeSelector::is_one(target) {
                 let free = |must_run: bool| -> Vec<bool> {
                     let is_free = |node| !taken.contains(&node) && (running[node] || !must_run);
@@ -110,15 +106,9 @@ impl Roles {
         let succession = Awaited {
             kind: Occurrence::Election,
             since: testbed.now(),
-            nodes: (0..running.len())
-                .filter(|node| Some(*node) != leader || running.len() == 1)
-                .collect(),
+            nodes: (0..running.len()).filter(|node| Some(*node) != leader || running.len() == 1).collect(),
         };
-        Roles {
-            bound,
-            taken,
-            succession,
-        }
+        Roles { bound, taken, succession }
     }
 
     /// When the roles were bound.

@@ -209,12 +209,7 @@ impl Series {
         wakeup: &mut Wakeup,
     ) -> Option<Stage> {
         let (now, unready) = (testbed.now(), || obligations.unready_nodes(testbed, since));
-        let owes_reads = || {
-            testbed
-                .monitor()
-                .events()
-                .answers(|answers| answers.owes_reads(since))
-        };
+        let owes_reads = || testbed.monitor().events().answers(|answers| answers.owes_reads(since));
         let late = (testbed.cluster_serves(since) && !owes_reads()).then(unready);
         let has_ended = late.as_ref().is_some_and(Vec::is_empty);
         let down = testbed.staying_down();
@@ -247,18 +242,10 @@ impl Series {
     ) -> Option<Stage> {
         let next_write = |since: Nanos| {
             let (kind, nodes) = (Occurrence::Acknowledgement, Vec::new());
-            testbed
-                .happened(&Awaited { kind, since, nodes })
-                .map(|write| write.at + 1)
+            testbed.happened(&Awaited { kind, since, nodes }).map(|write| write.at + 1)
         };
-        let has_writes = (0..QUIET_WRITES)
-            .try_fold(since, |since, _| next_write(since))
-            .is_some();
-        let length = if has_writes {
-            self.plan.failover_time.min(QUIET_MAX)
-        } else {
-            obligations.deadline
-        };
+        let has_writes = (0..QUIET_WRITES).try_fold(since, |since, _| next_write(since)).is_some();
+        let length = if has_writes { self.plan.failover_time.min(QUIET_MAX) } else { obligations.deadline };
         let is_too_short = matches!(then, Then::End) && testbed.now() < since + to_nanos(LAST_QUIET_MIN);
         if is_too_short || testbed.now() < since + to_nanos(length) {
             wakeup.by(testbed.now() + POLL_INTERVAL);
@@ -314,10 +301,7 @@ impl Series {
             if ended.is_none() && self.background.as_mut().is_some_and(|steps| steps.renew(testbed)) {
                 return Stage::Choose(None);
             }
-            let before: usize = plan.episodes[..index]
-                .iter()
-                .map(|episode| episode.steps.len())
-                .sum();
+            let before: usize = plan.episodes[..index].iter().map(|episode| episode.steps.len()).sum();
             let first_line = (plan.listed + plan.background.len() + before, repetition);
             let seed = plan.seed_of(index, repetition);
             let mut steps = Steps::begin(
@@ -344,10 +328,7 @@ impl Series {
                 return Stage::Settle(testbed.now() + to_nanos(before.at(plan.failover_time)));
             }
             self.upcoming.1 += 1;
-            self.record.runs.push(EpisodeRun {
-                load: self.load.take(),
-                ..steps.record(index, testbed)
-            });
+            self.record.runs.push(EpisodeRun { load: self.load.take(), ..steps.record(index, testbed) });
             return Stage::Episode(Box::new(steps));
         }
         self.close()
@@ -375,22 +356,13 @@ impl EpisodePlan {
     /// The seed of one run of an episode. It does not depend on other episodes, unless they have its name and it has no `stream`.
     fn seed_of(&self, index: usize, repetition: u32) -> u64 {
         let episode = &self.episodes[index];
-        let namesakes = self.episodes[..index]
-            .iter()
-            .filter(|other| other.name == episode.name);
+        let namesakes = self.episodes[..index].iter().filter(|other| other.name == episode.name);
         let stream: Vec<u64> = match episode.stream {
             Some(stream) => vec![stream.into()],
-            None => episode
-                .name
-                .bytes()
-                .map(u64::from)
-                .chain([namesakes.count() as u64])
-                .collect(),
+            None => episode.name.bytes().map(u64::from).chain([namesakes.count() as u64]).collect(),
         };
         // As in FNV-1a. The generator that gets the result spreads its bits.
         let words = [self.seed].into_iter().chain(stream).chain([repetition.into()]);
-        words.fold(0xcbf2_9ce4_8422_2325, |hash: u64, word| {
-            (hash ^ word).wrapping_mul(0x0100_0000_01b3)
-        })
+        words.fold(0xcbf2_9ce4_8422_2325, |hash: u64, word| (hash ^ word).wrapping_mul(0x0100_0000_01b3))
     }
 }

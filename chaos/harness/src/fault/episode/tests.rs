@@ -21,19 +21,10 @@ struct Ran {
 /// Three nodes, of which n2 leads. Each event has its node from 0, and its time in milliseconds.
 fn cluster(events: &[(Occurrence, usize, Nanos)]) -> Fake {
     let mut testbed = Fake::new(3);
-    testbed
-        .monitor()
-        .log()
-        .note(1, NodeSample::bare("n2", 0, Role::Leader));
+    testbed.monitor().log().note(1, NodeSample::bare("n2", 0, Role::Leader));
     let writes = (1..=20).map(|at| (Acknowledgement, 1, at));
     let script = writes.chain(events.iter().copied());
-    testbed.script = script
-        .map(|(kind, node, at)| ClusterEvent {
-            kind,
-            node,
-            at: at * MS,
-        })
-        .collect();
+    testbed.script = script.map(|(kind, node, at)| ClusterEvent { kind, node, at: at * MS }).collect();
     testbed
 }
 
@@ -46,14 +37,7 @@ fn run_on(mut testbed: Fake, rest: &str, seed: u64) -> Ran {
     let mut runner = FaultRunner::new(seed)
         .with_obligations(scenario.obligations())
         .with_episodes(scenario.episode_plan(seed));
-    run_now(runner.run(
-        &mut testbed,
-        &mut (),
-        &scenario.expand(),
-        0,
-        scenario.duration.0,
-        |_| {},
-    ));
+    run_now(runner.run(&mut testbed, &mut (), &scenario.expand(), 0, scenario.duration.0, |_| {}));
     let windows = runner.injector.into_windows().into_iter();
     Ran {
         windows: windows.map(|(_, window)| window).collect(),
@@ -64,10 +48,8 @@ fn run_on(mut testbed: Fake, rest: &str, seed: u64) -> Ran {
 
 /// One episode with these roles and steps.
 fn run(roles: &str, steps: &[&str], events: &[(Occurrence, usize, Nanos)]) -> Ran {
-    let episodes = format!(
-        "episodes: [{{ name: one, roles: {{ {roles} }}, steps: [{}] }}]",
-        steps.join(", ")
-    );
+    let episodes =
+        format!("episodes: [{{ name: one, roles: {{ {roles} }}, steps: [{}] }}]", steps.join(", "));
     run_on(cluster(events), &episodes, 1)
 }
 
@@ -76,12 +58,7 @@ impl Ran {
     fn timeline(&self) -> Vec<String> {
         let line = |window: &FaultWindow| match window.healed {
             Some(healed) => format!("{} {}..{}", window.label, window.injecting / MS, healed / MS),
-            None => format!(
-                "{} {} {}",
-                window.label,
-                window.injecting / MS,
-                window.doubt().unwrap()
-            ),
+            None => format!("{} {} {}", window.label, window.injecting / MS, window.doubt().unwrap()),
         };
         self.windows.iter().map(line).collect()
     }
@@ -108,15 +85,7 @@ fn steps_begin_with_during_and_after_each_other() {
     ];
     assert_eq!(ran.timeline(), expected);
     // A node is back before it is hit again, and a crash comes before the end of a cut.
-    let last = [
-        "resume",
-        "kill",
-        "restart",
-        "kill",
-        "heal_link_fault",
-        "restart",
-        "heal_link_fault",
-    ];
+    let last = ["resume", "kill", "restart", "kill", "heal_link_fault", "restart", "heal_link_fault"];
     assert!(ran.testbed.done.ends_with(&last), "{:?}", ran.testbed.done);
     assert_eq!(ran.episodes.runs[0].steps[3].between, [["n1"], ["n3"]]);
 }
@@ -171,22 +140,13 @@ fn an_episode_keeps_its_choices_when_another_is_removed() {
         let runs = ran.episodes.runs.iter().filter(|run| run.name == "kept");
         let choices = runs.map(|run| {
             assert_ne!(run.roles["a"], run.roles["b"]);
-            (
-                run.roles.clone(),
-                ran.windows[run.steps[1].fault].injecting - run.began,
-            )
+            (run.roles.clone(), ran.windows[run.steps[1].fault].injecting - run.began)
         });
         choices.collect::<Vec<_>>()
     };
     let alone = choices(&episode("kept"), 1);
-    assert!(
-        alone.len() == 6 && alone.iter().any(|run| run.0 != alone[0].0),
-        "{alone:?}"
-    );
-    assert_eq!(
-        choices(&format!("{}, {}", episode("other"), episode("kept")), 1),
-        alone
-    );
+    assert!(alone.len() == 6 && alone.iter().any(|run| run.0 != alone[0].0), "{alone:?}");
+    assert_eq!(choices(&format!("{}, {}", episode("other"), episode("kept")), 1), alone);
     assert_ne!(choices(&episode("kept"), 2), alone);
 }
 
@@ -207,21 +167,11 @@ fn the_background_spans_the_episodes_that_fit() {
 
 #[test]
 fn nothing_follows_a_wait_that_did_not_end() {
-    let testbed = Fake {
-        failing: "restart",
-        ..cluster(&[])
-    };
-    let ran = run_on(
-        testbed,
-        "episodes: [{ name: a, times: 2, steps: [kill: { target: n1, for: 1T }] }]",
-        1,
-    );
+    let testbed = Fake { failing: "restart", ..cluster(&[]) };
+    let ran = run_on(testbed, "episodes: [{ name: a, times: 2, steps: [kill: { target: n1, for: 1T }] }]", 1);
     assert_eq!(ran.testbed.done, ["kill", "restart"]);
     let wait = ran.episodes.waits.last().unwrap();
-    assert_eq!(
-        (wait.from / MS, wait.until / MS, wait.has_ended),
-        (200, 3200, false)
-    );
+    assert_eq!((wait.from / MS, wait.until / MS, wait.has_ended), (200, 3200, false));
     assert_eq!(wait.not_serving, ["n1"]);
 }
 
@@ -236,8 +186,5 @@ fn a_disk_fault_of_the_background_comes_back_after_a_restart() {
         "kill n1 200..300",
         "kill n1 300..400",
     ];
-    assert_eq!(
-        run_on(cluster(&[(Restart, 0, 200)]), rest, 1).timeline(),
-        expected
-    );
+    assert_eq!(run_on(cluster(&[(Restart, 0, 200)]), rest, 1).timeline(), expected);
 }

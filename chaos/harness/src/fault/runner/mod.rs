@@ -103,10 +103,7 @@ impl FaultRunner {
     /// A runner for an external cluster. It injects nothing more after the first fault that cannot be injected or healed, nor once a node
     /// is down unexpectedly, and [aborts](crate::testbed::RunErrors::abort_after) the run: the next fault might take the majority for good.
     pub(crate) fn for_external_cluster(seed: u64) -> FaultRunner {
-        FaultRunner {
-            aborts: true,
-            ..FaultRunner::new(seed)
-        }
+        FaultRunner { aborts: true, ..FaultRunner::new(seed) }
     }
 
     /// Injects and heals the faults of `plan`. Their times count from `begin`; the run lasts for `length`. With episodes, it returns
@@ -187,8 +184,7 @@ impl FaultRunner {
         }
         for number in schedule.waiting() {
             let why = condition_never_held(&plan[number]);
-            self.injector
-                .give_up(testbed.now(), number, &plan[number], None, why);
+            self.injector.give_up(testbed.now(), number, &plan[number], None, why);
         }
     }
 
@@ -251,10 +247,7 @@ impl FaultRunner {
             return;
         };
         let deadline = obligations.deadline.as_nanos() as Nanos;
-        testbed
-            .monitor()
-            .events()
-            .answers(|answers| answers.set_deadline(deadline));
+        testbed.monitor().events().answers(|answers| answers.set_deadline(deadline));
     }
 
     /// Probes the nodes that the next episode may restart, unless the background excuses a node. After a miss, no episode begins.
@@ -262,13 +255,9 @@ impl FaultRunner {
         let Some((episodes, obligations)) = self.episodes.as_mut().zip(self.obligations.as_ref()) else {
             return;
         };
-        let faults = self
-            .injector
-            .injected_faults(&self.faults)
-            .map(|(_, injected)| injected);
-        let are_all_due = obligations
-            .excused_nodes(testbed, faults)
-            .is_some_and(|excused| excused.is_empty());
+        let faults = self.injector.injected_faults(&self.faults).map(|(_, injected)| injected);
+        let are_all_due =
+            obligations.excused_nodes(testbed, faults).is_some_and(|excused| excused.is_empty());
         if are_all_due && !probes.round(testbed, nodes, obligations.deadline).await {
             episodes.end_early();
         }
@@ -277,11 +266,7 @@ impl FaultRunner {
     /// The step of an episode that is due, if any. Episodes have to fit in before `end`.
     fn next_step(&mut self, testbed: &impl Testbed, end: Nanos, wakeup: &mut Wakeup) -> Option<Order> {
         let (episodes, obligations) = (self.episodes.as_mut()?, self.obligations.as_ref()?);
-        let injected_faults = || {
-            self.injector
-                .injected_faults(&self.faults)
-                .map(|(_, injected)| injected)
-        };
+        let injected_faults = || self.injector.injected_faults(&self.faults).map(|(_, injected)| injected);
         let faults = Faults {
             next_number: self.faults.len(),
             obligations,
@@ -305,18 +290,13 @@ impl FaultRunner {
             Order::Inject(fault, aim, seed) => {
                 self.faults.push(fault);
                 self.injector.reseed(seed);
-                let result = self
-                    .injector
-                    .inject_at(testbed, next, &self.faults[next], aim)
-                    .await;
+                let result = self.injector.inject_at(testbed, next, &self.faults[next], aim).await;
                 (FaultAction::Inject, next, result.map(Some))
             }
             Order::SetBreakpoint(id, nodes, event) => {
                 self.breakpoints.insert(id);
                 if let Err(error) = testbed.set_breakpoint(id, &nodes, &event).await {
-                    testbed
-                        .errors()
-                        .add_tool_error(&error, &format!("cannot wait for `{event}`"));
+                    testbed.errors().add_tool_error(&error, &format!("cannot wait for `{event}`"));
                 }
                 return;
             }
@@ -350,10 +330,9 @@ impl FaultRunner {
     async fn clear_breakpoint(&mut self, testbed: &mut impl Testbed, id: usize) {
         self.breakpoints.remove(&id);
         if let Err(error) = testbed.clear_breakpoint(id).await {
-            testbed.errors().add(
-                &error,
-                "a node that was held at an operation on a file could not be released",
-            );
+            testbed
+                .errors()
+                .add(&error, "a node that was held at an operation on a file could not be released");
         }
     }
 
@@ -394,13 +373,7 @@ impl FaultRunner {
             FaultAction::Inject => self.injector.inject(testbed, number, fault).await.map(Some),
             FaultAction::GiveUp => {
                 let why = condition_never_held(fault);
-                Ok(Some(self.injector.give_up(
-                    testbed.now(),
-                    number,
-                    fault,
-                    None,
-                    why,
-                )))
+                Ok(Some(self.injector.give_up(testbed.now(), number, fault, None, why)))
             }
             FaultAction::Heal { early } => {
                 if let Some(until) = fault.until {
@@ -420,10 +393,7 @@ impl FaultRunner {
         report: &impl Fn(FaultProgress),
     ) {
         let fault = &self.faults[number];
-        let injected = self
-            .injector
-            .injected_at(number)
-            .filter(|_| action == FaultAction::Inject);
+        let injected = self.injector.injected_at(number).filter(|_| action == FaultAction::Inject);
         let (done, step) = match action {
             // No node matched the target.
             FaultAction::Inject if !self.injector.is_in_force(number) && result.is_ok() => {
@@ -452,9 +422,9 @@ impl FaultRunner {
                     FaultAction::Inject if self.aborts && error.is_crash() => {
                         testbed.errors().add(&error, &doing);
                     }
-                    _ if self.aborts => testbed
-                        .errors()
-                        .abort_after(&format!("{fault} could not be {done}"), &error),
+                    _ if self.aborts => {
+                        testbed.errors().abort_after(&format!("{fault} could not be {done}"), &error)
+                    }
                     // The fault's targets are excused until it is undone, like those of a complete fault, and not for longer.
                     FaultAction::Inject => testbed.errors().add_tool_error(&error, &doing),
                     _ => testbed.errors().add(&error, &doing),
@@ -463,12 +433,7 @@ impl FaultRunner {
             }
         };
         let at = injected.unwrap_or_else(|| testbed.now());
-        report(FaultProgress {
-            at,
-            number,
-            step,
-            what,
-        });
+        report(FaultProgress { at, number, step, what });
     }
 }
 
@@ -489,18 +454,8 @@ mod tests {
             "name: two\nduration: 20s\nfaults:\n- {fault} target: n1, at: 2s, for: 1s }}\n- kill: {{ target: n2, at: 8s, for: 1s }}\n"
         );
         let scenario = Scenario::parse("two.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-        let mut testbed = Fake {
-            failing,
-            ..Fake::new(3)
-        };
-        run_now(runner.run(
-            &mut testbed,
-            &mut (),
-            &scenario.expand(),
-            0,
-            scenario.duration.0,
-            |_| {},
-        ));
+        let mut testbed = Fake { failing, ..Fake::new(3) };
+        run_now(runner.run(&mut testbed, &mut (), &scenario.expand(), 0, scenario.duration.0, |_| {}));
         run_now(runner.heal_all(&mut testbed));
         testbed
     }
@@ -529,19 +484,13 @@ mod tests {
     fn a_crash_in_an_external_cluster_ends_the_faults_and_stays_a_finding() {
         let Fake { done, errors, .. } = run(FaultRunner::for_external_cluster(1), "pause: {", "wait");
         assert_eq!(done, ["pause", "resume"]);
-        assert!(
-            errors.abort.reason().is_some() && !errors.failed_nodes.is_empty(),
-            "{errors:?}"
-        );
+        assert!(errors.abort.reason().is_some() && !errors.failed_nodes.is_empty(), "{errors:?}");
     }
 
     #[test]
     fn a_managed_cluster_gets_all_faults() {
         let Fake { done, errors, .. } = run(FaultRunner::new(1), "pause: {", "resume");
-        assert!(
-            done.contains(&"kill") && errors.abort.reason().is_none(),
-            "{done:?}"
-        );
+        assert!(done.contains(&"kill") && errors.abort.reason().is_none(), "{done:?}");
         assert!(!errors.failed_nodes.is_empty());
     }
 }

@@ -34,13 +34,8 @@ impl FaultRunner {
     }
 
     fn is_calm(&self, now: Nanos) -> bool {
-        let injected_faults = self
-            .injector
-            .injected_faults(&self.faults)
-            .map(|(_, injected)| injected);
-        self.obligations
-            .as_ref()
-            .is_some_and(|obligations| obligations.is_calm(injected_faults, now))
+        let injected_faults = self.injector.injected_faults(&self.faults).map(|(_, injected)| injected);
+        self.obligations.as_ref().is_some_and(|obligations| obligations.is_calm(injected_faults, now))
     }
 
     /// Repeats the last transfer and the last snapshot that have failed among the faults with these numbers. Returns whether there was one.
@@ -48,16 +43,12 @@ impl FaultRunner {
         let Some(obligations) = &self.obligations else {
             return false;
         };
-        let failed = self
-            .injector
-            .injected_faults(&self.faults)
-            .filter_map(|(number, injected)| {
-                let mut evidence = injected.window.evidence.iter();
-                let has_failed =
-                    numbers.contains(&number) && evidence.any(|one| !one.effective && !one.neutral);
-                let act = obligations.owed(injected.fault).filter(|_| has_failed)?;
-                (!injected.window.targets.is_empty()).then_some((act, &injected.window.targets))
-            });
+        let failed = self.injector.injected_faults(&self.faults).filter_map(|(number, injected)| {
+            let mut evidence = injected.window.evidence.iter();
+            let has_failed = numbers.contains(&number) && evidence.any(|one| !one.effective && !one.neutral);
+            let act = obligations.owed(injected.fault).filter(|_| has_failed)?;
+            (!injected.window.targets.is_empty()).then_some((act, &injected.window.targets))
+        });
         let failed: Vec<_> = failed.collect();
         let last = [Act::Transfer, Act::Snapshot].map(|act| failed.iter().rfind(|(other, _)| *other == act));
         for &(act, targets) in last.into_iter().flatten() {
@@ -65,9 +56,7 @@ impl FaultRunner {
                 if targets.contains(&testbed.name(node))
                     && let Err(error) = obligations.repeat(testbed, act, node).await
                 {
-                    testbed
-                        .errors()
-                        .add_tool_error(&error, "a request could not be repeated");
+                    testbed.errors().add_tool_error(&error, "a request could not be repeated");
                 }
             }
         }

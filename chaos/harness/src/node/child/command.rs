@@ -15,13 +15,8 @@ use crate::store::StoreKind;
 impl ChildNode {
     /// Rebuilds the command for the node's next start.
     pub(super) fn renew_command(&mut self) -> Result<(), NodeError> {
-        let command = command(
-            &self.kind,
-            &self.plan,
-            self.number,
-            !self.has_been_ready,
-            self.replacement.as_ref(),
-        )?;
+        let command =
+            command(&self.kind, &self.plan, self.number, !self.has_been_ready, self.replacement.as_ref())?;
         self.command = match &self.namespace {
             Some(namespace) => namespace.enclose(command.as_std()).into(),
             None => command,
@@ -31,27 +26,17 @@ impl ChildNode {
 
     /// See [`Node::reconfigure`](crate::node::Node::reconfigure).
     pub(super) async fn relaunch(&mut self, relaunch: &Relaunch) -> Result<Relaunched, NodeError> {
-        let new = self
-            .first_kind
-            .relaunched(&relaunch.settings, relaunch.programs.as_deref());
+        let new = self.first_kind.relaunched(&relaunch.settings, relaunch.programs.as_deref());
         let new =
             new.map_err(|error| self.process_error(format!("cannot come back with {relaunch}: {error}")))?;
         let (old, mut changes) = (Arc::clone(&self.kind), Vec::new());
         // A program may have rewritten its files, so only the lines that depend on the change are replaced.
         let earlier = old.files(&self.plan, self.number);
-        for (path, text) in new
-            .files(&self.plan, self.number)
-            .into_iter()
-            .filter(|file| !earlier.contains(file))
+        for (path, text) in
+            new.files(&self.plan, self.number).into_iter().filter(|file| !earlier.contains(file))
         {
-            changes.push(format!(
-                "its file {}",
-                path.file_name().unwrap_or_default().display()
-            ));
-            let first = earlier
-                .iter()
-                .find(|(known, _)| *known == path)
-                .map(|(_, first)| first);
+            changes.push(format!("its file {}", path.file_name().unwrap_or_default().display()));
+            let first = earlier.iter().find(|(known, _)| *known == path).map(|(_, first)| first);
             let text = match (first, fs::read_to_string(&path)) {
                 (Some(first), Ok(current)) => with_changed_lines(&current, first, &text),
                 _ => text,
@@ -68,15 +53,8 @@ impl ChildNode {
         self.kind = Arc::clone(&new);
         self.renew_command()?;
         // One command tells the version of all kinds of nodes, whose programs may differ.
-        if changes.is_empty()
-            && new
-                .startup()
-                .is_some_and(|startup| !startup.file().kinds.is_empty())
-        {
-            return Ok(Relaunched {
-                versions: (None, None),
-                changes,
-            });
+        if changes.is_empty() && new.startup().is_some_and(|startup| !startup.file().kinds.is_empty()) {
+            return Ok(Relaunched { versions: (None, None), changes });
         }
         let versions = spawn_blocking(move || (old.version(), new.version())).await;
         let versions = versions.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()));
@@ -103,10 +81,8 @@ pub(super) fn command(
     is_first: bool,
     replacement: Option<&Replacement>,
 ) -> Result<Command, NodeError> {
-    let nodes = fs::canonicalize(&plan.folder).map_err(|source| NodeError::Folder {
-        path: plan.folder.clone(),
-        source,
-    })?;
+    let nodes = fs::canonicalize(&plan.folder)
+        .map_err(|source| NodeError::Folder { path: plan.folder.clone(), source })?;
     let mut command = Command::from(match (kind.startup(), kind.operators(), replacement) {
         (_, Some(operators), Some(replacement)) if is_first => {
             operators.rejoin(plan, node, &replacement.absent)
@@ -139,10 +115,7 @@ fn with_changed_lines(current: &str, old: &str, new: &str) -> String {
     let place = lines.iter().position(|line| is_only_in(old, new, line));
     lines.retain(|line| !is_only_in(old, new, line));
     let place = place.unwrap_or(lines.len());
-    lines.splice(
-        place..place,
-        new.lines().filter(|line| is_only_in(new, old, line)),
-    );
+    lines.splice(place..place, new.lines().filter(|line| is_only_in(new, old, line)));
     lines.join("\n") + "\n"
 }
 

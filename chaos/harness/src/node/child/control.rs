@@ -19,12 +19,7 @@ impl Control {
     /// Takes the pipes of a process that was just started.
     pub(super) fn of(child: &mut Child) -> Option<Control> {
         let (commands, replies) = child.take_pipes()?;
-        Some(Control {
-            commands,
-            lines: BufReader::new(replies).lines(),
-            pending: 0,
-            latest: None,
-        })
+        Some(Control { commands, lines: BufReader::new(replies).lines(), pending: 0, latest: None })
     }
 
     pub(super) async fn send(&mut self, command: Command) -> Result<(), String> {

@@ -10,10 +10,7 @@ use crate::node::NodeError;
 
 impl ChildNode {
     pub(super) fn open_log(&self) -> Result<File, NodeError> {
-        let open = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&self.node_spec.log);
+        let open = OpenOptions::new().create(true).append(true).open(&self.node_spec.log);
         open.map_err(|source| self.log_error(source))
     }
 
@@ -27,9 +24,6 @@ impl ChildNode {
     }
 
     pub(super) fn log_error(&self, source: io::Error) -> NodeError {
-        NodeError::Folder {
-            path: self.node_spec.log.clone(),
-            source,
-        }
+        NodeError::Folder { path: self.node_spec.log.clone(), source }
     }
 }

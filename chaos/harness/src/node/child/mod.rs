@@ -121,11 +121,7 @@ impl ChildNode {
             child: None,
             control: None,
             command_sent_at: Duration::ZERO,
-            pid: if kind.has_several_processes() {
-                SharedPid::with_children()
-            } else {
-                SharedPid::default()
-            },
+            pid: if kind.has_several_processes() { SharedPid::with_children() } else { SharedPid::default() },
             exit: None,
             allowed_exit_code: None,
             expected_exit: None,
@@ -263,10 +259,7 @@ impl ChildNode {
     }
 
     fn process_error(&self, what: String) -> NodeError {
-        NodeError::Process {
-            node: self.name().to_owned(),
-            what,
-        }
+        NodeError::Process { node: self.name().to_owned(), what }
     }
 }
 
@@ -320,18 +313,13 @@ impl Node for ChildNode {
     }
 
     async fn prepare_data(&mut self) -> Result<Result<(), String>, NodeError> {
-        let startup = self
-            .kind
-            .startup()
-            .ok_or_else(|| NodeError::unsupported(self.name(), "prepare_data"))?;
+        let startup =
+            self.kind.startup().ok_or_else(|| NodeError::unsupported(self.name(), "prepare_data"))?;
         Ok(startup.prepare(&self.plan, self.number).await)
     }
 
     async fn set_up(&mut self, part: usize) -> Result<Result<(), String>, NodeError> {
-        let startup = self
-            .kind
-            .startup()
-            .ok_or_else(|| NodeError::unsupported(self.name(), "set_up"))?;
+        let startup = self.kind.startup().ok_or_else(|| NodeError::unsupported(self.name(), "set_up"))?;
         Ok(startup.set_up(&self.plan, self.number, part).await)
     }
 
@@ -352,10 +340,8 @@ impl Node for ChildNode {
         let log = self.open_log()?;
         let copy = log.try_clone().map_err(|source| self.log_error(source))?;
         self.log_from = log.metadata().map_or(0, |about| about.len());
-        let mut traced = self
-            .tracer
-            .as_ref()
-            .map(|tracer| Command::from(tracer.enclose(self.command.as_std())));
+        let mut traced =
+            self.tracer.as_ref().map(|tracer| Command::from(tracer.enclose(self.command.as_std())));
         let command = traced.as_mut().unwrap_or(&mut self.command);
         command.stderr(log);
         if self.kind.is_reference_store() {
@@ -398,10 +384,7 @@ impl Node for ChildNode {
         match exit.signal() {
             Some(signal) if signal == Signal::SIGKILL as i32 => Ok(pid),
             _ => {
-                let crash = self.crashed(
-                    format!("exited with {exit} before it could be killed"),
-                    Some(exit),
-                );
+                let crash = self.crashed(format!("exited with {exit} before it could be killed"), Some(exit));
                 self.excuse.judge(crash).map(|()| pid)
             }
         }
@@ -409,11 +392,7 @@ impl Node for ChildNode {
 
     async fn stop(&mut self) -> Result<i32, NodeError> {
         let is_other_store = !self.kind.is_reference_store();
-        let limit = if is_other_store {
-            OTHER_STORE_STOP_TIMEOUT
-        } else {
-            STOP_TIMEOUT
-        };
+        let limit = if is_other_store { OTHER_STORE_STOP_TIMEOUT } else { STOP_TIMEOUT };
         let child = self.child_for(Signal::SIGTERM)?;
         let (pid, stopped) = (child.pid().as_raw(), child.terminate(limit).await);
         let exit = self.reaped(stopped)?;
@@ -474,8 +453,7 @@ impl Node for ChildNode {
 
     async fn cut_power(&mut self, torn: Option<u64>) -> Result<(), NodeError> {
         let within_ms = POWER_CUT_DELAY_MAX.as_millis() as u64;
-        self.send_command(faults::Command::PowerCut { torn, within_ms })
-            .await
+        self.send_command(faults::Command::PowerCut { torn, within_ms }).await
     }
 
     async fn await_power_off(&mut self) -> Result<(i32, Loss), NodeError> {
@@ -484,10 +462,7 @@ impl Node for ChildNode {
         let exit = self.wait_for_exit(STOP_TIMEOUT).await?;
         match (answer?.loss, exit.signal()) {
             (Some(loss), Some(signal)) if signal == Signal::SIGKILL as i32 => Ok((pid, loss)),
-            _ => Err(self.crashed(
-                format!("ended with {exit} instead of losing its power"),
-                Some(exit),
-            )),
+            _ => Err(self.crashed(format!("ended with {exit} instead of losing its power"), Some(exit))),
         }
     }
 

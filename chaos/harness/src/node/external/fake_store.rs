@@ -51,12 +51,7 @@ impl FakeStore {
         let ports = claims.take(2).unwrap();
         let command = program.exec(&format!("{} {}", ports[0], ports[1]));
         let process = start(&command, &ports).await;
-        FakeStore {
-            ports,
-            process,
-            command,
-            _claims: claims,
-        }
+        FakeStore { ports, process, command, _claims: claims }
     }
 
     pub(crate) fn pid(&self) -> i32 {
@@ -106,11 +101,8 @@ impl FakeStore {
             restart,
             is_out_of_reach,
         };
-        let node_spec = NodeAddresses {
-            name: "n1".to_owned(),
-            ports: Vec::new(),
-            proxies: Default::default(),
-        };
+        let node_spec =
+            NodeAddresses { name: "n1".to_owned(), ports: Vec::new(), proxies: Default::default() };
         NodeConfig {
             store: imitated,
             arguments: Vec::new(),
@@ -136,12 +128,8 @@ impl Drop for FakeStore {
 }
 
 async fn start(command: &str, ports: &[u16]) -> Child {
-    let mut process = Command::new("sh")
-        .args(["-c", command])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
+    let mut process =
+        Command::new("sh").args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
     let deadline = Deadline::start();
     for port in ports {
         while let Err(error) = TcpStream::connect(("127.0.0.1", *port)).await {

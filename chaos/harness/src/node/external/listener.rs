@@ -20,16 +20,8 @@ const PUBLISHERS: [&str; 8] = [
     "pasta.avx2",
 ];
 /// Other programs that only pass connections on to a store.
-const FORWARDERS: [&str; 8] = [
-    "haproxy",
-    "envoy",
-    "socat",
-    "stunnel",
-    "stunnel4",
-    "pgbouncer",
-    "proxysql",
-    "maxscale",
-];
+const FORWARDERS: [&str; 8] =
+    ["haproxy", "envoy", "socat", "stunnel", "stunnel4", "pgbouncer", "proxysql", "maxscale"];
 
 /// A process that listens on one or more ports.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,10 +41,7 @@ impl Listener {
             return Err(no_common_owner(ports, &owners));
         };
         check_is_store(&name_of(owner.pid), ports)?;
-        Ok(Listener {
-            pid: owner.pid,
-            addresses: addresses(&owner.sockets, ports)?,
-        })
+        Ok(Listener { pid: owner.pid, addresses: addresses(&owner.sockets, ports)? })
     }
 }
 
@@ -116,10 +105,7 @@ fn owners(sockets: &[Socket]) -> Vec<Owner<'_>> {
     let owners = all_processes().into_iter().map(|pid| {
         let open: BTreeSet<u64> = open_sockets(pid).collect();
         let sockets = sockets.iter().filter(|socket| open.contains(&socket.inode));
-        Owner {
-            pid,
-            sockets: sockets.collect(),
-        }
+        Owner { pid, sockets: sockets.collect() }
     });
     owners.filter(|owner| !owner.sockets.is_empty()).collect()
 }
@@ -188,9 +174,7 @@ fn no_common_owner(ports: &[u16], owners: &[Owner<'_>]) -> ListenerError {
         }
         found.push(format!("{port} of `{name}` ({})", owner.pid));
     }
-    ListenerError::Several {
-        found: found.join(", "),
-    }
+    ListenerError::Several { found: found.join(", ") }
 }
 
 /// Why no store can be tested at some ports.
@@ -249,28 +233,20 @@ mod tests {
     fn find(ports: &[u16], is_expected: impl Fn(&Result<Listener, ListenerError>) -> bool) -> String {
         testkit::eventually("the expected listener", || {
             let found = Listener::find(ports);
-            if is_expected(&found) {
-                Ok(format!("{found:?}"))
-            } else {
-                Err(format!("{found:?}"))
-            }
+            if is_expected(&found) { Ok(format!("{found:?}")) } else { Err(format!("{found:?}")) }
         })
     }
 
     fn find_process(pid: u32, ports: &[u16]) -> String {
-        find(ports, |found| {
-            found.as_ref().is_ok_and(|found| found.pid == pid as i32)
-        })
+        find(ports, |found| found.as_ref().is_ok_and(|found| found.pid == pid as i32))
     }
 
     #[test]
     fn a_process_is_found_by_its_ports() {
         let ((_one, first), (other, second)) = (listen("127.0.0.1:0"), listen("0.0.0.0:0"));
         let here = |port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
-        let expected = Listener {
-            pid: std::process::id() as i32,
-            addresses: vec![here(second), here(first)],
-        };
+        let expected =
+            Listener { pid: std::process::id() as i32, addresses: vec![here(second), here(first)] };
         let found = find_process(std::process::id(), &[second, first]);
         assert_eq!(found, format!("Ok({expected:?})"));
         // Both ends of a connection outlive the listener, and do not count as listeners.
@@ -299,11 +275,8 @@ mod tests {
     fn ports_of_different_processes_are_refused() {
         let ((_own, own_port), (inherited, port)) = (listen("127.0.0.1:0"), listen("127.0.0.1:0"));
         // The child inherits the listening socket as its standard input.
-        let mut child = Command::new("sleep")
-            .arg("60")
-            .stdin(Stdio::from(OwnedFd::from(inherited)))
-            .spawn()
-            .unwrap();
+        let mut child =
+            Command::new("sleep").arg("60").stdin(Stdio::from(OwnedFd::from(inherited))).spawn().unwrap();
         let pid = child.id();
         let alone = find_process(pid, &[port]);
         let both = find(&[own_port, port], Result::is_err);
@@ -345,10 +318,7 @@ mod tests {
             inode: 1,
         };
         let error = address(&[&socket("2001:db8::1")], 2380).unwrap_err().to_string();
-        assert!(
-            error.contains("port 2380") && error.contains("2001:db8::1"),
-            "{error}"
-        );
+        assert!(error.contains("port 2380") && error.contains("2001:db8::1"), "{error}");
         let both = [&socket("::"), &socket("10.9.0.2")];
         assert_eq!(address(&both, 2380).unwrap().to_string(), "10.9.0.2:2380");
     }

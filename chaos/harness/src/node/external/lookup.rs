@@ -53,28 +53,20 @@ pub(super) fn find_process(store: &ExternalStore) -> Result<(ExternalProcess, Ad
 
 /// The ports whose index `is_wanted` accepts.
 fn ports_with(store: &ExternalStore, is_wanted: impl Fn(usize) -> bool) -> Vec<u16> {
-    let wanted = store
-        .ports
-        .iter()
-        .enumerate()
-        .filter(|(number, _)| is_wanted(*number));
+    let wanted = store.ports.iter().enumerate().filter(|(number, _)| is_wanted(*number));
     wanted.map(|(_, port)| *port).collect()
 }
 
 /// The processes at the ports of a node that consists of several, without the main one. This reads the open files of every process.
 pub(super) fn sibling_processes(store: &ExternalStore, main: ExternalProcess) -> Vec<ExternalProcess> {
     let ports = ports_with(store, |_| store.installation.has_several_processes);
-    let pids = ports
-        .into_iter()
-        .filter_map(|port| Some(Listener::find(&[port]).ok()?.pid));
+    let pids = ports.into_iter().filter_map(|port| Some(Listener::find(&[port]).ok()?.pid));
     processes(pids, &[main])
 }
 
 /// The descendants of these processes, if a node consists of several processes.
 pub(super) fn descendants(store: &ExternalStore, parents: &[ExternalProcess]) -> Vec<ExternalProcess> {
-    let roots = parents
-        .iter()
-        .filter(|_| store.installation.has_several_processes);
+    let roots = parents.iter().filter(|_| store.installation.has_several_processes);
     processes(roots.flat_map(|root| process_tree(root.pid())), parents)
 }
 
@@ -96,8 +88,5 @@ pub(crate) enum LookupError {
         "the process at its ports listens at {now:?}, and no longer at {before:?}; end it, and check that `restart` in the file \
          given with --on starts the store with its own settings"
     )]
-    Moved {
-        before: Vec<SocketAddrV4>,
-        now: Vec<SocketAddrV4>,
-    },
+    Moved { before: Vec<SocketAddrV4>, now: Vec<SocketAddrV4> },
 }

@@ -88,9 +88,7 @@ impl ExternalNode {
             name,
             store,
             addresses: Vec::new(),
-            probed_ports: probed
-                .filter_map(|port| Some((port, kind.protocol(port)?)))
-                .collect(),
+            probed_ports: probed.filter_map(|port| Some((port, kind.protocol(port)?))).collect(),
             kind,
             process: None,
             others: Vec::new(),
@@ -202,11 +200,7 @@ impl ExternalNode {
 
     /// Arms a guard that resumes the node's processes if the agent exits.
     fn arm_resumption(&mut self, main: ExternalProcess) -> Result<(), NodeError> {
-        let pids = self
-            .others
-            .iter()
-            .chain([&main])
-            .map(|process| process.pid().to_string());
+        let pids = self.others.iter().chain([&main]).map(|process| process.pid().to_string());
         self.arm_cleanup(&format!("kill -CONT {}", pids.collect::<Vec<_>>().join(" ")))
     }
 
@@ -235,11 +229,7 @@ impl ExternalNode {
         let all = self.others.iter().chain([&process]);
         let cleanup = all.fold(restart.clone(), |command, one| after_end_of(one.pid(), &command));
         self.arm_cleanup(&cleanup)?;
-        debug_assert!(
-            self.is_disturbed(),
-            "{} would stay down if the agent were killed",
-            self.name
-        );
+        debug_assert!(self.is_disturbed(), "{} would stay down if the agent were killed", self.name);
         let sent = process.end(signal);
         sent.map_err(|problem| self.error(&problem.to_string()))?;
         // Before waiting: this request may never be finished.
@@ -343,10 +333,7 @@ impl ExternalNode {
     }
 
     fn crash(&self, what: &str) -> NodeError {
-        NodeError::ExternalCrash {
-            node: self.name.clone(),
-            what: what.to_owned(),
-        }
+        NodeError::ExternalCrash { node: self.name.clone(), what: what.to_owned() }
     }
 
     fn error(&self, what: &str) -> NodeError {
@@ -420,11 +407,7 @@ impl Node for ExternalNode {
                     }
                     None => format!("did not listen on its ports within {limit:?}"),
                 };
-                return Err(if self.has_responded {
-                    self.crash(&what)
-                } else {
-                    self.error(&what)
-                });
+                return Err(if self.has_responded { self.crash(&what) } else { self.error(&what) });
             }
             sleep(POLL_INTERVAL).await;
         }

@@ -36,20 +36,14 @@ impl ExternalProcess {
     /// An error if there is no such process.
     pub(super) fn of(pid: i32) -> Result<ExternalProcess, ProcessError> {
         let stat = ProcessStat::of(pid).ok_or(ProcessError::Gone { pid })?;
-        Ok(ExternalProcess {
-            pid,
-            mark: ProcessIdentity::Start(stat.started),
-        })
+        Ok(ExternalProcess { pid, mark: ProcessIdentity::Start(stat.started) })
     }
 
     /// The process in another container that listens on this port. Nothing is known of it but that socket, and like the first process
     /// there, it gets no signals.
     pub(super) fn out_of_reach(port: u16) -> Option<ExternalProcess> {
         let number = listening_socket(port)?;
-        Some(ExternalProcess {
-            pid: INIT,
-            mark: ProcessIdentity::Socket { port, number },
-        })
+        Some(ExternalProcess { pid: INIT, mark: ProcessIdentity::Socket { port, number } })
     }
 
     pub(super) fn pid(self) -> i32 {
@@ -69,13 +63,8 @@ impl ExternalProcess {
     pub(super) async fn suspend(self) -> Result<(), ProcessError> {
         self.signal(Some(Signal::SIGSTOP))?;
         let is_done = |state: Option<char>| matches!(state, Some('T') | None);
-        self.wait_until(is_done, Signal::SIGSTOP, REACTION_TIMEOUT)
-            .await?;
-        if self.is_there() {
-            Ok(())
-        } else {
-            Err(ProcessError::Gone { pid: self.pid })
-        }
+        self.wait_until(is_done, Signal::SIGSTOP, REACTION_TIMEOUT).await?;
+        if self.is_there() { Ok(()) } else { Err(ProcessError::Gone { pid: self.pid }) }
     }
 
     /// Resumes the process (SIGCONT), and waits until it runs. Accepts that it may have ended.
@@ -160,11 +149,7 @@ pub(crate) enum ProcessError {
     )]
     Refused { pid: i32, source: Errno },
     #[error("process {pid} has not reacted to {signal} within {limit:?}")]
-    NoReaction {
-        pid: i32,
-        signal: Signal,
-        limit: Duration,
-    },
+    NoReaction { pid: i32, signal: Signal, limit: Duration },
 }
 
 #[cfg(test)]
@@ -211,13 +196,8 @@ mod tests {
     #[test]
     fn a_later_process_with_the_same_id_is_another_one() {
         let (mut child, process) = start();
-        let ProcessIdentity::Start(started) = process.mark else {
-            panic!("{process:?}")
-        };
-        let earlier = ExternalProcess {
-            mark: ProcessIdentity::Start(started - 1),
-            ..process
-        };
+        let ProcessIdentity::Start(started) = process.mark else { panic!("{process:?}") };
+        let earlier = ExternalProcess { mark: ProcessIdentity::Start(started - 1), ..process };
         let error = earlier.end(Signal::SIGKILL).unwrap_err();
         let is_there = process.is_there();
         child.kill().unwrap();
@@ -227,10 +207,7 @@ mod tests {
 
     #[test]
     fn the_first_process_is_refused() {
-        let process = ExternalProcess {
-            pid: INIT,
-            mark: ProcessIdentity::Start(0),
-        };
+        let process = ExternalProcess { pid: INIT, mark: ProcessIdentity::Start(0) };
         let error = process.check_rights().unwrap_err();
         assert!(matches!(error, ProcessError::Init), "{error}");
     }

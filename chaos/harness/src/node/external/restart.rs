@@ -53,11 +53,8 @@ fn last_lines(output: &mut File) -> io::Result<String> {
     output.rewind()?;
     output.read_to_end(&mut text)?;
     let text = String::from_utf8_lossy(&text);
-    let lines: Vec<String> = text
-        .lines()
-        .filter(|line| !line.trim().is_empty())
-        .map(edges::secrets::mask_line)
-        .collect();
+    let lines: Vec<String> =
+        text.lines().filter(|line| !line.trim().is_empty()).map(edges::secrets::mask_line).collect();
     Ok(lines[lines.len().saturating_sub(LINES_MAX)..].join(" | "))
 }
 
@@ -76,10 +73,7 @@ mod tests {
     #[tokio::test]
     async fn a_command_that_fails_is_quoted() {
         let failed = failure("seq 7; echo no such service >&2; exit 5").await.unwrap();
-        assert!(
-            failed.ends_with("has failed with exit code 5: 4 | 5 | 6 | 7 | no such service"),
-            "{failed}"
-        );
+        assert!(failed.ends_with("has failed with exit code 5: 4 | 5 | 6 | 7 | no such service"), "{failed}");
         assert!(failure("exit 1").await.unwrap().ends_with("exit code 1"));
         assert_eq!(failure("echo done").await, None);
     }

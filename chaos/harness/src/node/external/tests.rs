@@ -22,11 +22,7 @@ async fn a_store_that_was_killed_or_stopped_is_started_again() {
     assert_eq!(node.pid(), Some(store.pid()));
     for is_killed in [true, false] {
         let earlier = node.pid().unwrap();
-        let ended = if is_killed {
-            node.kill().await
-        } else {
-            node.stop().await
-        };
+        let ended = if is_killed { node.kill().await } else { node.stop().await };
         assert_eq!(ended.unwrap(), earlier);
         assert!(state(earlier).is_none() && node.pid().is_none() && node.is_disturbed());
         assert_eq!(node.poll_exit().await.unwrap(), None, "it was asked to end");
@@ -89,10 +85,7 @@ async fn begin_to_stop(node: &mut ExternalNode) {
 
 fn has_pending_sigterm(pid: i32) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let pending = status
-        .lines()
-        .find_map(|line| line.strip_prefix("ShdPnd:"))
-        .unwrap();
+    let pending = status.lines().find_map(|line| line.strip_prefix("ShdPnd:")).unwrap();
     u64::from_str_radix(pending.trim(), 16).unwrap() & (1 << (Signal::SIGTERM as i32 - 1)) != 0
 }
 
@@ -125,10 +118,7 @@ async fn a_store_that_has_not_ended_yet_is_started_again_even_if_nobody_heals_it
 async fn a_store_that_may_not_start_yet_is_started_later() {
     let (store, folder) = (FakeStore::start().await, tempfile::tempdir().unwrap());
     let refused = folder.path().join("refused").display().to_string();
-    let command = format!(
-        "[ -e '{refused}' ] || {{ echo >'{refused}'; exit 1; }}; {}",
-        store.restart()
-    );
+    let command = format!("[ -e '{refused}' ] || {{ echo >'{refused}'; exit 1; }}; {}", store.restart());
     let mut node = store.as_node(Some(command)).await;
     node.kill().await.unwrap();
     node.end().await.unwrap();
@@ -150,10 +140,7 @@ async fn a_store_that_is_down_is_started_at_the_end() {
     }
     let crash = node.end().await.unwrap_err();
     assert!(crash.is_crash(), "{crash}");
-    assert!(
-        node.pid()
-            .is_some_and(|later| state(later).is_some() && later != pid)
-    );
+    assert!(node.pid().is_some_and(|later| state(later).is_some() && later != pid));
 }
 
 #[tokio::test]
@@ -164,10 +151,7 @@ async fn a_crash_is_reported_once_and_the_next_process_found() {
     store.crash();
     let crash = node.poll_exit().await;
     let crash = crash.unwrap_err();
-    assert!(
-        crash.is_crash() && crash.to_string().starts_with("node n1: exited unexpectedly"),
-        "{crash}"
-    );
+    assert!(crash.is_crash() && crash.to_string().starts_with("node n1: exited unexpectedly"), "{crash}");
     store.come_back().await;
     assert_eq!(node.poll_exit().await.unwrap(), None);
     assert_eq!(node.pid(), Some(store.pid()));
@@ -181,10 +165,7 @@ async fn a_store_out_of_reach_gets_no_signals_but_its_crash_is_noticed() {
     let mut node = store.as_node_out_of_reach().await;
     for result in [node.pause().await, node.kill().await, node.stop().await] {
         let error = result.unwrap_err();
-        assert!(
-            error.to_string().contains("cannot be suspended or killed"),
-            "{error}"
-        );
+        assert!(error.to_string().contains("cannot be suspended or killed"), "{error}");
     }
     assert!(state(store.pid()).is_some_and(|state| state != 'T'));
     assert!(!node.is_disturbed() && !node.is_paused());
@@ -204,10 +185,7 @@ async fn a_command_that_does_not_start_the_store_is_quoted() {
     let mut node = store.as_node(Some(command)).await;
     node.kill().await.unwrap();
     let error = node.start().await.unwrap_err();
-    assert!(
-        error.to_string().ends_with("exit code 5: no such service"),
-        "{error}"
-    );
+    assert!(error.to_string().ends_with("exit code 5: no such service"), "{error}");
     assert!(node.is_disturbed(), "it still has to be healed");
     store.come_back().await;
     node.end().await.unwrap();
@@ -221,17 +199,11 @@ async fn what_would_harm_the_store_for_ever_is_refused() {
     for (result, expected) in [
         (node.kill().await.map(drop), "add `restart:`"),
         (node.stop().await.map(drop), "add `restart:`"),
-        (
-            node.await_power_off().await.map(drop),
-            "does not support `await_power_off`",
-        ),
+        (node.await_power_off().await.map(drop), "does not support `await_power_off`"),
         (node.copy_data().await.map(drop), "does not support `copy_data`"),
     ] {
         let error = result.unwrap_err();
-        assert!(
-            error.to_string().contains(expected) && !error.is_crash(),
-            "{error}"
-        );
+        assert!(error.to_string().contains(expected) && !error.is_crash(), "{error}");
     }
     assert!(state(store.pid()).is_some() && !node.is_disturbed());
 }

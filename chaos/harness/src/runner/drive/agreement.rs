@@ -71,19 +71,12 @@ impl Readers {
             return comparison;
         }
         let (since, mut previous) = (Instant::now(), None);
-        let mut open: OpenKeys = keys
-            .iter()
-            .map(|key| (Arc::clone(key), Holdings::new()))
-            .collect();
+        let mut open: OpenKeys = keys.iter().map(|key| (Arc::clone(key), Holdings::new())).collect();
         loop {
             let began = since.elapsed();
             self.read_round(&mut open).await;
             open.retain(|_, held| comparison.is_open(held));
-            let round = Round {
-                began,
-                ended: since.elapsed(),
-                seen: open.clone(),
-            };
+            let round = Round { began, ended: since.elapsed(), seen: open.clone() };
             if began >= limit || ReadComparison::is_decided(&open) {
                 comparison.wait = Some(Wait::new(previous, round));
                 return comparison;
@@ -121,15 +114,9 @@ impl Readers {
 async fn read_keys(client: &Client, keys: Vec<Arc<str>>, has_damage: bool) -> Vec<(Arc<str>, Held)> {
     let (mut values, mut errors) = (Vec::new(), 0);
     for key in keys {
-        let name = match client
-            .get(&key, Instant::now() + READ_TIMEOUT.max(client.timeout()))
-            .await
-            .outcome
-        {
+        let name = match client.get(&key, Instant::now() + READ_TIMEOUT.max(client.timeout())).await.outcome {
             Outcome::Ok(Answer::Read { value: None, .. }) => Some(Held::Absent),
-            Outcome::Ok(Answer::Read {
-                value: Some(value), ..
-            }) => Workload::name_of(&key, &value)
+            Outcome::Ok(Answer::Read { value: Some(value), .. }) => Workload::name_of(&key, &value)
                 .map(|name| Held::Named(name.to_owned()))
                 .or(has_damage.then_some(Held::Corrupt)),
             // The key belongs to another shard.
@@ -158,11 +145,8 @@ pub(super) async fn compare_digests(
     limit: Duration,
 ) -> Option<DigestComparison> {
     let earlier = monitor.since(0);
-    let has_digest = |node: &String| {
-        earlier
-            .iter()
-            .any(|sample| sample.node == *node && sample.digest.is_some())
-    };
+    let has_digest =
+        |node: &String| earlier.iter().any(|sample| sample.node == *node && sample.digest.is_some());
     if !nodes.iter().all(has_digest) || is_constant(&earlier) {
         return None;
     }
@@ -172,16 +156,11 @@ pub(super) async fn compare_digests(
         sleep(SAMPLE_INTERVAL).await;
         let samples = monitor.since(known);
         known += samples.len();
-        let samples = samples
-            .into_iter()
-            .filter(|sample| sample.time >= from && nodes.contains(&sample.node));
+        let samples =
+            samples.into_iter().filter(|sample| sample.time >= from && nodes.contains(&sample.node));
         held.extend(samples.filter_map(|sample| Some((sample.node, Held::Named(sample.digest?)))));
         let at = began.elapsed();
-        let round = Round {
-            began: at,
-            ended: at,
-            seen: held.clone(),
-        };
+        let round = Round { began: at, ended: at, seen: held.clone() };
         if at >= limit + DIGEST_MARGIN || (held.len() == nodes.len() && !differ(&held)) {
             return Some(DigestComparison {
                 nodes: nodes.len(),

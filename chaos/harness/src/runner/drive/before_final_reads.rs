@@ -86,22 +86,12 @@ impl Driver<'_> {
     }
 
     pub(super) fn all_keys(&self, workload: &Workload) -> Vec<Arc<str>> {
-        self.keys
-            .written()
-            .into_iter()
-            .map(|key| workload.key(key))
-            .collect()
+        self.keys.written().into_iter().map(|key| workload.key(key)).collect()
     }
 
     pub(super) fn readers(&self, damage: &DamageLog, record: &RunRecord) -> Result<Readers, Failure> {
         let clients = node_reads::clients(self.run.scenario, &self.service)?;
-        Ok(Readers::new(
-            clients,
-            self.serving,
-            damage,
-            &record.overdue_nodes,
-            self.is_slow,
-        ))
+        Ok(Readers::new(clients, self.serving, damage, &record.overdue_nodes, self.is_slow))
     }
 
     /// Whether a client program gets a write acknowledged at once if it is started again: with the time for one attempt at each node.

@@ -38,9 +38,7 @@ impl Driver<'_> {
         let timeout = to_nanos(self.run.scenario.workload.timeout.0);
         for Disturbance { period, signs } in self.monitor.signs().disturbances() {
             if self.monitor.signs().all_fell_silent(period) {
-                record
-                    .deviations
-                    .push((record.windows.len(), Deviation::AllFellSilent));
+                record.deviations.push((record.windows.len(), Deviation::AllFellSilent));
             }
             // An operation fails up to a timeout after the fault.
             let from = period.from.saturating_sub(timeout).max(record.load.started);

@@ -47,11 +47,7 @@ pub(super) async fn excessive_latency(
     }
     reconnect(scenario, service).await?;
     // A single slow answer may have waited for an election.
-    Ok(times
-        .iter()
-        .copied()
-        .min()
-        .filter(|fastest| times.len() > 1 && *fastest > timeout / 2))
+    Ok(times.iter().copied().min().filter(|fastest| times.len() > 1 && *fastest > timeout / 2))
 }
 
 /// A client with the timeout of this scenario. A client program is started again if it has another one.
@@ -75,14 +71,9 @@ pub(super) async fn measure(
     }
     let timeout = attempt_timeout(run.scenario);
     let limit = latency.unwrap_or(timeout) / 2;
-    let found = search(run.scenario.total_clients(), limit, |size| {
-        burst(client, prefix, size, timeout)
-    })
-    .await;
-    found.or(latency.map(|latency| Capacity {
-        clients: 1,
-        throughput: latency.as_secs_f64().recip(),
-    }))
+    let found =
+        search(run.scenario.total_clients(), limit, |size| burst(client, prefix, size, timeout)).await;
+    found.or(latency.map(|latency| Capacity { clients: 1, throughput: latency.as_secs_f64().recip() }))
 }
 
 /// Doubles the bursts up to `clients`. `None` if they all end within `limit`, or if not even one operation is answered.
@@ -107,10 +98,7 @@ async fn search<F: Future<Output = Option<Duration>>>(
         if fastest > allowed {
             return served;
         }
-        served = Some(Capacity {
-            clients: size,
-            throughput: f64::from(size) / fastest.as_secs_f64(),
-        });
+        served = Some(Capacity { clients: size, throughput: f64::from(size) / fastest.as_secs_f64() });
         if size >= clients {
             return served.filter(|_| allowed > limit);
         }
@@ -144,22 +132,12 @@ impl Round {
 }
 
 async fn round(client: &Client, prefix: &str, size: u32, timeout: Duration) -> Round {
-    let mut round = Round {
-        took: Duration::ZERO,
-        are_ok: true,
-    };
+    let mut round = Round { took: Duration::ZERO, are_ok: true };
     for is_read in [false, true] {
         let (began, mut open) = (Instant::now(), JoinSet::new());
         for number in 0..size {
             let (client, key) = (client.clone(), format!("{prefix}-{number}").into());
-            let call = if is_read {
-                Call::Get { key }
-            } else {
-                Call::Put {
-                    key,
-                    value: probe_value(),
-                }
-            };
+            let call = if is_read { Call::Get { key } } else { Call::Put { key, value: probe_value() } };
             open.spawn(async move { client.execute(&call, (began + timeout).into()).await.is_ok() });
         }
         round.are_ok &= open.join_all().await.into_iter().all(|is_ok| is_ok);
@@ -182,9 +160,7 @@ mod tests {
     async fn found(time: impl Fn(u32) -> u32) -> Option<(u32, u32)> {
         let burst = |writes| {
             ready(
-                Some(time(writes))
-                    .filter(|time| *time < 1000)
-                    .map(|time| Duration::from_millis(time.into())),
+                Some(time(writes)).filter(|time| *time < 1000).map(|time| Duration::from_millis(time.into())),
             )
         };
         let capacity = search(40, Duration::from_millis(500), burst).await?;
@@ -201,12 +177,7 @@ mod tests {
     async fn a_fast_store_keeps_its_load_after_a_stall_and_a_dead_one_is_not_excused() {
         let bursts = Cell::new(0);
         assert_eq!(
-            found(|writes| if bursts.replace(bursts.get() + 1) == 3 {
-                5000
-            } else {
-                writes
-            })
-            .await,
+            found(|writes| if bursts.replace(bursts.get() + 1) == 3 { 5000 } else { writes }).await,
             None
         );
         assert_eq!(found(|_| 5000).await, None);

@@ -53,10 +53,7 @@ impl Driver<'_> {
     pub(super) fn node_readers(&self) -> Result<Vec<NodeReader>, Failure> {
         let (scenario, service) = (self.run.scenario, &self.service);
         let replicas = self.replicas();
-        let strongest = self
-            .strongest_target
-            .clone()
-            .unwrap_or_else(|| service.target.clone());
+        let strongest = self.strongest_target.clone().unwrap_or_else(|| service.target.clone());
         // A gateway answers for the replicas behind it.
         let nodes = service
             .for_clients
@@ -65,13 +62,7 @@ impl Driver<'_> {
         let readers = nodes.map(|node| {
             let clients = vec![
                 node_client(scenario, service, node, strongest.clone(), Reads::Linearizable)?,
-                node_client(
-                    scenario,
-                    service,
-                    node,
-                    service.target.clone(),
-                    Reads::Serializable,
-                )?,
+                node_client(scenario, service, node, service.target.clone(), Reads::Serializable)?,
             ];
             let name = node.id.clone();
             Ok(NodeReader { name, clients })

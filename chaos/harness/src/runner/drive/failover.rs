@@ -39,10 +39,7 @@ fn fails_over(scenario: &Scenario) -> bool {
 
 /// Whether the kind of this node has more nodes than the store needs.
 fn can_spare(scenario: &Scenario, node: usize) -> bool {
-    let mut own = scenario
-        .kinds()
-        .iter()
-        .filter(|kind| kind.members().contains(&node));
+    let mut own = scenario.kinds().iter().filter(|kind| kind.members().contains(&node));
     own.all(|kind| kind.quorum() < kind.members().len())
 }
 
@@ -71,40 +68,24 @@ pub(super) async fn measure(
     let (scenario, key) = (run.scenario, keys.probe());
     let mut writer = Writer::new(scenario, &testbed.service(), keys)?;
     let tell = |what| (run.on_event)(RunEvent::Host { what });
-    tell(format!(
-        "measuring the failover time T: the leader fails up to {FAILOVERS} times"
-    ));
+    tell(format!("measuring the failover time T: the leader fails up to {FAILOVERS} times"));
     let has_roles = scenario.cluster.target.offers(Capability::Leader);
     let (mut times, mut is_sure) = (Vec::new(), true);
     let settle_time = scenario.tolerance().settle_time.unwrap_or_default();
     for _ in 0..FAILOVERS {
         sleep(settle_time).await;
-        let reported = if has_roles {
-            reported_leader(testbed).await
-        } else {
-            None
-        };
+        let reported = if has_roles { reported_leader(testbed).await } else { None };
         is_sure &= reported.is_some();
         let leader = match reported {
             Some(leader) => leader,
-            None => writer
-                .first_to_write(None)
-                .await
-                .ok_or(Failure::NotReady(writer.limit))?,
+            None => writer.first_to_write(None).await.ok_or(Failure::NotReady(writer.limit))?,
         };
-        let took = fail(
-            testbed,
-            leader,
-            &mut writer,
-            fails_over(scenario) && can_spare(scenario, leader),
-        )
-        .await;
+        let took =
+            fail(testbed, leader, &mut writer, fails_over(scenario) && can_spare(scenario, leader)).await;
         if let Err(error) = &took
             && run.is_external()
         {
-            testbed
-                .errors()
-                .abort_after("the failover time could not be measured", error);
+            testbed.errors().abort_after("the failover time could not be measured", error);
             return Err(Failure::Aborted);
         }
         let (name, limit) = (testbed.name(leader), writer.limit);
@@ -121,9 +102,7 @@ pub(super) async fn measure(
                 Span(limit)
             ))
         };
-        wait_until_ready(scenario, testbed, client, key, limit)
-            .await
-            .map_err(unsettled)?;
+        wait_until_ready(scenario, testbed, client, key, limit).await.map_err(unsettled)?;
         writer.finish().await;
         if is_sure && times[0] >= SLOW_FAILOVER {
             break;
@@ -135,11 +114,7 @@ pub(super) async fn measure(
     }
     let failover_time = typical(&times, is_sure);
     let times = Vec::from_iter(times.iter().map(|time| format!("{} ms", time.as_millis())));
-    tell(format!(
-        "T is {}; writes succeeded again after {}",
-        Span(failover_time),
-        times.join(", ")
-    ));
+    tell(format!("T is {}; writes succeeded again after {}", Span(failover_time), times.join(", ")));
     Ok(failover_time)
 }
 
@@ -147,11 +122,7 @@ pub(super) async fn measure(
 fn typical(times: &[Duration], are_of_leaders: bool) -> Duration {
     let mut times = times.to_vec();
     times.sort_unstable();
-    let time = times[if are_of_leaders {
-        times.len() / 2
-    } else {
-        times.len() - 1
-    }];
+    let time = times[if are_of_leaders { times.len() / 2 } else { times.len() - 1 }];
     Duration::from_millis(time.as_millis() as u64).max(FAILOVER_TIME_MIN)
 }
 
@@ -220,20 +191,9 @@ struct Writer {
 
 impl Writer {
     fn new(scenario: &Scenario, service: &Service, keys: &super::Keys) -> Result<Writer, Failure> {
-        let connect = |node| {
-            node_client(
-                scenario,
-                service,
-                node,
-                service.target.clone(),
-                Reads::Linearizable,
-            )
-        };
-        let in_file = scenario
-            .cluster
-            .target
-            .file()
-            .and_then(|file| file.recovery_time());
+        let connect =
+            |node| node_client(scenario, service, node, service.target.clone(), Reads::Linearizable);
+        let in_file = scenario.cluster.target.file().and_then(|file| file.recovery_time());
         Ok(Writer {
             clients: service.nodes.iter().map(connect).collect::<Result<_, _>>()?,
             key: keys.probe().to_owned(),
@@ -296,10 +256,6 @@ mod tests {
         assert_eq!(of([9_000_000, 180_000, 240_700]), Duration::from_millis(240));
         assert_eq!(of([3_000, 500_000, 2_000]), FAILOVER_TIME_MIN);
         let times = [10, 900, 20].map(Duration::from_millis);
-        assert_eq!(
-            typical(&times, false),
-            times[1],
-            "only one of them has hit the leader"
-        );
+        assert_eq!(typical(&times, false), times[1], "only one of them has hit the leader");
     }
 }

@@ -36,9 +36,7 @@ pub(super) async fn wait(
         }
         let refusal = write(run, client, key, Duration::ZERO).await.err();
         let refusal = refusal.map_or_else(String::new, |refusal| format!("; a write: {refusal}"));
-        Ok(Err(format!(
-            "its nodes have not all joined, or do not agree on who leads{refusal}"
-        )))
+        Ok(Err(format!("its nodes have not all joined, or do not agree on who leads{refusal}")))
     });
     let written = loop {
         tokio::select! {
@@ -56,10 +54,7 @@ pub(super) async fn wait(
         Failure::Unresponsive(waited, why)
     } else {
         let logged = cluster.logged_errors().await;
-        Failure::NoFirstWrite(
-            waited,
-            [why].into_iter().chain(logged).collect::<Vec<_>>().join("\n"),
-        )
+        Failure::NoFirstWrite(waited, [why].into_iter().chain(logged).collect::<Vec<_>>().join("\n"))
     })
 }
 
@@ -92,12 +87,7 @@ async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Re
     let knows_refusals = run.scenario.cluster.target.assumes(Assumption::CorrectAdapter);
     let (began, value) = (Instant::now(), probe_value());
     let mut standing = (String::new(), began);
-    let write = ProbeWrite {
-        client,
-        key,
-        value: Some(&value),
-        timeout: attempt_timeout(run.scenario),
-    };
+    let write = ProbeWrite { client, key, value: Some(&value), timeout: attempt_timeout(run.scenario) };
     let written = write.until_acknowledged(SAMPLE_INTERVAL, |failure| {
         let is_refusal = matches!(
             failure.kind,

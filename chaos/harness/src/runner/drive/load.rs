@@ -29,9 +29,7 @@ impl Driver<'_> {
         let options = client_options(self.run.scenario, &self.service, Reads::Linearizable);
         let client = connect_with(target, &self.service, options)?;
         // The load reports a workload that is invalid.
-        Ok(Workload::new(config.workload.clone(), config.seed)
-            .ok()
-            .map(|workload| (client, workload)))
+        Ok(Workload::new(config.workload.clone(), config.seed).ok().map(|workload| (client, workload)))
     }
 
     /// The hook for the load generator, which tells faults what clients see, and stops the load after a violation, or before the quota
@@ -50,9 +48,7 @@ impl Driver<'_> {
                 pacer.follow(event);
             }
             if quota.as_ref().is_none_or(|quota| quota.count(event)) {
-                check
-                    .as_mut()
-                    .map_or(ControlFlow::Continue(()), |check| check(event))
+                check.as_mut().map_or(ControlFlow::Continue(()), |check| check(event))
             } else {
                 ControlFlow::Break(())
             }
@@ -76,9 +72,9 @@ impl Driver<'_> {
             on_event(RunEvent::Progress {
                 elapsed: progress.elapsed,
                 total: match &self.pacer {
-                    Some(pacer) => progress
-                        .elapsed
-                        .max(scenario.duration.0 + Duration::from_nanos(pacer.delay())),
+                    Some(pacer) => {
+                        progress.elapsed.max(scenario.duration.0 + Duration::from_nanos(pacer.delay()))
+                    }
                     None if !scenario.has_steps() => progress.total,
                     None => progress.elapsed.max(scenario.duration.0),
                 },
@@ -146,9 +142,7 @@ impl Driver<'_> {
         if let (Some(obligations), Some(pacer)) = (&mut obligations, &self.pacer) {
             obligations.deadline = obligations.deadline.max(pacer.deadline().limit);
         }
-        let mut faults = faults
-            .with_obligations(obligations)
-            .with_episodes(scenario.episode_plan(seed));
+        let mut faults = faults.with_obligations(obligations).with_episodes(scenario.episode_plan(seed));
         faults.pacer.clone_from(&self.pacer);
         if let Some(series) = &mut faults.episodes {
             series.last_episode = Arc::clone(&self.run.steering.last_episode);
@@ -193,9 +187,7 @@ impl Driver<'_> {
                         }
         };
         let load = async {
-            let load = self
-                .generate_load(config, client, groups, strong_reader, outputs, end)
-                .await;
+            let load = self.generate_load(config, client, groups, strong_reader, outputs, end).await;
             load_over.notify_one();
             if load.is_err() {
                 failed.notify_one();
@@ -269,10 +261,7 @@ impl Driver<'_> {
     }
 
     fn record_of(&self, load: RunData, faults: FaultRunner) -> (RunRecord, FinalReadInput) {
-        let final_read_input = FinalReadInput {
-            workload: load.workload,
-            next_process: load.next_process,
-        };
+        let final_read_input = FinalReadInput { workload: load.workload, next_process: load.next_process };
         let period = LoadPeriod {
             load: load.load,
             response_times: load.latency_totals.headline_latencies().clone(),

@@ -72,11 +72,7 @@ impl Driver<'_> {
 
     /// After the final reads: records why the load has ended early. Returns whether it has.
     pub(super) fn stop_for_missing_key(&self, record: &mut RunRecord) -> bool {
-        let Some(missing) = self
-            .ended_for
-            .borrow()
-            .clone()
-            .filter(|_| record.final_reads_from.is_some())
+        let Some(missing) = self.ended_for.borrow().clone().filter(|_| record.final_reads_from.is_some())
         else {
             return false;
         };
@@ -88,11 +84,7 @@ impl Driver<'_> {
 
 /// `None` without an answer.
 async fn has_key(client: &Client, key: &str) -> Option<bool> {
-    match client
-        .get(key, Instant::now() + client.timeout())
-        .await
-        .answer()?
-    {
+    match client.get(key, Instant::now() + client.timeout()).await.answer()? {
         Answer::Read { value, .. } => Some(value.is_some()),
         _ => None,
     }

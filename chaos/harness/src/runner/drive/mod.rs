@@ -129,11 +129,7 @@ pub(super) async fn drive(
     let stop = by_hand::take_stop(&mut run);
     let run = &run;
     let scenario = run.scenario;
-    let client = if is_slow {
-        connect(scenario, &service, Reads::Linearizable)?
-    } else {
-        client
-    };
+    let client = if is_slow { connect(scenario, &service, Reads::Linearizable)? } else { client };
     let node_clients = node_reads::clients(scenario, &service)?;
     let serving = node_reads::count_serving(&node_clients, keys.probe()).await;
     let responding = node_reads::responding(scenario, &node_clients).await;
@@ -222,8 +218,7 @@ impl Driver<'_> {
             on_event(RunEvent::Settling);
             let mut interrupt = self.run.interrupt.clone();
             let settle = async {
-                self.settle(testbed, &final_read_input, &mut clients, &mut record)
-                    .await?;
+                self.settle(testbed, &final_read_input, &mut clients, &mut record).await?;
                 if record.final_write_acknowledged == Some(true) {
                     workloads.read_back(self.timeout_after_load()).await;
                 }
@@ -266,12 +261,9 @@ impl Driver<'_> {
         record.client_breaks.extend(self.client_breaks());
         self.note_unsupported_checks(testbed, &mut record);
         record.answers = self.recorder.take_answers();
-        record
-            .answers
-            .extend(self.monitor.log().requests().calls().answers());
+        record.answers.extend(self.monitor.log().requests().calls().answers());
         (record.events, record.observations) = self.recorder.clone().finish()?;
-        self.try_crash_states(testbed, &final_read_input, &mut record)
-            .await?;
+        self.try_crash_states(testbed, &final_read_input, &mut record).await?;
         Ok(record)
     }
 
@@ -315,9 +307,8 @@ impl Driver<'_> {
         let nodes = self.service.for_clients.iter();
         let own_names = &self.service.own_names;
         // Nodes name the leader as they call it themselves.
-        let nodes: Vec<(String, String)> = nodes
-            .map(|node| (own_names.own(&node.id).to_owned(), node.endpoint.clone()))
-            .collect();
+        let nodes: Vec<(String, String)> =
+            nodes.map(|node| (own_names.own(&node.id).to_owned(), node.endpoint.clone())).collect();
         Clients::start_with(&setup, &nodes, self.clock, Arc::new(self.sink()))
     }
 
@@ -360,20 +351,12 @@ impl Driver<'_> {
 
 /// The stalls so far, of this machine and of the others with nodes.
 async fn stalls(here: Option<&StallMonitor>, testbed: &Processes) -> Vec<Stall> {
-    [
-        here.map(StallMonitor::stalls).unwrap_or_default(),
-        testbed.stalls().await,
-    ]
-    .concat()
+    [here.map(StallMonitor::stalls).unwrap_or_default(), testbed.stalls().await].concat()
 }
 
 /// Connects a client to the cluster, through the proxies.
 pub(super) fn connect(scenario: &Scenario, service: &Service, reads: Reads) -> Result<Client, Failure> {
-    connect_with(
-        service.target.clone(),
-        service,
-        client_options(scenario, service, reads),
-    )
+    connect_with(service.target.clone(), service, client_options(scenario, service, reads))
 }
 
 fn connect_with(
@@ -381,11 +364,7 @@ fn connect_with(
     service: &Service,
     options: ClientOptions,
 ) -> Result<Client, Failure> {
-    let endpoints: Vec<&str> = service
-        .for_clients
-        .iter()
-        .map(|node| node.endpoint.as_str())
-        .collect();
+    let endpoints: Vec<&str> = service.for_clients.iter().map(|node| node.endpoint.as_str()).collect();
     Ok(Client::of(target, &endpoints, options)?)
 }
 
@@ -395,11 +374,7 @@ fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> Clien
         timeout: scenario.workload.timeout.0,
         // A joining node may become leader, but is not among the endpoints.
         dial_hints: scenario.has_fault(|effects| effects.adds_member),
-        route: if service.serves_anywhere {
-            Route::RoundRobin
-        } else {
-            Route::Leader
-        },
+        route: if service.serves_anywhere { Route::RoundRobin } else { Route::Leader },
         // Only reads from all nodes can reveal that one of them is behind.
         read_route: (reads == Reads::Serializable).then_some(Route::RoundRobin),
         reads,

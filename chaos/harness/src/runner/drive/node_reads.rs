@@ -51,9 +51,7 @@ pub(super) async fn count_serving(clients: &[(String, Client)], key: &str) -> us
 /// How many nodes answer a read of this key now.
 pub(super) async fn count_answers(clients: &[(String, Client)], key: &str) -> usize {
     let responses = ask_all(clients, key).await.into_iter();
-    responses
-        .filter(|(_, response)| *response != Response::Silent)
-        .count()
+    responses.filter(|(_, response)| *response != Response::Silent).count()
 }
 
 /// The nodes that respond to a probe. None is probed if all have to answer reads.
@@ -69,12 +67,7 @@ pub(super) async fn responding(scenario: &Scenario, clients: &[(String, Client)]
 
 async fn responds(client: &Client) -> bool {
     for _ in 0..ERRORS_MAX {
-        if client
-            .presence_of_all(READ_TIMEOUT)
-            .await
-            .iter()
-            .all(Result::is_ok)
-        {
+        if client.presence_of_all(READ_TIMEOUT).await.iter().all(Result::is_ok) {
             return true;
         }
     }
@@ -87,12 +80,8 @@ impl Driver<'_> {
     pub(super) async fn overdue_nodes(&self, record: &RunRecord) -> Vec<String> {
         if self.run.scenario.is_drill() {
             // Only the user knows whether a command or an operator was meant to bring them back.
-            let silent = self
-                .monitor
-                .signs()
-                .silent_nodes()
-                .into_iter()
-                .filter(|_| !record.windows.is_empty());
+            let silent =
+                self.monitor.signs().silent_nodes().into_iter().filter(|_| !record.windows.is_empty());
             return silent.map(|node| self.service.nodes[node].id.clone()).collect();
         }
         let mut suspects = record.exited_nodes.clone();
@@ -107,17 +96,12 @@ impl Driver<'_> {
         // The next wait reports a client that cannot be made.
         let mut late = clients(self.run.scenario, &self.service).unwrap_or_default();
         late.retain(|(node, _)| suspects.contains(node));
-        let (seen, nodes) = (
-            self.ask_for_last_write(&late).await,
-            self.service.for_clients.len(),
-        );
+        let (seen, nodes) = (self.ask_for_last_write(&late).await, self.service.for_clients.len());
         // In some stores, sound followers answer no reads.
         let is_out =
             |response| response == Response::Gone || (response == Response::Silent && self.serving == nodes);
         let out = Vec::from_iter(
-            seen.responses
-                .into_iter()
-                .filter_map(|(node, response)| is_out(response).then_some(node)),
+            seen.responses.into_iter().filter_map(|(node, response)| is_out(response).then_some(node)),
         );
         if 2 * out.len() < nodes { out } else { Vec::new() }
     }
@@ -136,12 +120,7 @@ impl Driver<'_> {
             nodes: self.service.for_clients.len(),
             serving: self.serving.min(clients.len()),
             serves_anywhere: self.service.serves_anywhere,
-            damaged: self
-                .service
-                .names()
-                .into_iter()
-                .filter(|node| damage.lasts(node))
-                .collect(),
+            damaged: self.service.names().into_iter().filter(|node| damage.lasts(node)).collect(),
             timeout_min: since.elapsed() + READ_TIMEOUT,
             wait: None,
             unread: Vec::new(),
@@ -149,10 +128,8 @@ impl Driver<'_> {
         let (timeout, must_agree) = (reads.timeout(scenario, record), record.must_agree(scenario));
         loop {
             let began = since.elapsed();
-            let mut seen = vec![KeyResponses {
-                serving: reads.serving,
-                ..self.ask_for_last_write(&clients).await
-            }];
+            let mut seen =
+                vec![KeyResponses { serving: reads.serving, ..self.ask_for_last_write(&clients).await }];
             for (key, &serving) in self.keys.shard_probes().iter().zip(&self.serving_shards) {
                 if !reads.suffice(&seen, must_agree) {
                     break;
@@ -164,11 +141,7 @@ impl Driver<'_> {
                     responses,
                 });
             }
-            let round = Round {
-                began,
-                ended: since.elapsed(),
-                seen,
-            };
+            let round = Round { began, ended: since.elapsed(), seen };
             if began >= timeout || reads.suffice(&round.seen, must_agree) {
                 reads.wait = Some(Wait::new(previous, round));
                 return Ok(reads);
@@ -191,11 +164,7 @@ impl Driver<'_> {
                 *response = Response::Gone;
             }
         }
-        KeyResponses {
-            shard_key: None,
-            serving: self.serving,
-            responses,
-        }
+        KeyResponses { shard_key: None, serving: self.serving, responses }
     }
 }
 
@@ -211,9 +180,7 @@ async fn ask(client: &Client, key: &str) -> Response {
     let deadline = Instant::now() + READ_TIMEOUT.max(client.timeout());
     for _ in 0..ERRORS_MAX {
         match client.get(key, deadline).await.answer() {
-            Some(Answer::Read {
-                value: Some(value), ..
-            }) if value == LAST_VALUE => return Response::Current,
+            Some(Answer::Read { value: Some(value), .. }) if value == LAST_VALUE => return Response::Current,
             Some(_) => return Response::Behind,
             None => {}
         }

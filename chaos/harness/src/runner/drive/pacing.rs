@@ -28,28 +28,17 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
             pacer.adapt();
         }
     };
-    let Some(file) = scenario
-        .cluster
-        .target
-        .file()
-        .filter(|_| scenario.measures_deadlines())
-    else {
+    let Some(file) = scenario.cluster.target.file().filter(|_| scenario.measures_deadlines()) else {
         let waits =
             !scenario.has_steps() && has_writes(scenario) && awaits_recovery(scenario, &scenario.expand());
-        let deadline = written(within).unwrap_or(Deadline::new(
-            Duration::from_nanos(TRAFFIC_PATIENCE),
-            Basis::Scenario,
-        ));
+        let deadline =
+            written(within).unwrap_or(Deadline::new(Duration::from_nanos(TRAFFIC_PATIENCE), Basis::Scenario));
         return waits.then(|| Pacer::new(deadline)).inspect(adapt_to_commands);
     };
     let in_file = file.recovery_time().zip(file.recovers_within.as_ref());
     let in_file =
         in_file.map(|(limit, field)| Deadline::new(limit, Basis::StoreFile(file.cite(field.location()))));
-    let pacer = Pacer::new(
-        written(within)
-            .or(in_file)
-            .unwrap_or_else(|| scenario.measured_deadline(start)),
-    );
+    let pacer = Pacer::new(written(within).or(in_file).unwrap_or_else(|| scenario.measured_deadline(start)));
     // With `suitable-scenarios`, the faults in an external cluster last no longer than `chaos validate` has announced.
     if within == Within::ADAPTIVE && !(run.is_external() && file.assumes(Assumption::SuitableScenarios)) {
         pacer.adapt();
@@ -88,9 +77,7 @@ impl Driver<'_> {
         };
         let scenario = self.run.scenario;
         let end = begin + scenario.duration.0.as_nanos() as Nanos;
-        pacer
-            .end_of_load(self.clock, end, awaits_recovery(scenario, plan))
-            .await;
+        pacer.end_of_load(self.clock, end, awaits_recovery(scenario, plan)).await;
     }
 
     /// At the end of the load, waits a little for the operations and observations that a verdict needs. A greater `min_acknowledged` than
@@ -101,9 +88,7 @@ impl Driver<'_> {
         let has_enough = || {
             self.acknowledged.load(Ordering::Relaxed) >= needed
                 && (!has_writes(scenario) || self.pacer.as_ref().is_none_or(Pacer::has_seen_writes))
-                && self
-                    .recorder
-                    .with_observations(|all| has_enough_observations(scenario, all))
+                && self.recorder.with_observations(|all| has_enough_observations(scenario, all))
                 && workloads_have_enough()
         };
         let until = self.clock.now() + TRAFFIC_PATIENCE;
@@ -114,13 +99,8 @@ impl Driver<'_> {
 
     /// The time for the first answer after the load.
     pub(super) fn timeout_after_load(&self) -> Duration {
-        let pacer = self
-            .pacer
-            .as_ref()
-            .filter(|pacer| !pacer.has_missed_deadline(self.clock.now()));
-        pacer
-            .map_or(Duration::ZERO, |pacer| pacer.deadline().limit)
-            .max(FINAL_READS_TIMEOUT)
+        let pacer = self.pacer.as_ref().filter(|pacer| !pacer.has_missed_deadline(self.clock.now()));
+        pacer.map_or(Duration::ZERO, |pacer| pacer.deadline().limit).max(FINAL_READS_TIMEOUT)
     }
 
     /// The deadlines after a load of this length.

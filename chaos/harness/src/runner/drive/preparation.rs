@@ -41,10 +41,7 @@ pub(super) async fn wait_for_service(
         capacity::reconnect(run.scenario, &testbed.service()).await?;
     }
     if let Some(shards) = ShardProbes::of(run.scenario, &testbed.service(), keys)? {
-        shards
-            .write_all(limit)
-            .await
-            .map_err(|why| Failure::NoFirstWrite(limit, why))?;
+        shards.write_all(limit).await.map_err(|why| Failure::NoFirstWrite(limit, why))?;
     }
     adapter::guard(run, testbed).await?;
     Ok(latency)
@@ -67,8 +64,7 @@ pub(super) async fn adapt_scenario(
     let patient = &run.with_scenario(patient.as_ref());
     let capacity = capacity::measure(patient, client, keys.probe(), latency).await;
     let mut scenario = if run.scenario.lacks_failover_time() {
-        run.scenario
-            .with_failover_time(failover::measure(patient, testbed, client, keys).await?)
+        run.scenario.with_failover_time(failover::measure(patient, testbed, client, keys).await?)
     } else if capacity.is_some() {
         run.scenario.clone()
     } else {

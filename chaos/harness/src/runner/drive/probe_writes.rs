@@ -25,10 +25,7 @@ pub(super) async fn wait_until_ready(
     if !testbed.wait_until_settled(settle_limit).await {
         return Err(settle_limit);
     }
-    write_once(scenario, client, key, limit)
-        .await
-        .map(drop)
-        .ok_or(limit)
+    write_once(scenario, client, key, limit).await.map(drop).ok_or(limit)
 }
 
 /// The time for one attempt of [`write_once`].
@@ -60,16 +57,8 @@ pub(super) async fn write_value(
     value: &str,
     limit: Duration,
 ) -> Option<u64> {
-    let write = ProbeWrite {
-        client,
-        key,
-        value: Some(value),
-        timeout: attempt_timeout(scenario),
-    };
-    timeout(limit, write.until_acknowledged(SAMPLE_INTERVAL, |_| true))
-        .await
-        .ok()?
-        .ok()
+    let write = ProbeWrite { client, key, value: Some(value), timeout: attempt_timeout(scenario) };
+    timeout(limit, write.until_acknowledged(SAMPLE_INTERVAL, |_| true)).await.ok()?.ok()
 }
 
 /// A write that shows whether a store serves.
@@ -84,20 +73,13 @@ pub(super) struct ProbeWrite<'a> {
 
 impl<'a> ProbeWrite<'a> {
     pub(super) fn new(client: &'a Client, key: &'a str, timeout: Duration) -> ProbeWrite<'a> {
-        ProbeWrite {
-            client,
-            key,
-            value: None,
-            timeout,
-        }
+        ProbeWrite { client, key, value: None, timeout }
     }
 
     /// Makes one attempt, and returns the index of the write.
     pub(super) async fn attempt(&self) -> Result<u64, Failure> {
-        let (value, until) = (
-            self.value.map_or_else(probe_value, str::to_owned),
-            Instant::now() + self.timeout,
-        );
+        let (value, until) =
+            (self.value.map_or_else(probe_value, str::to_owned), Instant::now() + self.timeout);
         match self.client.put(self.key, &value, until.into()).await.outcome {
             Outcome::Ok(answer) => Ok(answer.index()),
             Outcome::Failed(failure) | Outcome::Unknown(failure) => Err(failure),

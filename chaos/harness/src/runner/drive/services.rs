@@ -61,11 +61,7 @@ pub(super) async fn at_each_node(
 impl Driver<'_> {
     pub(super) fn prober(&self) -> Result<Prober<NodeClients>, Failure> {
         let (scenario, service) = (self.run.scenario, &self.service);
-        let reads = if self.at_each_node.usual_reads {
-            Reads::Linearizable
-        } else {
-            Reads::Serializable
-        };
+        let reads = if self.at_each_node.usual_reads { Reads::Linearizable } else { Reads::Serializable };
         let nodes = service.nodes.iter().map(|node| {
             let client = node_client(scenario, service, node, service.target.clone(), reads)?;
             Ok((node.endpoint.clone(), client))
@@ -91,9 +87,7 @@ impl Driver<'_> {
             record.final_write_acknowledged == Some(true) && record.were_nodes_read(self.run.scenario);
         if serves && self.online.halt().is_none() {
             let scenario = self.run.scenario;
-            let deadline = record
-                .recovery_limit(scenario)
-                .max(record.convergence_limit(scenario));
+            let deadline = record.recovery_limit(scenario).max(record.convergence_limit(scenario));
             if scenario.is_drill() {
                 prober.leave_out(&record.overdue_nodes);
             }
@@ -120,10 +114,7 @@ impl ProbeClients<Processes> for NodeClients {
     async fn execute(&mut self, _: &mut Processes, node: usize, call: &Call, timeout: Duration) -> Reply {
         let until = Instant::now() + timeout.max(self.timeout_min);
         let result = self.nodes[node].1.execute(call, until).await;
-        Reply {
-            outcome: result.outcome,
-            term: result.term,
-        }
+        Reply { outcome: result.outcome, term: result.term }
     }
 
     fn record(&mut self, _: &mut Processes, event: Event) {

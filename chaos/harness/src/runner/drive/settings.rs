@@ -17,11 +17,7 @@ pub(super) async fn in_force(run: &Run<'_>, testbed: &Processes) -> Result<Setti
     for (name, given) in run.scenario.given_settings(&[]) {
         if let Some(in_force) = told.get(&name).filter(|in_force| !is_same(in_force, &given)) {
             let (given, in_force) = (mask_setting(&name, &given), mask_setting(&name, in_force));
-            return Err(Failure::NotInForce {
-                name,
-                given,
-                in_force,
-            });
+            return Err(Failure::NotInForce { name, given, in_force });
         }
     }
     let mut settings = run.scenario.given_settings(&run.options.node_arguments);

@@ -61,21 +61,14 @@ impl Driver<'_> {
     ) -> Result<(), Failure> {
         let mut sessions = clients.finish_writing(Instant::now() + FINAL_READS_TIMEOUT).await;
         // If the nodes never agree on a leader, the final reads and the check of convergence will show it.
-        testbed
-            .wait_until_settled(self.time_to_settle(testbed, record))
-            .await;
+        testbed.wait_until_settled(self.time_to_settle(testbed, record)).await;
         let (workload, process) = (&final_read_input.workload, final_read_input.next_process);
         let damage = testbed.damage();
         let has_exact_samples = self.run.scenario.assumes(Assumption::ExactSamples);
         let plan = if has_exact_samples {
-            FinalReadPlan {
-                client: self.client.clone(),
-                limit: self.timeout_after_load(),
-                at_nodes: true,
-            }
+            FinalReadPlan { client: self.client.clone(), limit: self.timeout_after_load(), at_nodes: true }
         } else {
-            self.wait_before_final_reads(testbed, workload, clients, record)
-                .await?
+            self.wait_before_final_reads(testbed, workload, clients, record).await?
         };
         let from = self.clock.now();
         record.final_reads_from = Some(from);
@@ -87,15 +80,9 @@ impl Driver<'_> {
             process,
             self.read_pace(),
         );
-        let reads = keys
-            .through_cluster((Instant::now() + plan.limit).into(), FINAL_READS_TIMEOUT)
-            .await;
+        let reads = keys.through_cluster((Instant::now() + plan.limit).into(), FINAL_READS_TIMEOUT).await;
         // The sessions get no time of their own if the cluster has stopped answering.
-        let time_left = if reads.unread.is_empty() {
-            FINAL_READS_TIMEOUT
-        } else {
-            Duration::ZERO
-        };
+        let time_left = if reads.unread.is_empty() { FINAL_READS_TIMEOUT } else { Duration::ZERO };
         self.record_reads(reads, record)?;
         sessions.final_reads(Instant::now() + time_left).await;
         if self.online.halt().is_some() {
@@ -117,9 +104,7 @@ impl Driver<'_> {
             && record.must_agree(self.run.scenario)
             && record.final_write_acknowledged == Some(true)
         {
-            let (reads, unread) = keys
-                .at_nodes(self.node_readers()?, self.keys.probe(), LAST_VALUE)
-                .await;
+            let (reads, unread) = keys.at_nodes(self.node_readers()?, self.keys.probe(), LAST_VALUE).await;
             self.record_reads(reads, record)?;
             record.node_reads.unread = unread.into_iter().map(|(node, why)| (node, why.into())).collect();
         }
@@ -133,10 +118,7 @@ impl Driver<'_> {
         let has_grpc =
             target.codec(None).is_none() && nodes.all(|node| target.carrier(&node.endpoint).is_none());
         if self.is_slow {
-            ReadPace::Slow {
-                clients: scenario.total_clients().into(),
-                timeout: scenario.workload.timeout.0,
-            }
+            ReadPace::Slow { clients: scenario.total_clients().into(), timeout: scenario.workload.timeout.0 }
         } else if has_grpc && !self.run.is_external() {
             ReadPace::Multiplexed
         } else {
@@ -158,10 +140,7 @@ impl Driver<'_> {
             return Duration::ZERO;
         }
         let healed = record.windows.iter().filter_map(|window| window.healed).max();
-        let spent = self
-            .clock
-            .instant_of(healed.unwrap_or(record.load.ended))
-            .elapsed();
+        let spent = self.clock.instant_of(healed.unwrap_or(record.load.ended)).elapsed();
         SETTLE_TIMEOUT.saturating_sub(spent).max(SETTLE_TIME_MIN)
     }
 
@@ -194,9 +173,7 @@ impl Driver<'_> {
             let exited = testbed.staying_down().into_iter();
             record.exited_nodes = exited.map(|node| testbed.name(node)).collect();
             record.overdue_nodes = self.overdue_nodes(record).await;
-            clients
-                .catch_up(index, Instant::now() + FINAL_READS_TIMEOUT)
-                .await;
+            clients.catch_up(index, Instant::now() + FINAL_READS_TIMEOUT).await;
         }
         last.is_some()
     }
@@ -209,9 +186,7 @@ impl Driver<'_> {
         clients: &mut Clients,
         record: &mut RunRecord,
     ) -> Digests {
-        let serves = self
-            .write_for_watches(testbed, FINAL_READS_TIMEOUT, clients, record)
-            .await;
+        let serves = self.write_for_watches(testbed, FINAL_READS_TIMEOUT, clients, record).await;
         let within = record.convergence_limit(self.run.scenario);
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
@@ -248,11 +223,7 @@ impl Driver<'_> {
 /// Whether a node answers at `since` or later, but has reported no digest in the [`DIGEST_TIMEOUT`] before its last answer.
 fn lack_digests(samples: &[NodeSample], nodes: &[String], since: Nanos) -> bool {
     nodes.iter().any(|node| {
-        let mut own = samples
-            .iter()
-            .rev()
-            .filter(|sample| sample.node == *node)
-            .peekable();
+        let mut own = samples.iter().rev().filter(|sample| sample.node == *node).peekable();
         let Some(last) = own.peek().filter(|last| last.time >= since).map(|last| last.time) else {
             return false;
         };
@@ -267,15 +238,11 @@ fn only_a_digest_is_missing(samples: &[NodeSample], nodes: &[String], since: Nan
         let sample = samples.iter().rfind(|sample| sample.node == *node)?;
         (sample.time >= since && sample.is_answer()).then_some(sample)
     };
-    nodes
-        .iter()
-        .map(latest)
-        .collect::<Option<Vec<_>>>()
-        .is_some_and(|latest| {
-            latest.iter().all(|sample| sample.applied == latest[0].applied)
-                && latest.iter().any(|sample| sample.digest.is_none())
-                && samples.iter().any(|sample| sample.digest.is_some())
-        })
+    nodes.iter().map(latest).collect::<Option<Vec<_>>>().is_some_and(|latest| {
+        latest.iter().all(|sample| sample.applied == latest[0].applied)
+            && latest.iter().any(|sample| sample.digest.is_none())
+            && samples.iter().any(|sample| sample.digest.is_some())
+    })
 }
 
 #[cfg(test)]
@@ -311,10 +278,7 @@ mod tests {
         let whole = || sample("n1", 5, Some("a"));
         assert!(is_missing(whole(), sample("n2", 5, None), 10));
         assert!(!is_missing(whole(), sample("n2", 5, None), 11), "it is too early");
-        assert!(
-            !is_missing(whole(), sample("n2", 4, None), 10),
-            "n2 still catches up"
-        );
+        assert!(!is_missing(whole(), sample("n2", 4, None), 10), "n2 still catches up");
         assert!(!is_missing(sample("n1", 5, None), sample("n2", 5, None), 10));
     }
 }

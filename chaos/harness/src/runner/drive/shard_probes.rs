@@ -39,10 +39,8 @@ impl ShardProbes {
         if !scenario.cluster.target.has_shards() {
             return Ok(None);
         }
-        let options = ClientOptions {
-            route: Route::Leader,
-            ..client_options(scenario, service, Reads::Linearizable)
-        };
+        let options =
+            ClientOptions { route: Route::Leader, ..client_options(scenario, service, Reads::Linearizable) };
         Ok(Some(ShardProbes {
             client: connect_with(service.target.clone(), service, options)?,
             keys: keys.shard_probes().to_vec(),
@@ -57,9 +55,7 @@ impl ShardProbes {
         for key in &self.keys {
             let began = Instant::now();
             let write = ProbeWrite::new(&self.client, key, self.timeout);
-            let written = write
-                .until_acknowledged(SPACING, |_| Instant::now() < deadline)
-                .await;
+            let written = write.until_acknowledged(SPACING, |_| Instant::now() < deadline).await;
             written.map_err(|error| format!("the shard of the key `{key}` takes no write: {error}"))?;
             // Of several writes that had to be repeated, the last counts.
             slowest = slowest.max((began.elapsed().min(self.timeout / 2), Instant::now()));
@@ -74,9 +70,8 @@ impl ShardProbes {
         clock: RunClock,
         events: &ClusterEvents,
     ) -> Infallible {
-        let spacing = lowered_rate.map_or(SPACING, |rate| {
-            SPACING.max(Duration::from_secs_f64(OPERATIONS_PER_PROBE / rate))
-        });
+        let spacing = lowered_rate
+            .map_or(SPACING, |rate| SPACING.max(Duration::from_secs_f64(OPERATIONS_PER_PROBE / rate)));
         let period = spacing * self.keys.len() as u32;
         let retry_pause = lowered_rate.map_or(SPACING, |_| period);
         let written = &Mutex::new(vec![None; self.keys.len()]);
@@ -111,10 +106,6 @@ impl ShardProbes {
     fn record(&self, key: &str, from: Nanos, until: Nanos, error: String) {
         let mut waits = self.waits.lock().unwrap_or_else(PoisonError::into_inner);
         waits.retain(|wait| wait.period.from != from || wait.key != key);
-        waits.push(ShardWait {
-            key: key.to_owned(),
-            period: Period { from, until },
-            error,
-        });
+        waits.push(ShardWait { key: key.to_owned(), period: Period { from, until }, error });
     }
 }

@@ -25,9 +25,7 @@ pub(super) async fn read(
 ) -> Infallible {
     let (mut process, mut number) = (FIRST_STRONG_READER, 0);
     loop {
-        let call = Call::Get {
-            key: workload.key(number),
-        };
+        let call = Call::Get { key: workload.key(number) };
         let template = EventTemplate::of(process, &call, workload).expect("a read has one key");
         // The load notices if the run has to stop.
         let _ = sink.event(template.invocation());

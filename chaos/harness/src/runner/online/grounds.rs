@@ -64,21 +64,13 @@ mod tests {
             "name: a\nduration: 30s\ncluster: {{ target: {store} }}\nfaults: [{fault}: {{ target: n1, at: 5s, for: 2s }}]"
         );
         let scenario = Scenario::parse("a.yaml", &text).expect("it is valid");
-        Grounds::of(
-            &scenario,
-            &scenario.guarantees(&scenario.given_settings(&[])),
-            keep_going,
-        )
+        Grounds::of(&scenario, &scenario.guarantees(&scenario.given_settings(&[])), keep_going)
     }
 
     #[test]
     fn nothing_that_a_manual_or_a_fault_may_excuse_stops_a_run() {
         let stops = |one: Grounds| {
-            [
-                one.indexes,
-                one.invariants,
-                one.values.is_some_and(|rules| rules.forbids_stale_reads),
-            ]
+            [one.indexes, one.invariants, one.values.is_some_and(|rules| rules.forbids_stale_reads)]
         };
         assert_eq!(stops(grounds("etcd", "kill", false)), [true; 3]);
         assert_eq!(stops(grounds("redis", "kill", false)), [false; 3]);

@@ -23,10 +23,7 @@ impl ReportedLeaders {
         if sample.role != Role::Leader {
             return None;
         }
-        let first = self
-            .by_term
-            .entry(sample.term)
-            .or_insert_with(|| sample.node.clone());
+        let first = self.by_term.entry(sample.term).or_insert_with(|| sample.node.clone());
         if *first == sample.node {
             return None;
         }
@@ -47,12 +44,7 @@ mod tests {
         let mut reported = ReportedLeaders::default();
         leaders.iter().enumerate().any(|(number, &(node, term))| {
             reported.has_fault_begun = number >= first_fault;
-            reported
-                .follow(&NodeSample {
-                    term,
-                    ..NodeSample::bare(node, 0, Role::Leader)
-                })
-                .is_some()
+            reported.follow(&NodeSample { term, ..NodeSample::bare(node, 0, Role::Leader) }).is_some()
         })
     }
 
@@ -66,23 +58,14 @@ mod tests {
 
     #[test]
     fn a_leader_with_the_term_in_which_it_followed_stops_nothing() {
-        let mut reported = ReportedLeaders {
-            has_fault_begun: true,
-            ..ReportedLeaders::default()
-        };
+        let mut reported = ReportedLeaders { has_fault_begun: true, ..ReportedLeaders::default() };
         for (node, role, term) in [
             ("n1", Role::Leader, 1),
             ("n2", Role::Leader, 2),
             ("n3", Role::Follower, 2),
             ("n3", Role::Leader, 2),
         ] {
-            assert_eq!(
-                reported.follow(&NodeSample {
-                    term,
-                    ..NodeSample::bare(node, 0, role)
-                }),
-                None
-            );
+            assert_eq!(reported.follow(&NodeSample { term, ..NodeSample::bare(node, 0, role) }), None);
         }
     }
 }

@@ -61,11 +61,7 @@ impl OnlineChecker {
             is_finished: false,
             halt_sender,
         };
-        OnlineChecker {
-            grounds,
-            state: Arc::new(Mutex::new(state)),
-            halted,
-        }
+        OnlineChecker { grounds, state: Arc::new(Mutex::new(state)), halted }
     }
 
     /// The hook for the load generator, if anything may stop it. Only the values of the load are followed: after it, a stop saves no time.
@@ -99,11 +95,7 @@ impl OnlineChecker {
         let mut state = self.lock();
         // A violation since then is found in the whole record, and must not make the load look complete.
         state.halt = None;
-        state.stop(
-            missing.seen,
-            format!("{} ({})", missing.sentence, missing.key),
-            None,
-        );
+        state.stop(missing.seen, format!("{} ({})", missing.sentence, missing.key), None);
     }
 
     /// Tells the checker that a fault has begun.
@@ -127,11 +119,7 @@ impl OnlineChecker {
                 if let Some(sentence) = state.leaders.as_mut().and_then(|leaders| leaders.follow(sample))
                     && has_terms()
                 {
-                    state.stop(
-                        sample.time,
-                        sentence,
-                        Some(CheckName::OneLeaderPerTerm.to_string()),
-                    );
+                    state.stop(sample.time, sentence, Some(CheckName::OneLeaderPerTerm.to_string()));
                 }
             });
         }
@@ -189,12 +177,7 @@ impl State {
             return;
         }
         (self.freeze)();
-        self.halt = Some(Halt {
-            seen,
-            frozen: self.clock.now(),
-            sentence,
-            invariant,
-        });
+        self.halt = Some(Halt { seen, frozen: self.clock.now(), sentence, invariant });
         self.halt_sender.send_replace(true);
     }
 }
@@ -209,19 +192,12 @@ mod tests {
     use checker;
 
     fn online(enabled: bool) -> OnlineChecker {
-        let grounds = Grounds {
-            indexes: enabled,
-            invariants: enabled,
-            ..Grounds::default()
-        };
+        let grounds = Grounds { indexes: enabled, invariants: enabled, ..Grounds::default() };
         OnlineChecker::new(Box::new(|| {}), RunClock::start(), grounds)
     }
 
     fn leader(node: &str, time: Nanos) -> NodeSample {
-        NodeSample {
-            term: 7,
-            ..NodeSample::bare(node, time, Role::Leader)
-        }
+        NodeSample { term: 7, ..NodeSample::bare(node, time, Role::Leader) }
     }
 
     /// Reports two leaders of one term, and calls `then` after the first.
@@ -265,10 +241,7 @@ mod tests {
             events.push(event(time + 1, EventKind::Ok, value, Some(index)));
         }
         let online = online(true);
-        let is_break: Vec<bool> = events
-            .iter()
-            .map(|event| online.check_event(event).is_break())
-            .collect();
+        let is_break: Vec<bool> = events.iter().map(|event| online.check_event(event).is_break()).collect();
         assert_eq!(is_break, [false, false, false, true]);
         let halt = online.halt().expect("the run is over");
         assert_eq!((halt.seen, halt.invariant), (4, None));
@@ -282,15 +255,8 @@ mod tests {
     fn a_sample_that_violates_an_invariant_stops_the_load() {
         let online = two_leaders(true, |online| assert!(online.check_event(&read()).is_continue()));
         let halt = online.halt().expect("the run is over");
-        assert_eq!(
-            (halt.seen, halt.invariant.as_deref()),
-            (2, Some("one_leader_per_term"))
-        );
-        assert!(
-            halt.sentence.contains("two leaders in term 7"),
-            "{}",
-            halt.sentence
-        );
+        assert_eq!((halt.seen, halt.invariant.as_deref()), (2, Some("one_leader_per_term")));
+        assert!(halt.sentence.contains("two leaders in term 7"), "{}", halt.sentence);
         assert!(*online.halted.borrow());
         assert!(online.check_event(&read()).is_break());
     }

@@ -89,9 +89,7 @@ impl ValueOrder {
 
     /// A missing key, if the store has acknowledged a write that began at `since` or later.
     pub(super) fn missing(&self, since: Nanos) -> Option<Missing> {
-        self.missing
-            .clone()
-            .filter(|_| !self.has_value_returned && self.last_write >= since)
+        self.missing.clone().filter(|_| !self.has_value_returned && self.last_write >= since)
     }
 
     /// Describes the violation that the next event shows. Events come in order of time, and include all writes to their keys.
@@ -142,8 +140,7 @@ impl ValueOrder {
 
     fn invoke(&mut self, event: &Event) {
         let key = self.keys.entry(event.key.clone()).or_default();
-        self.missing
-            .take_if(|missing| event.f != Function::Read && missing.key == event.key);
+        self.missing.take_if(|missing| event.f != Function::Read && missing.key == event.key);
         let open = match (event.f, &event.value) {
             (Function::Read, _) => Open::Read(key.newest),
             (_, Value::One(value) | Value::Pair(_, Some(value))) => {
@@ -176,18 +173,12 @@ impl ValueOrder {
     }
 
     fn read_value(&mut self, read: &Event, value: &str, newest: Option<Nanos>) -> Option<String> {
-        let write = self
-            .writes
-            .get(value)
-            .filter(|write| write.key == read.key && !write.is_repeated)?;
+        let write = self.writes.get(value).filter(|write| write.key == read.key && !write.is_repeated)?;
         if write.has_failed && self.rules.trusts_errors {
             return Some(format!("{value}, the value of a failed write"));
         }
         self.has_value_returned |= Some(write.began) <= self.keys.get(&read.key)?.missed;
-        let is_stale = write
-            .settled
-            .zip(newest)
-            .is_some_and(|(settled, newest)| settled < newest);
+        let is_stale = write.settled.zip(newest).is_some_and(|(settled, newest)| settled < newest);
         self.settle(value, read.time);
         (is_stale && self.rules.forbids_stale_reads)
             .then(|| format!("{value}, which was overwritten before the read began"))
@@ -226,11 +217,8 @@ mod tests {
 
     use super::*;
 
-    const ALL: ValueRules = ValueRules {
-        forbids_stale_reads: true,
-        trusts_errors: true,
-        trusts_acknowledgements: true,
-    };
+    const ALL: ValueRules =
+        ValueRules { forbids_stale_reads: true, trusts_errors: true, trusts_acknowledgements: true };
 
     /// `w` writes, `f` fails to, `u` may have, `t` does with a truncated response; `d` deletes, `x` fails to, and `r` reads. The value follows.
     fn operation(process: u64, word: &str, (from, until): (Nanos, Nanos)) -> [Event; 2] {
@@ -243,28 +231,15 @@ mod tests {
             "u" => (Function::Write, EventKind::Info),
             _ => (Function::Write, EventKind::Ok),
         };
-        let value = if value.is_empty() {
-            Value::Absent
-        } else {
-            Value::One(value.into())
-        };
-        let asked = if f == Function::Read {
-            Value::Absent
-        } else {
-            value.clone()
-        };
+        let value = if value.is_empty() { Value::Absent } else { Value::One(value.into()) };
+        let asked = if f == Function::Read { Value::Absent } else { value.clone() };
         let mut end = Event::bare(process, kind, f, "k".into(), value, until);
         end.error = (letter == "t").then(|| NO_LENGTH.into());
-        [
-            Event::bare(process, EventKind::Invoke, f, "k".into(), asked, from),
-            end,
-        ]
+        [Event::bare(process, EventKind::Invoke, f, "k".into(), asked, from), end]
     }
 
     fn events(script: &str) -> impl Iterator<Item = Event> {
-        (0..)
-            .zip(script.split(' '))
-            .flat_map(|(n, word)| operation(n, word, (2 * n, 2 * n + 1)))
+        (0..).zip(script.split(' ')).flat_map(|(n, word)| operation(n, word, (2 * n, 2 * n + 1)))
     }
 
     fn stops(rules: ValueRules, script: &str) -> bool {
@@ -285,14 +260,8 @@ mod tests {
             ("wa r ra", false),
             ("wa r ra wb r", false),
         ] {
-            let mut order = ValueOrder::new(ValueRules {
-                trusts_errors: false,
-                ..ALL
-            });
-            assert!(
-                events(script).all(|event| order.follow(&event).is_none()),
-                "{script}"
-            );
+            let mut order = ValueOrder::new(ValueRules { trusts_errors: false, ..ALL });
+            assert!(events(script).all(|event| order.follow(&event).is_none()), "{script}");
             assert_eq!(order.missing(0).is_some(), expected, "{script}");
             assert_eq!(order.missing(100), None, "{script}");
         }
@@ -302,18 +271,9 @@ mod tests {
     fn a_wrong_read_stops_a_run_unless_it_may_be_allowed_or_doubted() {
         let rules = [
             ALL,
-            ValueRules {
-                forbids_stale_reads: false,
-                ..ALL
-            },
-            ValueRules {
-                trusts_errors: false,
-                ..ALL
-            },
-            ValueRules {
-                trusts_acknowledgements: false,
-                ..ALL
-            },
+            ValueRules { forbids_stale_reads: false, ..ALL },
+            ValueRules { trusts_errors: false, ..ALL },
+            ValueRules { trusts_acknowledgements: false, ..ALL },
         ];
         for (script, expected) in [
             ("wa wb ra", [true, false, true, false]),
@@ -341,11 +301,7 @@ mod tests {
             for process in 0..5 {
                 let [word, from, length] = [10, 12, 4].map(|bound| random.next_u64() % bound);
                 let from = 10 * from + process;
-                events.extend(operation(
-                    process,
-                    words[word as usize],
-                    (from, from + 10 * length + 5),
-                ));
+                events.extend(operation(process, words[word as usize], (from, from + 10 * length + 5)));
             }
             events.sort_by_key(|event| event.time);
             let mut order = ValueOrder::new(ALL);
@@ -353,10 +309,7 @@ mod tests {
                 stopped += 1;
                 let checks = checker::check_history(&events[..=last], &checker::Options::default());
                 let check = checks.iter().find(|check| check.name == CheckName::Linearizable);
-                assert!(
-                    check.is_some_and(crate::analysis::history::is_violation),
-                    "{events:?}"
-                );
+                assert!(check.is_some_and(crate::analysis::history::is_violation), "{events:?}");
             }
         }
         assert!(stopped > 50, "{stopped}");

@@ -24,10 +24,7 @@ type Column<'a> = (&'a str, Box<dyn Fn(Capability, &str) -> bool + 'a>);
 fn rows() -> Vec<(String, BTreeSet<Vec<Capability>>)> {
     let mut faults = BTreeMap::<String, BTreeSet<_>>::new();
     for fault in samples() {
-        faults
-            .entry(format!("`{}`", fault.kind.name()))
-            .or_default()
-            .insert(fault.kind.capabilities());
+        faults.entry(format!("`{}`", fault.kind.name())).or_default().insert(fault.kind.capabilities());
     }
     let others = [
         ("`target: leader`, `follower` …", Capability::Leader),
@@ -37,9 +34,7 @@ fn rows() -> Vec<(String, BTreeSet<Vec<Capability>>)> {
         ("`sessions`", Capability::Sessions),
     ];
     let others = others.map(|(name, capability)| (name.to_owned(), capability));
-    let workloads = KINDS
-        .iter()
-        .map(|kind| (format!("`{}`", kind.name()), Capability::Workloads));
+    let workloads = KINDS.iter().map(|kind| (format!("`{}`", kind.name()), Capability::Workloads));
     let others = others
         .into_iter()
         .chain(workloads)
@@ -93,9 +88,7 @@ fn tables() -> String {
     let offers = |store: &Store, need, subject: &str| {
         super::offers(store, need, subject)
             || (store.user_file().is_some()
-                && with_programs
-                    .iter()
-                    .any(|file| super::offers(file, need, subject)))
+                && with_programs.iter().any(|file| super::offers(file, need, subject)))
     };
     let by_store = stores.iter().map(|(name, store)| -> Column<'_> {
         (name, Box::new(|need, subject| offers(store, need, subject)))
@@ -118,28 +111,19 @@ fn tables() -> String {
         "simulator",
         Box::new(|need, _| {
             Store::Raft.offers(need)
-                && ![
-                    Capability::FileOperations,
-                    Capability::Commands,
-                    Capability::Upgrades,
-                ]
-                .contains(&need)
+                && ![Capability::FileOperations, Capability::Commands, Capability::Upgrades].contains(&need)
         }),
     );
     let by_site = table(&by_site.into_iter().chain([simulator]).collect::<Vec<_>>());
 
     let mut places = head(&stores.iter().map(|(name, _)| *name).collect::<Vec<_>>());
     let mut row = |title: &str, is_possible: fn(&Store) -> bool| {
-        let cells = stores
-            .iter()
-            .map(|(_, store)| if is_possible(store) { "yes" } else { "–" });
+        let cells = stores.iter().map(|(_, store)| if is_possible(store) { "yes" } else { "–" });
         places += &line(title, cells.map(str::to_owned));
     };
     row("this machine", |store| Engine::Process.runs(store));
     row("other hosts", |store| store.info().needs_this_machine.is_none());
-    row("external", |store| {
-        Site::External(Control::Restart).offers(Capability::PeerLinks, store)
-    });
+    row("external", |store| Site::External(Control::Restart).offers(Capability::PeerLinks, store));
 
     row("simulator", |store| Engine::Sim.runs(store));
     format!(

@@ -52,9 +52,7 @@ pub(super) fn shortage(
         length,
         limit,
         source,
-        minutes_max: highest(length.as_secs() / 60, |minutes| {
-            fits(Duration::from_secs(60 * minutes), rate)
-        }),
+        minutes_max: highest(length.as_secs() / 60, |minutes| fits(Duration::from_secs(60 * minutes), rate)),
         rate_max: highest(rate as u64, |rate| fits(length, rate as f64)),
         is_available: system.is_none_or(|(bytes, _)| needed.bytes <= bytes),
         is_drill: scenario.is_drill(),
@@ -91,10 +89,9 @@ impl Shortage {
             "a run of {length} needs {needed} for its history and the samples of its nodes, but {but}"
         );
         let shorter = match self.is_drill && !self.is_manual_drill {
-            true => format!(
-                "shorten it to {}m, with fewer faults or less time between them",
-                self.minutes_max
-            ),
+            true => {
+                format!("shorten it to {}m, with fewer faults or less time between them", self.minutes_max)
+            }
             false => format!("shorten it (--duration {}m)", self.minutes_max),
         };
         let ways = [
@@ -131,10 +128,8 @@ mod tests {
 
     #[test]
     fn the_limit_of_the_system_applies_unless_the_user_sets_one() {
-        let (small, by_group) = (
-            Some((GIB / 2, LimitedBy::ControlGroup)),
-            Source::System(LimitedBy::ControlGroup),
-        );
+        let (small, by_group) =
+            (Some((GIB / 2, LimitedBy::ControlGroup)), Source::System(LimitedBy::ControlGroup));
         for (duration, allowance, system, expected) in [
             ("8h", None, LARGE_MACHINE, None),
             ("8h", None, None, None),
@@ -168,12 +163,7 @@ mod tests {
     fn a_load_that_ends_with_its_episodes_is_short_whatever_its_duration() {
         let episodes = "episodes: [{ name: a, times: 20, steps: [{ kill: { target: leader, for: 2T } }] }]";
         let refused = |rest: &str| {
-            shortage(
-                &scenario("24h", rest),
-                Engine::Process,
-                Some((GIB, LimitedBy::Machine)),
-            )
-            .is_some()
+            shortage(&scenario("24h", rest), Engine::Process, Some((GIB, LimitedBy::Machine))).is_some()
         };
         assert!(!refused(episodes));
         assert!(refused(&format!("{episodes}\nfaults: random")));

@@ -67,30 +67,17 @@ pub(crate) fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engi
         return vec![Refusal::NotSimulated(store.clone())];
     }
     if scenario.is_drill() && (place.is_some() || engine == Engine::Sim) {
-        return vec![Refusal::UrlWith(if place.is_some() {
-            "--on"
-        } else {
-            "--engine sim"
-        })];
+        return vec![Refusal::UrlWith(if place.is_some() { "--on" } else { "--engine sim" })];
     }
     let mut refusals = by_store(scenario);
-    refusals.extend(
-        place
-            .and(scenario.crash_states.as_ref())
-            .map(|_| Refusal::CrashStatesElsewhere),
-    );
+    refusals.extend(place.and(scenario.crash_states.as_ref()).map(|_| Refusal::CrashStatesElsewhere));
     match (place, external) {
         (Some(place), Some(external)) => refusals.extend(by_external_cluster(scenario, place, &external)),
         (Some(place), None) => refusals.extend(by_hosts(scenario, place)),
         (None, _) => {}
     }
     let (site, mut needs) = (scenario.site(place), scenario.needs());
-    if scenario
-        .cluster
-        .with
-        .keys()
-        .all(|name| store.info().takes_if_external(name))
-    {
+    if scenario.cluster.with.keys().all(|name| store.info().takes_if_external(name)) {
         needs.retain(|need| need.capability != Capability::Settings);
     }
     let by_site = first_missing(&needs, &|capability| site.offers(capability, store));
@@ -119,9 +106,7 @@ pub(crate) fn admit_options(
         // Only the simulator is fast enough for many seeds, and only real processes have the rest.
         let needed = match option {
             RunOption::ResultFiles => {
-                return options
-                    .contains(&RunOption::Seeds)
-                    .then_some(Refusal::ResultFilesOfSeeds);
+                return options.contains(&RunOption::Seeds).then_some(Refusal::ResultFilesOfSeeds);
             }
             RunOption::Seeds => Engine::Sim,
             RunOption::On | RunOption::Toxiproxy | RunOption::ProxyApi | RunOption::NodeArguments => {
@@ -144,20 +129,14 @@ pub(super) fn by_store(scenario: &Scenario) -> Vec<Refusal> {
     needs.retain(|need| !offers(store, need.capability, need.subject));
     // One entry may need two parts of a feature.
     needs.dedup_by(|one, other| {
-        let (feature, lack_data) = (
-            one.capability.feature(),
-            needs_data(one.capability) && needs_data(other.capability),
-        );
+        let (feature, lack_data) =
+            (one.capability.feature(), needs_data(one.capability) && needs_data(other.capability));
         let has_same_cause = lack_data || feature.is_some() && feature == other.capability.feature();
         has_same_cause && (one.subject, one.location) == (other.subject, other.location)
     });
-    let refusals = needs
-        .into_iter()
-        .map(|need| Refusal::StoreLacks(store.clone(), need));
+    let refusals = needs.into_iter().map(|need| Refusal::StoreLacks(store.clone(), need));
     let has_no_load = scenario.lacks_whole_load();
-    refusals
-        .chain(has_no_load.then(|| Refusal::NoOperations(store.clone())))
-        .collect()
+    refusals.chain(has_no_load.then(|| Refusal::NoOperations(store.clone()))).collect()
 }
 
 /// Whether a store has a capability that this fault or field needs.
@@ -178,17 +157,12 @@ fn first_missing(needs: &[Need], is_offered: &dyn Fn(Capability) -> bool) -> Vec
 
 /// Why a managed cluster cannot be started on the hosts of a place.
 fn by_hosts(scenario: &Scenario, place: &Inventory) -> Vec<Refusal> {
-    let (store, nodes) = (
-        &scenario.cluster.target.value,
-        scenario.cluster.nodes.value as usize,
-    );
+    let (store, nodes) = (&scenario.cluster.target.value, scenario.cluster.nodes.value as usize);
     let has_udp = !store.udp_ports().is_empty();
     let too_few = place.hosts().filter(|hosts| *hosts < nodes);
     let refusals = [
         too_few.map(|hosts| Refusal::TooFewHosts { nodes, hosts }),
-        store
-            .relative_program()
-            .map(|program| Refusal::RelativeProgram(program.to_owned())),
+        store.relative_program().map(|program| Refusal::RelativeProgram(program.to_owned())),
         store
             .info()
             .needs_this_machine
@@ -201,10 +175,7 @@ fn by_hosts(scenario: &Scenario, place: &Inventory) -> Vec<Refusal> {
 
 /// Why the external cluster in a place is not the one of the scenario.
 fn by_external_cluster(scenario: &Scenario, place: &Inventory, external: &ExternalNodes) -> Vec<Refusal> {
-    let (store, nodes) = (
-        &scenario.cluster.target.value,
-        scenario.cluster.nodes.value as usize,
-    );
+    let (store, nodes) = (&scenario.cluster.target.value, scenario.cluster.nodes.value as usize);
     let info = store.info();
     if !store.kinds().is_empty() {
         return vec![Refusal::KindsOnExternalHosts];
@@ -247,24 +218,14 @@ impl Scenario {
             add(&[Capability::Membership], "operator", None, operator.location());
         }
         if let Some(states) = &self.crash_states {
-            add(
-                &[Capability::FileOperations, Capability::Restart],
-                "crash_states",
-                None,
-                states.location(),
-            );
+            add(&[Capability::FileOperations, Capability::Restart], "crash_states", None, states.location());
         }
         if let Some(rate) = self.fast_clock().and(self.clock_rate) {
             add(&[Capability::Clocks], "clock_rate", None, rate.location());
         }
         let beside = self.workload.beside();
         for kind in beside.kinds() {
-            add(
-                &[Capability::Workloads],
-                kind.name(),
-                None,
-                kind.place(&beside).flatten(),
-            );
+            add(&[Capability::Workloads], kind.name(), None, kind.place(&beside).flatten());
         }
         self.add_needs_of_faults(add);
         needs
@@ -281,17 +242,8 @@ impl Scenario {
             }
         }
         for fault in self.faults.iter() {
-            add(
-                &fault.kind.capabilities(),
-                fault.kind.name(),
-                None,
-                fault.location(),
-            );
-            if let Some(via) = fault
-                .kind
-                .via()
-                .filter(|via| via.as_target().is_some_and(needs_leader))
-            {
+            add(&fault.kind.capabilities(), fault.kind.name(), None, fault.location());
+            if let Some(via) = fault.kind.via().filter(|via| via.as_target().is_some_and(needs_leader)) {
                 add(&[Capability::Leader], "via", None, via.location());
             }
             if self.ignores_roles() {
@@ -304,24 +256,14 @@ impl Scenario {
                     }
                 }
             } else if let Some(target) = fault.target.filter(|target| needs_leader(target.value)) {
-                add(
-                    &[Capability::Leader],
-                    fault.kind.name(),
-                    Some(target.value),
-                    target.location(),
-                );
+                add(&[Capability::Leader], fault.kind.name(), Some(target.value), target.location());
             }
         }
         // Where a store reports no roles, the seed chooses the nodes of a step.
         for step in self.steps() {
             add(&step.kind.capabilities(), step.kind.name(), None, step.location());
             if step.file_event().is_some() {
-                add(
-                    &[Capability::FileOperations],
-                    step.kind.name(),
-                    None,
-                    step.location(),
-                );
+                add(&[Capability::FileOperations], step.kind.name(), None, step.location());
             }
             for (field, trigger) in [("on", &step.on), ("until", &step.until)] {
                 if let Some(trigger) = trigger
@@ -336,10 +278,7 @@ impl Scenario {
     /// The capabilities that the episodes and the background need.
     pub(super) fn needed_by_steps(&self) -> impl Iterator<Item = Capability> {
         let needs = self.needs().into_iter().map(|need| need.capability);
-        let of_load = self
-            .workload
-            .auxiliary_clients()
-            .map(|(_, capability, _)| capability);
+        let of_load = self.workload.auxiliary_clients().map(|(_, capability, _)| capability);
         needs.filter(move |capability| {
             !matches!(capability, Capability::Settings | Capability::Workloads)
                 && !of_load.contains(capability)
@@ -349,9 +288,7 @@ impl Scenario {
     /// The flags of simulated nodes, if there are any under `with`.
     pub(crate) fn simulated_settings(&self) -> Result<Option<simulator::Settings>, simulator::SettingError> {
         let settings = self.cluster.settings();
-        (!settings.is_empty())
-            .then(|| simulator::Settings::parse(&settings))
-            .transpose()
+        (!settings.is_empty()).then(|| simulator::Settings::parse(&settings)).transpose()
     }
 
     /// A scenario whose faults are drawn, with the auxiliary clients that run on this engine. Without groups and episodes, the simulator
@@ -395,9 +332,7 @@ impl Scenario {
             generator.limit_to(site);
         }
         if self.faults == Faults::Random
-            && kinds
-                .clone()
-                .any(|kind| kind.is_default_for(store) && !is_offered(&kind))
+            && kinds.clone().any(|kind| kind.is_default_for(store) && !is_offered(&kind))
         {
             limited.faults = Faults::RandomOf(kinds.filter(is_offered).map(Spanned::from).collect());
         }

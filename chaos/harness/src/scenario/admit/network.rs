@@ -24,9 +24,7 @@ pub(crate) fn admit_here(
         refusals.extend(scenario.missing_program().map(Refusal::NoProgram));
     }
     if place.is_none() {
-        let mut directories = scenario
-            .relaunches()
-            .filter_map(|(relaunch, _)| relaunch.programs);
+        let mut directories = scenario.relaunches().filter_map(|(relaunch, _)| relaunch.programs);
         refusals.extend(
             directories
                 .find(|directory| !has_programs(directory, &scenario.cluster.target))
@@ -38,16 +36,9 @@ pub(crate) fn admit_here(
         return refusals;
     }
     if refusals.is_empty() && scenario.cluster.target.has_own_addresses() {
-        refusals.extend(
-            scenario
-                .connects_directly(place, executable)
-                .flatten()
-                .map(Refusal::NoAddresses),
-        );
+        refusals.extend(scenario.connects_directly(place, executable).flatten().map(Refusal::NoAddresses));
     }
-    let missing = first_missing(&scenario.needs(), &|capability| {
-        capability != Capability::PeerLinks
-    });
+    let missing = first_missing(&scenario.needs(), &|capability| capability != Capability::PeerLinks);
     if refusals.is_empty()
         && !missing.is_empty()
         && let Some(unavailable) = scenario.connects_directly(place, executable)

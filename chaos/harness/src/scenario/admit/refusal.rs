@@ -117,10 +117,7 @@ impl Refusal {
             ),
             Refusal::SiteLacks(site, need) => site_lacks(*site, need),
             Refusal::SimulatorSetting(SettingError::NotSimulated(name)) => {
-                let why = format!(
-                    "under `with`, the simulator takes only {}",
-                    SIMULATED_SETTINGS.join(", ")
-                );
+                let why = format!("under `with`, the simulator takes only {}", SIMULATED_SETTINGS.join(", "));
                 (not_here(name, &why), USE_PROCESSES)
             }
             Refusal::SimulatorSetting(SettingError::Invalid(why)) => (
@@ -156,25 +153,18 @@ impl Refusal {
             ),
             Refusal::WrongPorts(store, given) => {
                 let (names, usual) = (store.info().external_ports(), store.info().usual_ports());
-                formatted = format!(
-                    "give their numbers in this order: `ports: [{}]`",
-                    names.join(", ")
-                );
+                formatted = format!("give their numbers in this order: `ports: [{}]`", names.join(", "));
                 if !usual.is_empty() {
                     formatted += &format!(", usually {usual:?}");
                 }
                 (
-                    format!(
-                        "a node of {store} has {}, but --on names {given}",
-                        count(names.len(), "port")
-                    ),
+                    format!("a node of {store} has {}, but --on names {given}", count(names.len(), "port")),
                     formatted.as_str(),
                 )
             }
-            Refusal::UrlWith(what) => (
-                format!("a URL cannot be combined with {what}"),
-                "leave one of them out",
-            ),
+            Refusal::UrlWith(what) => {
+                (format!("a URL cannot be combined with {what}"), "leave one of them out")
+            }
             Refusal::KindsOnExternalHosts => (
                 "an external cluster with `kinds` cannot be tested with --on".to_owned(),
                 "name it by its URL, as in `chaos drill my-store.yaml@HOST:PORT`",
@@ -187,21 +177,16 @@ impl Refusal {
                 "this writes to a running cluster, and all its users would feel the faults".to_owned(),
                 "if its owner agrees, add --allow-faults",
             ),
-            Refusal::CrashStatesElsewhere => (
-                "`crash_states` needs the nodes on this machine".to_owned(),
-                "leave it out, or --on",
-            ),
+            Refusal::CrashStatesElsewhere => {
+                ("`crash_states` needs the nodes on this machine".to_owned(), "leave it out, or --on")
+            }
             Refusal::NoProgram(name) => (
                 format!("there is no program `{name}` for a command"),
                 "install it, or give its path from the working directory; no shell splits a command at its blanks",
             ),
-            Refusal::NeedsProcesses(need) => (
-                not_here(
-                    &need.subject,
-                    &format!("the simulator cannot {}", need.capability),
-                ),
-                USE_PROCESSES,
-            ),
+            Refusal::NeedsProcesses(need) => {
+                (not_here(&need.subject, &format!("the simulator cannot {}", need.capability)), USE_PROCESSES)
+            }
             Refusal::OptionNeeds(option, Engine::Sim) => (
                 format!("{option} is not possible with --engine process, which records every run"),
                 "use --engine sim, or --repeat alone",
@@ -220,10 +205,9 @@ impl Refusal {
                 formatted = advice;
                 (not_here(&need.subject, &why), &formatted)
             }
-            Refusal::NoAddresses(why) => (
-                format!("each node needs an address of its own, but {why}"),
-                why.remedy(),
-            ),
+            Refusal::NoAddresses(why) => {
+                (format!("each node needs an address of its own, but {why}"), why.remedy())
+            }
             Refusal::Memory(shortage) => return shortage.sentences(),
             Refusal::NoTracer(need, cause) => (not_here(&need.subject, &cause.to_string()), cause.remedy()),
             Refusal::NoSimulatedTracer(need) => (
@@ -252,15 +236,11 @@ fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
             format!("{feature} are for `raft` and for stores with the client of etcd, not for {store}"),
             "leave them out",
         ),
-        (capability, Some(feature)) if !needs_data(capability) => (
-            format!("{feature} are for `target: raft` only, not for {store}"),
-            "leave them out",
-        ),
+        (capability, Some(feature)) if !needs_data(capability) => {
+            (format!("{feature} are for `target: raft` only, not for {store}"), "leave them out")
+        }
         (Capability::Leader, _) if store.user_file().is_some() => (
-            format!(
-                "this `{}` needs a leader, and {store} reports no roles",
-                need.subject
-            ),
+            format!("this `{}` needs a leader, and {store} reports no roles", need.subject),
             "add `status` or `leader` to its store file, or leave the condition out",
         ),
         (capability, _) if needs_data(capability) && store.user_file().is_some() => (
@@ -292,10 +272,7 @@ fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
 fn no_proxies(store: &Store, unavailable: Option<&Unavailable>) -> (String, String) {
     let (cause, remedy) = match unavailable {
         Some(unavailable) => (unavailable.to_string(), unavailable.remedy()),
-        None => (
-            "its file says `network: host`".to_owned(),
-            "leave out `network: host`",
-        ),
+        None => ("its file says `network: host`".to_owned(), "leave out `network: host`"),
     };
     let alternative = if !store.udp_ports().is_empty() {
         "; nothing else works for UDP"
@@ -313,10 +290,7 @@ fn no_proxies(store: &Store, unavailable: Option<&Unavailable>) -> (String, Stri
 fn site_lacks(site: Site, need: &Need) -> (String, &'static str) {
     let (why, advice) = match (site, need.capability) {
         (Site::External(_) | Site::Url, Capability::Settings) => {
-            return (
-                no_effect(&"`with`"),
-                "leave out all settings but those of the client",
-            );
+            return (no_effect(&"`with`"), "leave out all settings but those of the client");
         }
         (Site::External(control), capability) => (
             format!("in this external cluster, a run cannot {capability}"),

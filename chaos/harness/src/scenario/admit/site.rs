@@ -33,11 +33,7 @@ pub(crate) enum Control {
 impl super::Scenario {
     /// Where the nodes of this scenario are, in this place.
     pub(in crate::scenario) fn site(&self, place: Option<&Inventory>) -> Site {
-        if self.is_drill() {
-            Site::Url
-        } else {
-            Site::of(place)
-        }
+        if self.is_drill() { Site::Url } else { Site::of(place) }
     }
 }
 
@@ -93,8 +89,5 @@ impl Control {
 /// Whether a capability needs neither an agent nor a proxy.
 fn needs_only_clients(capability: Capability) -> bool {
     use Capability::{Commands, Leader, Scans, Sessions, Watches, Workloads};
-    matches!(
-        capability,
-        Leader | Watches | Scans | Sessions | Workloads | Commands
-    )
+    matches!(capability, Leader | Watches | Scans | Sessions | Workloads | Commands)
 }

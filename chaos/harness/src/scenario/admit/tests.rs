@@ -33,33 +33,17 @@ fn every_store_can_be_tested_as_an_external_cluster() {
     let refused =
         |running, cluster: &str| refused_if_external(running, &format!("cluster: {cluster}\n{faults}"));
     for name in stores::builtin::names().into_iter().chain(["raft"]) {
-        assert_eq!(
-            refused("{ restart: start }", &format!("{{ target: {name} }}")),
-            "",
-            "{name}"
-        );
+        assert_eq!(refused("{ restart: start }", &format!("{{ target: {name} }}")), "", "{name}");
     }
-    assert_eq!(
-        refused("{ restart: start }", "{ target: redis, with: { wait: 1 } }"),
-        ""
-    );
-    let file = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../tests/cluster/own_store/tiny.yaml"
-    );
+    assert_eq!(refused("{ restart: start }", "{ target: redis, with: { wait: 1 } }"), "");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/cluster/own_store/tiny.yaml");
     let mut own = scenario(faults);
     own.cluster.target.value = Store::read(file.as_ref()).unwrap_or_else(|error| panic!("{error}"));
     let names = own.cluster.target.info().external_ports();
     let refusals = admit(&own, Some(&place("{ restart: start }")), Engine::Process);
     let expected = format!("`ports: [{}]`", names.join(", "));
-    assert!(
-        matches!(&refusals[..], [only] if only.to_string().ends_with(&expected)),
-        "{refusals:?}"
-    );
-    let running = format!(
-        "{{ restart: start, ports: {:?} }}",
-        Vec::from_iter(1..=names.len())
-    );
+    assert!(matches!(&refusals[..], [only] if only.to_string().ends_with(&expected)), "{refusals:?}");
+    let running = format!("{{ restart: start, ports: {:?} }}", Vec::from_iter(1..=names.len()));
     assert_eq!(admit(&own, Some(&place(&running)), Engine::Process), []);
 }
 
@@ -68,31 +52,15 @@ fn every_store_can_be_tested_as_an_external_cluster() {
 fn what_is_not_possible_in_an_external_cluster_is_refused_by_name() {
     let restart = "{ restart: systemctl start etcd }";
     for (running, rest, expected) in [
-        (
-            "{}",
-            "cluster: { target: { command: [my-store, '{port}', '{peers}'] } }",
-            "a node of ",
-        ),
-        (
-            "{}",
-            "cluster: { target: etcd, nodes: 5 }",
-            "its cluster has 5 nodes, but --on names 3 hosts; ",
-        ),
-        (
-            "{}",
-            "cluster: { target: etcd, nodes: 1 }",
-            "its cluster has 1 node, but --on names 3 hosts; ",
-        ),
+        ("{}", "cluster: { target: { command: [my-store, '{port}', '{peers}'] } }", "a node of "),
+        ("{}", "cluster: { target: etcd, nodes: 5 }", "its cluster has 5 nodes, but --on names 3 hosts; "),
+        ("{}", "cluster: { target: etcd, nodes: 1 }", "its cluster has 1 node, but --on names 3 hosts; "),
         (
             "{}",
             "cluster: { target: etcd, with: { unsafe-no-fsync: true } }",
             "`with` has no effect on an external cluster; leave out all settings but those of the client",
         ),
-        (
-            "{ ports: [2379] }",
-            "cluster: { target: etcd }",
-            "a node of etcd has 2 ports, but --on names 1; ",
-        ),
+        ("{ ports: [2379] }", "cluster: { target: etcd }", "a node of etcd has 2 ports, but --on names 1; "),
         (
             "{ ports: [50051, 50052] }",
             "cluster: { target: raft }",
@@ -100,10 +68,7 @@ fn what_is_not_possible_in_an_external_cluster_is_refused_by_name() {
         ),
     ] {
         let refused = refused_if_external(running, rest);
-        assert!(
-            refused.starts_with(expected) && refused.lines().count() == 1,
-            "{rest}: {refused}"
-        );
+        assert!(refused.starts_with(expected) && refused.lines().count() == 1, "{rest}: {refused}");
     }
     for fault in ["power-loss", "backup-restore"] {
         let rest = format!(
@@ -111,10 +76,7 @@ fn what_is_not_possible_in_an_external_cluster_is_refused_by_name() {
         );
         let refused = refused_if_external(restart, &rest);
         let expected = format!("`{fault}` is not possible here: ");
-        assert!(
-            refused.starts_with(&expected) && refused.contains("; leave out `running`"),
-            "{refused}"
-        );
+        assert!(refused.starts_with(&expected) && refused.contains("; leave out `running`"), "{refused}");
     }
 }
 
@@ -139,10 +101,7 @@ fn faults_that_need_a_start_of_our_own_are_refused_by_name() {
             "{refused}"
         );
     }
-    assert_eq!(
-        refused_if_external(restart, &raft("[{ kill: { target: n1, at: 5s, for: 1s } }]")),
-        ""
-    );
+    assert_eq!(refused_if_external(restart, &raft("[{ kill: { target: n1, at: 5s, for: 1s } }]")), "");
     let random = scenario(&raft("random")).limited_to(Site::of(Some(&place(restart))));
     for seed in 0..20 {
         let refused = admit(&random.drawn(seed), Some(&place(restart)), Engine::Process);
@@ -156,10 +115,7 @@ fn nodes_are_only_ended_if_they_can_be_started_again() {
     for (name, faults) in [
         ("kill", "[{ kill: { target: n1, at: 5s, for: 1s } }]"),
         ("stop", "[{ stop: { target: n1, at: 5s, for: 1s } }]"),
-        (
-            "rolling-restart",
-            "[{ rolling-restart: { at: 5s, for: 1s, between: 1s } }]",
-        ),
+        ("rolling-restart", "[{ rolling-restart: { at: 5s, for: 1s, between: 1s } }]"),
         ("kill", "{ random: [kill, pause] }"),
     ] {
         let refused = refused_if_external("{}", &etcd(faults));
@@ -178,10 +134,7 @@ fn nodes_are_only_ended_if_they_can_be_started_again() {
         assert_eq!(refused_if_external("{}", &etcd(faults)), "", "{faults}");
     }
     let random = scenario(&etcd("random"));
-    assert_eq!(
-        random.limited_to(Site::of(Some(&place("{ restart: start-etcd }")))),
-        random
-    );
+    assert_eq!(random.limited_to(Site::of(Some(&place("{ restart: start-etcd }")))), random);
     assert_ne!(random.limited_to(Site::of(Some(&place("{}")))), random);
 }
 
@@ -205,10 +158,7 @@ fn refused_signals(place: &str, why: &str) -> Vec<&'static str> {
         let etcd = scenario(&format!("cluster: {{ target: etcd }}\n{fault}"));
         for refusal in admit(&etcd, Some(&place), Engine::Process) {
             let expected = format!("`{name}` is not possible here: ");
-            assert!(
-                refusal.why().starts_with(&expected) && refusal.to_string().contains(why),
-                "{refusal}"
-            );
+            assert!(refusal.why().starts_with(&expected) && refusal.to_string().contains(why), "{refusal}");
             refused.push(name);
         }
     }
@@ -238,10 +188,7 @@ fn every_external_cluster_can_be_tested_with_tls() {
     std::fs::write(&ca, issued.cert.pem()).unwrap_or_else(|error| panic!("{error}"));
     let running = format!("{{ tls: {{ ca: {} }} }}", ca.display());
     for store in stores::builtin::names().into_iter().chain(["raft"]) {
-        assert_eq!(
-            refused_if_external(&running, &format!("cluster: {{ target: {store} }}")),
-            ""
-        );
+        assert_eq!(refused_if_external(&running, &format!("cluster: {{ target: {store} }}")), "");
     }
 }
 
@@ -251,21 +198,14 @@ fn an_external_cluster_gets_no_arguments() {
         |options: &[RunOption], place: &Inventory| admit_options(options, Some(place), Engine::Process);
     let arguments = [RunOption::NodeArguments];
     assert_eq!(refused(&arguments, &place("{}")), [Refusal::ArgumentsForExternal]);
-    assert_eq!(
-        Refusal::ArgumentsForExternal.why(),
-        "--node-arg has no effect on an external cluster"
-    );
+    assert_eq!(Refusal::ArgumentsForExternal.why(), "--node-arg has no effect on an external cluster");
     assert_eq!(refused(&[], &place("{}")), []);
     assert_eq!(refused(&arguments, &parse("ssh: { hosts: [db1] }")), []);
 }
 
 /// The refusals on three hosts, one per line.
 fn refused(rest: &str) -> String {
-    let refusals = admit(
-        &scenario(rest),
-        Some(&parse("ssh: { hosts: [db1, db2, db3] }")),
-        Engine::Process,
-    );
+    let refusals = admit(&scenario(rest), Some(&parse("ssh: { hosts: [db1, db2, db3] }")), Engine::Process);
     let lines: Vec<String> = refusals.iter().map(Refusal::to_string).collect();
     lines.join("\n")
 }
@@ -296,22 +236,13 @@ fn each_node_needs_a_host() {
              in that file"
     );
     let unlimited = parse("containers: { image: debian:12 }");
-    assert_eq!(
-        admit(
-            &scenario("cluster: { nodes: 5 }"),
-            Some(&unlimited),
-            Engine::Process
-        ),
-        []
-    );
+    assert_eq!(admit(&scenario("cluster: { nodes: 5 }"), Some(&unlimited), Engine::Process), []);
 }
 
 #[test]
 fn a_program_is_named_by_its_full_path() {
     let command = |program: &str| {
-        refused(&format!(
-            "cluster: {{ target: {{ command: [{program}, '{{port}}', '{{peers}}'] }} }}"
-        ))
+        refused(&format!("cluster: {{ target: {{ command: [{program}, '{{port}}', '{{peers}}'] }} }}"))
     };
     assert!(command("./my-store").starts_with("`./my-store` starts at the working directory"));
     assert_eq!(command("/usr/bin/my-store"), "");
@@ -358,10 +289,7 @@ fn a_limited_random_keeps_its_kinds() {
 #[test]
 fn a_store_that_was_replaced_after_parsing_is_refused() {
     let mut snapshots = scenario("faults: [{ snapshot: { target: n1, at: 5s } }]");
-    snapshots.cluster.target = "etcd"
-        .parse::<Store>()
-        .unwrap_or_else(|error| panic!("{error}"))
-        .into();
+    snapshots.cluster.target = "etcd".parse::<Store>().unwrap_or_else(|error| panic!("{error}")).into();
     let refusals = admit(&snapshots, None, Engine::Process);
     assert!(
         matches!(&refusals[..], [Refusal::StoreLacks(_, need)] if need.capability == Capability::Snapshots),
@@ -379,13 +307,7 @@ fn without_namespaces_faults_between_nodes_of_zookeeper_are_refused_by_name() {
     };
     for (name, rest) in [("partition", "shape: isolate"), ("latency", "delay: 20ms")] {
         let told = refused(&format!("{name}: {{ {rest}, target: n1, at: 5s, for: 2s }}"));
-        assert!(
-            told.starts_with(&format!("`{name}`")) && told.contains("zookeeper"),
-            "{told}"
-        );
+        assert!(told.starts_with(&format!("`{name}`")) && told.contains("zookeeper"), "{told}");
     }
-    assert_eq!(
-        refused("latency: { links: clients, delay: 20ms, target: n1, at: 5s, for: 2s }"),
-        ""
-    );
+    assert_eq!(refused("latency: { links: clients, delay: 20ms, target: n1, at: 5s, for: 2s }"), "");
 }

@@ -27,9 +27,7 @@ impl Scenario {
     }
 
     fn traced_needs(&self) -> impl Iterator<Item = Need> {
-        self.needs()
-            .into_iter()
-            .filter(|need| self.is_traced_for(need.capability))
+        self.needs().into_iter().filter(|need| self.is_traced_for(need.capability))
     }
 
     pub(crate) fn needs_tracer(&self) -> bool {
@@ -41,21 +39,12 @@ impl Scenario {
         if !self.needs_tracer() {
             return Watch::default();
         }
-        let kinds = self
-            .faults
-            .iter()
-            .map(|fault| &fault.kind)
-            .chain(self.steps().map(|step| &step.kind));
-        let events = self
-            .steps()
-            .filter_map(|step| Some(watch_files(&[step.file_event()?.operation])));
+        let kinds = self.faults.iter().map(|fault| &fault.kind).chain(self.steps().map(|step| &step.kind));
+        let events = self.steps().filter_map(|step| Some(watch_files(&[step.file_event()?.operation])));
         let fast = self.fast_clock().map(|rate| Watch {
             clocks: true,
             drift: true,
-            fast_clock: Some(FastClock {
-                rate,
-                since_ms: record::unix_time_ms(),
-            }),
+            fast_clock: Some(FastClock { rate, since_ms: record::unix_time_ms() }),
             ..Watch::default()
         });
         let states = self.crash_states.as_ref().map(|states| Watch {
@@ -63,11 +52,7 @@ impl Scenario {
                 .then_some(states.model),
             ..watch_files(&[])
         });
-        let all = kinds
-            .map(|kind| kind.node_effects().watch)
-            .chain(events)
-            .chain(fast)
-            .chain(states);
+        let all = kinds.map(|kind| kind.node_effects().watch).chain(events).chain(fast).chain(states);
         all.filter(|watch| !watch.clocks || self.is_traced_for(Capability::Clocks))
             .fold(Watch::default(), Watch::and)
     }
@@ -77,12 +62,7 @@ impl Scenario {
         self.traced_needs().find_map(|need| {
             Some(Refusal::NoTracer(
                 need,
-                check(
-                    executable,
-                    self.cluster.target.file(),
-                    need.capability == Capability::Clocks,
-                )
-                .err()?,
+                check(executable, self.cluster.target.file(), need.capability == Capability::Clocks).err()?,
             ))
         })
     }
@@ -96,12 +76,7 @@ impl Scenario {
     ) -> bool {
         place.is_some()
             || !self.is_traced_for(capability)
-            || check(
-                executable,
-                self.cluster.target.file(),
-                capability == Capability::Clocks,
-            )
-            .is_ok()
+            || check(executable, self.cluster.target.file(), capability == Capability::Clocks).is_ok()
     }
 
     /// Whether the clocks of the nodes can be sped up on this machine.
@@ -114,9 +89,7 @@ impl Scenario {
     pub(crate) fn has_crash_points(&self, place: Option<&Inventory>, executable: &Path) -> bool {
         let (store, needed) = (&self.cluster.target.value, Capability::FileOperations);
         let survives = self.cluster.nodes.value > 2
-            || store
-                .file()
-                .is_none_or(|file| file.episodes.survives_total_outages);
+            || store.file().is_none_or(|file| file.episodes.survives_total_outages);
         let is_offered = store.offers(needed) && Site::of(place).offers(needed, store);
         survives && is_offered && !store.injects_own_faults() && self.can_trace(needed, place, executable)
     }

@@ -75,17 +75,10 @@ pub(super) fn deal<T: Clone>(topic: u64, items: &[T], hand: usize, seed: u64, nu
     if items.is_empty() {
         return Vec::new();
     }
-    let (first, length) = (
-        u128::from(seed.wrapping_sub(1)) * hand as u128,
-        items.len() as u128,
-    );
+    let (first, length) = (u128::from(seed.wrapping_sub(1)) * hand as u128, items.len() as u128);
     let round = |later: u64| {
         let mut order = items.to_vec();
-        order.shuffle(&mut rng(
-            topic,
-            ((first / length) as u64).wrapping_add(later),
-            number + (1 << 31),
-        ));
+        order.shuffle(&mut rng(topic, ((first / length) as u64).wrapping_add(later), number + (1 << 31)));
         order
     };
     let order = round(0).into_iter().skip((first % length) as usize);
@@ -190,10 +183,7 @@ fn in_range(word: &str, rng: &mut ChaCha8Rng) -> Option<String> {
     // The last bits of a power may differ between processors.
     let rounded: f64 = format!("{exact:.1e}").parse().ok()?;
     let number = rounded.clamp(from.min(to), from.max(to));
-    Some(format!(
-        "{}{unit}",
-        if unit.is_empty() { number.round() } else { number }
-    ))
+    Some(format!("{}{unit}", if unit.is_empty() { number.round() } else { number }))
 }
 
 #[cfg(test)]

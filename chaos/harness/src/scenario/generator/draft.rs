@@ -94,11 +94,7 @@ impl Draft {
 
     /// A follow-up without steps, whose role `a` is the node `from` the episode before.
     pub(super) fn following(roles: &Value, from: Value, rng: &mut ChaCha8Rng) -> Draft {
-        Draft {
-            name: FOLLOW_UP.into(),
-            inherited: Some((FOLLOWED.into(), from)),
-            ..Draft::free(roles, rng)
-        }
+        Draft { name: FOLLOW_UP.into(), inherited: Some((FOLLOWED.into(), from)), ..Draft::free(roles, rng) }
     }
 
     /// Gives the node `from` the episode before one of the roles of followers, if there is any.
@@ -111,9 +107,8 @@ impl Draft {
     /// Aims the last step at the node that a follow-up has inherited, unless it has no target, or damages.
     pub(super) fn aim_at_followed(&mut self) {
         let fields = self.steps.last_mut().and_then(fields_of);
-        if let Some(target) = fields
-            .and_then(|fields| fields.get_mut("target"))
-            .filter(|target| **target != DAMAGED)
+        if let Some(target) =
+            fields.and_then(|fields| fields.get_mut("target")).filter(|target| **target != DAMAGED)
         {
             *target = FOLLOWED.into();
         }
@@ -129,11 +124,7 @@ impl Draft {
     /// the next one.
     pub(super) fn permuted(&self, rng: &mut ChaCha8Rng) -> Option<Draft> {
         let mut draft = self.clone();
-        let roles = || {
-            self.roles
-                .iter()
-                .filter(|(name, _)| name.as_str() != Some(DAMAGED))
-        };
+        let roles = || self.roles.iter().filter(|(name, _)| name.as_str() != Some(DAMAGED));
         let mut meanings: Vec<Value> = roles().map(|(_, meaning)| meaning.clone()).collect();
         if meanings.len() == 1 {
             // The nodes without a role.
@@ -145,10 +136,7 @@ impl Draft {
         }
         let words = self.words();
         let is_named = |name: &Value| name.as_str().is_some_and(|name| words.contains(name));
-        let hits_leader = draft
-            .roles
-            .iter()
-            .any(|(name, meaning)| meaning == LEADER && is_named(name));
+        let hits_leader = draft.roles.iter().any(|(name, meaning)| meaning == LEADER && is_named(name));
         let needs_election = words.contains("successor") || words.contains("election");
         (draft.roles != self.roles && (hits_leader || !needs_election)).then_some(draft)
     }
@@ -160,30 +148,20 @@ impl Draft {
             *size = size.as_u64().unwrap_or(0).min(value_size_max.into()).into();
         }
         let mut steps = self.steps.clone();
-        let mut factors = ["writes", "reads"]
-            .into_iter()
-            .filter_map(|key| load.get(key)?.as_f64());
+        let mut factors = ["writes", "reads"].into_iter().filter_map(|key| load.get(key)?.as_f64());
         if factors.any(|factor| factor < 1.0) {
             for fields in steps.iter_mut().filter_map(fields_of) {
                 fields.remove("hold");
             }
         }
-        Draft {
-            steps,
-            load,
-            ..self.clone()
-        }
+        Draft { steps, load, ..self.clone() }
     }
 
     /// The episode for a cluster of this size, with the roles that it needs. It may break the rules for episodes.
     pub(super) fn episode(&self, nodes: u32) -> Value {
         let mut named = self.words();
         let is_named = |name: &Value| name.as_str().is_some_and(|name| named.contains(name));
-        if self
-            .roles
-            .iter()
-            .any(|(name, meaning)| meaning == LEADING_HALF && is_named(name))
-        {
+        if self.roles.iter().any(|(name, meaning)| meaning == LEADING_HALF && is_named(name)) {
             named.insert(OLD);
         }
         // It is bound even if no step names it, so that the other roles leave its node alone.
@@ -200,19 +178,12 @@ impl Draft {
             if !named.contains(name) && !named.contains("rest") {
                 continue;
             }
-            let mut inherited = self
-                .inherited
-                .clone()
-                .filter(|(heir, _)| heir == role)
-                .map(|(_, from)| from);
+            let mut inherited = self.inherited.clone().filter(|(heir, _)| heir == role).map(|(_, from)| from);
             let mut followers = |count: u32| -> Vec<Value> {
                 let members =
                     Vec::from_iter((1..=count).map(|number| Value::from(format!("{name}{number}"))));
                 for member in &members {
-                    roles.insert(
-                        member.clone(),
-                        inherited.take().unwrap_or_else(|| FOLLOWER.into()),
-                    );
+                    roles.insert(member.clone(), inherited.take().unwrap_or_else(|| FOLLOWER.into()));
                 }
                 members
             };

@@ -40,12 +40,8 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         concerns: Capability::Clocks,
         applies: has_leases,
         refuses: |limits, episode| {
-            let drifts = Vec::from_iter(
-                episode
-                    .steps
-                    .iter()
-                    .filter_map(|step| Some(step.kind.skew()?.1.0.abs())),
-            );
+            let drifts =
+                Vec::from_iter(episode.steps.iter().filter_map(|step| Some(step.kind.skew()?.1.0.abs())));
             let is_safe = match drifts[..] {
                 [] => true,
                 [drift] => {
@@ -115,9 +111,7 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         concerns: Capability::Removal,
         applies: |_| true,
         refuses: |limits, episode| {
-            let moved = count(episode, |effects| {
-                effects.changes_address || effects.removes_member
-            });
+            let moved = count(episode, |effects| effects.changes_address || effects.removes_member);
             // The last node of the episode before may not have told its address yet.
             limits.nodes() > 1 && moved > 0 && moved + usize::from(!episode.wait) >= limits.nodes()
         },
@@ -181,15 +175,10 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         concerns: Capability::Kill,
         applies: |_| true,
         refuses: |limits, episode| {
-            let mut named = episode
-                .steps
-                .iter()
-                .flat_map(|step| step.sides())
-                .flat_map(|nodes| &nodes.0);
+            let mut named = episode.steps.iter().flat_map(|step| step.sides()).flat_map(|nodes| &nodes.0);
             limits.nodes() < 3
-                && (has(episode, |effects| {
-                    effects.removes_member || effects.changes_address
-                }) || named.any(|who| matches!(who, NodeSelector::Successor | NodeSelector::Rest)))
+                && (has(episode, |effects| effects.removes_member || effects.changes_address)
+                    || named.any(|who| matches!(who, NodeSelector::Successor | NodeSelector::Rest)))
         },
     },
     Exclusion {
@@ -207,10 +196,8 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         concerns: Capability::Removal,
         applies: |_| true,
         refuses: |limits, episode| {
-            let (removes, endangers) = (
-                has(episode, |effects| effects.removes_member),
-                limits.endangers_removal(episode),
-            );
+            let (removes, endangers) =
+                (has(episode, |effects| effects.removes_member), limits.endangers_removal(episode));
             (removes && endangers) || (limits.removes && !episode.wait && (removes || endangers))
         },
     },

@@ -167,39 +167,21 @@ impl Library {
     /// For each version up to the highest `since`, the library without the entries of other versions.
     pub(super) fn by_version(mut self) -> Vec<Library> {
         let of_workloads = crate::workloads::KINDS.iter().map(|kind| kind.info().since);
-        let changed = self
-            .runs
-            .versions
-            .keys()
-            .copied()
-            .chain(of_workloads)
-            .fold(1, u32::max);
-        let newest = self
-            .lists()
-            .into_iter()
-            .flatten()
-            .map(|entry| entry.since)
-            .fold(changed, u32::max);
+        let changed = self.runs.versions.keys().copied().chain(of_workloads).fold(1, u32::max);
+        let newest = self.lists().into_iter().flatten().map(|entry| entry.since).fold(changed, u32::max);
         let of_version = |version| {
             let mut library = self.clone();
             for list in library.lists() {
                 list.retain(|entry| (entry.since..=entry.through.unwrap_or(version)).contains(&version));
             }
-            library
-                .runs
-                .apply_changes_up_to(version, &mut library.reference_store);
+            library.runs.apply_changes_up_to(version, &mut library.reference_store);
             library
         };
         (1..=newest).map(of_version).collect()
     }
 
     fn lists(&mut self) -> [&mut Vec<Weighted>; 8] {
-        let Library {
-            runs,
-            patterns,
-            steps,
-            ..
-        } = self;
+        let Library { runs, patterns, steps, .. } = self;
         [
             patterns,
             &mut runs.regular,
@@ -217,26 +199,10 @@ impl Library {
             return Err(format!("{} is no directory", folder.display()));
         }
         Ok(Library {
-            runs: file(
-                folder,
-                "runs.yaml",
-                include_str!("../../../../generator/runs.yaml"),
-            )?,
-            patterns: file(
-                folder,
-                "patterns.yaml",
-                include_str!("../../../../generator/patterns.yaml"),
-            )?,
-            steps: file(
-                folder,
-                "steps.yaml",
-                include_str!("../../../../generator/steps.yaml"),
-            )?,
-            reference_store: file(
-                folder,
-                "raft.yaml",
-                include_str!("../../../../generator/raft.yaml"),
-            )?,
+            runs: file(folder, "runs.yaml", include_str!("../../../../generator/runs.yaml"))?,
+            patterns: file(folder, "patterns.yaml", include_str!("../../../../generator/patterns.yaml"))?,
+            steps: file(folder, "steps.yaml", include_str!("../../../../generator/steps.yaml"))?,
+            reference_store: file(folder, "raft.yaml", include_str!("../../../../generator/raft.yaml"))?,
         })
     }
 
@@ -268,9 +234,7 @@ impl Library {
             following.inherit(decide(&follow_up.node, rng), rng);
             following.episode(3).read::<Episode>()?;
             for shape in &runs.shapes {
-                free.shaped(shape.decide(rng), u32::MAX)
-                    .episode(3)
-                    .read::<Episode>()?;
+                free.shaped(shape.decide(rng), u32::MAX).episode(3).read::<Episode>()?;
             }
         }
         Ok(())
@@ -278,10 +242,7 @@ impl Library {
 }
 
 fn file<T: DeserializeOwned>(folder: Option<&Path>, name: &str, built_in: &str) -> Result<T, String> {
-    let text = match folder
-        .map(|folder| folder.join(name))
-        .filter(|path| path.exists())
-    {
+    let text = match folder.map(|folder| folder.join(name)).filter(|path| path.exists()) {
         Some(path) => {
             edges::text_file::read(&path).map_err(|error| format!("cannot read {name}: {error}"))?
         }

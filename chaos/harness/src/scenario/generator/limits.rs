@@ -34,8 +34,7 @@ impl Limits<'_> {
     }
 
     fn excludes(&self, episode: &Episode) -> bool {
-        self.exclusions()
-            .any(|exclusion| (exclusion.refuses)(self, episode))
+        self.exclusions().any(|exclusion| (exclusion.refuses)(self, episode))
     }
 
     pub(super) fn nodes(&self) -> usize {
@@ -81,10 +80,7 @@ impl Limits<'_> {
 
     /// Whether an episode that is allowed may also hit the recovery from the one before.
     pub(super) fn may_hurry(&self, episode: &Episode) -> bool {
-        !self.excludes(&Episode {
-            wait: false,
-            ..episode.clone()
-        })
+        !self.excludes(&Episode { wait: false, ..episode.clone() })
     }
 
     /// How many nodes the run may damage, from `n1` on.
@@ -101,19 +97,9 @@ impl Limits<'_> {
         let is_follower =
             |who: &&NodeSelector| matches!(who, NodeSelector::Target(Target::Follower | Target::Node(_)));
         let is_inherited = |nodes: &&Spanned<Nodes>| matches!(nodes.0[..], [NodeSelector::Previous(_)]);
-        let followers = episode
-            .roles
-            .values()
-            .flat_map(|nodes| &nodes.0)
-            .filter(is_follower);
-        let (followers, inherited) = (
-            followers.count(),
-            episode.roles.values().filter(is_inherited).count(),
-        );
-        let has_leader = episode
-            .roles
-            .values()
-            .any(|nodes| nodes.as_target() == Some(Target::Leader));
+        let followers = episode.roles.values().flat_map(|nodes| &nodes.0).filter(is_follower);
+        let (followers, inherited) = (followers.count(), episode.roles.values().filter(is_inherited).count());
+        let has_leader = episode.roles.values().any(|nodes| nodes.as_target() == Some(Target::Leader));
         // The inherited node may be a follower.
         followers + inherited < self.nodes() || (followers == 0 && !has_leader)
     }
@@ -148,7 +134,5 @@ impl Limits<'_> {
 /// Whether the first step has its nodes. Nothing has made a successor by then, so the episode would only wait, and be skipped.
 fn can_begin(episode: &Episode) -> bool {
     let first = episode.steps.iter().take(1).flat_map(|step| step.sides());
-    !first
-        .flat_map(|nodes| &nodes.0)
-        .any(|who| matches!(who, NodeSelector::Successor))
+    !first.flat_map(|nodes| &nodes.0).any(|who| matches!(who, NodeSelector::Successor))
 }

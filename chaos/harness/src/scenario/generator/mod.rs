@@ -56,11 +56,7 @@ impl Generator {
     }
 
     pub(crate) fn new(version: Spanned<u32>) -> Generator {
-        Generator {
-            version,
-            site: Site::ThisMachine,
-            lacks: Vec::new(),
-        }
+        Generator { version, site: Site::ThisMachine, lacks: Vec::new() }
     }
 
     /// Lets the generator draw only what this site offers.
@@ -95,9 +91,7 @@ impl Generator {
     fn library(&self) -> Result<&'static Library, Problem> {
         let (place, version) = (self.version.location(), self.version());
         let versions = Library::versions().map_err(|error| Problem::error(place, error.to_owned()))?;
-        let library = (version as usize)
-            .checked_sub(1)
-            .and_then(|index| versions.get(index));
+        let library = (version as usize).checked_sub(1).and_then(|index| versions.get(index));
         library.ok_or_else(|| {
             let allowed: Vec<String> = (1..=versions.len()).map(|known| known.to_string()).collect();
             let message = format!("there is no version {version} of the generator of episodes");
@@ -124,27 +118,13 @@ impl Generator {
             return Vec::new();
         };
         let store = &library.of(&scenario.cluster.target);
-        let limits = Limits {
-            scenario,
-            generator: self,
-            store,
-            removes: false,
-            restores: false,
-        };
+        let limits = Limits { scenario, generator: self, store, removes: false, restores: false };
         let sizes = (
-            format!(
-                "values of more than {}",
-                record::format::bytes(store.value_size_max.into())
-            ),
+            format!("values of more than {}", record::format::bytes(store.value_size_max.into())),
             "that is the store's `value_size_max`".to_owned(),
         );
-        let named = limits
-            .exclusions()
-            .filter(|one| self.offers(one.concerns, &scenario.cluster.target));
-        named
-            .map(|one| (one.what.to_owned(), one.why.to_owned()))
-            .chain([sizes])
-            .collect()
+        let named = limits.exclusions().filter(|one| self.offers(one.concerns, &scenario.cluster.target));
+        named.map(|one| (one.what.to_owned(), one.why.to_owned())).chain([sizes]).collect()
     }
 
     /// The scenario with everything drawn.
@@ -155,10 +135,7 @@ impl Generator {
             return scenario;
         };
         let store = &library.of(&scenario.cluster.target);
-        scenario
-            .checks
-            .effective_faults
-            .get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
+        scenario.checks.effective_faults.get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
         // Elsewhere, the hosts have been counted for the size that the scenario has.
         if self.site == Site::ThisMachine {
             scenario.draw_size(&library.runs, store, seed);

@@ -47,9 +47,8 @@ impl Scenario {
             }
             let dealt = Topic::Settings.deal(entries, 1, seed, number);
             if let Some(entry) = dealt.iter().find(|entry| self.objection_to(entry).is_none()) {
-                let settings = entry
-                    .iter()
-                    .map(|(name, value)| (name.clone(), Setting::written(value.clone()).into()));
+                let settings =
+                    entry.iter().map(|(name, value)| (name.clone(), Setting::written(value.clone()).into()));
                 self.cluster.with.extend(settings);
             }
         }
@@ -61,15 +60,11 @@ impl Scenario {
         let after: Settings = before.clone().into_iter().chain(entry.clone()).collect();
         let allowed = |settings| self.guarantees(&store.given_settings(settings, &[])).allowances;
         let error = store.settings_error(&after);
-        error
-            .or_else(|| store.size_error(&after, self.cluster.nodes.value))
-            .or_else(|| {
-                let before = allowed(&before);
-                let is_weaker = allowed(&after)
-                    .iter()
-                    .any(|allowance| !before.contains(allowance));
-                is_weaker.then(|| "they weaken what the store guarantees".to_owned())
-            })
+        error.or_else(|| store.size_error(&after, self.cluster.nodes.value)).or_else(|| {
+            let before = allowed(&before);
+            let is_weaker = allowed(&after).iter().any(|allowance| !before.contains(allowance));
+            is_weaker.then(|| "they weaken what the store guarantees".to_owned())
+        })
     }
 
     /// Reports the settings that the store lists for runs, and that no run could have.
@@ -91,18 +86,11 @@ impl Scenario {
     pub(super) fn draw_load(&mut self, runs: &Runs, store: &Episodes, has_operator: bool, seed: u64) {
         let (rng, default) = (&mut Topic::Load.rng(seed, 0), Workload::default());
         let workload = &mut self.workload;
-        if let Ok(Auxiliary {
-            watches,
-            scans,
-            sessions,
-            arguments,
-            operator,
-            vary_nodes,
-        }) = decide(&runs.auxiliary, rng).read()
+        if let Ok(Auxiliary { watches, scans, sessions, arguments, operator, vary_nodes }) =
+            decide(&runs.auxiliary, rng).read()
         {
-            workload.arguments = workload
-                .arguments
-                .or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
+            workload.arguments =
+                workload.arguments.or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
             if has_operator && workload.operator.is_none() {
                 workload.operator = operator.map(Spanned::from);
             }
@@ -126,19 +114,12 @@ impl Scenario {
             && workload.fresh_keys.is_none()
             && is_open(&workload.clients, &default.clients)
             && is_open(&workload.closed, &default.closed)
-            && workload
-                .rate
-                .is_none_or(|rate| is_open(&rate, &Workload::DEFAULT_RATE.into()));
+            && workload.rate.is_none_or(|rate| is_open(&rate, &Workload::DEFAULT_RATE.into()));
         if !has_no_load {
             return;
         }
         for load in Topic::Load.deal(&Weighted::copies(&runs.loads), 1, seed, 0) {
-            let Ok(Load {
-                groups,
-                value_size,
-                key_size,
-            }) = load.decide(rng).read()
-            else {
+            let Ok(Load { groups, value_size, key_size }) = load.decide(rng).read() else {
                 continue;
             };
             let mut loaded = self.clone();

@@ -44,26 +44,15 @@ fn a_hundred_seeds_keep_drawing_the_same_runs() {
     let (mut sizes, mut names) = (BTreeSet::new(), BTreeSet::new());
     for seed in 1..=100 {
         let drawn = scenario.drawn(seed);
-        let parts = (
-            &drawn.cluster,
-            &drawn.workload.groups,
-            &drawn.background,
-            &drawn.episodes,
-        );
+        let parts = (&drawn.cluster, &drawn.workload.groups, &drawn.background, &drawn.episodes);
         hash.update(serde_json::to_string(&parts).unwrap());
         sizes.insert(drawn.cluster.nodes.value);
         names.extend(drawn.episodes.into_iter().map(|episode| episode.name.value));
     }
     assert_eq!(Vec::from_iter(sizes), [1, 2, 3, 4, 5, 7]);
     assert!(names.contains("free") && names.len() > 20, "{names:?}");
-    let hash: String = hash.finalize()[..8]
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
-    assert_eq!(
-        hash, "69e5e89bdb4fafcb",
-        "give a new entry in chaos/generator a `since`"
-    );
+    let hash: String = hash.finalize()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+    assert_eq!(hash, "69e5e89bdb4fafcb", "give a new entry in chaos/generator a `since`");
 }
 
 #[test]
@@ -72,14 +61,9 @@ fn an_entry_is_drawn_from_its_version_on() {
     let mut library = first.clone();
     let entry = serde_yaml::from_str("{ since: 2, kill: { target: old, for: 1T } }");
     library.steps.faults.push(entry.unwrap());
-    let [one, two] = &library.by_version()[..] else {
-        panic!("there are two versions")
-    };
+    let [one, two] = &library.by_version()[..] else { panic!("there are two versions") };
     assert_eq!(format!("{one:?}"), format!("{first:?}"));
-    assert_eq!(
-        (two.steps.faults.len(), two.check()),
-        (first.steps.faults.len() + 1, Ok(()))
-    );
+    assert_eq!((two.steps.faults.len(), two.check()), (first.steps.faults.len() + 1, Ok(())));
 }
 
 #[test]
@@ -116,9 +100,7 @@ fn what_the_user_has_written_is_kept() {
     let given = "cluster: { nodes: 3, with: { snapshot-entries: 7 } }\nworkload: { keys: 16, value_size: 64, scans: 1 }";
     let scenario = parse(given).unwrap();
     for seed in 1..=6 {
-        let Scenario {
-            cluster, workload, ..
-        } = scenario.drawn(seed);
+        let Scenario { cluster, workload, .. } = scenario.drawn(seed);
         assert_eq!(cluster.nodes.value, 3);
         assert_eq!(cluster.settings()["snapshot-entries"], "7");
         assert!(!cluster.with.contains_key("snapshot-trailing"));
@@ -166,10 +148,7 @@ fn a_store_that_needs_an_operator_after_an_outage_loses_no_process_beside_anothe
         let limits = Limits {
             scenario: &scenario,
             generator: &Generator::new(1.into()),
-            store: &Episodes {
-                survives_total_outages: false,
-                ..Episodes::default()
-            },
+            store: &Episodes { survives_total_outages: false, ..Episodes::default() },
             removes: false,
             restores: false,
         };
@@ -179,19 +158,14 @@ fn a_store_that_needs_an_operator_after_an_outage_loses_no_process_beside_anothe
     assert!(allows(&format!("{cut}, partition: {{ target: b, for: 1T }}")));
     assert!(allows(&format!("{cut}, kill: {{ target: a, for: 1T }}")));
     assert!(!allows(&format!("{cut}, kill: {{ target: b, for: 1T }}")));
-    assert!(!allows(
-        "partition: { shape: bridge, for: 1T }, kill: { target: b, for: 1T }"
-    ));
+    assert!(!allows("partition: { shape: bridge, for: 1T }, kill: { target: b, for: 1T }"));
 }
 
 #[test]
 fn settings_that_weaken_a_guarantee_are_refused() {
     let scenario = parse("cluster: { target: etcd }").unwrap();
     let entry = [("unsafe-no-fsync".to_owned(), "true".to_owned())].into();
-    let store = Episodes {
-        settings: [("fast".to_owned(), vec![entry])].into(),
-        ..Episodes::default()
-    };
+    let store = Episodes { settings: [("fast".to_owned(), vec![entry])].into(), ..Episodes::default() };
     let mut problems = Vec::new();
     scenario.check_drawn_settings(&store, &mut problems);
     assert!(problems[0].message.contains("weaken"), "{problems:?}");
@@ -213,40 +187,19 @@ fn version_2_draws_what_version_1_never_does() {
     for run in &runs {
         Scenario::parse("drawn.yaml", &run.to_yaml()).unwrap_or_else(|error| panic!("{error}"));
     }
-    let shapes: Vec<_> = runs
-        .iter()
-        .flat_map(Scenario::loads)
-        .map(|load| load.shape())
-        .collect();
-    assert!(
-        shapes
-            .iter()
-            .any(|shape| shape.writes == 0.0 && shape.reads > 0.0)
-    );
+    let shapes: Vec<_> = runs.iter().flat_map(Scenario::loads).map(|load| load.shape()).collect();
+    assert!(shapes.iter().any(|shape| shape.writes == 0.0 && shape.reads > 0.0));
     assert!(runs.iter().any(|run| run.workload.key_size.is_some()));
     assert!(runs.iter().any(|run| run.workload.arguments.is_some()));
     assert!(runs.iter().any(|run| run.services() == Services::BeforeRestarts));
     assert!(shapes.iter().any(|shape| shape.writes > 1.0));
     assert!(shapes.iter().any(|shape| shape.large_size == 1 << 20));
-    let mut old = runs
-        .iter()
-        .flat_map(|run| &run.episodes)
-        .filter_map(|episode| episode.roles.get("old"));
-    assert!(
-        old.any(|old| old.to_string() != "leader"),
-        "no roles are permuted"
-    );
-    let restoring: Vec<_> = runs
-        .iter()
-        .filter(|run| run.has_fault(|effects| effects.data == Data::Restored))
-        .collect();
+    let mut old = runs.iter().flat_map(|run| &run.episodes).filter_map(|episode| episode.roles.get("old"));
+    assert!(old.any(|old| old.to_string() != "leader"), "no roles are permuted");
+    let restoring: Vec<_> =
+        runs.iter().filter(|run| run.has_fault(|effects| effects.data == Data::Restored)).collect();
     assert!(!restoring.is_empty());
-    assert!(
-        restoring
-            .iter()
-            .flat_map(|run| &run.episodes)
-            .all(|episode| episode.wait)
-    );
+    assert!(restoring.iter().flat_map(|run| &run.episodes).all(|episode| episode.wait));
 }
 
 #[test]
@@ -279,14 +232,8 @@ fn version_2_excludes_combinations_where_version_1_excludes_kinds() {
         })
     };
     let damage = "disk: { target: d, effect: bit-flip, for: 1T }";
-    let (restore, removal) = (
-        "backup-restore: { target: d, for: 6T }",
-        "remove: { target: a, for: 1T }",
-    );
-    for steps in [
-        damage,
-        &format!("{restore}, kill: {{ target: d, offset: 1T, for: 0.5T }}"),
-    ] {
+    let (restore, removal) = ("backup-restore: { target: d, for: 6T }", "remove: { target: a, for: 1T }");
+    for steps in [damage, &format!("{restore}, kill: {{ target: d, offset: 1T, for: 0.5T }}")] {
         assert_eq!(allows(steps), [false, true], "{steps}");
     }
     for steps in [
@@ -325,22 +272,11 @@ fn version_3_follows_up_at_once_for_every_store_that_survives_it() {
         );
         let drawn = Scenario::parse("a.yaml", &text).unwrap().drawn(1);
         Scenario::parse("drawn.yaml", &drawn.to_yaml()).unwrap_or_else(|error| panic!("{error}"));
-        let follow_ups = Vec::from_iter(
-            drawn
-                .episodes
-                .iter()
-                .filter(|episode| episode.name.value == "follow-up"),
-        );
+        let follow_ups =
+            Vec::from_iter(drawn.episodes.iter().filter(|episode| episode.name.value == "follow-up"));
         let inherits = |episode: &&Episode| episode.roles["a"].to_string().starts_with("previous.");
-        assert!(
-            !follow_ups.is_empty() && follow_ups.iter().all(inherits),
-            "{store}"
-        );
-        assert_eq!(
-            follow_ups.iter().any(|episode| !episode.wait),
-            is_at_once,
-            "{store}"
-        );
+        assert!(!follow_ups.is_empty() && follow_ups.iter().all(inherits), "{store}");
+        assert_eq!(follow_ups.iter().any(|episode| !episode.wait), is_at_once, "{store}");
         assert_eq!(drawn.workload.operator.is_some(), store == "raft");
     }
 }
@@ -365,14 +301,8 @@ fn version_3_excludes_values_and_combinations_where_version_2_excludes_kinds() {
             limits.allow(&scenario.episodes[0], &[])
         })
     };
-    let (jump, removal) = (
-        "clock: { target: n2, jump: -1s, for: 1T }",
-        "remove: { target: n2, for: 1T }",
-    );
-    let (moved, damage) = (
-        "move: { target: n1, for: 1T }",
-        "disk: { target: d, effect: bit-flip, for: 1T }",
-    );
+    let (jump, removal) = ("clock: { target: n2, jump: -1s, for: 1T }", "remove: { target: n2, for: 1T }");
+    let (moved, damage) = ("move: { target: n1, for: 1T }", "disk: { target: d, effect: bit-flip, for: 1T }");
     for (nodes, steps, is_allowed) in [
         (3, jump.to_owned(), true),
         (3, "clock: { target: n2, drift: 9%, for: 1T }".to_owned(), true),

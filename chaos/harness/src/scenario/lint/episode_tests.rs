@@ -44,21 +44,12 @@ fn mistakes_in_steps_are_marked() {
         ("partition: { between: ^[a] }", "needs two sides"),
         ("partition: { between: ^[a, a] }", "on both sides"),
         ("partition: { between: ^[a, b], shape: ring }", "`shape: one-way`"),
-        (
-            "partition: { target: a, shape: deaf, mode: ^refuse }",
-            "drop, jam",
-        ),
+        ("partition: { target: a, shape: deaf, mode: ^refuse }", "drop, jam"),
         ("latency: { target: a, delay: ^10us }", "1ms and more"),
         ("snapshot: { target: a, for: ^1T }", "has no duration"),
         ("transfer: { target: ^both }", "may be 2 nodes"),
-        (
-            "kill: { id: k, target: a }, stop: { target: b, after: ^k }",
-            "give it a `for`",
-        ),
-        (
-            "kill: { id: k, target: a, for: 1T }, pause: { target: a, during: ^k }",
-            "has taken away",
-        ),
+        ("kill: { id: k, target: a }, stop: { target: b, after: ^k }", "give it a `for`"),
+        ("kill: { id: k, target: a, for: 1T }, pause: { target: a, during: ^k }", "has taken away"),
         (
             "disk: { target: d, effect: bit-flip, for: 1T }, backup-restore: { target: ^a, for: 1T }",
             "reaches 2 of 3 nodes",
@@ -124,17 +115,8 @@ fn a_store_has_to_offer_what_a_step_needs() {
         let text = text(&with_steps(steps)) + "cluster: { target: redis }";
         Scenario::parse("a.yaml", &text)
     };
-    assert!(
-        parse("move: { target: a, for: 1T }")
-            .unwrap_err()
-            .lack()
-            .is_some()
-    );
-    assert!(
-        parse("power-loss: { target: a, for: 1T }")
-            .unwrap()
-            .needs_tracer()
-    );
+    assert!(parse("move: { target: a, for: 1T }").unwrap_err().lack().is_some());
+    assert!(parse("power-loss: { target: a, for: 1T }").unwrap().needs_tracer());
 }
 
 #[test]
@@ -142,8 +124,5 @@ fn a_listed_restart_of_a_single_node_during_a_change_of_members_gets_a_warning()
     let text = "name: a\nduration: 20s\ncluster: { nodes: 1 }\n\
                 faults: [membership: { at: 2s, for: 5s }, kill: { target: n1, at: 3s, for: 1s }]";
     let warnings = Scenario::parse("a.yaml", text).unwrap().warnings();
-    assert!(
-        format!("{warnings:?}").contains("may restart a single node"),
-        "{warnings:?}"
-    );
+    assert!(format!("{warnings:?}").contains("may restart a single node"), "{warnings:?}");
 }

@@ -25,20 +25,10 @@ pub(super) fn check_episodes(scenario: &Scenario, problems: &mut Vec<Problem>) {
     if let Some(time) = &scenario.failover_time {
         positive(time, "a failover", problems);
     }
-    let mut background = Scope {
-        scenario,
-        roles: &BTreeMap::new(),
-        steps: &scenario.background,
-        problems,
-    };
+    let mut background = Scope { scenario, roles: &BTreeMap::new(), steps: &scenario.background, problems };
     background.check_background();
     for episode in &scenario.episodes {
-        let mut scope = Scope {
-            scenario,
-            roles: &episode.roles,
-            steps: &episode.steps,
-            problems,
-        };
+        let mut scope = Scope { scenario, roles: &episode.roles, steps: &episode.steps, problems };
         scope.check_episode(episode);
         super::load::check_load(scenario, episode, problems);
     }
@@ -52,11 +42,7 @@ pub(super) fn check_fit(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let longest = |episode: &Episode| episode.longest(scenario.failover_time_or_nominal());
     let fits = |episode: &Episode| longest(episode) < scenario.duration.0;
     // The generator draws episodes before a run has measured `T`.
-    let report = if scenario.episodes.iter().any(fits) {
-        Problem::warning
-    } else {
-        Problem::error
-    };
+    let report = if scenario.episodes.iter().any(fits) { Problem::warning } else { Problem::error };
     for episode in &scenario.episodes {
         if !fits(episode) {
             let (longest, run) = (Span(longest(episode)), scenario.duration.value);
@@ -69,8 +55,7 @@ pub(super) fn check_fit(scenario: &Scenario, problems: &mut Vec<Problem>) {
 
 impl Scope<'_> {
     fn error(&mut self, place: Option<Location>, message: impl Into<String>, note: impl Into<String>) {
-        self.problems
-            .push(Problem::error(place, message.into()).note(note.into()));
+        self.problems.push(Problem::error(place, message.into()).note(note.into()));
     }
 
     fn nodes(&self) -> usize {
@@ -87,11 +72,7 @@ impl Scope<'_> {
                 .chain(step.relations().map(|(_, id)| id.location()));
             if let Some(place) = timing.next() {
                 let note = "allowed: the fields of its kind, `target` and `between`; a step with times belongs in an episode";
-                self.error(
-                    place,
-                    "a step of the background has no start or end of its own",
-                    note,
-                );
+                self.error(place, "a step of the background has no start or end of its own", note);
             } else if !step.kind.is_lasting() {
                 let message = format!("`{}` has no duration, so it cannot stay in force", fault.name());
                 self.error(place, message, "move it into an episode");
@@ -104,11 +85,7 @@ impl Scope<'_> {
             } else if step.kind.keeps_from_serving() && episodes.iter().any(|episode| episode.wait) {
                 let message =
                     "this fault keeps a node from serving, and the episodes would wait for that in vain";
-                self.error(
-                    place,
-                    message,
-                    "move it into an episode, or give all episodes `wait: false`",
-                );
+                self.error(place, message, "move it into an episode, or give all episodes `wait: false`");
             } else {
                 self.check_fault(step);
             }
@@ -119,22 +96,11 @@ impl Scope<'_> {
         let name = &episode.name;
         if !Scenario::is_valid_name(name) {
             let message = format!("`{}` is not a valid name for an episode", name.value);
-            self.error(
-                name.location(),
-                message,
-                format!("allowed: {}", Scenario::NAME_RULE),
-            );
+            self.error(name.location(), message, format!("allowed: {}", Scenario::NAME_RULE));
         }
-        if let Some(times) = episode
-            .times
-            .filter(|times| !(1..=INJECTIONS_MAX).contains(&times.value))
-        {
+        if let Some(times) = episode.times.filter(|times| !(1..=INJECTIONS_MAX).contains(&times.value)) {
             let message = format!("an episode that runs {} times", times.value);
-            self.error(
-                times.location(),
-                message,
-                format!("allowed: 1 to {INJECTIONS_MAX}"),
-            );
+            self.error(times.location(), message, format!("allowed: 1 to {INJECTIONS_MAX}"));
         }
         match self.steps.first() {
             None => self.error(
@@ -199,22 +165,14 @@ impl Scope<'_> {
         };
         if !Scenario::is_valid_name(role) {
             let note = "allowed after `previous.`: `target`, `successor`, or a role of the episode before";
-            self.error(
-                nodes.location(),
-                format!("`{role}` is not a valid name for a role"),
-                note,
-            );
+            self.error(nodes.location(), format!("`{role}` is not a valid name for a role"), note);
         }
     }
 
     /// Checks that the selectors name existing nodes or roles. `source` is valid only with an event.
     fn check_names(&mut self, names: &[NodeSelector], place: Option<Location>, has_event: bool) {
         if names.is_empty() {
-            self.error(
-                place,
-                "an empty list of nodes",
-                "name a role, or a target such as `leader`",
-            );
+            self.error(place, "an empty list of nodes", "name a role, or a target such as `leader`");
         }
         for who in names {
             match who {
@@ -223,20 +181,12 @@ impl Scope<'_> {
                 }
                 NodeSelector::Source if !has_event => {
                     let note = "it is allowed as the target of a step that has an event in `on`";
-                    self.error(
-                        place,
-                        "`source` is the node of an event, and there is none here",
-                        note,
-                    );
+                    self.error(place, "`source` is the node of an event, and there is none here", note);
                 }
                 NodeSelector::Previous(_) => {
                     let note =
                         format!("give it a role of its own, as in `roles: {{ a: {who} }}`, and use that");
-                    self.error(
-                        place,
-                        format!("`{who}` cannot stand in a step or in a list"),
-                        note,
-                    );
+                    self.error(place, format!("`{who}` cannot stand in a step or in a list"), note);
                 }
                 NodeSelector::Role(name) if !self.roles.contains_key(name) => {
                     let mut allowed: Vec<&str> = self.roles.keys().map(String::as_str).collect();
@@ -260,10 +210,7 @@ impl Scope<'_> {
     }
 
     fn check_start(&mut self, step: &Step, earlier: &[Spanned<Step>]) {
-        let ids: Vec<&str> = earlier
-            .iter()
-            .filter_map(|step| Some(step.id.as_ref()?.as_str()))
-            .collect();
+        let ids: Vec<&str> = earlier.iter().filter_map(|step| Some(step.id.as_ref()?.as_str())).collect();
         if let Some(id) = step.id.as_ref().filter(|id| ids.contains(&id.as_str())) {
             self.error(
                 id.location(),
@@ -281,22 +228,13 @@ impl Scope<'_> {
             return self.error(second.location(), "a step can refer to only one other", note);
         }
         let Some((_, index)) = step.anchor(earlier) else {
-            return self.unknown(
-                place,
-                format!("no earlier step has the id `{}`", id.value),
-                id,
-                &ids,
-            );
+            return self.unknown(place, format!("no earlier step has the id `{}`", id.value), id, &ids);
         };
         let (anchor, id) = (&earlier[index], &id.value);
         let is_at_once = step.offset.is_none() && step.on.is_none();
         match relation {
             Relation::After if anchor.is_open_ended() => {
-                self.error(
-                    place,
-                    format!("`{id}` lasts until all other steps are over"),
-                    "give it a `for`",
-                );
+                self.error(place, format!("`{id}` lasts until all other steps are over"), "give it a `for`");
             }
             Relation::During if !anchor.kind.is_lasting() => {
                 self.error(place, format!("`{id}` has no duration"), "use `after`");
@@ -310,11 +248,7 @@ impl Scope<'_> {
                     && self.always_meet(step, anchor)
                 {
                     let message = format!("this step needs a process that `{id}` has taken away");
-                    self.error(
-                        place,
-                        message,
-                        format!("use `after: {id}`, or aim at another node"),
-                    );
+                    self.error(place, message, format!("use `after: {id}`, or aim at another node"));
                 }
             }
             Relation::After => {}
@@ -344,11 +278,7 @@ impl Scope<'_> {
                 self.check_names(std::slice::from_ref(who), trigger.location(), false);
             }
         }
-        if let Some(until) = step
-            .until
-            .as_ref()
-            .filter(|until| matches!(until.value, Trigger::File(_)))
-        {
+        if let Some(until) = step.until.as_ref().filter(|until| matches!(until.value, Trigger::File(_))) {
             self.error(
                 until.location(),
                 "an operation on a file cannot end a step",
@@ -357,11 +287,7 @@ impl Scope<'_> {
         }
         for (time, what) in [(step.length, "a fault"), (step.within, "a wait")] {
             if let Some(time) = time.filter(|time| time.is_zero()) {
-                self.error(
-                    time.location(),
-                    format!("{what} of no length"),
-                    "allowed: 0.001T, 1us and more",
-                );
+                self.error(time.location(), format!("{what} of no length"), "allowed: 0.001T, 1us and more");
             }
         }
         let until = step.until.as_ref().map(Spanned::location);
@@ -371,19 +297,11 @@ impl Scope<'_> {
                 self.error(place, message, "leave out `for` and `until`");
             }
             (None, Some(place)) => {
-                self.error(
-                    place,
-                    "`until` may never come",
-                    "add `for`, the longest that the fault may last",
-                );
+                self.error(place, "`until` may never come", "add `for`, the longest that the fault may last");
             }
             (None, None) if step.hold => {
                 let note = "add `for` to a fault that lasts, or leave out `hold`";
-                self.error(
-                    step.location(),
-                    "`hold` prolongs a `for`, and there is none",
-                    note,
-                );
+                self.error(step.location(), "`hold` prolongs a `for`, and there is none", note);
             }
             _ => {}
         }
@@ -414,11 +332,7 @@ impl Scope<'_> {
             || delay
                 .zip(step.length)
                 .is_some_and(|(delay, length)| !delay.is_relative() && !length.is_relative());
-        let length = if is_comparable {
-            step.length_at(failover_time)
-        } else {
-            Duration::ZERO
-        };
+        let length = if is_comparable { step.length_at(failover_time) } else { Duration::ZERO };
         let cluster = Context {
             nodes: self.scenario.cluster.nodes.value,
             place: step.location(),
@@ -442,18 +356,12 @@ impl Scope<'_> {
             return self.error(step.location(), message, "add nodes, or `links: clients`");
         }
         match (&step.target, &step.between) {
-            (Some(_), Some(sides)) => self.error(
-                sides.location(),
-                "`between` replaces `target`",
-                "leave one of them out",
-            ),
+            (Some(_), Some(sides)) => {
+                self.error(sides.location(), "`between` replaces `target`", "leave one of them out")
+            }
             (None, Some(sides)) => self.check_between(sides, fault),
             (Some(target), None) if !fault.has_target() => {
-                self.error(
-                    target.location(),
-                    format!("`{name}` has no target"),
-                    "leave out `target`",
-                );
+                self.error(target.location(), format!("`{name}` has no target"), "leave out `target`");
             }
             (Some(_), None) => {}
             (None, None) if !fault.has_target() || fault.impact() == Impact::Cluster => {}
@@ -498,18 +406,12 @@ impl Scope<'_> {
                 let note = "allowed: no `shape` for both directions, or `shape: one-way`";
                 self.error(place, format!("`{shape}` is not a cut between two sides"), note);
             }
-            ([_, _], Some(_)) => self.error(
-                place,
-                "`between` is about links between nodes",
-                "leave out `links`",
-            ),
+            ([_, _], Some(_)) => {
+                self.error(place, "`between` is about links between nodes", "leave out `links`")
+            }
             (all, Some(_)) => {
                 let message = format!("`between` needs two sides, not {}", all.len());
-                self.error(
-                    place,
-                    message,
-                    "write `between: [a, b]`, or with a group `between: [a, [b, c]]`",
-                );
+                self.error(place, message, "write `between: [a, b]`, or with a group `between: [a, [b, c]]`");
             }
         }
     }

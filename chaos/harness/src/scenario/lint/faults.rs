@@ -36,16 +36,11 @@ pub(super) fn check_fault(scenario: &Scenario, fault: &Spanned<ListedFault>, pro
 }
 
 fn check_repetition(scenario: &Scenario, timing: Timing, problems: &mut Vec<Problem>) {
-    let Timing {
-        length, every, times, ..
-    } = timing;
+    let Timing { length, every, times, .. } = timing;
     if let Some(length) = length {
         positive(&length, "a fault", problems);
         if let Some(every) = every.filter(|every| every.0 <= length.0) {
-            let message = format!(
-                "the fault lasts {} and begins again every {}",
-                length.value, every.value
-            );
+            let message = format!("the fault lasts {} and begins again every {}", length.value, every.value);
             let note = "`every` counts from one beginning to the next";
             problems.push(Problem::error(every.location(), message).note(note));
         }
@@ -80,11 +75,7 @@ pub(super) fn check_target(scenario: &Scenario, target: Target, place: Option<Lo
     let problem = match target {
         Target::Node(number) if u32::from(number) > nodes => {
             let message = format!("there is no {} in a cluster of {nodes}", target);
-            let last = if nodes > 1 {
-                format!("n1 to n{nodes}")
-            } else {
-                String::from("n1")
-            };
+            let last = if nodes > 1 { format!("n1 to n{nodes}") } else { String::from("n1") };
             Problem::error(place, message).note(format!("allowed: {last}, or a role"))
         }
         Target::Follower | Target::MostBehind | Target::MostUpToDate | Target::Minority

@@ -15,10 +15,7 @@ pub(super) fn check_groups(scenario: &Scenario, problems: &mut Vec<Problem>) {
     for (field, place) in [
         ("mix", workload.mix.location()),
         ("keys", workload.keys.location()),
-        (
-            "fresh_keys",
-            workload.fresh_keys.and_then(|share| share.location()),
-        ),
+        ("fresh_keys", workload.fresh_keys.and_then(|share| share.location())),
         ("clients", workload.clients.location()),
         ("rate", workload.rate.and_then(|rate| rate.location())),
         ("closed", workload.closed.location()),
@@ -41,10 +38,7 @@ pub(super) fn check_groups(scenario: &Scenario, problems: &mut Vec<Problem>) {
     }
     let first = groups.first().and_then(|group| group.mix.location());
     let nodes = scenario.cluster.nodes.value;
-    if !groups
-        .iter()
-        .any(|group| group.mix.has_values() && group.is_anywhere(nodes))
-    {
+    if !groups.iter().any(|group| group.mix.has_values() && group.is_anywhere(nodes)) {
         let note = "an outage is a time without acknowledged writes; add a group with `put` and `at: each-node`, `leader` or `any`";
         problems.push(Problem::error(first, "no group writes wherever the leader is").note(note));
     }
@@ -70,19 +64,11 @@ fn check_group(scenario: &Scenario, group: &Group, problems: &mut Vec<Problem>) 
     }
     if !(1..=CLIENTS_MAX).contains(&group.clients.value) {
         let message = format!("a pool of {} clients", group.clients.value);
-        error(
-            group.clients.location(),
-            message,
-            format!("allowed: 1 to {CLIENTS_MAX}"),
-        );
+        error(group.clients.location(), message, format!("allowed: 1 to {CLIENTS_MAX}"));
     }
     if !(group.rate.0 > 0.0 && group.rate.0 <= RATE_MAX) {
         let message = format!("a rate of {}", group.rate.value);
-        error(
-            group.rate.location(),
-            message,
-            format!("allowed: above 0/s, up to {RATE_MAX}/s"),
-        );
+        error(group.rate.location(), message, format!("allowed: above 0/s, up to {RATE_MAX}/s"));
     }
     if let Some(timeout) = group.timeout.filter(|timeout| timeout.is_zero()) {
         let note = "write a duration such as 500ms, or a multiple of the failover time such as 2T";
@@ -91,11 +77,7 @@ fn check_group(scenario: &Scenario, group: &Group, problems: &mut Vec<Problem>) 
     let place = group.keys.location();
     if let Some(count) = group.keys.shared() {
         if !(1..=KEYS_MAX).contains(&count) {
-            error(
-                place,
-                format!("{count} keys"),
-                format!("allowed: hot, fresh, or 1 to {KEYS_MAX}"),
-            );
+            error(place, format!("{count} keys"), format!("allowed: hot, fresh, or 1 to {KEYS_MAX}"));
         }
         return;
     }
@@ -105,22 +87,14 @@ fn check_group(scenario: &Scenario, group: &Group, problems: &mut Vec<Problem>) 
     }
     if group.mix.get > 0 && !scenario.workload.groups.iter().any(Group::writes_fresh_keys) {
         let note = "add `put` to this mix, or a group that writes with `keys: fresh`";
-        error(
-            place,
-            "no group writes the fresh keys that this one reads".into(),
-            note.into(),
-        );
+        error(place, "no group writes the fresh keys that this one reads".into(), note.into());
     }
     let share = (f64::from(group.mix.put) + f64::from(group.mix.cas)) / group.mix.total().max(1) as f64;
     let seconds = scenario.duration.0.as_secs_f64() + scenario.burst_seconds(|shape| shape.writes);
     let keys = group.rate.0 * share * f64::from(group.pools(nodes)) * seconds;
     if keys > f64::from(KEYS_MAX) {
         let message = format!("up to {keys:.0} fresh keys, which all have to be read after the load");
-        error(
-            place,
-            message,
-            format!("allowed: up to {KEYS_MAX}; lower `rate` or `duration`"),
-        );
+        error(place, message, format!("allowed: up to {KEYS_MAX}; lower `rate` or `duration`"));
     }
 }
 
@@ -150,14 +124,8 @@ mod tests {
         let writers = "{ mix: { put: 1, get: 1 } }";
         let beside = |group: &str| format!("groups: [{writers}, {{ {group} }}]");
         for (workload, expected) in [
-            (
-                format!("rate: 5/s, groups: [{writers}]"),
-                "`rate` has no effect beside",
-            ),
-            (
-                "groups: [{ at: n1, mix: { put: 1 } }]".to_owned(),
-                "wherever the leader is",
-            ),
+            (format!("rate: 5/s, groups: [{writers}]"), "`rate` has no effect beside"),
+            ("groups: [{ at: n1, mix: { put: 1 } }]".to_owned(), "wherever the leader is"),
             (beside("at: n4, mix: { get: 1 }"), "there is no node n4"),
             (beside("at: follower, mix: { get: 1 }"), "each-node, leader, any"),
             (beside("mix: {}"), "all weights are zero"),
@@ -166,15 +134,9 @@ mod tests {
             (beside("mix: { get: 1 }, timeout: 0T"), "a timeout of no length"),
             (beside("mix: { get: 1 }, keys: 0"), "0 keys"),
             (beside("mix: { get: 1 }, keys: cold"), "hot, fresh, or a number"),
-            (
-                beside("mix: { get: 1 }, keys: fresh"),
-                "no group writes the fresh keys",
-            ),
+            (beside("mix: { get: 1 }, keys: fresh"), "no group writes the fresh keys"),
             (beside("mix: { delete: 1 }, keys: fresh"), "cannot be deleted"),
-            (
-                beside("mix: { put: 1 }, keys: fresh, rate: 50000/s"),
-                "3000000 fresh keys",
-            ),
+            (beside("mix: { put: 1 }, keys: fresh, rate: 50000/s"), "3000000 fresh keys"),
         ] {
             let error = Scenario::parse("a", &text(&workload)).unwrap_err().to_string();
             assert!(error.contains(expected), "{workload}: {error}");

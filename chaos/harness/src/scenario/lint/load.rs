@@ -22,20 +22,11 @@ pub(super) fn check_load(scenario: &Scenario, episode: &Episode, problems: &mut 
             "add `groups` to the workload",
         );
     } else if load.value_size.is_none() && load.values.is_some() {
-        error(
-            "`values` counts large values, and their size is missing",
-            "add `value_size`",
-        );
+        error("`values` counts large values, and their size is missing", "add `value_size`");
     } else if shape == Shape::default() {
-        error(
-            "this `load` changes nothing",
-            "add `writes`, `reads` or `value_size`",
-        );
+        error("this `load` changes nothing", "add `writes`, `reads` or `value_size`");
     } else if shape.writes == 0.0 && shape.large_values > 0 {
-        error(
-            "without writes, there is no value",
-            "leave out `value_size`, or raise `writes`",
-        );
+        error("without writes, there is no value", "leave out `value_size`, or raise `writes`");
     }
     check_ranges(load, problems);
     check_steps(episode, &shape, problems);
@@ -48,10 +39,9 @@ fn check_ranges(load: &Load, problems: &mut Vec<Problem>) {
             problems.push(problem.note(format!("allowed: 0 to {FACTOR_MAX}; 1 is the usual rate")));
         }
     }
-    for (field, name, most) in [
-        (load.value_size, "value_size", VALUE_SIZE_MAX),
-        (load.values, "values", VALUES_MAX),
-    ] {
+    for (field, name, most) in
+        [(load.value_size, "value_size", VALUE_SIZE_MAX), (load.values, "values", VALUES_MAX)]
+    {
         if let Some(field) = field.filter(|field| !(1..=most).contains(&field.value)) {
             let problem = Problem::error(field.location(), format!("`{name}` is {}", field.value));
             problems.push(problem.note(format!("allowed: 1 to {most}")));
@@ -94,10 +84,7 @@ mod tests {
     fn a_load_is_written_as_it_was_read_and_may_need_the_failover_time() {
         let scenario = parse("writes: 0, reads: 2.5, before: 10T", "").unwrap();
         assert_eq!(Scenario::parse("a", &scenario.to_yaml()).unwrap(), scenario);
-        assert_eq!(
-            scenario.loads().next().unwrap().describe(),
-            "no writes, reads × 2.5"
-        );
+        assert_eq!(scenario.loads().next().unwrap().describe(), "no writes, reads × 2.5");
         assert!(scenario.lacks_failover_time());
     }
 

@@ -112,11 +112,7 @@ fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
     }
     let error_of = |settings: &_| {
         let error = store.settings_error(settings);
-        error.or_else(|| {
-            store
-                .size_error(settings, nodes.value)
-                .filter(|_| !scenario.is_drill())
-        })
+        error.or_else(|| store.size_error(settings, nodes.value).filter(|_| !scenario.is_drill()))
     };
     if let Some(message) = error_of(&settings) {
         // Without the setting that is to blame, the error is gone or another one.
@@ -125,11 +121,7 @@ fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
             others.remove(*name);
             error_of(&others).as_ref() != Some(&message)
         };
-        let setting = cluster
-            .with
-            .iter()
-            .find(is_to_blame)
-            .or(cluster.with.iter().next());
+        let setting = cluster.with.iter().find(is_to_blame).or(cluster.with.iter().next());
         let place = setting.map_or(nodes.location(), |(_, value)| value.location());
         let mut problem = Problem::error(place, message);
         if setting.is_some() && place.is_none() {
@@ -159,18 +151,13 @@ fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
         problems.push(Problem::warning(workload.mix.location(), message));
     }
     if let Some(share) = workload.fresh_keys.filter(|_| workload.mix.put == 0) {
-        let problem = Problem::error(
-            share.location(),
-            "`fresh_keys` is a share of the puts, and there are none",
-        );
+        let problem =
+            Problem::error(share.location(), "`fresh_keys` is a share of the puts, and there are none");
         problems.push(problem.note("give `put` a weight above zero"));
     }
     for (count, what) in [(&workload.keys, "keys"), (&workload.clients, "clients")] {
         if count.value == 0 {
-            problems.push(Problem::error(
-                count.location(),
-                format!("no {what}, so there is nothing to do"),
-            ));
+            problems.push(Problem::error(count.location(), format!("no {what}, so there is nothing to do")));
         }
     }
     for (what, _, count) in workload.auxiliary_clients() {
@@ -186,10 +173,7 @@ fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
         problems.push(Problem::error(workload.value_size.location(), message).note(note));
     }
     let (shortest, longest) = (super::model::KEY_SIZE_MIN, engine::KEY_BYTES_MAX as u32);
-    if let Some(size) = workload
-        .key_size
-        .filter(|size| !(shortest..=longest).contains(&size.value))
-    {
+    if let Some(size) = workload.key_size.filter(|size| !(shortest..=longest).contains(&size.value)) {
         let message = format!("a key of {}", reports::count(size.value, "byte"));
         let note = format!("allowed: {shortest} to {longest}; leave out `key_size` for the shortest keys");
         problems.push(Problem::error(size.location(), message).note(note));
@@ -226,10 +210,8 @@ fn check_random(scenario: &Scenario, problems: &mut Vec<Problem>) {
         kind.check_random(cluster, problems);
     }
     if run.0 < needed.0 {
-        let message = format!(
-            "a run of {} is too short for random faults and the quiet phase after them",
-            run.value
-        );
+        let message =
+            format!("a run of {} is too short for random faults and the quiet phase after them", run.value);
         problems.push(Problem::error(run.location(), message).note(format!("allowed: {needed} and more")));
     }
 }
@@ -244,10 +226,7 @@ pub(super) fn positive(span: &Spanned<Span>, what: &str, problems: &mut Vec<Prob
 fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     let run = scenario.duration.value;
     for (index, fault) in scenario.faults.iter().enumerate() {
-        let last = plan
-            .iter()
-            .filter(|planned| planned.fault == index)
-            .max_by_key(|planned| planned.end());
+        let last = plan.iter().filter(|planned| planned.fault == index).max_by_key(|planned| planned.end());
         match last {
             Some(last) if last.end() > run.0 => {
                 let subject = match last.repetition {

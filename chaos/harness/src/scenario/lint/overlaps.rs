@@ -48,10 +48,7 @@ pub(super) fn check_damage(scenario: &Scenario, plan: &[PlannedFault], problems:
         let damaged = (damaged_nodes.len() + damaged_by_role).min(nodes);
         if nodes - damaged < undamaged_min {
             let all = reports::count(nodes, "node");
-            let message = format!(
-                "`{}` may be the damage that reaches {damaged} of {all}",
-                damage.what
-            );
+            let message = format!("`{}` may be the damage that reaches {damaged} of {all}", damage.what);
             let note = format!(
                 "allowed: damage to {} in the whole run, so that a majority still has everything; name the same node each time",
                 nodes - undamaged_min
@@ -72,9 +69,7 @@ struct Damage {
 }
 
 fn listed_damage<'a>(scenario: &'a Scenario, plan: &'a [PlannedFault]) -> impl Iterator<Item = Damage> + 'a {
-    let damaging = plan
-        .iter()
-        .filter(|fault| fault.kind.node_effects().data != Data::Kept);
+    let damaging = plan.iter().filter(|fault| fault.kind.node_effects().data != Data::Kept);
     damaging.map(|fault| Damage {
         what: fault.to_string(),
         place: scenario.faults[fault.fault].timing.at.location(),
@@ -96,23 +91,15 @@ fn damage_by_steps(scenario: &Scenario) -> Vec<Damage> {
         let mut hit_roles = Vec::new();
         for step in steps {
             let fault = &step.kind;
-            let Some(target) = step
-                .target
-                .as_ref()
-                .filter(|_| fault.node_effects().data != Data::Kept)
+            let Some(target) = step.target.as_ref().filter(|_| fault.node_effects().data != Data::Kept)
             else {
                 continue;
             };
             if hit_roles.contains(&target) {
                 continue;
             }
-            hit_roles.extend(
-                target
-                    .0
-                    .iter()
-                    .all(|who| matches!(who, NodeSelector::Role(_)))
-                    .then_some(target),
-            );
+            hit_roles
+                .extend(target.0.iter().all(|who| matches!(who, NodeSelector::Role(_))).then_some(target));
             found.extend(target.members(roles).into_iter().map(|who| Damage {
                 what: fault.describe(&target.to_string()),
                 place: target.location(),
@@ -169,9 +156,8 @@ fn conflict(
         return None;
     }
     let down = (earlier.target.count(nodes) + later.target.count(nodes)).min(nodes);
-    let each_leaves_majority = [earlier, later]
-        .iter()
-        .all(|fault| nodes - fault.target.count(nodes) > nodes / 2);
+    let each_leaves_majority =
+        [earlier, later].iter().all(|fault| nodes - fault.target.count(nodes) > nodes / 2);
     (each_leaves_majority && nodes - down <= nodes / 2).then(|| {
         let message = format!("`{later}` while `{earlier}` may leave no majority");
         Problem::warning(place, message).note("no write can be acknowledged during that time")

@@ -11,16 +11,12 @@ fn parse(cluster: &str) -> Result<Scenario, String> {
 
 #[test]
 fn a_setting_keeps_its_spelling_also_in_the_record() {
-    for text in [
-        "no", "off", "True", "true", "0600", "007", "1.10", "1.5", "1e3", "0x1F", "+5", "-0", "1_000", "5",
-    ] {
+    for text in
+        ["no", "off", "True", "true", "0600", "007", "1.10", "1.5", "1e3", "0x1F", "+5", "-0", "1_000", "5"]
+    {
         let scenario = parse(&format!("target: redis, with: {{ syslog-ident: {text} }}")).unwrap();
         assert_eq!(scenario.cluster.settings()["syslog-ident"], text);
-        assert_eq!(
-            Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(),
-            scenario,
-            "{text}"
-        );
+        assert_eq!(Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(), scenario, "{text}");
     }
 }
 
@@ -29,10 +25,7 @@ fn no_store_takes_a_setting_that_would_add_another() {
     for store in Store::names() {
         for with in [r#"ttl: "1\nport 1""#, r#""a b": 1"#, r#""a=b": 1"#] {
             let refused = parse(&format!("target: {store}, with: {{ {with} }}")).unwrap_err();
-            assert!(
-                refused.contains("line break") || refused.contains("no name"),
-                "{store}: {refused}"
-            );
+            assert!(refused.contains("line break") || refused.contains("no name"), "{store}: {refused}");
         }
     }
 }
@@ -40,24 +33,12 @@ fn no_store_takes_a_setting_that_would_add_another() {
 #[test]
 fn what_cannot_be_in_force_is_refused() {
     for (cluster, words) in [
-        (
-            "target: zookeeper, with: { synk: quorum }",
-            "did you mean `sync`?",
-        ),
-        (
-            "target: zookeeper, with: { force_sync: no }",
-            "did you mean `forceSync`?",
-        ),
+        ("target: zookeeper, with: { synk: quorum }", "did you mean `sync`?"),
+        ("target: zookeeper, with: { force_sync: no }", "did you mean `forceSync`?"),
         ("target: redis, with: { port: 1 }", "`port` cannot be set"),
-        (
-            "target: redis, with: { wait: 5 }",
-            "can never be met by 2 replicas",
-        ),
+        ("target: redis, with: { wait: 5 }", "can never be met by 2 replicas"),
         ("target: nats, nodes: 2", "set `replicas: 2`"),
-        (
-            "target: galera, with: { wsrep-sync-wait: 0, wsrep_sync_wait: 1 }",
-            "given twice",
-        ),
+        ("target: galera, with: { wsrep-sync-wait: 0, wsrep_sync_wait: 1 }", "given twice"),
         ("target: galera, with: { bind-address: 0.0.0.0 }", "cannot be set"),
     ] {
         let refused = parse(cluster).unwrap_err();

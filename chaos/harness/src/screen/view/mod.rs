@@ -41,16 +41,8 @@ impl Picture for View {
     fn draw(&self, frame: &mut Frame<'_>, color: bool) {
         let area = frame.area();
         let columns = usize::from(area.width).saturating_sub(LABEL_COLUMNS);
-        let canvas = Canvas {
-            state: &self.state,
-            columns,
-            color,
-        };
-        for (row, line) in canvas
-            .lines(usize::from(area.height), self.is_paused)
-            .into_iter()
-            .enumerate()
-        {
+        let canvas = Canvas { state: &self.state, columns, color };
+        for (row, line) in canvas.lines(usize::from(area.height), self.is_paused).into_iter().enumerate() {
             let Ok(row) = u16::try_from(row) else { return };
             if row < area.height {
                 frame.render_widget(line, Rect::new(area.x, area.y + row, area.width, 1));
@@ -107,11 +99,7 @@ impl Canvas<'_> {
     }
 
     fn style(&self, color: Color) -> Style {
-        if self.color {
-            Style::new().fg(color)
-        } else {
-            Style::new()
-        }
+        if self.color { Style::new().fg(color) } else { Style::new() }
     }
 
     fn head(&self, is_paused: bool) -> Line<'static> {
@@ -128,21 +116,14 @@ impl Canvas<'_> {
             Span::styled(stage, self.style(color)),
         ];
         if is_paused {
-            spans.push(Span::styled(
-                "  held still",
-                Style::new().add_modifier(Modifier::REVERSED),
-            ));
+            spans.push(Span::styled("  held still", Style::new().add_modifier(Modifier::REVERSED)));
         }
         Line::from(spans)
     }
 
     fn gauge(&self) -> Line<'static> {
         let seconds = |nanos: Nanos| nanos / 1_000_000_000;
-        let label = format!(
-            "{} of {} s",
-            seconds(self.state.elapsed),
-            seconds(self.state.total)
-        );
+        let label = format!("{} of {} s", seconds(self.state.elapsed), seconds(self.state.total));
         let done = self.column(self.state.elapsed);
         Line::from(vec![
             Span::raw(format!("{label:<LABEL_COLUMNS$}")),
@@ -167,10 +148,7 @@ impl Canvas<'_> {
                 format!("  {} unknown", count(counts.unknown)),
                 style_if_any(counts.unknown, Color::Yellow),
             ),
-            Span::raw(format!(
-                "  {} ok/s",
-                count(self.state.ok_per_second.round() as u64)
-            )),
+            Span::raw(format!("  {} ok/s", count(self.state.ok_per_second.round() as u64))),
         ])
     }
 
@@ -233,10 +211,8 @@ impl Canvas<'_> {
     }
 
     fn node(&self, node: &Node) -> Line<'static> {
-        let (role, term) = node
-            .role_changes
-            .last()
-            .map_or((Role::Unreachable, 0), |(_, role, term)| (*role, *term));
+        let (role, term) =
+            node.role_changes.last().map_or((Role::Unreachable, 0), |(_, role, term)| (*role, *term));
         let label = format!("{}  {}, term {term}", name(&node.name), role_name(role));
         let mut spans = vec![Span::raw(fit_label(&label))];
         // Write the term at the start of each leadership.
@@ -263,10 +239,7 @@ impl Canvas<'_> {
     /// The most significant role of a node during a column: leader, then down, then candidate.
     fn main_role(&self, node: &Node, column: usize) -> (Option<Role>, u64) {
         let (from, to) = (self.column_start(column), self.column_start(column + 1));
-        let first = node
-            .role_changes
-            .partition_point(|(at, ..)| *at <= from)
-            .saturating_sub(1);
+        let first = node.role_changes.partition_point(|(at, ..)| *at <= from).saturating_sub(1);
         let inside = node.role_changes[first..].iter().take_while(|(at, ..)| *at < to);
         let rank = |role: Role| match role {
             Role::Leader => 4,
@@ -283,10 +256,7 @@ impl Canvas<'_> {
         let begin = self.column(from);
         let end = self.column(until.unwrap_or(self.state.elapsed));
         // A short fault still takes one column.
-        let length = end
-            .saturating_sub(begin)
-            .max(1)
-            .min(self.columns - begin.min(self.columns));
+        let length = end.saturating_sub(begin).max(1).min(self.columns - begin.min(self.columns));
         Line::from(vec![
             Span::raw(fit_label(&name(label))),
             Span::raw(" ".repeat(begin)),

@@ -16,21 +16,11 @@ use crate::runner::{FaultStep, RunEvent};
 const MS: Nanos = 1_000_000;
 
 fn role(at: Nanos, node: &str, role: Role, term: u64) -> RunEvent {
-    RunEvent::Role {
-        at: at * MS,
-        node: node.into(),
-        role,
-        term,
-    }
+    RunEvent::Role { at: at * MS, node: node.into(), role, term }
 }
 
 fn fault(at: Nanos, number: usize, step: FaultStep, what: &str) -> RunEvent {
-    RunEvent::Fault {
-        at: at * MS,
-        number,
-        step,
-        what: what.into(),
-    }
+    RunEvent::Fault { at: at * MS, number, step, what: what.into() }
 }
 
 /// A run of 30 s after 20 s: n1 led and was killed, n2 took over and was isolated, n3 leads now.
@@ -63,11 +53,7 @@ fn healing() -> State {
         state.take_in(&RunEvent::Progress {
             elapsed: Duration::from_millis(at),
             total: Duration::from_secs(30),
-            counts: Counts {
-                ok,
-                failed: 3,
-                ..Counts::default()
-            },
+            counts: Counts { ok, failed: 3, ..Counts::default() },
             ok_per_second: 400.0,
         });
     }
@@ -100,20 +86,13 @@ fn text(state: &State, width: u16, height: u16) -> String {
 }
 
 fn assert_golden(name: &str, found: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("src/screen/golden")
-        .join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/screen/golden").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, found).unwrap();
     }
     let expected = fs::read_to_string(&path).unwrap_or_default();
-    assert_eq!(
-        found,
-        expected,
-        "{} differs; if that is meant, run with UPDATE_GOLDEN=1",
-        path.display()
-    );
+    assert_eq!(found, expected, "{} differs; if that is meant, run with UPDATE_GOLDEN=1", path.display());
 }
 
 #[test]
@@ -126,20 +105,11 @@ fn the_screen_shows_the_cluster_heal() {
 fn a_violation_stays_in_the_title_line_until_the_end() {
     let mut state = healing();
     let what = "n2 and n3 differ at index 9".to_owned();
-    state.take_in(&RunEvent::Violation {
-        at: 20_000 * MS,
-        what,
-    });
+    state.take_in(&RunEvent::Violation { at: 20_000 * MS, what });
     state.take_in(&RunEvent::Judging);
     let text = text(&state, 100, 24);
-    assert!(
-        text.lines().next().unwrap().contains("SAFETY VIOLATION"),
-        "{text}"
-    );
-    assert!(
-        text.contains("  20.00 s  safety violation: n2 and n3 differ"),
-        "{text}"
-    );
+    assert!(text.lines().next().unwrap().contains("SAFETY VIOLATION"), "{text}");
+    assert!(text.contains("  20.00 s  safety violation: n2 and n3 differ"), "{text}");
 }
 
 #[test]
@@ -154,11 +124,7 @@ fn any_size_and_any_name_can_be_drawn() {
             for width in [0, 1, 2, 3, 8, 25, 26, 27, 79, 80, 200] {
                 let terminal = draw(state, width, height, true);
                 for cell in terminal.backend().buffer().content() {
-                    assert!(
-                        !cell.symbol().chars().any(char::is_control),
-                        "{:?}",
-                        cell.symbol()
-                    );
+                    assert!(!cell.symbol().chars().any(char::is_control), "{:?}", cell.symbol());
                 }
             }
         }
@@ -183,22 +149,11 @@ fn a_long_run_keeps_its_rates_in_bounded_memory() {
         state.take_in(&RunEvent::Progress {
             elapsed: Duration::from_secs(second),
             total: Duration::from_secs(50_000),
-            counts: Counts {
-                ok: second * 100,
-                ..Counts::default()
-            },
+            counts: Counts { ok: second * 100, ..Counts::default() },
             ok_per_second: 100.0,
         });
     }
     assert!(state.acknowledged.len() <= 4096);
-    let canvas = Canvas {
-        state: &state,
-        columns: 50,
-        color: false,
-    };
-    assert!(
-        canvas.rates().iter().all(|rate| *rate == 100),
-        "{:?}",
-        canvas.rates()
-    );
+    let canvas = Canvas { state: &state, columns: 50, color: false };
+    assert!(canvas.rates().iter().all(|rate| *rate == 100), "{:?}", canvas.rates());
 }

@@ -41,10 +41,7 @@ fn alone(scenario: &Scenario, suspect: usize) -> Vec<Scenario> {
     let Some(episode) = scenario.episodes.get(suspect) else {
         return Vec::new();
     };
-    let repeated = Episode {
-        times: Some(episode.repetitions().max(TIMES).into()),
-        ..episode.clone()
-    };
+    let repeated = Episode { times: Some(episode.repetitions().max(TIMES).into()), ..episode.clone() };
     let pair = suspect.checked_sub(1).map(|before| {
         let pair = scenario.episodes[before..=suspect].iter().cloned();
         pair.cycle().take(2 * TIMES.div_ceil(2) as usize).collect()
@@ -54,10 +51,7 @@ fn alone(scenario: &Scenario, suspect: usize) -> Vec<Scenario> {
         let time =
             |one: &Episode| (one.longest(failover_time) + failover_time * RECOVERY) * one.repetitions();
         let needed = Duration::from_secs(episodes.iter().map(time).sum::<Duration>().as_secs() + 1);
-        Scenario {
-            duration: Span(needed).into(),
-            ..with_episodes(scenario, episodes)
-        }
+        Scenario { duration: Span(needed).into(), ..with_episodes(scenario, episodes) }
     };
     let scenarios = [vec![repeated]].into_iter().chain(pair).map(with_time_for);
     scenarios.filter(is_valid).collect()
@@ -71,16 +65,14 @@ pub(crate) async fn smallest(
     mut reproduces: impl AsyncFnMut(&Scenario) -> Answer,
 ) -> Scenario {
     let guesses = suspect.filter(|_| scenario.episodes.len() > 1);
-    let guesses = guesses
-        .map(|suspect| alone(&scenario, suspect))
-        .unwrap_or_default();
-    let mut search = Search::new(scenario, async |scenario: &Scenario| {
-        if is_valid(scenario) {
-            reproduces(scenario).await
-        } else {
-            Answer::No
-        }
-    });
+    let guesses = guesses.map(|suspect| alone(&scenario, suspect)).unwrap_or_default();
+    let mut search =
+        Search::new(
+            scenario,
+            async |scenario: &Scenario| {
+                if is_valid(scenario) { reproduces(scenario).await } else { Answer::No }
+            },
+        );
     for guess in guesses {
         if guess.episodes.len() < search.best.episodes.len() && search.try_plan(guess).await {
             break;
@@ -88,9 +80,7 @@ pub(crate) async fn smallest(
     }
     loop {
         let before = search.best.clone();
-        search
-            .remove_items(|all| all.episodes.clone(), with_episodes)
-            .await;
+        search.remove_items(|all| all.episodes.clone(), with_episodes).await;
         search.remove_items(|all| all.faults.to_vec(), with_faults).await;
         for episode in 0..search.best.episodes.len() {
             let mut steady = search.best.clone();
@@ -102,9 +92,7 @@ pub(crate) async fn smallest(
                 search.try_plan(without_step(&search.best, episode, step)).await;
             }
         }
-        search
-            .remove_items(|all| all.background.clone(), with_background)
-            .await;
+        search.remove_items(|all| all.background.clone(), with_background).await;
         for group in (0..search.best.workload.groups.len()).rev() {
             let mut fewer = search.best.clone();
             fewer.workload.groups.remove(group);
@@ -115,10 +103,7 @@ pub(crate) async fn smallest(
         }
         for episode in 0..search.best.episodes.len() {
             for step in 0..search.best.episodes[episode].steps.len() {
-                while search
-                    .try_plan(with_half_length(&search.best, episode, step))
-                    .await
-                {}
+                while search.try_plan(with_half_length(&search.best, episode, step)).await {}
             }
         }
         if search.best == before {
@@ -132,24 +117,15 @@ fn is_valid(scenario: &Scenario) -> bool {
 }
 
 fn with_episodes(scenario: &Scenario, episodes: Vec<Episode>) -> Scenario {
-    Scenario {
-        episodes,
-        ..scenario.clone()
-    }
+    Scenario { episodes, ..scenario.clone() }
 }
 
 fn with_faults(scenario: &Scenario, faults: Vec<Spanned<crate::fault::ListedFault>>) -> Scenario {
-    Scenario {
-        faults: Faults::Listed(faults),
-        ..scenario.clone()
-    }
+    Scenario { faults: Faults::Listed(faults), ..scenario.clone() }
 }
 
 fn with_background(scenario: &Scenario, background: Vec<Spanned<Step>>) -> Scenario {
-    Scenario {
-        background,
-        ..scenario.clone()
-    }
+    Scenario { background, ..scenario.clone() }
 }
 
 /// The scenario without one step. Steps that referred to it inherit its `with`, `during` and `after`.
@@ -190,26 +166,18 @@ pub(crate) fn size(scenario: &Scenario) -> String {
         0 => String::new(),
         groups => format!(", {} of clients", count(groups, "group")),
     };
-    format!(
-        "{} with {}{groups}",
-        count(episodes, "episode"),
-        count(steps, "step")
-    )
+    format!("{} with {}{groups}", count(episodes, "episode"), count(steps, "step"))
 }
 
 /// The background, and each episode with its roles and steps, one line for each. The steps are written as in a scenario.
 pub(crate) fn outline(scenario: &Scenario) -> Vec<String> {
     fn line(value: &impl serde::Serialize) -> String {
         let written = flow(&serde_json::to_value(value).expect("a scenario can be serialized as JSON"));
-        let inner = written
-            .strip_prefix("{ ")
-            .and_then(|rest| rest.strip_suffix(" }"));
+        let inner = written.strip_prefix("{ ").and_then(|rest| rest.strip_suffix(" }"));
         inner.map_or_else(|| written.clone(), str::to_owned)
     }
     let background = scenario.background.iter();
-    let mut lines: Vec<String> = background
-        .map(|step| format!("background {}", line(step)))
-        .collect();
+    let mut lines: Vec<String> = background.map(|step| format!("background {}", line(step))).collect();
     for episode in &scenario.episodes {
         let mut title = format!("episode {}", episode.name.value);
         if episode.repetitions() > 1 {
@@ -219,12 +187,7 @@ pub(crate) fn outline(scenario: &Scenario) -> Vec<String> {
             title += &format!(" ({})", line(&episode.roles));
         }
         lines.push(title);
-        lines.extend(
-            episode
-                .load
-                .iter()
-                .map(|load| format!("  load: {{ {} }}", line(load))),
-        );
+        lines.extend(episode.load.iter().map(|load| format!("  load: {{ {} }}", line(load))));
         lines.extend(episode.steps.iter().map(|step| format!("- {}", line(step))));
     }
     lines
@@ -236,9 +199,7 @@ fn flow(value: &Value) -> String {
         Value::String(text) => text.clone(),
         Value::Array(items) => format!("[{}]", items.iter().map(flow).collect::<Vec<_>>().join(", ")),
         Value::Object(fields) if !fields.is_empty() => {
-            let fields = fields
-                .iter()
-                .map(|(name, value)| format!("{name}: {}", flow(value)));
+            let fields = fields.iter().map(|(name, value)| format!("{name}: {}", flow(value)));
             format!("{{ {} }}", fields.collect::<Vec<_>>().join(", "))
         }
         other => other.to_string(),

@@ -54,9 +54,7 @@ async fn only_what_the_failure_needs_is_left_whichever_episode_was_suspected() {
         })
         .await;
         assert_eq!(size(&found), "1 episode with 2 steps, 2 groups of clients");
-        let [cut, pause] = &found.episodes[0].steps[..] else {
-            panic!("{found:?}")
-        };
+        let [cut, pause] = &found.episodes[0].steps[..] else { panic!("{found:?}") };
         assert_eq!(pause.with, cut.id, "it begins as the removed step did");
         let lengths = [cut, pause].map(|step| step.length.unwrap().to_string());
         assert_eq!(lengths, ["0.1T", "1.5T"]);
@@ -66,35 +64,21 @@ async fn only_what_the_failure_needs_is_left_whichever_episode_was_suspected() {
 #[test]
 fn an_episode_is_repeated_alone_and_with_its_predecessor() {
     let names = |suspect| -> Vec<Vec<String>> {
-        let titles = |one: &Scenario| {
-            outline(one)
-                .into_iter()
-                .filter(|line| line.starts_with("episode"))
-                .collect()
-        };
+        let titles =
+            |one: &Scenario| outline(one).into_iter().filter(|line| line.starts_with("episode")).collect();
         alone(&scenario(), suspect).iter().map(titles).collect()
     };
     assert_eq!(names(0), [["episode first, 5 times"]]);
     let frozen = names(1);
     assert_eq!(frozen[0], ["episode frozen, 5 times (a: follower, old: leader)"]);
-    assert_eq!(
-        frozen[1][..2],
-        ["episode first", "episode frozen (a: follower, old: leader)"]
-    );
+    assert_eq!(frozen[1][..2], ["episode first", "episode frozen (a: follower, old: leader)"]);
     assert!(names(3).is_empty());
 }
 
 #[test]
 fn a_search_begins_with_the_suspect_and_never_runs_a_later_episode() {
     let points = starting_points(&scenario(), Some(1), Some(1));
-    assert_eq!(
-        Vec::from_iter(points.iter().map(|one| one.episodes.len())),
-        [1, 6, 2]
-    );
-    assert!(
-        points
-            .iter()
-            .all(|one| one.episodes.last().unwrap().name.value == "frozen")
-    );
+    assert_eq!(Vec::from_iter(points.iter().map(|one| one.episodes.len())), [1, 6, 2]);
+    assert!(points.iter().all(|one| one.episodes.last().unwrap().name.value == "frozen"));
     assert_eq!(starting_points(&scenario(), None, None), [scenario()]);
 }

@@ -52,12 +52,7 @@ pub(super) struct Search<P, F> {
 
 impl<P: PartialEq, F: AsyncFnMut(&P) -> Answer> Search<P, F> {
     pub(super) fn new(plan: P, reproduces: F) -> Search<P, F> {
-        Search {
-            best: plan,
-            rejected: Vec::new(),
-            reproduces,
-            stopped: false,
-        }
+        Search { best: plan, rejected: Vec::new(), reproduces, stopped: false }
     }
 
     /// Tries a plan, and makes it the best one if it reproduces the failure.

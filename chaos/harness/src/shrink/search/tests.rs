@@ -16,22 +16,12 @@ fn ms(ms: u64) -> Duration {
 
 /// Faults that last two seconds and begin three seconds apart.
 fn plan(faults: usize) -> Plan {
-    let injection = |what| Injection {
-        what,
-        at: ms(5000 + 3000 * what as u64),
-        length: ms(2000),
-    };
-    Plan {
-        faults: (0..faults).map(injection).collect(),
-        duration: ms(10_000 + 3000 * faults as u64),
-    }
+    let injection = |what| Injection { what, at: ms(5000 + 3000 * what as u64), length: ms(2000) };
+    Plan { faults: (0..faults).map(injection).collect(), duration: ms(10_000 + 3000 * faults as u64) }
 }
 
 fn run<T>(search: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread()
-        .build()
-        .unwrap()
-        .block_on(search)
+    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(search)
 }
 
 /// Searches with a deterministic store. Returns the result and the number of plans tried.
@@ -135,12 +125,11 @@ fn flaky_failures_are_minimized_with_more_runs() {
         let Some(rule) = Rule::from(recorded) else {
             continue;
         };
-        let found = run(smallest(plan(8), None, async |plan: &Plan| {
-            match rule.decide(rate(plan, 4, Some(rule))) {
+        let found =
+            run(smallest(plan(8), None, async |plan: &Plan| match rule.decide(rate(plan, 4, Some(rule))) {
                 Some(true) => Answer::Yes,
                 _ => Answer::No,
-            }
-        }));
+            }));
         let kept = whats(&found);
         assert!(kept.contains(&1) && kept.contains(&6), "seed {seed}: {found:?}");
         sizes.push((kept.len(), length(&found, 1) >= Some(ms(500))));

@@ -62,18 +62,11 @@ impl Connections for DirectConnections {
         let endpoint = channel(&self.addresses.lock()[node]);
         let answer = async move {
             let channel = endpoint.connect().await;
-            call(
-                channel.map_err(|error| not_sent(&record::with_causes(&error)))?,
-                request,
-                timeout,
-            )
-            .await
+            call(channel.map_err(|error| not_sent(&record::with_causes(&error)))?, request, timeout).await
         };
-        Box::pin(async move {
-            tokio::time::timeout(timeout, answer)
-                .await
-                .unwrap_or_else(|_| Err(timed_out()))
-        })
+        Box::pin(
+            async move { tokio::time::timeout(timeout, answer).await.unwrap_or_else(|_| Err(timed_out())) },
+        )
     }
 
     fn sleep(&self, time: Duration) -> BoxFuture<'static, ()> {
@@ -88,38 +81,29 @@ impl Connections for DirectConnections {
 async fn call(channel: Channel, request: Request, timeout: Duration) -> Result<Response, Status> {
     let mut admin = AdminServiceClient::new(channel.clone());
     let response = match request {
-        Request::GetMembership(get) => admin
-            .get_membership(within(timeout, get))
-            .await?
-            .map(Response::Membership),
-        Request::AddMember(add) => admin
-            .add_member(within(timeout, add))
-            .await?
-            .map(Response::Changed),
-        Request::PromoteMember(promote) => admin
-            .promote_member(within(timeout, promote))
-            .await?
-            .map(Response::Changed),
-        Request::RemoveMember(remove) => admin
-            .remove_member(within(timeout, remove))
-            .await?
-            .map(Response::Changed),
-        Request::TransferLeadership(transfer) => admin
-            .transfer_leadership(within(timeout, transfer))
-            .await?
-            .map(Response::Transferred),
-        Request::TakeSnapshot(take) => admin
-            .take_snapshot(within(timeout, take))
-            .await?
-            .map(Response::Snapshot),
+        Request::GetMembership(get) => {
+            admin.get_membership(within(timeout, get)).await?.map(Response::Membership)
+        }
+        Request::AddMember(add) => admin.add_member(within(timeout, add)).await?.map(Response::Changed),
+        Request::PromoteMember(promote) => {
+            admin.promote_member(within(timeout, promote)).await?.map(Response::Changed)
+        }
+        Request::RemoveMember(remove) => {
+            admin.remove_member(within(timeout, remove)).await?.map(Response::Changed)
+        }
+        Request::TransferLeadership(transfer) => {
+            admin.transfer_leadership(within(timeout, transfer)).await?.map(Response::Transferred)
+        }
+        Request::TakeSnapshot(take) => {
+            admin.take_snapshot(within(timeout, take)).await?.map(Response::Snapshot)
+        }
         Request::UpdateMember(update) => MembershipServiceClient::new(channel)
             .update_member(within(timeout, update))
             .await?
             .map(Response::Changed),
-        Request::Get(get) => KeyValueServiceClient::new(channel)
-            .get(within(timeout, get))
-            .await?
-            .map(Response::Get),
+        Request::Get(get) => {
+            KeyValueServiceClient::new(channel).get(within(timeout, get)).await?.map(Response::Get)
+        }
     };
     Ok(response.into_inner())
 }
@@ -134,16 +118,10 @@ impl Processes {
     /// The operator of the reference store.
     pub(super) fn operator(&self) -> Operator {
         self.addresses.update(&self.cluster);
-        let connections = DirectConnections {
-            addresses: self.addresses.clone(),
-            monitor: self.monitor.clone(),
-        };
+        let connections =
+            DirectConnections { addresses: self.addresses.clone(), monitor: self.monitor.clone() };
         // Real runs do not repeat anyway.
-        Operator::new(
-            Arc::new(connections),
-            self.monitor.log().requests().clone(),
-            self.clock.now(),
-        )
+        Operator::new(Arc::new(connections), self.monitor.log().requests().clone(), self.clock.now())
     }
 
     /// Runs the routine of that operator until the future is dropped.
@@ -155,18 +133,12 @@ impl Processes {
 
 /// A node, as the operator is to know it.
 pub(super) fn member(cluster: &Cluster, node: usize) -> Member {
-    Member {
-        node,
-        name: cluster.nodes()[node].name().to_owned(),
-        own_name: cluster.own_name(node),
-    }
+    Member { node, name: cluster.nodes()[node].name().to_owned(), own_name: cluster.own_name(node) }
 }
 
 /// Why a node reports that it should not lead; empty if it does not.
 pub(super) async fn ineligible_reason(address: &str) -> String {
     let mut client = KeyValueServiceClient::new(channel(address).connect_lazy());
-    let status = client
-        .get_cluster_status(within(STATUS_TIMEOUT, GetClusterStatusRequest {}))
-        .await;
+    let status = client.get_cluster_status(within(STATUS_TIMEOUT, GetClusterStatusRequest {})).await;
     status.map_or_else(|_| String::new(), |status| status.into_inner().unfit)
 }

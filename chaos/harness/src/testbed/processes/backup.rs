@@ -34,18 +34,10 @@ pub(super) async fn take(
         let before = monitor.log().last_sample(node);
         let copy = Some(cluster.node_mut(node).copy_data().await?);
         monitor.wait_for_samples_of(&[node]).await;
-        let after = monitor
-            .log()
-            .last_sample(node)
-            .filter(|after| Some(after) != before.as_ref());
+        let after = monitor.log().last_sample(node).filter(|after| Some(after) != before.as_ref());
         let name = cluster.nodes()[node].name();
         evidence.push(neutral_evidence(format!("the data of {name} was copied")));
-        backups.push(Backup {
-            node,
-            copy,
-            before,
-            after,
-        });
+        backups.push(Backup { node, copy, before, after });
     }
     Ok(())
 }
@@ -75,10 +67,7 @@ pub(super) async fn restore(
         let Some(copy) = backup.copy.take() else { continue };
         // Drain samples of the old process, so that they are not taken for samples of the new one.
         monitor.wait_for_samples_of(&[backup.node]).await;
-        let (name, last) = (
-            cluster.nodes()[backup.node].name(),
-            monitor.log().last_sample(backup.node),
-        );
+        let (name, last) = (cluster.nodes()[backup.node].name(), monitor.log().last_sample(backup.node));
         evidence.push(data_loss(name, last.as_ref(), backup.after.as_ref()));
         let left = backup.before.as_ref().and_then(|before| before.log.clone());
         monitor.log().note_restored_data(NodeSample {
@@ -117,10 +106,7 @@ fn data_loss(name: &str, last: Option<&NodeSample>, copied: Option<&NodeSample>)
             ),
         )
     } else {
-        evidence_of(
-            false,
-            format!("{name} had confirmed nothing since the copy, so it has lost nothing"),
-        )
+        evidence_of(false, format!("{name} had confirmed nothing since the copy, so it has lost nothing"))
     }
 }
 
@@ -135,10 +121,7 @@ mod tests {
 
     #[test]
     fn a_node_loses_data_only_if_it_confirmed_more_than_the_copy_holds() {
-        let at = |applied| NodeSample {
-            applied,
-            ..NodeSample::bare("n1", 0, Role::Follower)
-        };
+        let at = |applied| NodeSample { applied, ..NodeSample::bare("n1", 0, Role::Follower) };
         let (early, late) = (at(7), at(9));
         assert!(data_loss("n1", Some(&late), Some(&early)).effective);
         for (last, copied) in [(Some(&late), Some(&late)), (Some(&late), None), (None, None)] {

@@ -35,10 +35,7 @@ impl Detector {
     /// Takes the next totals. Returns the node to which a burst has begun.
     fn follow(&mut self, received: &[u64]) -> Option<usize> {
         let before = self.received.replace(received.to_vec())?;
-        let news = received
-            .iter()
-            .zip(before)
-            .map(|(now, before)| now.saturating_sub(before));
+        let news = received.iter().zip(before).map(|(now, before)| now.saturating_sub(before));
         let mut news: Vec<(u64, usize)> = news.zip(0..).collect();
         news.sort_unstable();
         let (most, node) = news.pop()?;
@@ -53,14 +50,8 @@ impl Detector {
 /// Reports bursts to the monitor until the result is dropped. Proxies without counters show none.
 pub(super) fn watch(cluster: &Cluster, monitor: &Monitor) -> JoinSet<()> {
     let links = cluster.links().iter();
-    let links: Vec<_> = links
-        .filter_map(|link| Some((link.name.clone(), link.from?, link.to)))
-        .collect();
-    let (proxy, monitor, nodes) = (
-        Arc::clone(cluster.proxy()),
-        monitor.clone(),
-        cluster.nodes().len(),
-    );
+    let links: Vec<_> = links.filter_map(|link| Some((link.name.clone(), link.from?, link.to))).collect();
+    let (proxy, monitor, nodes) = (Arc::clone(cluster.proxy()), monitor.clone(), cluster.nodes().len());
     let mut task = JoinSet::new();
     task.spawn(async move {
         let mut detector = Detector::default();

@@ -69,13 +69,7 @@ pub(super) async fn skew(
     let others_drift: Vec<Drift> = before.iter().map(|reply| total_drift(others, reply)).collect();
     let set = before.iter().zip(&others_drift).map(|(reply, others)| {
         let drift = Drift::together([*others, drift]).0 / 100.0;
-        (
-            reply.node,
-            Command::Clock {
-                by_ms: jump.ms,
-                drift,
-            },
-        )
+        (reply.node, Command::Clock { by_ms: jump.ms, drift })
     });
     let after = send_commands(cluster, set.collect()).await?;
     for (((before, after), others_drift), clock) in before.iter().zip(after).zip(others_drift).zip(clocks) {
@@ -120,9 +114,7 @@ async fn correct_one(
         evidence.push(neutral_evidence(what));
         return Ok(());
     }
-    let now = send_commands(cluster, vec![(node, Command::Look)])
-        .await?
-        .remove(0);
+    let now = send_commands(cluster, vec![(node, Command::Look)]).await?.remove(0);
     let others_drift = total_drift(others, &now);
     let all_drift = Drift::together([others_drift, clock.drift]);
     if clock.drift.0 != 0.0 {
@@ -138,18 +130,12 @@ async fn correct_one(
     let command = if is_last {
         Command::ClockRight
     } else {
-        Command::Clock {
-            by_ms: -clock.jump.ms,
-            drift: others_drift.0 / 100.0,
-        }
+        Command::Clock { by_ms: -clock.jump.ms, drift: others_drift.0 / 100.0 }
     };
     let after = send_commands(cluster, vec![(node, command)]).await?.remove(0);
     restart_observations(others, &name, &now, &after, all_drift);
     evidence.push(if is_last {
-        evidence_of(
-            after.answer.clock.is_right(),
-            format!("the clock of {name} is right again"),
-        )
+        evidence_of(after.answer.clock.is_right(), format!("the clock of {name} is right again"))
     } else {
         neutral_evidence(format!("the clock of {name} is left to its other faults"))
     });
@@ -158,10 +144,7 @@ async fn correct_one(
 
 /// The other faults on the clock of this process.
 fn faults_on<'a>(others: &'a Others, reply: &'a NodeReply) -> impl Iterator<Item = &'a ClockFault> {
-    others
-        .values()
-        .flatten()
-        .filter(|clock| clock.since.is_same_process(reply))
+    others.values().flatten().filter(|clock| clock.since.is_same_process(reply))
 }
 
 /// The combined drift of the other faults on the clock of this process.
@@ -178,11 +161,7 @@ fn restart_observations(
     after: &NodeReply,
     drift: Drift,
 ) {
-    for clock in others
-        .values_mut()
-        .flatten()
-        .filter(|clock| clock.since.is_same_process(after))
-    {
+    for clock in others.values_mut().flatten().filter(|clock| clock.since.is_same_process(after)) {
         if clock.drift.0 != 0.0 {
             let observation = observe_clock(name, &clock.since, before, Jump::default(), [drift; 2]);
             clock.observations.push(observation);

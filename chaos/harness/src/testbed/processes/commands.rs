@@ -40,18 +40,8 @@ pub(super) async fn send_commands(
     let mut replies = Vec::new();
     for node in nodes {
         let process = cluster.node_mut(node);
-        let TimedAnswer {
-            answer,
-            asked_at,
-            answered_at,
-        } = process.as_node().answer().await?;
-        replies.push(NodeReply {
-            node,
-            pid: process.pid(),
-            answer,
-            asked_at,
-            answered_at,
-        });
+        let TimedAnswer { answer, asked_at, answered_at } = process.as_node().answer().await?;
+        replies.push(NodeReply { node, pid: process.pid(), answer, asked_at, answered_at });
     }
     Ok(replies)
 }

@@ -46,9 +46,7 @@ impl Processes {
                 && let Some(damage) = earlier.damage.take()
             {
                 self.cluster.node_mut(node).excuse.set(Some(Cause::EarlierDamage));
-                damage
-                    .revert()
-                    .map_err(|source| file_error(&damage.file, source))?;
+                damage.revert().map_err(|source| file_error(&damage.file, source))?;
             }
         }
         let seed = injection.seed();
@@ -57,22 +55,13 @@ impl Processes {
             self.monitor.set_down(node, true);
             let process = self.cluster.node_mut(node);
             let (name, data) = (process.name().to_owned(), process.node_spec().data.clone());
-            let copy = if data.exists() {
-                Some(process.copy_data().await?)
-            } else {
-                None
-            };
-            let (path, mut rng) = (
-                data.clone(),
-                ChaCha8Rng::seed_from_u64(seed.wrapping_add(node as u64)),
-            );
+            let copy = if data.exists() { Some(process.copy_data().await?) } else { None };
+            let (path, mut rng) = (data.clone(), ChaCha8Rng::seed_from_u64(seed.wrapping_add(node as u64)));
             let inflicted = tokio::task::spawn_blocking(move || Damage::inflict(&path, kind, &mut rng)).await;
             let inflicted = inflicted.unwrap_or_else(|panic| Err(io::Error::other(panic)));
             let Some(damage) = inflicted.map_err(|source| file_error(&data, source))? else {
-                injection.add_evidence(
-                    false,
-                    format!("{name} was killed, but has no file with data to damage"),
-                );
+                injection
+                    .add_evidence(false, format!("{name} was killed, but has no file with data to damage"));
                 continue;
             };
             let (changed, file) = (damage.changed(), damage.file.display());
@@ -83,10 +72,8 @@ impl Processes {
                 ),
                 None => format!("a sector of {file} was overwritten with an equal one"),
             };
-            injection.add_evidence(
-                !changed.is_empty() && damage.is_there(),
-                format!("{name} was killed; {what}"),
-            );
+            injection
+                .add_evidence(!changed.is_empty() && damage.is_there(), format!("{name} was killed; {what}"));
             process.excuse.set(Some(Cause::Damage));
             self.errors.damage.begin(&name, self.clock.now());
             let (damage, earlier) = (Some(damage), self.damaged.get(&node));
@@ -111,13 +98,9 @@ impl Processes {
     /// Starts the targets on their damaged files, and repairs those that refuse. An error of one node does not keep the others from
     /// their repair, so after a late start, nothing is left to do but to wait.
     pub(super) async fn restart_on_damaged_files(&mut self, injection: &mut Injection<'_>) -> Result {
-        let restarted = process::restart(
-            &mut self.cluster,
-            injection.nodes,
-            &self.monitor,
-            &mut injection.evidence,
-        )
-        .await;
+        let restarted =
+            process::restart(&mut self.cluster, injection.nodes, &self.monitor, &mut injection.evidence)
+                .await;
         let mut errors = Vec::from_iter(restarted.err());
         for &node in injection.nodes {
             let Some(damaged) = self.damaged.get_mut(&node) else {
@@ -128,10 +111,7 @@ impl Processes {
             if let Err(error) = self.repair(node, &mut repairs).await {
                 errors.push(error);
             } else if repairs.is_empty() && self.cluster.nodes()[node].pid().is_some() {
-                repairs.push(format!(
-                    "{} started on the damaged data",
-                    self.cluster.nodes()[node].name()
-                ));
+                repairs.push(format!("{} started on the damaged data", self.cluster.nodes()[node].name()));
             }
             repairs.into_iter().for_each(|what| injection.notes(what));
         }
@@ -168,10 +148,8 @@ impl Processes {
     fn end_excuses_of_restores(&mut self) {
         self.restored.retain(|node, since| {
             let process = &self.cluster.nodes()[*node];
-            let has_caught_up = self
-                .monitor
-                .log()
-                .with_samples(|samples| has_overtaken(samples, process.name(), *since));
+            let has_caught_up =
+                self.monitor.log().with_samples(|samples| has_overtaken(samples, process.name(), *since));
             if has_caught_up && !self.damaged.contains_key(node) {
                 process.excuse.set(None);
                 self.errors.damage.end(process.name(), self.clock.now());
@@ -208,9 +186,7 @@ impl Processes {
                 "when the damage was gone"
             };
             let is_reverted = match damaged.damage.take() {
-                Some(damage) => damage
-                    .revert()
-                    .map_err(|source| file_error(&damage.file, source))?,
+                Some(damage) => damage.revert().map_err(|source| file_error(&damage.file, source))?,
                 None => false,
             };
             let remedy = if is_reverted {
@@ -219,9 +195,7 @@ impl Processes {
                 copy.put_back().await?;
                 "it got back its data from before the damage"
             } else if std::mem::replace(&mut has_restarted, true) {
-                repairs.push(format!(
-                    "{when}, {failure}; it has run on damaged data, and stays down"
-                ));
+                repairs.push(format!("{when}, {failure}; it has run on damaged data, and stays down"));
                 break;
             } else {
                 "it was restarted"
@@ -250,11 +224,7 @@ impl Processes {
     /// Ends the excuse of a node if no repair is left to try. Unless it has run on damaged data, it is then like any other.
     fn limit_excuse(&mut self, node: usize) {
         let process = &self.cluster.nodes()[node];
-        match self
-            .damaged
-            .get(&node)
-            .filter(|damaged| damaged.damage.is_none() && damaged.copy.is_none())
-        {
+        match self.damaged.get(&node).filter(|damaged| damaged.damage.is_none() && damaged.copy.is_none()) {
             None => {}
             Some(damaged) if damaged.is_tainted => process.excuse.set(Some(Cause::EarlierDamage)),
             Some(_) if self.restored.contains_key(&node) => {
@@ -275,20 +245,11 @@ fn has_overtaken(samples: &[NodeSample], node: &str, since: Nanos) -> bool {
     let is_kill =
         |sample: &NodeSample| sample.time >= since && sample.node == node && sample.role == Role::Down;
     samples.iter().position(is_kill).is_some_and(|kill| {
-        let highest = samples[..kill]
-            .iter()
-            .map(|sample| sample.applied)
-            .max()
-            .unwrap_or(0);
-        samples[kill..]
-            .iter()
-            .any(|sample| sample.node == node && sample.applied > highest)
+        let highest = samples[..kill].iter().map(|sample| sample.applied).max().unwrap_or(0);
+        samples[kill..].iter().any(|sample| sample.node == node && sample.applied > highest)
     })
 }
 
 fn file_error(path: &Path, source: io::Error) -> ClusterError {
-    ClusterError::Folder {
-        path: path.to_owned(),
-        source,
-    }
+    ClusterError::Folder { path: path.to_owned(), source }
 }

@@ -78,14 +78,7 @@ impl DiskFault {
         let (mut result, mut ended) = (Ok(()), Vec::new());
         for before in &self.before {
             let process = cluster.node_mut(before.node);
-            match end_on_node(
-                process,
-                before,
-                combined_trouble(others, before),
-                self.trouble,
-                evidence,
-            )
-            .await
+            match end_on_node(process, before, combined_trouble(others, before), self.trouble, evidence).await
             {
                 Ok(true) => ended.push(before.node),
                 Ok(false) => {}
@@ -99,9 +92,7 @@ impl DiskFault {
 
 /// The combined effect of these faults on the disk of one process.
 fn combined_trouble(others: &[&DiskFault], reply: &NodeReply) -> DiskFaults {
-    let here = others
-        .iter()
-        .filter(|other| other.before.iter().any(|theirs| theirs.is_same_process(reply)));
+    let here = others.iter().filter(|other| other.before.iter().any(|theirs| theirs.is_same_process(reply)));
     here.fold(DiskFaults::default(), |all, other| all.and(other.trouble))
 }
 
@@ -120,9 +111,8 @@ async fn end_on_node(
     };
     let reply = set_trouble(process, remaining).await;
     // The fault has had its effect by now. A node that does not reply is exiting.
-    let has_failed = reply.as_ref().map_or(true, |after| {
-        after.disk.syncs_failed > before.answer.disk.syncs_failed
-    });
+    let has_failed =
+        reply.as_ref().map_or(true, |after| after.disk.syncs_failed > before.answer.disk.syncs_failed);
     if trouble.io_errors
         && let Some(end) = process.allowed_exit(has_failed).await?
     {
@@ -143,19 +133,10 @@ async fn end_on_node(
     process.allow_exit(remaining.io_errors.then_some(EXIT_DISK_ERROR));
     let after = reply?;
     let (shown, counts) = observed_effect(trouble, &difference(&after.disk, &before.answer.disk));
-    evidence.push(evidence_of(
-        shown,
-        format!("the disk of {name}: {counts}{ineligible}"),
-    ));
-    let state = if remaining == DiskFaults::default() {
-        "works again"
-    } else {
-        "is still affected by other faults"
-    };
-    evidence.push(evidence_of(
-        after.trouble == remaining,
-        format!("the disk of {name} {state}"),
-    ));
+    evidence.push(evidence_of(shown, format!("the disk of {name}: {counts}{ineligible}")));
+    let state =
+        if remaining == DiskFaults::default() { "works again" } else { "is still affected by other faults" };
+    evidence.push(evidence_of(after.trouble == remaining, format!("the disk of {name} {state}")));
     Ok(false)
 }
 
@@ -195,10 +176,7 @@ fn observed_effect(trouble: DiskFaults, counts: &DiskCounts) -> (bool, String) {
     if trouble.stall {
         let (held, long) = (counts.syncs_held, total(counts.held_ns));
         if held == 0 && counts.held_ns > 0 {
-            return (
-                true,
-                format!("syncs that had stalled before were held for {long}"),
-            );
+            return (true, format!("syncs that had stalled before were held for {long}"));
         }
         return (held > 0, format!("{} held for {long}", count(held, "sync")));
     }

@@ -27,11 +27,7 @@ impl HostMonitor {
             tasks.spawn(watch_host(agent.clone(), progress.clone()));
             (agent.clone(), progress)
         });
-        HostMonitor {
-            clock,
-            hosts: watched.collect(),
-            _tasks: tasks,
-        }
+        HostMonitor { clock, hosts: watched.collect(), _tasks: tasks }
     }
 
     /// All stalls so far of the hosts and of the connections to them, including those that still last.
@@ -51,10 +47,10 @@ impl HostMonitor {
         let answered_at = asked_at.midpoint(self.clock.now());
         let time = |ago: Duration| answered_at.saturating_sub(ago.as_nanos() as Nanos);
         // If the connection is lost, the nodes there report the loss.
-        let stalls = stalls.unwrap_or_default().into_iter().map(|stall| Stall {
-            from: time(stall.began),
-            to: time(stall.ended),
-        });
+        let stalls = stalls
+            .unwrap_or_default()
+            .into_iter()
+            .map(|stall| Stall { from: time(stall.began), to: time(stall.ended) });
         stalls.collect()
     }
 }
@@ -107,18 +103,8 @@ mod tests {
         is_silent.store(true, Ordering::Relaxed);
         let monitor = HostMonitor::start(&hosts, RunClock::start());
         sleep(INTERVAL + hosts.timings()[0].round_trip + STALL_MIN).await;
-        let lengths: Vec<Nanos> = monitor
-            .stalls()
-            .await
-            .iter()
-            .map(|stall| stall.to - stall.from)
-            .collect();
-        let [of_host, of_disk] = lengths[..] else {
-            panic!("{lengths:?}")
-        };
-        assert!(
-            of_host >= STALL_MIN.as_nanos() as Nanos && of_disk == MS,
-            "{lengths:?}"
-        );
+        let lengths: Vec<Nanos> = monitor.stalls().await.iter().map(|stall| stall.to - stall.from).collect();
+        let [of_host, of_disk] = lengths[..] else { panic!("{lengths:?}") };
+        assert!(of_host >= STALL_MIN.as_nanos() as Nanos && of_disk == MS, "{lengths:?}");
     }
 }

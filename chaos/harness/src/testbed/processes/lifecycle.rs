@@ -61,14 +61,9 @@ impl Processes {
     /// How clients reach the nodes, and what the nodes report.
     pub(crate) fn service(&self) -> Service {
         let nodes = self.cluster.nodes().iter().zip(self.cluster.client_endpoints());
-        let nodes = nodes.map(|(node, endpoint)| NodeInfo {
-            id: node.name().to_owned(),
-            endpoint: endpoint.clone(),
-        });
-        let for_clients = nodes
-            .clone()
-            .enumerate()
-            .filter(|(node, _)| self.cluster.takes_clients(*node));
+        let nodes =
+            nodes.map(|(node, endpoint)| NodeInfo { id: node.name().to_owned(), endpoint: endpoint.clone() });
+        let for_clients = nodes.clone().enumerate().filter(|(node, _)| self.cluster.takes_clients(*node));
         Service {
             for_clients: for_clients.map(|(_, node)| node).collect(),
             nodes: nodes.collect(),

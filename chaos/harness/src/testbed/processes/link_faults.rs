@@ -52,22 +52,11 @@ impl Processes {
                 injection.evidence.extend(links::proxy_limitation(proxy, fault));
                 let note = links::proxy_note(proxy, fault).filter(|note| !self.errors.notes.contains(note));
                 self.errors.notes.extend(note);
-                probe::Proof::begin(
-                    proxy.clone(),
-                    fault.symptom,
-                    changes.clone(),
-                    probes,
-                    injection.length,
-                )
+                probe::Proof::begin(proxy.clone(), fault.symptom, changes.clone(), probes, injection.length)
             }
         };
         // Even after an error: a partial change must be undone.
-        let active = ActiveLinkFault {
-            changes,
-            state: links::link_state(fault.symptom),
-            before,
-            proof,
-        };
+        let active = ActiveLinkFault { changes, state: links::link_state(fault.symptom), before, proof };
         self.links.insert(injection.number, active);
         self.publish_link_states();
         Ok(result?)
@@ -80,10 +69,7 @@ impl Processes {
         let proxy = &self.cluster.proxy().clone();
         let result = active.proof.end().await;
         injection.evidence.extend(result.evidence);
-        let counted = active
-            .before
-            .difference(result.probed.as_ref(), proxy, fault.symptom)
-            .await;
+        let counted = active.before.difference(result.probed.as_ref(), proxy, fault.symptom).await;
         injection.evidence.extend(counted);
         self.proofs_on(&active.changes).for_each(probe::Proof::invalidate);
         let mut undoing = Vec::new();
@@ -105,10 +91,7 @@ impl Processes {
     /// The proofs of the faults in force that share a link with these changes.
     fn proofs_on<'a>(&'a self, changes: &'a [Change]) -> impl Iterator<Item = &'a probe::Proof> {
         let is_shared = |theirs: &Change| changes.iter().any(|change| change.link == theirs.link);
-        let others = self
-            .links
-            .values()
-            .filter(move |other| other.changes.iter().any(is_shared));
+        let others = self.links.values().filter(move |other| other.changes.iter().any(is_shared));
         others.map(|other| &other.proof)
     }
 
@@ -117,10 +100,7 @@ impl Processes {
         self.cluster.set_link_states(&|link| {
             let faults = self.links.values();
             let faults = faults.filter(|fault| fault.changes.iter().any(|change| change.link == link));
-            faults
-                .map(|fault| fault.state)
-                .max()
-                .unwrap_or(LinkState::Connected)
+            faults.map(|fault| fault.state).max().unwrap_or(LinkState::Connected)
         });
     }
 

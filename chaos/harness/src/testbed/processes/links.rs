@@ -53,17 +53,9 @@ impl Change {
             ChangeKind::Refuse if others.any(|other| other == self) => Ok(()),
             ChangeKind::Refuse => proxy.set_enabled(&self.link, true).await,
             ChangeKind::Toxic(toxic) => {
-                let present = proxy
-                    .proxy(&self.link)
-                    .await?
-                    .toxics
-                    .iter()
-                    .any(|active| active.name == toxic.name);
-                if present {
-                    proxy.remove_toxic(&self.link, &toxic.name).await
-                } else {
-                    Ok(())
-                }
+                let present =
+                    proxy.proxy(&self.link).await?.toxics.iter().any(|active| active.name == toxic.name);
+                if present { proxy.remove_toxic(&self.link, &toxic.name).await } else { Ok(()) }
             }
         }
     }
@@ -95,11 +87,7 @@ pub(super) fn changes(cluster: &Cluster, number: usize, fault: &LinkFault, nodes
     let links = cluster.links().iter();
     for link in links.filter(|link| !(needs_stream && link.carries_datagrams())) {
         let mut add = |kind| {
-            changes.push(Change {
-                link: link.name.clone(),
-                address: link.address,
-                kind,
-            });
+            changes.push(Change { link: link.name.clone(), address: link.address, kind });
         };
         let streams = directions(link.from, link.to, fault.route, nodes);
         match fault.toxic {
@@ -128,10 +116,7 @@ pub(super) fn prefer_default_names(changes: &mut [Change], in_force: &[&Change])
         let ChangeKind::Toxic(toxic) = kind else { continue };
         let name = proxy::default_name(toxic.kind.type_name(), toxic.stream);
         let has_name = |other: &ChangeKind| matches!(other, ChangeKind::Toxic(other) if other.name == name);
-        if !in_force
-            .iter()
-            .any(|other| other.link == *link && has_name(&other.kind))
-        {
+        if !in_force.iter().any(|other| other.link == *link && has_name(&other.kind)) {
             toxic.name = name;
         }
     }
@@ -184,9 +169,7 @@ fn add_bytes(traffic: &mut Traffic, from: &Counters, until: &Counters) {
         traffic.forwarded_bytes += done.forwarded_bytes;
         traffic.waited_byte_us += done.waited_byte_us;
         let (now, then) = (until.stream(stream), from.stream(stream));
-        traffic.held_bytes += now
-            .held_bytes
-            .min(now.received_bytes().saturating_sub(then.received_bytes()));
+        traffic.held_bytes += now.held_bytes.min(now.received_bytes().saturating_sub(then.received_bytes()));
     }
 }
 
@@ -205,11 +188,7 @@ impl CounterSnapshot {
         for (change, counted) in asked.into_values().zip(counted) {
             let Ok(Some(now)) = counted else { continue };
             snapshot.counters.insert(change.link.clone(), now);
-            if let ChangeKind::Toxic(Toxic {
-                kind: ToxicKind::SlowClose { .. },
-                ..
-            }) = change.kind
-            {
+            if let ChangeKind::Toxic(Toxic { kind: ToxicKind::SlowClose { .. }, .. }) = change.kind {
                 snapshot.late_closes += proxy.late_closes(&change.link).await.unwrap_or(0);
             }
         }
@@ -223,9 +202,7 @@ impl CounterSnapshot {
 
     /// The connections that the proxy of a link had accepted.
     pub(super) fn connections(&self, link: &str) -> u64 {
-        self.counters
-            .get(link)
-            .map_or(0, |counters| counters.connections_accepted)
+        self.counters.get(link).map_or(0, |counters| counters.connections_accepted)
     }
 
     /// The traffic since this snapshot as evidence, without the bytes of the `probed` period; `None` if the proxies have no counters.
@@ -257,15 +234,9 @@ impl CounterSnapshot {
         }
         traffic.closed_late = traffic.closed_late.saturating_sub(resumed.late_closes);
         let symptom = match symptom {
-            Symptom::Delayed {
-                bytes,
-                least,
-                average,
-            } => Symptom::Delayed {
-                bytes,
-                least,
-                average: average.max(DELAY_PROVEN_MIN),
-            },
+            Symptom::Delayed { bytes, least, average } => {
+                Symptom::Delayed { bytes, least, average: average.max(DELAY_PROVEN_MIN) }
+            }
             other => other,
         };
         let mut evidence = traffic.evidence(symptom, resumed.counters.len());
@@ -314,10 +285,7 @@ mod tests {
             snapshots.push(CounterSnapshot::take(&proxy, &changes).await);
         }
         let [before, start, end, _] = <[_; 4]>::try_from(snapshots).unwrap();
-        let probed = ProbedPeriod {
-            start: Some(start),
-            end,
-        };
+        let probed = ProbedPeriod { start: Some(start), end };
         let evidence = before.difference(Some(&probed), &proxy, symptom).await.unwrap();
         proxy.shutdown().await;
         evidence
@@ -328,15 +296,8 @@ mod tests {
         for (mode, symptom) in [(CutMode::Drop, Symptom::Dropped), (CutMode::Jam, Symptom::Held)] {
             for (sizes, bytes) in [([3, 50, 0], 3), ([0, 50, 4], 4), ([3, 50, 4], 7), ([0, 50, 0], 0)] {
                 let seen = counted(mode, symptom, sizes).await;
-                assert!(
-                    seen.what.starts_with(&format!("{bytes} bytes of")),
-                    "{sizes:?}: {seen:?}"
-                );
-                assert_eq!(
-                    (seen.effective, seen.neutral),
-                    (bytes > 0, false),
-                    "{sizes:?}: {seen:?}"
-                );
+                assert!(seen.what.starts_with(&format!("{bytes} bytes of")), "{sizes:?}: {seen:?}");
+                assert_eq!((seen.effective, seen.neutral), (bytes > 0, false), "{sizes:?}: {seen:?}");
             }
         }
     }

@@ -57,11 +57,7 @@ impl JoiningNode {
         self.leave();
         let guest = (&mut self.result).await.unwrap_or_default();
         evidence.extend(guest.evidence);
-        if guest.is_gone {
-            cluster.end_newcomer(&self.name).await
-        } else {
-            Ok(())
-        }
+        if guest.is_gone { cluster.end_newcomer(&self.name).await } else { Ok(()) }
     }
 }
 

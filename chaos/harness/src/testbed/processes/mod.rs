@@ -138,9 +138,7 @@ impl Processes {
     /// Records nodes that exited unexpectedly, and full disks.
     fn check_for_crashes(&mut self) {
         self.check_free_space();
-        self.errors
-            .outage_errors
-            .extend(self.cluster.take_network_failure());
+        self.errors.outage_errors.extend(self.cluster.take_network_failure());
         for node in 0..self.cluster.nodes().len() {
             let Some(exit) = self.cluster.node_mut(node).ended_by_itself() else {
                 continue;
@@ -317,13 +315,8 @@ impl Testbed for Processes {
         if !self.cluster.has_traced_disks() {
             return power::cut(&mut self.cluster, &self.monitor, torn, injection).await;
         }
-        let usual = if self.cluster.kind().is_reference_store() {
-            Model::Posix
-        } else {
-            Model::Ext4
-        };
-        self.cut_traced_power(torn, model.unwrap_or(usual), injection)
-            .await
+        let usual = if self.cluster.kind().is_reference_store() { Model::Posix } else { Model::Ext4 };
+        self.cut_traced_power(torn, model.unwrap_or(usual), injection).await
     }
 
     async fn set_breakpoint(&mut self, id: usize, nodes: &[usize], event: &FileEvent) -> Result {
@@ -358,9 +351,7 @@ impl Testbed for Processes {
         };
         let fault = DiskFault::prepare(&mut self.cluster, injection.nodes, trouble).await?;
         let (others, operator) = (Vec::from_iter(self.disks.values()), self.operator());
-        let begun = fault
-            .begin(&mut self.cluster, &operator, &others, &mut injection.evidence)
-            .await;
+        let begun = fault.begin(&mut self.cluster, &operator, &others, &mut injection.evidence).await;
         // Even after an error: a partial change must be undone.
         self.disks.insert(injection.number, fault);
         begun
@@ -372,9 +363,7 @@ impl Testbed for Processes {
             return self.remove_disk_rule(injection).await;
         };
         let others: Vec<&DiskFault> = self.disks.values().collect();
-        let ended = fault
-            .end(&mut self.cluster, &others, &self.monitor, &mut injection.evidence)
-            .await;
+        let ended = fault.end(&mut self.cluster, &others, &self.monitor, &mut injection.evidence).await;
         if ended.is_err() {
             self.disks.insert(injection.number, fault);
         }
@@ -407,37 +396,19 @@ impl Testbed for Processes {
     async fn copy_data(&mut self, injection: &mut Injection<'_>) -> Result {
         let copies = self.copies.entry(injection.number).or_default();
         let evidence = &mut injection.evidence;
-        backup::take(
-            &mut self.cluster,
-            injection.nodes,
-            &self.monitor,
-            copies,
-            evidence,
-        )
-        .await
+        backup::take(&mut self.cluster, injection.nodes, &self.monitor, copies, evidence).await
     }
 
     async fn restore_data(&mut self, injection: &mut Injection<'_>) -> Result {
         self.await_kills().await;
-        if self
-            .copies
-            .get(&injection.number)
-            .is_some_and(|copies| backup::is_pending(copies))
-        {
+        if self.copies.get(&injection.number).is_some_and(|copies| backup::is_pending(copies)) {
             injection.took_effect = Some(self.clock.now());
             self.excuse_restored(injection.nodes);
         }
         let Some(copies) = self.copies.get_mut(&injection.number) else {
             return Ok(());
         };
-        backup::restore(
-            &mut self.cluster,
-            copies,
-            &self.monitor,
-            self.clock,
-            &mut injection.evidence,
-        )
-        .await
+        backup::restore(&mut self.cluster, copies, &self.monitor, self.clock, &mut injection.evidence).await
     }
 
     fn discard_copies(&mut self, injection: &mut Injection<'_>) {
@@ -502,9 +473,7 @@ impl Testbed for Processes {
         if !joining_node.leave() {
             return Ok(false);
         }
-        joining_node
-            .end(&mut self.cluster, &mut injection.evidence)
-            .await?;
+        joining_node.end(&mut self.cluster, &mut injection.evidence).await?;
         self.joining_nodes.remove(&injection.number);
         Ok(true)
     }

@@ -39,17 +39,12 @@ impl Operator {
     }
 
     pub(super) fn requests(&self) -> &dyn Operators {
-        self.kind
-            .operators()
-            .expect("it was made for a store that has them")
+        self.kind.operators().expect("it was made for a store that has them")
     }
 
     pub(super) async fn transfer(&self, leader: usize, successor: usize) -> Evidence {
         let name = &self.plan.seats[successor].name;
-        let asked = self
-            .requests()
-            .ask(&self.plan, Order::Transfer, leader, successor)
-            .await;
+        let asked = self.requests().ask(&self.plan, Order::Transfer, leader, successor).await;
         let leads = || (self.monitor.leader() == Some(successor)).then_some(());
         let leader = &self.plan.seats[leader].name;
         match observed(asked, leads).await {
@@ -60,10 +55,7 @@ impl Operator {
                 } else {
                     ""
                 };
-                evidence_of(
-                    false,
-                    format!("{leader} did not transfer leadership to {name}: {why}{hint}"),
-                )
+                evidence_of(false, format!("{leader} did not transfer leadership to {name}: {why}{hint}"))
             }
         }
     }
@@ -71,47 +63,34 @@ impl Operator {
     pub(super) async fn snapshot(&self, node: usize) -> Evidence {
         let (name, before) = (&self.plan.seats[node].name, self.snapshot_files(node));
         let asked = self.requests().ask(&self.plan, Order::Snapshot, node, node).await;
-        let new = || {
-            self.snapshot_files(node)
-                .into_iter()
-                .find(|file| !before.contains(file))
-        };
+        let new = || self.snapshot_files(node).into_iter().find(|file| !before.contains(file));
         match observed(asked, new).await {
             Ok((path, _)) => evidence_of(true, format!("{name} wrote the snapshot {}", path.display())),
-            Err(why) => evidence_of(
-                false,
-                format!("{name} wrote no file that matches `snapshot_file`: {why}"),
-            ),
+            Err(why) => {
+                evidence_of(false, format!("{name} wrote no file that matches `snapshot_file`: {why}"))
+            }
         }
     }
 
     fn snapshot_files(&self, node: usize) -> Vec<(PathBuf, SystemTime)> {
         let data = &self.plan.seats[node].data;
         let mut files = files_in(data);
-        files.retain(|(path, _)| {
-            path.strip_prefix(data)
-                .is_ok_and(|path| self.requests().is_snapshot(path))
-        });
+        files.retain(|(path, _)| path.strip_prefix(data).is_ok_and(|path| self.requests().is_snapshot(path)));
         files
     }
 }
 
 /// Waits for the effect of a request. A failed request may still have taken effect, so it gets a short wait too.
 async fn observed<T>(asked: Result<(), String>, effect: impl Fn() -> Option<T>) -> Result<T, String> {
-    let limit = if asked.is_ok() {
-        EFFECT_TIMEOUT
-    } else {
-        2 * SAMPLE_INTERVAL
-    };
+    let limit = if asked.is_ok() { EFFECT_TIMEOUT } else { 2 * SAMPLE_INTERVAL };
     let deadline = Instant::now() + limit;
     loop {
         match effect() {
             Some(found) => return Ok(found),
             None if Instant::now() < deadline => sleep(SAMPLE_INTERVAL / 2).await,
             None => {
-                return asked.and(Err(format!(
-                    "it accepted the request, but had not done so after {limit:?}"
-                )));
+                return asked
+                    .and(Err(format!("it accepted the request, but had not done so after {limit:?}")));
             }
         }
     }

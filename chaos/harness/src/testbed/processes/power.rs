@@ -59,10 +59,7 @@ pub(super) async fn damage(
         let process = cluster.node_mut(node);
         injection.evidence.push(match damaged {
             Some(damaged) => verify_damage(&damaged, process).await,
-            None => evidence_of(
-                false,
-                format!("{} did not report what it damaged", process.name()),
-            ),
+            None => evidence_of(false, format!("{} did not report what it damaged", process.name())),
         });
     }
     Ok(())
@@ -70,12 +67,7 @@ pub(super) async fn damage(
 
 /// Checks that the byte on disk is the one that the node claims to have written.
 async fn verify_damage(damaged: &Damaged, process: &mut NodeProcess) -> Evidence {
-    let Damaged {
-        file,
-        offset,
-        before,
-        after,
-    } = damaged;
+    let Damaged { file, offset, before, after } = damaged;
     let (path, node) = (file.display(), process.name().to_owned());
     match process.as_node().read_byte(file.clone(), *offset).await {
         Ok(byte) => {

@@ -46,10 +46,7 @@ fn together<T: Send>(
 
 /// Of the errors of several nodes, the one to report. A late start may be excused, so it must not hide the crash of another node.
 pub(super) fn worst(errors: Vec<ClusterError>) -> Result {
-    errors
-        .into_iter()
-        .min_by_key(ClusterError::is_late_start)
-        .map_or(Ok(()), Err)
+    errors.into_iter().min_by_key(ClusterError::is_late_start).map_or(Ok(()), Err)
 }
 
 pub(super) fn kill(
@@ -115,28 +112,19 @@ pub(super) fn pause(cluster: &Cluster, nodes: &[usize]) -> impl Future<Output = 
         let mut process = cluster.nodes()[node].shared();
         Box::pin(async move {
             let pid = process.pause().await?;
-            Ok(evidence_of(
-                true,
-                format!("process {pid} of {} is suspended", process.name()),
-            ))
+            Ok(evidence_of(true, format!("process {pid} of {} is suspended", process.name())))
         })
     });
     together(cluster, tasks.collect())
 }
 
 pub(super) fn resume(cluster: &Cluster, nodes: &[usize]) -> impl Future<Output = Observed> + Send + use<> {
-    let paused = nodes
-        .iter()
-        .map(|node| &cluster.nodes()[*node])
-        .filter(|node| node.is_paused());
+    let paused = nodes.iter().map(|node| &cluster.nodes()[*node]).filter(|node| node.is_paused());
     let tasks = paused.map(|node| -> Task {
         let mut process = node.shared();
         Box::pin(async move {
             let pid = process.resume().await?;
-            Ok(evidence_of(
-                true,
-                format!("process {pid} of {} resumed", process.name()),
-            ))
+            Ok(evidence_of(true, format!("process {pid} of {} resumed", process.name())))
         })
     });
     together(cluster, tasks.collect())
@@ -170,13 +158,8 @@ pub(super) fn await_starts(
     nodes: &[usize],
     monitor: &Monitor,
 ) -> impl Future<Output = Observed> + Send + use<> {
-    let running = nodes
-        .iter()
-        .filter(|node| cluster.nodes()[**node].pid().is_some());
-    together(
-        cluster,
-        running.map(|node| await_start(cluster, *node, monitor)).collect(),
-    )
+    let running = nodes.iter().filter(|node| cluster.nodes()[**node].pid().is_some());
+    together(cluster, running.map(|node| await_start(cluster, *node, monitor)).collect())
 }
 
 fn await_start(cluster: &Cluster, node: usize, monitor: &Monitor) -> Task {
@@ -186,9 +169,7 @@ fn await_start(cluster: &Cluster, node: usize, monitor: &Monitor) -> Task {
     let (started, monitor) = (process.started(), monitor.clone());
     Box::pin(async move {
         if !started.await? {
-            return Ok(neutral_evidence(format!(
-                "{what}, which ended before it responded"
-            )));
+            return Ok(neutral_evidence(format!("{what}, which ended before it responded")));
         }
         monitor.set_down(node, false);
         Ok(evidence_of(true, what))
@@ -221,17 +202,10 @@ mod tests {
                 waited: std::time::Duration::ZERO,
                 log: "log".into(),
             },
-            LateStart::default()
-                .of("n2".to_owned(), "store".to_owned())
-                .into(),
-            ClusterError::OutOfMemory {
-                node: "n3".to_owned(),
-            },
+            LateStart::default().of("n2".to_owned(), "store".to_owned()).into(),
+            ClusterError::OutOfMemory { node: "n3".to_owned() },
         ];
         let reported = worst(errors);
-        assert!(
-            matches!(reported, Err(ClusterError::OutOfMemory { .. })),
-            "{reported:?}"
-        );
+        assert!(matches!(reported, Err(ClusterError::OutOfMemory { .. })), "{reported:?}");
     }
 }

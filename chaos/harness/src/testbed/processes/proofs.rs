@@ -21,10 +21,7 @@ pub(super) struct Effect {
 
 impl From<Evidence> for Effect {
     fn from(evidence: Evidence) -> Effect {
-        Effect {
-            evidence,
-            deviation: None,
-        }
+        Effect { evidence, deviation: None }
     }
 }
 

@@ -21,9 +21,7 @@ pub(super) async fn restart_elsewhere(
     injection: &mut Injection<'_>,
 ) -> Result {
     let down = injection.nodes.iter().copied();
-    let down: Vec<usize> = down
-        .filter(|node| cluster.nodes()[*node].pid().is_none())
-        .collect();
+    let down: Vec<usize> = down.filter(|node| cluster.nodes()[*node].pid().is_none()).collect();
     for &node in &down {
         cluster.relocate(node).await?;
         monitor.follow(node, cluster.observer_of(node));
@@ -41,14 +39,8 @@ async fn check_moved(cluster: &Cluster, node: usize) -> Evidence {
     for left in cluster.former_addresses(node) {
         let asked = timeout(REFUSAL_TIMEOUT, TcpStream::connect(left)).await;
         if !matches!(asked, Ok(Err(_))) {
-            return evidence_of(
-                false,
-                format!("something still listens at {left}, where {name} was"),
-            );
+            return evidence_of(false, format!("something still listens at {left}, where {name} was"));
         }
     }
-    evidence_of(
-        true,
-        format!("{name} listens at {address} now, and nothing listens at its old addresses"),
-    )
+    evidence_of(true, format!("{name} listens at {address} now, and nothing listens at its old addresses"))
 }

@@ -61,10 +61,8 @@ impl Requester {
         match &self.operator {
             Some(operator) => operator.transfer(leader, successor).await,
             None => {
-                let evidence = self
-                    .of_reference_store
-                    .transfer(&self.nodes[leader], &self.nodes[successor])
-                    .await;
+                let evidence =
+                    self.of_reference_store.transfer(&self.nodes[leader], &self.nodes[successor]).await;
                 if evidence.effective {
                     // The next fault that targets the leader must hit the new one.
                     self.monitor.sample_now().await;

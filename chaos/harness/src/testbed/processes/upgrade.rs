@@ -11,10 +11,7 @@ pub(super) async fn reconfigure(
 ) -> Result {
     for &node in injection.nodes {
         let process = cluster.node_mut(node);
-        let Relaunched {
-            versions,
-            mut changes,
-        } = process.as_node().reconfigure(relaunch.clone()).await?;
+        let Relaunched { versions, mut changes } = process.as_node().reconfigure(relaunch.clone()).await?;
         let name = process.name().to_owned();
         let upgrade = versions.0.zip(versions.1).filter(|(old, new)| old != new);
         injection.remark = Some(match &upgrade {
@@ -31,10 +28,7 @@ pub(super) async fn reconfigure(
         } else {
             injection.add_evidence(
                 true,
-                format!(
-                    "for the restart of {name}, this has changed: {}",
-                    changes.join("; ")
-                ),
+                format!("for the restart of {name}, this has changed: {}", changes.join("; ")),
             );
         }
     }

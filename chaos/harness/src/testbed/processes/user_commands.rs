@@ -47,11 +47,7 @@ struct NamedNodes {
 
 impl NamedNodes {
     fn of(self, placeholder: NodePlaceholder) -> Option<usize> {
-        if placeholder.is_of_leader {
-            self.leader
-        } else {
-            self.follower
-        }
+        if placeholder.is_of_leader { self.leader } else { self.follower }
     }
 }
 
@@ -78,12 +74,8 @@ impl Processes {
             }
         };
         // Only the owner of a running cluster knows how many nodes it can spare.
-        if let Some(&node) = self
-            .monitor
-            .signs()
-            .silent_nodes()
-            .first()
-            .filter(|_| self.cluster.is_external())
+        if let Some(&node) =
+            self.monitor.signs().silent_nodes().first().filter(|_| self.cluster.is_external())
         {
             injection.remark = Some("not run".to_owned());
             injection.add_evidence(
@@ -100,9 +92,7 @@ impl Processes {
             commands.unhealed.remove(&number);
             return Err(error);
         }
-        let ran = commands
-            .execute(&line, call.timeout, wait_for_interrupt(&mut interrupt))
-            .await?;
+        let ran = commands.execute(&line, call.timeout, wait_for_interrupt(&mut interrupt)).await?;
         if call.heal.is_none() && matches!(ran.end, End::Exit(_)) {
             commands.forget(number);
         }
@@ -116,13 +106,8 @@ impl Processes {
             let signs = self.monitor.signs().since(began);
             if !signs.is_empty() {
                 injection.notes(ran);
-                signs
-                    .into_iter()
-                    .for_each(|sign| injection.add_evidence(true, sign));
-                if self.monitor.signs().all_fell_silent(Period {
-                    from: began,
-                    until: self.now(),
-                }) {
+                signs.into_iter().for_each(|sign| injection.add_evidence(true, sign));
+                if self.monitor.signs().all_fell_silent(Period { from: began, until: self.now() }) {
                     injection.deviates(
                         Deviation::AllFellSilent,
                         "no node kept answering, so the command counts as a crash of all nodes",
@@ -133,10 +118,8 @@ impl Processes {
             if self.now() >= deadline || !self.wait_until(self.now() + to_nanos(SAMPLE_INTERVAL)).await {
                 let what = "the leader stayed, every node kept answering, and no operation failed";
                 let advice = "if its effect comes later, raise `within`";
-                injection.add_evidence(
-                    false,
-                    format!("{ran}; for {} after that, {what}; {advice}", Span(within)),
-                );
+                injection
+                    .add_evidence(false, format!("{ran}; for {} after that, {what}; {advice}", Span(within)));
                 return Ok(());
             }
         }
@@ -153,9 +136,7 @@ impl Processes {
             None => Healing::NotPlanned,
             Some((_, None)) => Healing::Impossible,
             Some((_, Some(heal))) => {
-                let ran = commands
-                    .execute(heal, call.timeout, std::future::pending())
-                    .await?;
+                let ran = commands.execute(heal, call.timeout, std::future::pending()).await?;
                 injection.notes(commands.demand_success(&ran)?);
                 commands.forget(injection.number);
                 Healing::Undone
@@ -169,18 +150,12 @@ impl Processes {
         let leaders = self.monitor.log().leaders();
         let followers = (0..running.len())
             .filter(|node| running[*node] && Some(*node) != leader && !leaders.contains(node));
-        NamedNodes {
-            leader,
-            follower: followers.choose(injection.rng),
-        }
+        NamedNodes { leader, follower: followers.choose(injection.rng) }
     }
 
     /// The words with their placeholders replaced, or which node is missing for that.
     fn fill(&self, words: &[String], nodes: NamedNodes) -> std::result::Result<CommandLine, &'static str> {
-        let mut wanted = words
-            .iter()
-            .flat_map(|word| NodePlaceholder::all_in(word))
-            .flatten();
+        let mut wanted = words.iter().flat_map(|word| NodePlaceholder::all_in(word)).flatten();
         match wanted.find(|placeholder| nodes.of(*placeholder).is_none()) {
             Some(missing) if missing.is_of_leader => return Err("no node has said that it leads"),
             Some(_) => return Err("no node has said that it follows"),
@@ -210,10 +185,7 @@ impl Processes {
             }
         };
         let filled = |with_variables| Vec::from_iter(words.iter().map(|word| fill(word, with_variables)));
-        Ok(CommandLine {
-            words: filled(true),
-            written: filled(false),
-        })
+        Ok(CommandLine { words: filled(true), written: filled(false) })
     }
 }
 
@@ -276,10 +248,10 @@ impl UserCommands {
 
     fn list_unhealed(&self) -> Result {
         let masked = |heal: &CommandLine| heal.written.iter().map(|word| mask_known(word)).collect();
-        let commands = self.unhealed.values().map(|(program, heal)| Unhealed {
-            program: program.clone(),
-            heal: heal.as_ref().map(masked),
-        });
+        let commands = self
+            .unhealed
+            .values()
+            .map(|(program, heal)| Unhealed { program: program.clone(), heal: heal.as_ref().map(masked) });
         let listed = self.owner()?.1.set_unhealed(commands.collect());
         listed.map_err(|error| ClusterError::here(reports::with_causes(&error)))
     }
@@ -329,12 +301,7 @@ impl UserCommands {
             .or_else(|_| output.seek(SeekFrom::Start(0)))
             .and_then(|_| output.read_to_end(&mut printed))
             .map_err(not_run)?;
-        Ok(Ran {
-            program,
-            end,
-            took,
-            printed: line.masked(&String::from_utf8_lossy(&printed)),
-        })
+        Ok(Ran { program, end, took, printed: line.masked(&String::from_utf8_lossy(&printed)) })
     }
 
     /// Demands the exit code 0, and says how the command has ended. The output of one that has failed goes into the log.

@@ -65,13 +65,7 @@ pub(crate) mod latencies {
             .iter_recorded()
             .map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()))
             .collect();
-        Form {
-            min,
-            max,
-            sum,
-            counts,
-        }
-        .serialize(to)
+        Form { min, max, sum, counts }.serialize(to)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Latencies, D::Error> {
@@ -121,9 +115,6 @@ pub(crate) mod requests {
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Request>, D::Error> {
-        Ok(Vec::<Form>::deserialize(from)?
-            .into_iter()
-            .map(|form| form.0)
-            .collect())
+        Ok(Vec::<Form>::deserialize(from)?.into_iter().map(|form| form.0).collect())
     }
 }

@@ -28,24 +28,17 @@ const FORMAT: u32 = 1;
 /// The files that a verdict is made from. Not every run has all of them.
 pub(crate) fn record_files() -> impl Iterator<Item = &'static str> {
     let histories = Vec::from_iter(entries(&RunRecord::default()).map(|(file, _)| file));
-    [MANIFEST_FILE, SCENARIO_FILE, STORE_FILE, FACTS_FILE]
-        .into_iter()
-        .chain(histories)
+    [MANIFEST_FILE, SCENARIO_FILE, STORE_FILE, FACTS_FILE].into_iter().chain(histories)
 }
 
 /// Reads a run folder or a packed run, and judges it as its run did. That needs nothing outside the folder, and starts no program.
 pub(crate) fn judge_folder(path: &Path) -> Result<Judgement, FolderError> {
-    Ok(
-        SavedRun::read(&reports::internal::open_run(path)?, Terms::default())?
-            .judge(&CheckOptions::default()),
-    )
+    Ok(SavedRun::read(&reports::internal::open_run(path)?, Terms::default())?.judge(&CheckOptions::default()))
 }
 
 /// The verdict that this build gives the record in a run folder, or the message why it cannot be read. It is for other packages.
 pub fn verdict_of_folder(path: &Path) -> Result<Verdict, String> {
-    judge_folder(path)
-        .map(|judgement| judgement.verdict)
-        .map_err(|error| record::with_causes(&error))
+    judge_folder(path).map(|judgement| judgement.verdict).map_err(|error| record::with_causes(&error))
 }
 
 /// For a file that only helps debugging. No verdict depends on it, so its error must not replace a finding.
@@ -97,18 +90,11 @@ impl Unfinished {
 
     pub(crate) fn judgement(&self) -> Judgement {
         let verdict = Verdict {
-            outcome: if self.interrupted {
-                Outcome::Interrupted
-            } else {
-                Outcome::Error
-            },
+            outcome: if self.interrupted { Outcome::Interrupted } else { Outcome::Error },
             reason: self.error.clone(),
             checks: Vec::new(),
         };
-        Judgement {
-            verdict,
-            anomalies: Vec::new(),
-        }
+        Judgement { verdict, anomalies: Vec::new() }
     }
 }
 
@@ -120,17 +106,10 @@ pub(crate) fn write_record(
     manifest: &mut Manifest,
     record: &mut RunRecord,
 ) -> Result<Timeline, RecordError> {
-    assert_eq!(
-        record.windows.len(),
-        record.plan.len(),
-        "each window has its planned fault"
-    );
+    assert_eq!(record.windows.len(), record.plan.len(), "each window has its planned fault");
     record.written = Some(WrittenDeadlines::of(scenario));
     mask_errors(record);
-    record
-        .plan
-        .iter_mut()
-        .for_each(|fault| fault.kind.hide_arguments());
+    record.plan.iter_mut().for_each(|fault| fault.kind.hide_arguments());
     if !record.settings_in_force.is_empty() {
         let shown = mask_settings(record.settings_in_force.clone());
         manifest.configuration["cluster"]["in_force"] = serde_json::json!(shown);
@@ -140,9 +119,7 @@ pub(crate) fn write_record(
     manifest.configuration["cluster"]["store"]["promises"] = serde_json::json!(record::Promises {
         holds: guarantees.guarantee.text.to_owned(),
         source: guarantees.guarantee.source.to_owned(),
-        allows: allowances
-            .map(|allowance| allowance.manual.text.to_owned())
-            .collect(),
+        allows: allowances.map(|allowance| allowance.manual.text.to_owned()).collect(),
     });
     manifest.partial = record.interrupted;
     manifest.duration = record.load.ended.saturating_sub(record.load.started);
@@ -173,9 +150,7 @@ pub(crate) fn write_record(
     write_timeline(scenario, folder, record, &mut timeline, &[])?;
     let facts = Facts {
         format: FORMAT,
-        entries: entries(record)
-            .map(|(file, count)| (file.to_owned(), count))
-            .collect(),
+        entries: entries(record).map(|(file, count)| (file.to_owned(), count)).collect(),
         unfinished: None,
         observed: Some(&*record),
     };
@@ -205,11 +180,7 @@ fn mask_errors(record: &mut RunRecord) {
     let probes = record.probes.miss.iter_mut().chain(&mut record.probes.slowest);
     let probes = probes.map(|miss| &mut miss.why);
     let evidence = record.windows.iter_mut().flat_map(|window| &mut window.evidence);
-    for text in breaks
-        .chain(shards)
-        .chain(probes)
-        .chain(evidence.map(|one| &mut one.what))
-    {
+    for text in breaks.chain(shards).chain(probes).chain(evidence.map(|one| &mut one.what)) {
         *text = mask_known(text);
     }
     record.errors.mask();
@@ -222,8 +193,6 @@ fn entries(record: &RunRecord) -> impl Iterator<Item = (&'static str, usize)> {
         (ANSWERS_FILE, record.answers.len()),
         (TIMELINE_FILE, record.windows.len() + record.samples.len()),
     ];
-    let of_workloads = KINDS
-        .iter()
-        .map(|kind| (kind.file(), kind.lines(&record.histories)));
+    let of_workloads = KINDS.iter().map(|kind| (kind.file(), kind.lines(&record.histories)));
     own.into_iter().chain(of_workloads)
 }

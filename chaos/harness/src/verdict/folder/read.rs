@@ -84,9 +84,8 @@ impl SavedRun {
             demands = demands.naming(&scenario.demands);
         }
         scenario = scenario.demanding(demands).with_demanded_checks();
-        let (expected, unfinished, observed) = facts
-            .map(|facts| (facts.entries, facts.unfinished, facts.observed))
-            .unwrap_or_default();
+        let (expected, unfinished, observed) =
+            facts.map(|facts| (facts.entries, facts.unfinished, facts.observed)).unwrap_or_default();
         let has_facts = observed.is_some();
         let mut record = observed.unwrap_or_else(|| from_manifest(&scenario, manifest.as_ref()));
         let mut cut_files = read_other_files(folder, &scenario, &mut record)?;
@@ -103,29 +102,19 @@ impl SavedRun {
             return Err(FolderError::NoFacts(folder.origin().to_owned()));
         } else {
             // A run writes these once its histories are complete.
-            let has_ended = [ANSWERS_FILE, TIMELINE_FILE]
-                .iter()
-                .any(|file| folder.file(file).exists());
+            let has_ended = [ANSWERS_FILE, TIMELINE_FILE].iter().any(|file| folder.file(file).exists());
             let has_open_end = !has_ended || cut_files.contains(&HISTORY_FILE);
             if has_open_end {
                 drop_reads_beyond_the_load(&mut record.events);
             }
             record.incomplete = Some(Incomplete {
-                effects: if record.windows.is_empty() {
-                    Vec::new()
-                } else {
-                    folder.read_effects()?
-                },
+                effects: if record.windows.is_empty() { Vec::new() } else { folder.read_effects()? },
                 unfounded: unfounded(&record, &cut_files, has_open_end),
                 cut_files,
                 ..Incomplete::of(folder)?
             });
         }
-        Ok(SavedRun {
-            scenario,
-            record,
-            unfinished,
-        })
+        Ok(SavedRun { scenario, record, unfinished })
     }
 
     pub(crate) fn judge(&mut self, options: &CheckOptions) -> Judgement {
@@ -145,10 +134,7 @@ impl SavedRun {
 impl Incomplete {
     /// The results in a folder, if it is that of a run of `chaos`.
     pub(crate) fn of(folder: &RunFolder) -> Result<Incomplete, RecordError> {
-        if folder
-            .read_manifest()?
-            .is_none_or(|run| run.kind != RunKind::Chaos)
-        {
+        if folder.read_manifest()?.is_none_or(|run| run.kind != RunKind::Chaos) {
             return Ok(Incomplete::default());
         }
         let unfinished = || Verdict {
@@ -180,10 +166,7 @@ fn read_facts(folder: &RunFolder) -> Result<Option<Facts<RunRecord>>, FolderErro
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         text => text.map_err(record::io_error("read", &path))?,
     };
-    let malformed = |source| RecordError::Malformed {
-        path: path.clone(),
-        source,
-    };
+    let malformed = |source| RecordError::Malformed { path: path.clone(), source };
     match serde_json::from_slice::<Header>(&text).map_err(malformed)?.format {
         FORMAT => Ok(Some(serde_json::from_slice(&text).map_err(malformed)?)),
         found => Err(FolderError::Format { path, found }),
@@ -192,10 +175,7 @@ fn read_facts(folder: &RunFolder) -> Result<Option<Facts<RunRecord>>, FolderErro
 
 /// The few facts of a folder without `facts.json`.
 fn from_manifest(scenario: &Scenario, manifest: Option<&Manifest>) -> RunRecord {
-    let mut record = RunRecord {
-        settings_in_force: scenario.given_settings(&[]),
-        ..RunRecord::default()
-    };
+    let mut record = RunRecord { settings_in_force: scenario.given_settings(&[]), ..RunRecord::default() };
     if let Some(manifest) = manifest {
         if let Ok(in_force) = Deserialize::deserialize(&manifest.configuration["cluster"]["in_force"]) {
             record.settings_in_force = in_force;
@@ -216,10 +196,7 @@ fn read_other_files(
     // Clients append to the history concurrently.
     events.sort_by_key(|event| event.time);
     record.events = events;
-    record.observations = folder
-        .read_observations()?
-        .map(|lines| lines.events)
-        .unwrap_or_default();
+    record.observations = folder.read_observations()?.map(|lines| lines.events).unwrap_or_default();
     record.answers = folder.read_answers()?;
     let timeline = match folder.read_timeline() {
         Err(RecordError::Malformed { .. }) => None,
@@ -273,10 +250,7 @@ fn unfounded(record: &RunRecord, cut_files: &[&str], has_open_end: bool) -> Vec<
         ]);
     }
     // Only the plan says how wrong a clock was.
-    let has_skews = record
-        .windows
-        .iter()
-        .any(|window| window.kind == RandomKind::Clock.name());
+    let has_skews = record.windows.iter().any(|window| window.kind == RandomKind::Clock.name());
     for kind in KINDS {
         let lacks_all = kind.lines(&record.histories) == 0 || cut_files.contains(&TIMELINE_FILE);
         let names = kind.info().checks.iter().map(|(name, _)| *name);
@@ -301,24 +275,11 @@ fn set_deadlines(
         let asked = given.map(Within::By).or(named).unwrap_or(own);
         // Only a run can measure a deadline.
         let is_invalid = asked.is_measured() || asked.deadline().is_some_and(|limit| limit.is_zero());
-        if asked != own && is_invalid {
-            Err(FolderError::Deadline(name))
-        } else {
-            Ok(asked)
-        }
+        if asked != own && is_invalid { Err(FolderError::Deadline(name)) } else { Ok(asked) }
     };
     let checks = &mut scenario.checks;
-    checks.recovers_within = choose(
-        CheckName::RecoversWithin,
-        terms.recovers_within,
-        named.recovers_within,
-        own.recovers_within,
-    )?;
-    checks.converges = choose(
-        CheckName::Converges,
-        terms.converges,
-        named.converges,
-        own.converges,
-    )?;
+    checks.recovers_within =
+        choose(CheckName::RecoversWithin, terms.recovers_within, named.recovers_within, own.recovers_within)?;
+    checks.converges = choose(CheckName::Converges, terms.converges, named.converges, own.converges)?;
     Ok(())
 }

@@ -32,10 +32,7 @@ fn a_loss_in_doubt_leads_the_verdict() {
     let stuck = CheckName::Converges.check(CheckStatus::Liveness, "n1 is stuck".to_owned());
     let verdict = loss_and_restore(stuck).verdict;
     assert!(crate::analysis::history::undecided_loss(&verdict.checks).is_some());
-    assert!(
-        verdict.reason.starts_with("1 of 2 acknowledged writes lost; but"),
-        "{verdict:?}"
-    );
+    assert!(verdict.reason.starts_with("1 of 2 acknowledged writes lost; but"), "{verdict:?}");
 }
 
 #[test]
@@ -61,50 +58,21 @@ fn all_nodes_are_suspect_once_a_restored_node_may_have_decided_an_election() {
             .read(FINAL_READS, "n1", Some("b"))
     };
     for (case, story, expected) in [
-        (
-            "elected by its vote",
-            disagree(40_000, 71_000).with_states(elects),
-            Outcome::Inconclusive,
-        ),
-        (
-            "seen before that",
-            disagree(40_000, 35_000).with_states(elects),
-            Outcome::Violation,
-        ),
-        (
-            "elected by an intact majority",
-            disagree(100_000, 71_000).with_states(elects),
-            Outcome::Violation,
-        ),
+        ("elected by its vote", disagree(40_000, 71_000).with_states(elects), Outcome::Inconclusive),
+        ("seen before that", disagree(40_000, 35_000).with_states(elects), Outcome::Violation),
+        ("elected by an intact majority", disagree(100_000, 71_000).with_states(elects), Outcome::Violation),
         ("no election", disagree(40_000, 71_000), Outcome::Violation),
     ] {
-        assert_eq!(
-            story.outcome("target: etcd", &Demands::default()),
-            expected,
-            "{case}"
-        );
-        assert_eq!(
-            story.outcome("target: raft", &Demands::default()),
-            Outcome::Violation,
-            "{case}"
-        );
+        assert_eq!(story.outcome("target: etcd", &Demands::default()), expected, "{case}");
+        assert_eq!(story.outcome("target: raft", &Demands::default()), Outcome::Violation, "{case}");
     }
 }
 
 #[test]
 fn a_violation_beside_wrong_answers_of_a_suspect_node_is_proved_without_them() {
-    let story = Story::default()
-        .write(100, "a")
-        .write(200, "b")
-        .fault(40_000, BIT_FLIP, &["n3"]);
-    let story = story
-        .read(50_000, "n3", Some("#"))
-        .read(60_000, "n1", Some("a"))
-        .in_the_end(Some("b"));
-    assert_eq!(
-        story.finding("target: etcd"),
-        Some((AnomalyKind::StaleReads, false))
-    );
+    let story = Story::default().write(100, "a").write(200, "b").fault(40_000, BIT_FLIP, &["n3"]);
+    let story = story.read(50_000, "n3", Some("#")).read(60_000, "n1", Some("a")).in_the_end(Some("b"));
+    assert_eq!(story.finding("target: etcd"), Some((AnomalyKind::StaleReads, false)));
 }
 
 #[test]
@@ -123,10 +91,6 @@ fn all_nodes_are_suspect_once_a_damaged_node_leads() {
         let story = Story::default().write(100, "a").swap(30_000, "n2", "a", "b");
         let story = story.read(read_at, "n2", Some("a")).in_the_end(Some("a"));
         let story = story.fault(40_000, fault, &["n1"]).with_states(split);
-        assert_eq!(
-            story.outcome("target: etcd", &Demands::default()),
-            expected,
-            "{fault}, {read_at}"
-        );
+        assert_eq!(story.outcome("target: etcd", &Demands::default()), expected, "{fault}, {read_at}");
     }
 }

@@ -34,9 +34,7 @@ impl Facts<'_> {
         let groups = || self.scenario.workload.groups.iter();
         let write_share = |group: &Group| 1.0 - f64::from(group.mix.get) / group.mix.total() as f64;
         let anywhere = groups().filter(|group| group.is_anywhere(self.scenario.cluster.nodes.value));
-        let rate = anywhere
-            .map(|group| group.rate.0 * write_share(group))
-            .reduce(|a, b| a + b)?;
+        let rate = anywhere.map(|group| group.rate.0 * write_share(group)).reduce(|a, b| a + b)?;
         if name == CheckName::RecoversWithin
             && rate * Duration::from_nanos(limit).as_secs_f64() < WRITES_PER_DEADLINE_MIN
         {
@@ -44,10 +42,8 @@ impl Facts<'_> {
         }
         let readers = groups().filter(|group| reads && group.mix.get > 0);
         let writers = groups().filter(|group| writes && write_share(group) > 0.0);
-        let longest = [
-            readers.map(|group| self.timeout(group)).max(),
-            writers.map(|group| self.timeout(group)).max(),
-        ];
+        let longest =
+            [readers.map(|group| self.timeout(group)).max(), writers.map(|group| self.timeout(group)).max()];
         let timeout = longest.into_iter().flatten().min()?;
         (timeout <= self.tolerated_delay(period) * DELAYS_PER_REQUEST)
             .then_some("the clients do not wait long enough for the delays in force: raise their `timeout`")
@@ -56,15 +52,11 @@ impl Facts<'_> {
     fn timeout(&self, group: &Group) -> Duration {
         let scenario = self.scenario;
         let failover_time = scenario.failover_time.map(|time| time.0).unwrap_or_default();
-        group
-            .timeout
-            .map_or(scenario.workload.timeout.0, |timeout| timeout.at(failover_time))
+        group.timeout.map_or(scenario.workload.timeout.0, |timeout| timeout.at(failover_time))
     }
 
     /// The delays in the middle of `period` that are too short to excuse the store.
     pub(super) fn tolerated_delay(&self, period: Period) -> Duration {
-        self.timeline
-            .availability
-            .harmless_delay(period.from.midpoint(period.until))
+        self.timeline.availability.harmless_delay(period.from.midpoint(period.until))
     }
 }

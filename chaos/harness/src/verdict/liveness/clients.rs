@@ -25,9 +25,7 @@ fn compactions(record: &RunRecord) -> impl Iterator<Item = Nanos> {
     let (mut next, mut skipped) = (BTreeMap::new(), BTreeSet::new());
     for observation in &record.observations {
         if let Observation::Watch(message) = observation {
-            let expected = next
-                .insert(message.watch, message.index.saturating_add(1))
-                .unwrap_or(1);
+            let expected = next.insert(message.watch, message.index.saturating_add(1)).unwrap_or(1);
             skipped.extend((message.from > expected).then_some(expected));
         }
     }
@@ -58,26 +56,16 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let changes = Writes::of_values(&facts.record.events).acked;
     let (reads, writes) = (&facts.services.reads, &facts.services.writes_or_refusals);
     let auxiliary = [
-        (
-            "no watch received a change",
-            Attempts::of_watch(&changes, watches, facts.end),
-        ),
+        ("no watch received a change", Attempts::of_watch(&changes, watches, facts.end)),
         ("no scan was answered", Attempts::beside(&[reads, writes], scans)),
-        (
-            "no write in a session was answered",
-            Attempts::beside(&[&facts.services.sessions], sessions),
-        ),
+        ("no write in a session was answered", Attempts::beside(&[&facts.services.sessions], sessions)),
     ];
     let lost = TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
     let patience = facts.limit + lost;
     let silence = |what: &str, attempts: &Attempts, needs, calm: &[Period]| {
         // A client that never got an answer may not have been able to ask. That makes its own check inconclusive.
         attempts.answered_before(Nanos::MAX)?;
-        let from = facts
-            .load()
-            .from
-            .saturating_sub(lost)
-            .max(facts.record.load.started);
+        let from = facts.load().from.saturating_sub(lost).max(facts.record.load.started);
         let due = Vec::from_iter(facts.due(needs, Period { from, ..facts.load() }));
         let outage = attempts.first_outage(&due, patience, calm)?;
         // An outage of the whole store is a finding of its reads and writes.
@@ -100,10 +88,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let reads = outage(facts, name, reads, Needs::Majority, "no read was answered");
     let reads = reads.map(|missed| missed.with_last_error(&last_error::of_keys(&facts.record.events, true)));
     // Readers that stay with a single node show nothing about the others.
-    let (groups, nodes) = (
-        &facts.scenario.workload.groups,
-        facts.scenario.cluster.nodes.value,
-    );
+    let (groups, nodes) = (&facts.scenario.workload.groups, facts.scenario.cluster.nodes.value);
     let reads_anywhere = |group: &Group| group.mix.get > 0 && group.is_anywhere(nodes);
     let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
     let missed: Vec<TimedCheck> = reads.into_iter().chain(auxiliary).chain(requests).collect();
@@ -119,10 +104,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
     let services: [(Service, &str); 3] = [
         (|node| &node.reads, "answered no read"),
         (|node| &node.writes, "acknowledged no write"),
-        (
-            |node| &node.writes_or_refusals,
-            "neither acknowledged nor refused a write",
-        ),
+        (|node| &node.writes_or_refusals, "neither acknowledged nor refused a write"),
     ];
     let name = CheckName::NodesServe;
     let nodes = facts.timeline.replicas.iter();
@@ -131,23 +113,13 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
     let calm_until = facts.timeline.availability.disturbed_from.unwrap_or(facts.end);
     let is_everywhere = |(service, _): &(Service, &str)| {
         // The nodes must have served at the same time, and not as successive leaders.
-        let answered = nodes
-            .iter()
-            .map(|(_, node)| service(node).answered_before(calm_until));
+        let answered = nodes.iter().map(|(_, node)| service(node).answered_before(calm_until));
         let common = answered.reduce(|one, other| Some(one?.within(other?)));
         common.flatten().is_some_and(|common| common.from <= common.until)
     };
     // A node whose shards have moved to others only has to refuse.
-    let optional = if facts.scenario.cluster.target.has_shards() {
-        2
-    } else {
-        0
-    };
-    let services: Vec<_> = services
-        .into_iter()
-        .skip(optional)
-        .filter(is_everywhere)
-        .collect();
+    let optional = if facts.scenario.cluster.target.has_shards() { 2 } else { 0 };
+    let services: Vec<_> = services.into_iter().skip(optional).filter(is_everywhere).collect();
     let missed = services.iter().flat_map(|(service, what)| {
         nodes.iter().filter_map(move |(node, attempts)| {
             let what = format!("{node} {what}");

@@ -13,32 +13,21 @@ pub(super) type Errors<'a> = Vec<(Nanos, &'a str)>;
 
 /// The errors of the reads, or of the writes, among `events`.
 pub(super) fn of_keys(events: &[Event], of_reads: bool) -> Errors<'_> {
-    let failed = events
-        .iter()
-        .filter(|event| (event.f == Function::Read) == of_reads && event.kind != EventKind::Ok);
-    failed
-        .filter_map(|event| Some((event.time, event.error.as_deref()?)))
-        .collect()
+    let failed =
+        events.iter().filter(|event| (event.f == Function::Read) == of_reads && event.kind != EventKind::Ok);
+    failed.filter_map(|event| Some((event.time, event.error.as_deref()?))).collect()
 }
 
 /// The end of a finding: the last of `errors` in `period`. Empty if the requests got no answer at all.
 pub(super) fn during(errors: &Errors<'_>, period: Period) -> String {
-    let silences = [
-        OutcomeKind::TimeoutClient,
-        OutcomeKind::Unfinished,
-        OutcomeKind::Shed,
-    ]
-    .map(words);
+    let silences = [OutcomeKind::TimeoutClient, OutcomeKind::Unfinished, OutcomeKind::Shed].map(words);
     let error = errors
         .iter()
         .filter(|(time, _)| (period.from..=period.until).contains(time))
         .filter(|(_, error)| *error != MISMATCH && !silences.iter().any(|silence| error.starts_with(silence)))
         .max_by_key(|(time, _)| time);
     error.map_or_else(String::new, |(_, error)| {
-        format!(
-            "; the last error: {}",
-            error.chars().take(CHARS_MAX).collect::<String>()
-        )
+        format!("; the last error: {}", error.chars().take(CHARS_MAX).collect::<String>())
     })
 }
 
@@ -62,17 +51,11 @@ mod tests {
             error: error.map(str::to_owned),
             ..Event::bare(0, kind, Function::Write, String::new(), Value::Absent, time)
         };
-        let mut events = vec![
-            write(1, EventKind::Fail, Some("no leader")),
-            write(2, EventKind::Ok, None),
-        ];
+        let mut events = vec![write(1, EventKind::Fail, Some("no leader")), write(2, EventKind::Ok, None)];
         assert_eq!(of_last_writes(&events), "");
         events.push(write(3, EventKind::Info, Some("database space exceeded")));
         events.push(write(4, EventKind::Info, Some(words(OutcomeKind::TimeoutClient))));
-        assert_eq!(
-            of_last_writes(&events),
-            "; the last error: database space exceeded"
-        );
+        assert_eq!(of_last_writes(&events), "; the last error: database space exceeded");
         assert_eq!(during(&of_keys(&events, true), Period { from: 0, until: 9 }), "");
     }
 }

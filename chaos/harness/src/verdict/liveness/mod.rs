@@ -109,12 +109,8 @@ pub(super) fn overdue_periods(run: Run<'_>) -> BTreeMap<String, Period> {
     let miss = services::miss(run.scenario, run.record);
     let all =
         Facts::new(run).map(|facts| of_load(&facts).chain(miss.map(|miss| services::judge(&facts, &miss))));
-    let late = all
-        .into_iter()
-        .flatten()
-        .filter(|timed| timed.check.status == CheckStatus::Liveness);
-    late.filter_map(|timed| Some((timed.check.name, timed.period?)))
-        .collect()
+    let late = all.into_iter().flatten().filter(|timed| timed.check.status == CheckStatus::Liveness);
+    late.filter_map(|timed| Some((timed.check.name, timed.period?))).collect()
 }
 
 fn of_load(facts: &Facts<'_>) -> impl Iterator<Item = TimedCheck> + use<> {
@@ -135,13 +131,10 @@ impl<'a> Facts<'a> {
         let (scenario, record, timeline) = (run.scenario, run.record, run.context.timeline);
         let limit = record.recovery_limit(scenario)?;
         let copy_limit = record.convergence_limit(scenario).unwrap_or_default().max(limit);
-        let session_keys = record
-            .observations
-            .iter()
-            .filter_map(|observation| match observation {
-                Observation::Stamped(answer) => Some(answer.key.as_str()),
-                _ => None,
-            });
+        let session_keys = record.observations.iter().filter_map(|observation| match observation {
+            Observation::Stamped(answer) => Some(answer.key.as_str()),
+            _ => None,
+        });
         Some(Facts {
             scenario,
             record,
@@ -201,12 +194,7 @@ impl<'a> Facts<'a> {
         let last = self.timeline.last_fault(Period { from, until });
         let last = last.map_or_else(String::new, |fault| format!("; the last fault was {fault}"));
         let (length, from) = (seconds(period.length()), seconds(period.from));
-        self.missed(
-            name,
-            period,
-            limit,
-            &format!("{what} for {length} from {from} on, although {met}{last}"),
-        )
+        self.missed(name, period, limit, &format!("{what} for {length} from {from} on, although {met}{last}"))
     }
 
     /// The result for a deadline that was missed in `period`: inconclusive if the clients could not have seen a service, or if the
@@ -215,10 +203,7 @@ impl<'a> Facts<'a> {
         let deadline = self.record.recovery_deadline(self.scenario);
         let origin = deadline.filter(|_| name == CheckName::RecoversWithin);
         let origin = origin.map_or_else(String::new, |deadline| format!("; the deadline is {deadline}"));
-        let check = name.check(
-            CheckStatus::Liveness,
-            format!("{what} (limit {}){origin}", seconds(limit)),
-        );
+        let check = name.check(CheckStatus::Liveness, format!("{what} (limit {}){origin}", seconds(limit)));
         let after_stalls = self.stalls.iter().map(|stall| stall.to.max(period.from));
         let mut starts = after_stalls.chain([period.from]);
         let has_run =

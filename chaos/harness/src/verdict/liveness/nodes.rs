@@ -19,11 +19,7 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
     let name = CheckName::CatchesUp;
     facts.scenario.checks.converges.deadline()?;
     let samples = &facts.record.samples;
-    let has_index = |node: &String| {
-        samples
-            .iter()
-            .any(|sample| sample.node == *node && sample.applied > 0)
-    };
+    let has_index = |node: &String| samples.iter().any(|sample| sample.node == *node && sample.applied > 0);
     let obstacle = if facts.timeline.replicas.len() < 2 {
         return endless_wait(facts);
     } else if !facts.timeline.replicas.iter().all(has_index) {
@@ -42,9 +38,7 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
         [leader] => lags(facts, *period, Some(leader)),
         _ => Vec::new(),
     });
-    let rivals = histories
-        .iter()
-        .filter_map(|(period, leaders)| rival_leaders(facts, *period, leaders));
+    let rivals = histories.iter().filter_map(|(period, leaders)| rival_leaders(facts, *period, leaders));
     let missed = lags.map(|lag| {
         let what = match lag.applied {
             Some(applied) => format!(
@@ -56,30 +50,18 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
         facts.overdue(name, &what, lag.period, Needs::Node(lag.node), limit)
     });
     let passed = format!("no node stayed behind for {} without a fault", seconds(limit));
-    Some(conclude(
-        name,
-        missed.chain(rivals).chain(endless_wait(facts)),
-        passed,
-    ))
+    Some(conclude(name, missed.chain(rivals).chain(endless_wait(facts)), passed))
 }
 
 /// The periods within which indexes can be compared, each with the leaders whose history they count. A store that has only one history, or
 /// no leaders, has one period without any.
 fn histories<'a>(facts: &'a Facts<'_>) -> Vec<(Period, Vec<&'a str>)> {
     let mut periods = Vec::new();
-    if facts
-        .scenario
-        .guarantees(&facts.record.settings_in_force)
-        .may_fork()
-    {
+    if facts.scenario.guarantees(&facts.record.settings_in_force).may_fork() {
         periods = facts.timeline.replication.periods();
         periods.retain(|(_, leaders)| !leaders.is_empty());
     }
-    if periods.is_empty() {
-        vec![(facts.load(), Vec::new())]
-    } else {
-        periods
-    }
+    if periods.is_empty() { vec![(facts.load(), Vec::new())] } else { periods }
 }
 
 /// The nodes that stayed behind within `period`: behind the `leader`, or else behind any node.
@@ -89,19 +71,12 @@ fn lags<'a>(facts: &Facts<'a>, period: Period, leader: Option<&str>) -> Vec<Lag<
     }
     let nodes = facts.timeline.replicas.iter().map(|node| {
         let stretches = facts.during_load(Needs::Node(node)).into_iter();
-        Applied::of(
-            node,
-            &facts.record.samples,
-            stretches.map(|stretch| stretch.within(period)).collect(),
-        )
+        Applied::of(node, &facts.record.samples, stretches.map(|stretch| stretch.within(period)).collect())
     });
     let nodes: Vec<Applied<'a>> = nodes.collect();
     let leader = nodes.iter().find(|one| Some(one.node) == leader);
     let ahead = leader.map_or(&nodes[..], std::slice::from_ref);
-    nodes
-        .iter()
-        .filter_map(|node| node.first_lag(ahead, facts.copy_limit))
-        .collect()
+    nodes.iter().filter_map(|node| node.first_lag(ahead, facts.copy_limit)).collect()
 }
 
 /// The result if several nodes went on leading without a fault. A store that has to settle gets that time too, to demote the old leader.
@@ -117,13 +92,7 @@ fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<
 
 /// The result if the wait for recovery after an episode timed out. The wait before the first episode shows that such a wait can succeed.
 fn endless_wait(facts: &Facts<'_>) -> Option<TimedCheck> {
-    let wait = facts
-        .record
-        .episodes
-        .waits
-        .iter()
-        .skip(1)
-        .find(|wait| !wait.has_ended)?;
+    let wait = facts.record.episodes.waits.iter().skip(1).find(|wait| !wait.has_ended)?;
     let (from, until, limit) = (wait.from, wait.until, facts.copy_limit);
     let nodes = wait
         .not_serving
@@ -133,9 +102,7 @@ fn endless_wait(facts: &Facts<'_>) -> Option<TimedCheck> {
     let cluster = wait.not_serving.is_empty();
     let cluster = cluster.then(|| (Needs::Majority, "the cluster was not of use again".to_owned()));
     nodes.chain(cluster).find_map(|(needs, what)| {
-        let due = facts
-            .due(needs, Period { from, until })
-            .find(|due| due.length() > limit)?;
+        let due = facts.due(needs, Period { from, until }).find(|due| due.length() > limit)?;
         Some(facts.overdue(CheckName::CatchesUp, &what, due, needs, limit))
     })
 }
@@ -151,12 +118,10 @@ pub(super) fn elections_end(facts: &Facts<'_>) -> TimedCheck {
     let tenure = limit / TENURES_PER_DEADLINE;
     let churns = facts.timeline.availability.steady_periods();
     let churns = churns.filter_map(|period| leaders.longest_churn(period.within(facts.load()), tenure));
-    let missed = churns
-        .filter(|(churn, _)| churn.length() > limit)
-        .map(|(churn, leaders)| {
-            let what = format!("{} replaced each other", count(leaders, "leader"));
-            facts.overdue(name, &what, churn, Needs::Majority, limit)
-        });
+    let missed = churns.filter(|(churn, _)| churn.length() > limit).map(|(churn, leaders)| {
+        let what = format!("{} replaced each other", count(leaders, "leader"));
+        facts.overdue(name, &what, churn, Needs::Majority, limit)
+    });
     let passed = format!("no series of elections without a fault lasted {}", seconds(limit));
     conclude(name, missed, passed)
 }

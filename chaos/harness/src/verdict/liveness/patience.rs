@@ -30,11 +30,8 @@ pub(super) fn doubt_passes(run: Run<'_>, checks: &mut Vec<Check>) {
             continue;
         }
         let doubt = not_awaited(Duration::from_nanos(limit_of(&asked, &missed)));
-        let undecided = Check::new(
-            &missed.name,
-            CheckStatus::Inconclusive,
-            format!("{}; but {doubt}", missed.detail),
-        );
+        let undecided =
+            Check::new(&missed.name, CheckStatus::Inconclusive, format!("{}; but {doubt}", missed.detail));
         match place {
             Some(place) => checks[place] = undecided,
             // A run without faults lists no pass, and a check that is now off stays off.
@@ -56,22 +53,13 @@ fn was_given_up(own: Facts<'_>, missed: &Check) -> bool {
         return true;
     }
     let is_missed_by = |facts: &Facts<'_>| {
-        every_check(facts)
-            .iter()
-            .any(|check| check.name == missed.name && is_missed(check))
+        every_check(facts).iter().any(|check| check.name == missed.name && is_missed(check))
     };
     let faults_wait =
         own.scenario.checks.recovers_within == Within::ADAPTIVE || own.scenario.steps().any(|step| step.hold);
-    let (limit, copy_limit, start) = (
-        own.limit,
-        own.copy_limit,
-        own.end.saturating_sub(limit_of(&own, missed)),
-    );
-    let overtime = Facts {
-        limit: limit + OVERTIME,
-        copy_limit: copy_limit + OVERTIME,
-        ..own
-    };
+    let (limit, copy_limit, start) =
+        (own.limit, own.copy_limit, own.end.saturating_sub(limit_of(&own, missed)));
+    let overtime = Facts { limit: limit + OVERTIME, copy_limit: copy_limit + OVERTIME, ..own };
     // An outage that lasts until the end of the load fills more than half of its last deadline.
     (faults_wait && is_missed_by(&overtime))
         || is_missed_by(&Facts {

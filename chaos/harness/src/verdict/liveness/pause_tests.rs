@@ -13,9 +13,7 @@ fn pausing(pause: std::ops::Range<u64>, fails_until: u64) -> RunRecord {
     let mut record = busy(&[kill(&["n3"], 5 * SECOND, 6 * SECOND)], |f, _, at| {
         fails_if((5..6).contains(&at) || (f == Function::Write && (5..fails_until).contains(&at)))
     });
-    record
-        .events
-        .retain(|event| event.f == Function::Read || !pause.contains(&(event.time / SECOND)));
+    record.events.retain(|event| event.f == Function::Read || !pause.contains(&(event.time / SECOND)));
     record
 }
 
@@ -24,27 +22,15 @@ fn the_time_in_which_nobody_writes_is_no_outage() {
     assert_eq!(violated(&scenario(""), pausing(6..15, 6)), NONE);
     assert_eq!(violated(&scenario(""), pausing(6..15, 16)), NONE);
     assert_eq!(violated(&scenario(""), pausing(6..20, 6)), NONE);
-    assert_eq!(
-        violated(&scenario(""), pausing(6..15, 19)),
-        ["recovers_within", "nodes_serve"]
-    );
-    assert_eq!(
-        violated(&scenario(""), pausing(9..15, 9)),
-        ["recovers_within", "nodes_serve"]
-    );
+    assert_eq!(violated(&scenario(""), pausing(6..15, 19)), ["recovers_within", "nodes_serve"]);
+    assert_eq!(violated(&scenario(""), pausing(9..15, 9)), ["recovers_within", "nodes_serve"]);
 }
 
 #[test]
 fn a_single_write_that_hangs_counts_unless_a_fault_may_have_lost_it() {
     let hangs = |from| {
         let mut record = pausing(6..15, 6);
-        record.events.extend(operation(
-            Function::Write,
-            "n1",
-            from,
-            14 * SECOND,
-            EventKind::Info,
-        ));
+        record.events.extend(operation(Function::Write, "n1", from, 14 * SECOND, EventKind::Info));
         violated(&scenario(""), record)
     };
     assert_eq!(hangs(11 * SECOND / 2), NONE);
@@ -87,9 +73,7 @@ fn a_watch_is_not_owed_the_changes_that_it_was_told_are_compacted() {
                 changes: Vec::new(),
             })
         };
-        record
-            .observations
-            .extend((1..=7).map(|at| message(at * SECOND, at, at)));
+        record.observations.extend((1..=7).map(|at| message(at * SECOND, at, at)));
         record.observations.push(message(19 * SECOND, resumed_from, 20));
         record.answers.push(Answer::Refusal(Refusal {
             time: 9 * SECOND,
@@ -125,26 +109,13 @@ fn a_miss_of_the_probes_accuses_the_store_unless_something_explains_it() {
     };
     assert_eq!(status(|_| {}), CheckStatus::Liveness);
     assert_eq!(
-        status(|record| record
-            .probes
-            .miss
-            .iter_mut()
-            .for_each(|miss| miss.is_wrong = true)),
+        status(|record| record.probes.miss.iter_mut().for_each(|miss| miss.is_wrong = true)),
         CheckStatus::Violation
     );
+    assert_eq!(status(|record| record.windows[0].healed = None), CheckStatus::Inconclusive);
+    assert_eq!(status(|record| record.errors.damage.begin("n1", SECOND)), CheckStatus::Inconclusive);
     assert_eq!(
-        status(|record| record.windows[0].healed = None),
-        CheckStatus::Inconclusive
-    );
-    assert_eq!(
-        status(|record| record.errors.damage.begin("n1", SECOND)),
-        CheckStatus::Inconclusive
-    );
-    assert_eq!(
-        status(|record| record.stalls.push(Stall {
-            from: 22 * SECOND,
-            to: 23 * SECOND
-        })),
+        status(|record| record.stalls.push(Stall { from: 22 * SECOND, to: 23 * SECOND })),
         CheckStatus::Inconclusive
     );
 }

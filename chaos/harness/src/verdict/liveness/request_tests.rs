@@ -18,14 +18,8 @@ fn transactions_that_write_have_to_commit_while_a_majority_is_available() {
         let mut record = busy(&[kill(away, 5 * SECOND, 15 * SECOND)], |_, _, _| EventKind::Ok);
         for (at, fails) in attempts(until) {
             let (key, element) = ("t".to_owned(), at.to_string());
-            let read = Step::Read {
-                key: key.clone(),
-                list: None,
-            };
-            for (step, end) in [
-                (Step::Append { key, element }, fails_if(fails)),
-                (read, EventKind::Ok),
-            ] {
+            let read = Step::Read { key: key.clone(), list: None };
+            for (step, end) in [(Step::Append { key, element }, fails_if(fails)), (read, EventKind::Ok)] {
                 record.histories.transactions.push(Transaction {
                     invocation: TransactionEvent::new(0, EventKind::Invoke, at, vec![step]),
                     completion: Some(TransactionEvent::new(0, end, at + 1, Vec::new())),
@@ -46,27 +40,17 @@ fn transactions_that_write_have_to_commit_while_a_majority_is_available() {
 fn each_request_for_a_lock_has_to_be_answered_while_a_majority_is_available() {
     let fail = |f, until| {
         let mut record = busy(&[kill(&["n3"], 5 * SECOND, 15 * SECOND)], |_, _, _| EventKind::Ok);
-        record
-            .histories
-            .locks
-            .extend(attempts(until).map(|(at, fails)| LockOperation {
-                client: 0,
-                f,
-                name: "l".to_owned(),
-                owner: at.to_string(),
-                node: "n1".to_owned(),
-                invoked: at,
-                completed: at + 1,
-                outcome: if fails {
-                    LockOutcome::Fail { error: String::new() }
-                } else {
-                    LockOutcome::NotHeld
-                },
-            }));
-        violated(
-            &scenario("cluster: { target: etcd }\nworkload: { timeout: 1s, locks: {} }"),
-            record,
-        )
+        record.histories.locks.extend(attempts(until).map(|(at, fails)| LockOperation {
+            client: 0,
+            f,
+            name: "l".to_owned(),
+            owner: at.to_string(),
+            node: "n1".to_owned(),
+            invoked: at,
+            completed: at + 1,
+            outcome: if fails { LockOutcome::Fail { error: String::new() } } else { LockOutcome::NotHeld },
+        }));
+        violated(&scenario("cluster: { target: etcd }\nworkload: { timeout: 1s, locks: {} }"), record)
     };
     for f in [Verb::Acquire, Verb::Renew, Verb::Release] {
         assert_eq!(fail(f, 15), ["serves_clients"]);
@@ -76,22 +60,14 @@ fn each_request_for_a_lock_has_to_be_answered_while_a_majority_is_available() {
 
 #[test]
 fn slow_links_of_clients_stop_no_deadline_while_requests_fit_into_their_timeout() {
-    for (delay, timeout, is_due) in [
-        ("60ms", "1s", true),
-        ("300ms", "1s", false),
-        ("200ms", "3s", true),
-        ("1s", "10s", false),
-    ] {
+    for (delay, timeout, is_due) in
+        [("60ms", "1s", true), ("300ms", "1s", false), ("200ms", "3s", true), ("1s", "10s", false)]
+    {
         let (window, mut slow) = kill(&["n1"], SECOND, 19 * SECOND);
         slow.kind = action(&format!("latency: {{ target: n1, links: clients, delay: {delay}"));
-        let record = busy(&[(window, slow)], |f, _, at| {
-            fails_if(f == Function::Write && (5..9).contains(&at))
-        });
+        let record =
+            busy(&[(window, slow)], |f, _, at| fails_if(f == Function::Write && (5..9).contains(&at)));
         let failed = violated(&scenario(&format!("workload: {{ timeout: {timeout} }}")), record);
-        assert_eq!(
-            failed.contains(&"recovers_within".to_owned()),
-            is_due,
-            "{delay}, {timeout}"
-        );
+        assert_eq!(failed.contains(&"recovers_within".to_owned()), is_due, "{delay}, {timeout}");
     }
 }

@@ -38,10 +38,7 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
     };
     let open = Period {
         from: request.asked,
-        until: request
-            .ended
-            .unwrap_or(facts.end)
-            .min(facts.record.interrupted_at.unwrap_or(Nanos::MAX)),
+        until: request.ended.unwrap_or(facts.end).min(facts.record.interrupted_at.unwrap_or(Nanos::MAX)),
     };
     let wait = facts.due(needs, open).find(|wait| wait.length() >= limit)?;
     let what = match request.act {

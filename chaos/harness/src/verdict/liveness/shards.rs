@@ -24,14 +24,9 @@ pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
     }
     let stretches = facts.during_load(Needs::Majority);
     let waits = facts.record.shard_waits.iter();
-    let due = waits.flat_map(|wait| {
-        stretches
-            .iter()
-            .map(move |stretch| (wait, stretch.within(wait.period)))
-    });
-    let Some((wait, period)) = due
-        .filter(|(_, period)| period.length() > 0)
-        .max_by_key(|(_, period)| period.length())
+    let due = waits.flat_map(|wait| stretches.iter().map(move |stretch| (wait, stretch.within(wait.period))));
+    let Some((wait, period)) =
+        due.filter(|(_, period)| period.length() > 0).max_by_key(|(_, period)| period.length())
     else {
         return whole;
     };
@@ -56,10 +51,8 @@ pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
         (_, CheckStatus::Liveness) => whole,
         (Some(shard), _) => shard,
         (None, _) => {
-            whole.check.detail = format!(
-                "at worst, {what}; for the first shard that served: {}",
-                whole.check.detail
-            );
+            whole.check.detail =
+                format!("at worst, {what}; for the first shard that served: {}", whole.check.detail);
             whole
         }
     }

@@ -40,13 +40,7 @@ pub(super) fn kill(targets: &[&str], at: Nanos, healed: Nanos) -> (FaultWindow, 
 
 fn writes(acked: &[f64]) -> Vec<AckedWrite> {
     let nanos = |seconds: f64| (seconds * SECOND as f64) as Nanos;
-    acked
-        .iter()
-        .map(|at| AckedWrite {
-            started: nanos(at - 0.01),
-            acked: nanos(*at),
-        })
-        .collect()
+    acked.iter().map(|at| AckedWrite { started: nanos(at - 0.01), acked: nanos(*at) }).collect()
 }
 
 /// Writes are acknowledged at the given times; after several, one more each second until the end.
@@ -60,24 +54,14 @@ fn judge(faults: &[(FaultWindow, PlannedFault)], acked: &[f64], end: Nanos) -> C
 
 /// A client waits for a write all the time.
 fn judge_writes(faults: &[(FaultWindow, PlannedFault)], acked: &[AckedWrite], end: Nanos) -> CheckStatus {
-    let writes = Writes {
-        acked: acked.to_vec(),
-        started: vec![0],
-        ended: Vec::new(),
-    };
+    let writes = Writes { acked: acked.to_vec(), started: vec![0], ended: Vec::new() };
     judge_all(faults, &writes, end)
 }
 
 fn judge_all(faults: &[(FaultWindow, PlannedFault)], writes: &Writes, end: Nanos) -> CheckStatus {
     let mut record = record(faults, end);
     for write in &writes.acked {
-        record.events.extend(operation(
-            Function::Write,
-            "n1",
-            write.started,
-            write.acked,
-            EventKind::Ok,
-        ));
+        record.events.extend(operation(Function::Write, "n1", write.started, write.acked, EventKind::Ok));
     }
     if writes.started.len() > writes.ended.len() {
         let tenths = (0..end).step_by(SECOND as usize / 10);
@@ -124,15 +108,9 @@ pub(super) fn busy(
         let at = tenth * SECOND / 10;
         for node in &nodes() {
             for f in [Function::Read, Function::Write] {
-                record
-                    .events
-                    .extend(operation(f, node, at, at + 1, end(f, node, tenth / 10)));
+                record.events.extend(operation(f, node, at, at + 1, end(f, node, tenth / 10)));
             }
-            let role = if node == "n1" {
-                Role::Leader
-            } else {
-                Role::Follower
-            };
+            let role = if node == "n1" { Role::Leader } else { Role::Follower };
             record.samples.push(NodeSample {
                 term: 1,
                 commit: tenth,
@@ -160,11 +138,7 @@ fn progress_is_required_with_one_of_three_nodes_down() {
     let fault = [kill(&["n1"], 5 * SECOND, 9 * SECOND)];
     assert_eq!(judge(&fault, &[4.9, 6.0], 20 * SECOND), CheckStatus::Pass);
     assert_eq!(judge(&fault, &[4.9, 9.5], 20 * SECOND), CheckStatus::Liveness);
-    assert_eq!(
-        judge(&fault, &[4.9], 20 * SECOND),
-        CheckStatus::Liveness,
-        "no write after the fault"
-    );
+    assert_eq!(judge(&fault, &[4.9], 20 * SECOND), CheckStatus::Liveness, "no write after the fault");
 }
 
 #[test]
@@ -177,10 +151,7 @@ fn no_progress_is_required_until_a_majority_is_back() {
 #[test]
 fn a_write_that_began_before_the_fault_does_not_count_as_recovery() {
     let fault = [kill(&["n1"], 5 * SECOND, 9 * SECOND)];
-    let late = [AckedWrite {
-        started: 4 * SECOND,
-        acked: 6 * SECOND,
-    }];
+    let late = [AckedWrite { started: 4 * SECOND, acked: 6 * SECOND }];
     assert_eq!(judge_writes(&fault, &late, 20 * SECOND), CheckStatus::Liveness);
 }
 
@@ -192,19 +163,13 @@ fn a_load_that_ends_too_soon_is_inconclusive() {
 
 #[test]
 fn a_fault_during_a_larger_one_requires_no_progress() {
-    let faults = [
-        kill(&["n1", "n2", "n3"], 4 * SECOND, 9 * SECOND),
-        kill(&["n1"], 5 * SECOND, 6 * SECOND),
-    ];
+    let faults = [kill(&["n1", "n2", "n3"], 4 * SECOND, 9 * SECOND), kill(&["n1"], 5 * SECOND, 6 * SECOND)];
     assert_eq!(judge(&faults, &[3.9, 10.0], 20 * SECOND), CheckStatus::Pass);
 }
 
 #[test]
 fn overlapping_faults_can_remove_the_quorum_together() {
-    let faults = [
-        kill(&["n1"], 4 * SECOND, 9 * SECOND),
-        kill(&["n2"], 5 * SECOND, 10 * SECOND),
-    ];
+    let faults = [kill(&["n1"], 4 * SECOND, 9 * SECOND), kill(&["n2"], 5 * SECOND, 10 * SECOND)];
     assert_eq!(
         judge(&faults, &[3.9, 4.5, 9.5], 20 * SECOND),
         CheckStatus::Pass,
@@ -215,10 +180,7 @@ fn overlapping_faults_can_remove_the_quorum_together() {
         CheckStatus::Pass,
         "n2 was killed before the cluster could recover from n1"
     );
-    assert_eq!(
-        judge(&faults, &[3.9, 4.5, 12.0], 20 * SECOND),
-        CheckStatus::Liveness
-    );
+    assert_eq!(judge(&faults, &[3.9, 4.5, 12.0], 20 * SECOND), CheckStatus::Liveness);
 }
 
 #[test]
@@ -235,11 +197,7 @@ fn a_joining_node_may_vote_and_be_in_the_minority() {
     let (window, mut fault) = kill(&["n4"], 4 * SECOND, 15 * SECOND);
     fault.kind = action("membership: {");
     let joined = [(window, fault), split];
-    assert_eq!(
-        judge(&joined, &silent, 20 * SECOND),
-        CheckStatus::Pass,
-        "two of four nodes are no majority"
-    );
+    assert_eq!(judge(&joined, &silent, 20 * SECOND), CheckStatus::Pass, "two of four nodes are no majority");
 }
 
 #[test]
@@ -249,16 +207,8 @@ fn a_restored_node_counts_until_the_restore_and_again_after_it_caught_up() {
     (window.injected, window.healing) = (Some(9 * SECOND), Some(9 * SECOND));
     let restored = (window, fault);
     let away = |from, until| [restored.clone(), kill(&["n2"], from * SECOND, until * SECOND)];
-    assert_eq!(
-        judge(&away(4, 8), &[3.9, 9.5], 20 * SECOND),
-        CheckStatus::Liveness,
-        "n1 and n3 had all data"
-    );
-    assert_eq!(
-        judge(&away(8, 15), &[7.9, 15.5], 20 * SECOND),
-        CheckStatus::Pass,
-        "only n3 has all data"
-    );
+    assert_eq!(judge(&away(4, 8), &[3.9, 9.5], 20 * SECOND), CheckStatus::Liveness, "n1 and n3 had all data");
+    assert_eq!(judge(&away(8, 15), &[7.9, 15.5], 20 * SECOND), CheckStatus::Pass, "only n3 has all data");
 }
 
 #[test]
@@ -283,10 +233,7 @@ fn without_pending_writes_the_result_is_inconclusive() {
         ended: acked.iter().map(|write| write.acked).collect(),
         acked,
     };
-    assert_eq!(
-        judge_all(&fault, &no_pending_writes, 20 * SECOND),
-        CheckStatus::Inconclusive
-    );
+    assert_eq!(judge_all(&fault, &no_pending_writes, 20 * SECOND), CheckStatus::Inconclusive);
 }
 
 pub(super) const NONE: [&str; 0] = [];
@@ -298,39 +245,22 @@ fn no_progress_is_required_while_the_majority_changes() {
         let one = |n: u64| kill(&[victims[n as usize % 2]], (5 + n) * SECOND, (6 + n) * SECOND);
         (0..8).map(one).collect()
     };
-    assert_eq!(
-        judge(&storm(["n1", "n2"]), &[4.9, 13.5], 20 * SECOND),
-        CheckStatus::Pass
-    );
-    assert_eq!(
-        judge(&storm(["n1", "n1"]), &[4.9, 13.5], 20 * SECOND),
-        CheckStatus::Liveness
-    );
+    assert_eq!(judge(&storm(["n1", "n2"]), &[4.9, 13.5], 20 * SECOND), CheckStatus::Pass);
+    assert_eq!(judge(&storm(["n1", "n1"]), &[4.9, 13.5], 20 * SECOND), CheckStatus::Liveness);
 }
 
 #[test]
 fn reads_must_not_hang_while_writes_work() {
     let fault = [kill(&["n3"], 5 * SECOND, 6 * SECOND)];
-    let hang = |until| {
-        busy(&fault, |f, _, at| {
-            fails_if(f == Function::Read && (5..until).contains(&at))
-        })
-    };
+    let hang = |until| busy(&fault, |f, _, at| fails_if(f == Function::Read && (5..until).contains(&at)));
     assert_eq!(violated(&scenario(""), hang(6)), NONE);
-    assert_eq!(
-        violated(&scenario(""), hang(9)),
-        ["serves_clients", "nodes_serve"]
-    );
+    assert_eq!(violated(&scenario(""), hang(9)), ["serves_clients", "nodes_serve"]);
 }
 
 #[test]
 fn a_node_has_to_serve_again_what_all_nodes_served_before() {
     let fault = [kill(&["n3"], 5 * SECOND, 9 * SECOND)];
-    let silent = |until| {
-        busy(&fault, |_, node, at| {
-            fails_if(node == "n3" && (5..until).contains(&at))
-        })
-    };
+    let silent = |until| busy(&fault, |_, node, at| fails_if(node == "n3" && (5..until).contains(&at)));
     assert_eq!(violated(&scenario(""), silent(10)), NONE);
     assert_eq!(violated(&scenario(""), silent(12)), ["nodes_serve"]);
 }
@@ -378,10 +308,7 @@ fn the_store_file_decides_whether_a_node_has_to_catch_up() {
     let copy = stores::builtin::text("etcd").unwrap();
     assert_eq!(catches_up(copy, 50), CheckStatus::Liveness);
     assert_eq!(catches_up(copy, u64::MAX), CheckStatus::Pass);
-    assert_eq!(
-        catches_up(&copy.replace("comparable-indexes, ", ""), 50),
-        CheckStatus::Skipped
-    );
+    assert_eq!(catches_up(&copy.replace("comparable-indexes, ", ""), 50), CheckStatus::Skipped);
 }
 
 #[test]
@@ -440,9 +367,7 @@ fn a_trickle_of_writes_is_no_service() {
     });
     record.load.ended = 8 * SECOND;
     for at in (1..8).map(|second| second * SECOND) {
-        record
-            .events
-            .extend(operation(Function::Write, "n1", at, at + 1, EventKind::Ok));
+        record.events.extend(operation(Function::Write, "n1", at, at + 1, EventKind::Ok));
     }
     assert_eq!(violated(&scenario(""), record), ["recovers_within"]);
 }
@@ -456,18 +381,14 @@ fn delays_excuse_an_outage_only_if_they_add_up_to_much_of_the_failover_time() {
             (window, planned)
         };
         let faults: Vec<_> = delays.iter().map(slow).collect();
-        let record = busy(&faults, |f, _, at| {
-            fails_if(f == Function::Write && (5..9).contains(&at))
-        });
+        let record = busy(&faults, |f, _, at| fails_if(f == Function::Write && (5..9).contains(&at)));
         let mut scenario = scenario("failover_time: 1s");
         scenario.cluster.target.value = crate::store::Store::built_in(store).expect("a built-in store");
         !violated(&scenario, record).is_empty()
     };
     let outage = |delays: &[&str]| outage_in("raft", delays);
-    let (disks, links) = (
-        "disk: { target: all, effect: slow, delay: 150ms",
-        "latency: { target: all, delay: 150ms",
-    );
+    let (disks, links) =
+        ("disk: { target: all, effect: slow, delay: 150ms", "latency: { target: all, delay: 150ms");
     assert!(outage(&[disks]) && outage(&[links]) && !outage(&[disks, links]));
     // NATS and Galera sync each write by itself.
     for (store, has_group_commit) in [("etcd", true), ("nats", false), ("galera", false)] {
@@ -479,13 +400,8 @@ fn delays_excuse_an_outage_only_if_they_add_up_to_much_of_the_failover_time() {
 #[test]
 fn a_stall_of_the_machine_excuses_only_an_outage_that_it_divides() {
     let with_stall_at = |second: u64| {
-        let mut record = busy(&[], |f, _, at| {
-            fails_if(f == Function::Write && (5..9).contains(&at))
-        });
-        record.stalls.push(Stall {
-            from: second * SECOND - SECOND / 2,
-            to: second * SECOND + SECOND / 2,
-        });
+        let mut record = busy(&[], |f, _, at| fails_if(f == Function::Write && (5..9).contains(&at)));
+        record.stalls.push(Stall { from: second * SECOND - SECOND / 2, to: second * SECOND + SECOND / 2 });
         violated(&scenario(""), record)
     };
     assert_eq!(with_stall_at(7), NONE);
@@ -497,11 +413,7 @@ fn forked(demoted: u64) -> RunRecord {
     let (window, mut cut) = kill(&["n1"], 4 * SECOND, 6 * SECOND);
     cut.kind = action("partition: { shape: isolate, target: n1");
     let mut record = busy(&[(window, cut)], |_, _, _| EventKind::Ok);
-    for sample in record
-        .samples
-        .iter_mut()
-        .filter(|sample| sample.time >= 5 * SECOND)
-    {
+    for sample in record.samples.iter_mut().filter(|sample| sample.time >= 5 * SECOND) {
         match sample.node.as_str() {
             "n1" if sample.time < demoted * SECOND => sample.applied += 1000,
             "n2" => sample.role = Role::Leader,
@@ -516,22 +428,14 @@ fn indexes_are_only_compared_within_the_history_of_one_leader() {
     for store in ["redis", "valkey", "postgres"] {
         let scenario = scenario(&format!("cluster: {{ target: {store} }}"));
         assert_eq!(violated(&scenario, forked(15)), [""; 0], "{store}");
-        assert_eq!(
-            violated(&scenario, forked(99)),
-            ["catches_up"],
-            "{store} keeps two primaries"
-        );
+        assert_eq!(violated(&scenario, forked(99)), ["catches_up"], "{store} keeps two primaries");
         let mut stuck = forked(15);
         for sample in stuck.samples.iter_mut().filter(|sample| sample.node == "n3") {
             sample.applied = sample.applied.min(150);
         }
         assert_eq!(violated(&scenario, stuck), ["catches_up"], "{store}");
     }
-    assert_eq!(
-        violated(&scenario(""), forked(15)),
-        ["catches_up"],
-        "Raft has one history"
-    );
+    assert_eq!(violated(&scenario(""), forked(15)), ["catches_up"], "Raft has one history");
 }
 
 #[test]
@@ -541,10 +445,7 @@ fn only_the_reference_store_has_to_replace_a_leader_whose_disk_stalls() {
     let faults = [(window, stall)];
     let record = || busy(&faults, |_, _, second| fails_if((4..9).contains(&second)));
     assert!(violated(&scenario(""), record()).contains(&"recovers_within".to_owned()));
-    assert_eq!(
-        violated(&scenario("cluster: { target: etcd }"), record()),
-        [""; 0]
-    );
+    assert_eq!(violated(&scenario("cluster: { target: etcd }"), record()), [""; 0]);
 }
 
 #[test]
@@ -557,16 +458,12 @@ fn only_a_store_that_needs_an_operator_may_stay_down_after_it_has_lost_its_major
         ("etcd", &["n1", "n2"], 9, CheckStatus::Liveness),
     ] {
         let scenario = scenario(&format!("cluster: {{ target: {store} }}"));
-        let mut record = busy(&[kill(targets, 9 * SECOND, 10 * SECOND)], |_, _, second| {
-            fails_if(second >= down_from)
-        });
+        let mut record =
+            busy(&[kill(targets, 9 * SECOND, 10 * SECOND)], |_, _, second| fails_if(second >= down_from));
         let judged = crate::verdict::tests::verdict(&scenario, &nodes(), &mut record);
         let mut checks = judged.verdict.checks;
         checks.retain(|check| check.name == CheckName::RecoversWithin);
-        assert_eq!(
-            checks[0].status, expected,
-            "{store} without {targets:?}, down from {down_from} s"
-        );
+        assert_eq!(checks[0].status, expected, "{store} without {targets:?}, down from {down_from} s");
     }
 }
 
@@ -574,9 +471,7 @@ fn only_a_store_that_needs_an_operator_may_stay_down_after_it_has_lost_its_major
 fn damage_excuses_a_node_only_from_then_on() {
     for (damaged_at, expected) in [(5, &[][..]), (12, &["nodes_serve"])] {
         let fault = [kill(&["n2"], 4 * SECOND, 5 * SECOND)];
-        let mut record = busy(&fault, |_, node, second| {
-            fails_if(node == "n2" && (4..12).contains(&second))
-        });
+        let mut record = busy(&fault, |_, node, second| fails_if(node == "n2" && (4..12).contains(&second)));
         record.errors.damage.begin("n2", damaged_at * SECOND);
         assert_eq!(violated(&scenario(""), record), expected);
     }

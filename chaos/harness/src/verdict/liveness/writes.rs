@@ -13,22 +13,14 @@ use crate::verdict::validity::PHASE_WRITES_MIN;
 /// available, the time between acknowledgements never exceeds the deadline either, with or without a fault.
 pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
     let (name, limit, from) = (CheckName::RecoversWithin, facts.limit, facts.start);
-    let mut stretches = Vec::from_iter(facts.due(
-        Needs::Majority,
-        Period {
-            from,
-            ..Period::ALWAYS
-        },
-    ));
+    let mut stretches = Vec::from_iter(facts.due(Needs::Majority, Period { from, ..Period::ALWAYS }));
     stretches.retain(|stretch| stretch.until >= from);
     let (mut slowest, mut unmeasured) = (None::<(Period, String)>, Vec::new());
     for (injected, fault) in facts.timeline.injections() {
         match recovery(facts, &stretches, injected) {
             Recovered::Unmeasured => unmeasured.push(fault),
             Recovered::After(took)
-                if slowest
-                    .as_ref()
-                    .is_none_or(|(other, _)| took.length() > other.length()) =>
+                if slowest.as_ref().is_none_or(|(other, _)| took.length() > other.length()) =>
             {
                 slowest = Some((took, fault));
             }
@@ -36,10 +28,7 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
         }
     }
     if let Some((took, fault)) = slowest.as_ref().filter(|(took, _)| took.length() > limit) {
-        let what = format!(
-            "no new write was acknowledged for {} after {fault}",
-            seconds(took.length())
-        );
+        let what = format!("no new write was acknowledged for {} after {fault}", seconds(took.length()));
         return facts.missed(name, *took, limit, &what);
     }
     if let Some(outage) = first_outage(facts, &stretches) {
@@ -80,10 +69,8 @@ fn recovery(facts: &Facts<'_>, stretches: &[Period], injected: Nanos) -> Recover
         let Some(from) = writes.first_pending_from(since).filter(|from| *from < end) else {
             return Recovered::Unmeasured;
         };
-        let (acked, due) = (
-            writes.first_ack_from(since).filter(|at| *at <= end),
-            from.saturating_add(facts.limit),
-        );
+        let (acked, due) =
+            (writes.first_ack_from(since).filter(|at| *at <= end), from.saturating_add(facts.limit));
         // A later fault may take the majority before the cluster has recovered.
         if stretch.until <= acked.unwrap_or(Nanos::MAX).min(due) {
             continue;
@@ -121,13 +108,8 @@ fn first_outage(facts: &Facts<'_>, stretches: &[Period]) -> Option<Period> {
 
 /// The parts of `period` in which clients kept trying to write.
 fn waits<'a>(facts: &'a Facts<'_>, period: Period) -> impl Iterator<Item = Period> + 'a {
-    let tries = facts
-        .services
-        .writes_or_refusals
-        .tries(period, facts.limit, &facts.calm);
-    tries
-        .into_iter()
-        .filter(|tried| !is_leader_unasked(facts, *tried))
+    let tries = facts.services.writes_or_refusals.tries(period, facts.limit, &facts.calm);
+    tries.into_iter().filter(|tried| !is_leader_unasked(facts, *tried))
 }
 
 /// Whether one node led throughout `period`, and all writes went to others. Pools that write seldom may all be at followers for long.
@@ -136,10 +118,7 @@ fn is_leader_unasked(facts: &Facts<'_>, period: Period) -> bool {
         return false;
     }
     // The write that ends an outage is no part of it.
-    let period = Period {
-        until: period.from + facts.limit,
-        ..period
-    };
+    let period = Period { until: period.from + facts.limit, ..period };
     let leader = Leaders::from_samples(&facts.record.samples).throughout(period);
     let attempts = leader.and_then(|leader| facts.services.nodes.get(leader));
     attempts.is_some_and(|attempts| !attempts.writes.has_attempt(period))
@@ -152,10 +131,7 @@ fn trickle(facts: &Facts<'_>) -> Option<(Period, String)> {
     let mut long = stretches.filter(|stretch| stretch.length() > facts.limit);
     long.find_map(|stretch| {
         let acked = facts.writes.count_acked(stretch.from, stretch.until);
-        let overdue = Period {
-            from: stretch.from + facts.limit,
-            ..stretch
-        };
+        let overdue = Period { from: stretch.from + facts.limit, ..stretch };
         let hung = || facts.services.writes_or_refusals.unanswered(overdue);
         (acked < PHASE_WRITES_MIN && hung() >= PHASE_WRITES_MIN).then(|| {
             let what = format!("only {} succeeded while others hung", count(acked, "write"));

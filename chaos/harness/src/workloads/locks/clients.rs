@@ -28,11 +28,8 @@ const RENEWALS: u64 = 4;
 
 pub(super) fn start(locks: &Locks, mut launch: Launch<'_, LockOperation>) {
     let (plan, service) = (launch.start.plan, launch.start.service);
-    let options = LockOptions {
-        ttl: locks.ttl(plan),
-        timeout: plan.timeout,
-        security: service.client_security(),
-    };
+    let options =
+        LockOptions { ttl: locks.ttl(plan), timeout: plan.timeout, security: service.client_security() };
     for number in 0..locks.clients.value {
         let connect = |endpoint: &str| {
             let client = service.target.locks(endpoint, &options);
@@ -56,21 +53,15 @@ pub(super) fn start(locks: &Locks, mut launch: Launch<'_, LockOperation>) {
 /// Acquires, renews and releases a lock.
 pub(super) async fn rehearse(locks: &Locks, rehearsal: Rehearsal<'_>) -> Result<(), String> {
     let Rehearsal { plan, service, keys } = rehearsal;
-    let options = &LockOptions {
-        ttl: locks.ttl(plan),
-        timeout: plan.timeout,
-        security: service.client_security(),
-    };
+    let options =
+        &LockOptions { ttl: locks.ttl(plan), timeout: plan.timeout, security: service.client_security() };
     let attempt = |endpoint: String| async move {
         let client = service
             .target
             .locks(&endpoint, options)
             .expect("a store file with `locks` has a client for them");
         // An earlier attempt may still hold its lock.
-        let (name, owner) = (
-            &keys.name(format!("lock-trial-{:08x}", hosts::random() as u32)),
-            "trial",
-        );
+        let (name, owner) = (&keys.name(format!("lock-trial-{:08x}", hosts::random() as u32)), "trial");
         let requests = async {
             client.acquire(name, owner).await?;
             if locks.renew(plan) > 0 {
@@ -78,9 +69,8 @@ pub(super) async fn rehearse(locks: &Locks, rehearsal: Rehearsal<'_>) -> Result<
             }
             client.release(name, owner).await.map(drop)
         };
-        let result = timeout(3 * options.timeout, requests)
-            .await
-            .map_err(|_| "no answer before the deadline")?;
+        let result =
+            timeout(3 * options.timeout, requests).await.map_err(|_| "no answer before the deadline")?;
         result.map_err(|(LockError::Failed(error) | LockError::Unknown(error))| error)
     };
     rehearsal.at_any_node(attempt).await
@@ -96,11 +86,7 @@ struct Quota {
 impl Quota {
     /// Neighbouring clients begin with different turns.
     fn new(percent: u32, client: u32) -> Quota {
-        Quota {
-            percent,
-            sum: 99,
-            chosen: client,
-        }
+        Quota { percent, sum: 99, chosen: client }
     }
 
     /// `None` unless the next grant is chosen; then whether its owner comes back to release the lock, as every second one does.
@@ -138,10 +124,7 @@ impl Client {
             sleep(Duration::from_millis(rng.random_range(PAUSE_MS))).await;
             self.make_due_requests().await;
             self.nodes.roam(ROAMING, &mut rng);
-            let name = self.keys.name(format!(
-                "whitewater-lock-{}",
-                rng.random_range(0..locks.names.value)
-            ));
+            let name = self.keys.name(format!("whitewater-lock-{}", rng.random_range(0..locks.names.value)));
             let owner = format!("c{}-{attempt}", self.number);
             let LockOutcome::Granted { ttl, .. } = self.attempt(Verb::Acquire, &name, &owner).await else {
                 continue;
@@ -172,10 +155,7 @@ impl Client {
         let (releases, period) = (self.renews.next()?, ttl / RENEWALS_PER_TTL);
         let releases = releases || self.abandons.percent == 0;
         let renewals = (1..=RENEWALS).map(|number| (period.saturating_mul(number), Verb::Renew));
-        let release = (
-            period.saturating_mul(RENEWALS).saturating_add(hold),
-            Verb::Release,
-        );
+        let release = (period.saturating_mul(RENEWALS).saturating_add(hold), Verb::Release);
         Some(renewals.chain(releases.then_some(release)).collect())
     }
 
@@ -205,9 +185,7 @@ impl Client {
             node: self.nodes.name().to_owned(),
             invoked: self.clock.now(),
             completed: Nanos::MAX,
-            outcome: LockOutcome::Unknown {
-                error: "the load has ended".to_owned(),
-            },
+            outcome: LockOutcome::Unknown { error: "the load has ended".to_owned() },
         });
         let result = timeout(self.options.timeout, self.send(f, name, owner)).await;
         let result =
@@ -219,9 +197,7 @@ impl Client {
                 LockError::Unknown(error) => LockOutcome::Unknown { error },
             }
         });
-        self.log.complete(position, |one| {
-            (one.completed, one.outcome) = (self.clock.now(), outcome.clone())
-        });
+        self.log.complete(position, |one| (one.completed, one.outcome) = (self.clock.now(), outcome.clone()));
         outcome
     }
 
@@ -232,10 +208,9 @@ impl Client {
             Verb::Renew => if_held(node.renew(name, owner).await?, LockOutcome::Renewed),
             Verb::Release => if_held(node.release(name, owner).await?, LockOutcome::Released),
             Verb::Acquire => match node.acquire(name, owner).await? {
-                Acquisition::Granted { token, ttl } => LockOutcome::Granted {
-                    token,
-                    ttl: nanos(ttl.unwrap_or(self.options.ttl)),
-                },
+                Acquisition::Granted { token, ttl } => {
+                    LockOutcome::Granted { token, ttl: nanos(ttl.unwrap_or(self.options.ttl)) }
+                }
                 Acquisition::Refused { holder } => LockOutcome::Refused { holder },
             },
         })

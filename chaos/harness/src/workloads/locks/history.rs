@@ -83,14 +83,7 @@ impl LockOperation {
             Verb::Release => (Function::Release, self.owner.clone()),
         };
         let event = |kind, time| {
-            Event::bare(
-                self.client.into(),
-                kind,
-                f,
-                self.name.clone(),
-                Value::One(owner.clone()),
-                time,
-            )
+            Event::bare(self.client.into(), kind, f, self.name.clone(), Value::One(owner.clone()), time)
         };
         let (kind, error) = match &self.outcome {
             LockOutcome::Granted { .. } | LockOutcome::Renewed | LockOutcome::Released => {
@@ -117,12 +110,7 @@ impl Operation for LockOperation {
             _ => None,
         };
         Attempt {
-            span: Span {
-                node: Some(&self.node),
-                from: self.invoked,
-                until: self.completed,
-                is_final: false,
-            },
+            span: Span { node: Some(&self.node), from: self.invoked, until: self.completed, is_final: false },
             kind: self.f as usize,
             is_served: error.is_none(),
             error,

@@ -96,11 +96,7 @@ impl Locks {
             let note = format!("allowed for {}: {} to 1h", plan.store, Span(min_ttl(plan)));
             Some(Problem::error(place, format!("a TTL of {}", Span(ttl))).note(note))
         } else if self.hold.0 >= ttl {
-            let message = format!(
-                "a lock is held for {}, but expires after {}",
-                self.hold.value,
-                Span(ttl)
-            );
+            let message = format!("a lock is held for {}, but expires after {}", self.hold.value, Span(ttl));
             Some(
                 Problem::error(self.hold.location(), message)
                     .note("shorten `hold`; `abandon` lets locks expire"),
@@ -197,9 +193,7 @@ impl Workload for Locks {
     }
 
     fn is_enough(&self, plan: &Plan<'_>, history: &[LockOperation]) -> bool {
-        let is_off = plan
-            .switch(CheckName::LockExpiry)
-            .is_some_and(|switch| switch.demand.is_none());
+        let is_off = plan.switch(CheckName::LockExpiry).is_some_and(|switch| switch.demand.is_none());
         self.too_thin(plan, history).is_none()
             && (self.abandon.0 == 0 || is_off || checks::has_expiry(history))
     }

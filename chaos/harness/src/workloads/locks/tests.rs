@@ -13,11 +13,8 @@ fn parse(store: &str, rest: &str) -> Result<Scenario, String> {
 #[test]
 fn the_default_locks_of_a_store_are_valid_and_survive_being_written() {
     for (store, locks) in [("etcd", "{}"), ("redis", ""), ("valkey", "{ names: 4 }")] {
-        let scenario = parse(
-            store,
-            &format!("checks: {{ lock_expiry: true }}\nworkload:\n  locks: {locks}"),
-        )
-        .unwrap();
+        let scenario =
+            parse(store, &format!("checks: {{ lock_expiry: true }}\nworkload:\n  locks: {locks}")).unwrap();
         assert_eq!(scenario.workload.locks.as_deref(), Some(&Locks::drawn()));
         assert_eq!(Scenario::parse("a.yaml", &scenario.to_yaml()).unwrap(), scenario);
     }
@@ -25,20 +22,11 @@ fn the_default_locks_of_a_store_are_valid_and_survive_being_written() {
 
 #[test]
 fn locks_are_renewed_by_default_only_if_they_are_free_again_within_the_run() {
-    for (fields, percent) in [
-        ("", 10),
-        ("ttl: 20s", 0),
-        ("abandon: 0%", 0),
-        ("abandon: 0%, renew: 5%", 5),
-        ("renew: 0%", 0),
-    ] {
+    for (fields, percent) in
+        [("", 10), ("ttl: 20s", 0), ("abandon: 0%", 0), ("abandon: 0%, renew: 5%", 5), ("renew: 0%", 0)]
+    {
         let scenario = parse("etcd", &format!("workload: {{ locks: {{ {fields} }} }}")).unwrap();
-        let renewed = scenario
-            .workload
-            .locks
-            .as_ref()
-            .unwrap()
-            .renew(&scenario.workloads());
+        let renewed = scenario.workload.locks.as_ref().unwrap().renew(&scenario.workloads());
         assert_eq!(renewed, percent, "{fields}");
     }
 }
@@ -53,11 +41,7 @@ fn locks_that_cannot_be_tested_are_refused() {
         ("etcd", "workload: { locks: { ttl: 5ms } }", "a TTL of 5ms"),
         ("etcd", "workload: { locks: { hold: 2s } }", "expires after 2s"),
         ("etcd", "checks: { mutual_exclusion: true }", "needs `locks`"),
-        (
-            "redis",
-            "workload: { locks: {} }\nchecks: { fencing_tokens: true }",
-            "with fencing tokens",
-        ),
+        ("redis", "workload: { locks: {} }\nchecks: { fencing_tokens: true }", "with fencing tokens"),
     ] {
         let error = parse(store, rest).unwrap_err();
         assert!(error.contains(expected), "{error}");

@@ -17,21 +17,14 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) async fn run(trial: Trial<'_>) -> Result<String, Mistake> {
-    let locks = trial
-        .file
-        .locks
-        .as_deref()
-        .expect("only a file with `locks` is tried");
+    let locks = trial.file.locks.as_deref().expect("only a file with `locks` is tried");
     let lock = |purpose: &str, ttl: Duration| {
         let options = LockOptions {
             ttl: ttl.max(locks.min_ttl()),
             timeout: trial.timeout,
             security: Security::default(),
         };
-        let nodes = trial
-            .endpoints
-            .iter()
-            .filter_map(|address| trial.target.locks(address, &options));
+        let nodes = trial.endpoints.iter().filter_map(|address| trial.target.locks(address, &options));
         Lock {
             nodes: nodes.collect(),
             name: format!("whitewater-check-{purpose}-{}", trial.number),
@@ -58,11 +51,7 @@ fn ensure(holds: bool, what: &str, advice: &'static str) -> Result<(), Mistake> 
 
 fn wrong(what: &str, advice: &'static str) -> Mistake {
     let what = what.to_owned();
-    Mistake::Answer {
-        what,
-        got: None,
-        advice,
-    }
+    Mistake::Answer { what, got: None, advice }
 }
 
 fn seconds(time: Duration) -> String {
@@ -97,20 +86,11 @@ impl Lock<'_> {
         if self.locks.renewals {
             const RENEW: &str = "`renew` has to start the TTL again if and only if `owner` holds the lock, and to say whether it did";
             ensure(!self.renew("b").await?, "another owner can renew a lock", RENEW)?;
-            ensure(
-                self.renew("a-0").await?,
-                "the holder cannot renew its lock",
-                RENEW,
-            )?;
+            ensure(self.renew("a-0").await?, "the holder cannot renew its lock", RENEW)?;
         }
-        ensure(
-            self.release("a-0").await?,
-            "the holder cannot release its lock",
-            BY_OWNER,
-        )?;
-        let (second, _) = self
-            .granted("d", self.locks.grace(), "a released lock is not free", BY_OWNER)
-            .await?;
+        ensure(self.release("a-0").await?, "the holder cannot release its lock", BY_OWNER)?;
+        let (second, _) =
+            self.granted("d", self.locks.grace(), "a released lock is not free", BY_OWNER).await?;
         let grows = !self.locks.tokens || (first.is_some() && first < second);
         ensure(
             grows,
@@ -123,12 +103,7 @@ impl Lock<'_> {
         const UNIT: &str = "`acquire` and `renew` have to pass `ttl_ms` on in the store's unit, rounded up; `min_ttl` and `grace` describe a slower store";
         let (mut began, asked) = (Instant::now(), self.options.ttl);
         let (_, ttl) = self
-            .granted(
-                "e",
-                Duration::ZERO,
-                "a new lock is refused",
-                "each `key` has to be a lock of its own",
-            )
+            .granted("e", Duration::ZERO, "a new lock is refused", "each `key` has to be a lock of its own")
             .await?;
         let limit = ttl.saturating_add(self.locks.grace() + PATIENCE);
         let mut lock = format!("a lock with a TTL of {}", seconds(ttl));
@@ -137,19 +112,10 @@ impl Lock<'_> {
             let invoked = Instant::now();
             // On a busy machine, the lock may have expired already.
             if self.renew("e-0").await? {
-                (began, lock) = (
-                    invoked,
-                    format!("a lock that was renewed with a TTL of {}", seconds(ttl)),
-                );
+                (began, lock) = (invoked, format!("a lock that was renewed with a TTL of {}", seconds(ttl)));
             }
         }
-        self.granted(
-            "f",
-            limit,
-            &format!("{lock} is still held after {}", seconds(limit)),
-            UNIT,
-        )
-        .await?;
+        self.granted("f", limit, &format!("{lock} is still held after {}", seconds(limit)), UNIT).await?;
         let expired = format!("{lock} is free after {}", seconds(began.elapsed()));
         ensure(began.elapsed() >= asked.mul_f64(0.9), &expired, UNIT)?;
         Ok(format!("locks are granted, refused and released; {expired}"))
@@ -176,18 +142,15 @@ impl Lock<'_> {
     }
 
     async fn acquire(&self, owner: &str) -> Result<Acquisition, Mistake> {
-        self.at_any_node(|node| self.nodes[node].acquire(&self.name, owner))
-            .await
+        self.at_any_node(|node| self.nodes[node].acquire(&self.name, owner)).await
     }
 
     async fn renew(&self, owner: &str) -> Result<bool, Mistake> {
-        self.at_any_node(|node| self.nodes[node].renew(&self.name, owner))
-            .await
+        self.at_any_node(|node| self.nodes[node].renew(&self.name, owner)).await
     }
 
     async fn release(&self, owner: &str) -> Result<bool, Mistake> {
-        self.at_any_node(|node| self.nodes[node].release(&self.name, owner))
-            .await
+        self.at_any_node(|node| self.nodes[node].release(&self.name, owner)).await
     }
 
     async fn at_any_node<'a, T>(

@@ -13,10 +13,7 @@ const LISTS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Deletes the lists of transactions at any node that takes writes, if the store keeps them apart. Returns whether none is left.
 pub(crate) async fn delete_lists(service: &Service, keys: &[String]) -> bool {
-    let options = TransactionOptions {
-        timeout: LISTS_TIMEOUT,
-        security: service.client_security(),
-    };
+    let options = TransactionOptions { timeout: LISTS_TIMEOUT, security: service.client_security() };
     'nodes: for node in &service.nodes {
         let Some(mut client) = service.target.transactions(&node.endpoint, &options) else {
             return true;
@@ -25,10 +22,7 @@ pub(crate) async fn delete_lists(service: &Service, keys: &[String]) -> bool {
             let Some(deletion) = client.delete_lists(keys) else {
                 return true;
             };
-            if !timeout(LISTS_TIMEOUT, deletion)
-                .await
-                .is_ok_and(|deleted| deleted.is_ok())
-            {
+            if !timeout(LISTS_TIMEOUT, deletion).await.is_ok_and(|deleted| deleted.is_ok()) {
                 continue 'nodes;
             }
         }

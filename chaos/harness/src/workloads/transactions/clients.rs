@@ -36,10 +36,8 @@ struct Shared {
 
 pub(super) fn start(workload: &Transactions, mut launch: Launch<'_, Transaction>) {
     let (start, log, clients) = (launch.start, launch.log.clone(), workload.clients.value);
-    let options = TransactionOptions {
-        timeout: start.plan.timeout,
-        security: start.service.client_security(),
-    };
+    let options =
+        TransactionOptions { timeout: start.plan.timeout, security: start.service.client_security() };
     let shared = Arc::new(Mutex::new(Shared {
         generator: Generator::new(workload, start.seed, start.keys.clone()),
         processes: u64::from(clients) + 1,
@@ -68,22 +66,13 @@ pub(super) fn start(workload: &Transactions, mut launch: Launch<'_, Transaction>
 /// Deletes lists, and then appends to them and reads them in one transaction.
 pub(super) async fn rehearse(workload: &Transactions, rehearsal: Rehearsal<'_>) -> Result<(), String> {
     let Rehearsal { plan, service, keys } = rehearsal;
-    let options = &TransactionOptions {
-        timeout: plan.timeout,
-        security: service.client_security(),
-    };
+    let options = &TransactionOptions { timeout: plan.timeout, security: service.client_security() };
     let lists =
         Vec::from_iter((0..workload.keys.value.min(4)).map(|list| keys.name(format!("t-trial-{list}"))));
     let steps = &Vec::from_iter(lists.iter().flat_map(|key| {
         [
-            Step::Append {
-                key: key.clone(),
-                element: "1".to_owned(),
-            },
-            Step::Read {
-                key: key.clone(),
-                list: None,
-            },
+            Step::Append { key: key.clone(), element: "1".to_owned() },
+            Step::Read { key: key.clone(), list: None },
         ]
     }));
     let attempt = |endpoint: String| async move {
@@ -178,10 +167,9 @@ impl Client {
             node: Some(node.clone()),
             ..TransactionEvent::new(process, kind, clock.now(), steps)
         };
-        let position = self.log.invoke(|| Transaction {
-            invocation: event(EventKind::Invoke, steps.clone()),
-            completion: None,
-        });
+        let position = self
+            .log
+            .invoke(|| Transaction { invocation: event(EventKind::Invoke, steps.clone()), completion: None });
         let result = self.nodes.connection_mut().execute(&steps, self.timeout).await;
         self.errors_left = match result {
             Ok(_) | Err(TransactionError::Conflict(_)) => ERRORS_MAX,
@@ -196,10 +184,7 @@ impl Client {
             Err(TransactionError::Unknown(error)) => (EventKind::Info, steps, Some(error)),
         };
         self.log.complete(position, |one| {
-            one.completion = Some(TransactionEvent {
-                error,
-                ..event(kind, steps)
-            })
+            one.completion = Some(TransactionEvent { error, ..event(kind, steps) })
         });
         if kind == EventKind::Info {
             let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);

@@ -55,19 +55,13 @@ impl Generator {
             self.keys += 1;
         }
         *appends += 1;
-        Step::Append {
-            key: name(&self.names, *key),
-            element: appends.to_string(),
-        }
+        Step::Append { key: name(&self.names, *key), element: appends.to_string() }
     }
 }
 
 /// An append that goes with an attempt to read the final state of a key. No other has its element.
 pub(super) fn final_append(key: &str, attempt: u32) -> Step {
-    Step::Append {
-        key: key.to_owned(),
-        element: (APPENDS_PER_KEY + 1 + attempt).to_string(),
-    }
+    Step::Append { key: key.to_owned(), element: (APPENDS_PER_KEY + 1 + attempt).to_string() }
 }
 
 fn read(key: String) -> Step {
@@ -93,10 +87,7 @@ mod tests {
                 assert!(lists.entry(key).or_default().insert(element));
             }
         }
-        assert_eq!(
-            lists.values().map(BTreeSet::len).max(),
-            Some(APPENDS_PER_KEY as usize)
-        );
+        assert_eq!(lists.values().map(BTreeSet::len).max(), Some(APPENDS_PER_KEY as usize));
         let reads = generator.final_reads();
         assert!(lists.keys().all(|key| reads.iter().any(|read| read.key() == key)));
     }

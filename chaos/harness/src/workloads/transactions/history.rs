@@ -34,10 +34,7 @@ impl Transaction {
         for event in events {
             if event.kind == EventKind::Invoke {
                 open.insert(event.process, all.len());
-                all.push(Transaction {
-                    invocation: event,
-                    completion: None,
-                });
+                all.push(Transaction { invocation: event, completion: None });
             } else if let Some(index) = open.remove(&event.process) {
                 all[index].completion = Some(event);
             }
@@ -71,9 +68,7 @@ impl Operation for Transaction {
 
 /// The events of these transactions, in the order of their times, as in `transactions.jsonl`.
 pub(super) fn events(transactions: &[Transaction]) -> Vec<TransactionEvent> {
-    let all = transactions
-        .iter()
-        .flat_map(|one| [&one.invocation].into_iter().chain(&one.completion));
+    let all = transactions.iter().flat_map(|one| [&one.invocation].into_iter().chain(&one.completion));
     let mut events: Vec<TransactionEvent> = all.cloned().collect();
     events.sort_by_key(|event| event.time);
     events

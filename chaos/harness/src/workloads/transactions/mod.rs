@@ -76,10 +76,7 @@ impl Workload for Transactions {
             (CheckName::Isolation, CheckStatus::Violation),
         ],
         proves_in_detail: true,
-        outages: &[
-            "no transaction that writes committed",
-            "no transaction that only reads committed",
-        ],
+        outages: &["no transaction that writes committed", "no transaction that only reads committed"],
         is_offered: |file| file.has_transactions(),
         is_declared: |file| file.declares_transactions(),
         declared_at: |file| file.client.location(),
@@ -93,12 +90,7 @@ impl Workload for Transactions {
     };
 
     fn drawn() -> Transactions {
-        Transactions {
-            clients: 6.into(),
-            keys: 5.into(),
-            rate: Rate(60.0).into(),
-            ..Transactions::default()
-        }
+        Transactions { clients: 6.into(), keys: 5.into(), rate: Rate(60.0).into(), ..Transactions::default() }
     }
 
     fn lint(&self, plan: &Plan<'_>, problems: &mut Vec<Problem>) {
@@ -106,10 +98,8 @@ impl Workload for Transactions {
         lint_count(self.keys, (1, 1000), "key", problems);
         lint_count(self.steps, (1, 16), "step", problems);
         if !(1.0..=RATE_MAX).contains(&self.rate.0) {
-            let problem = Problem::error(
-                self.rate.location(),
-                format!("transactions at {}", self.rate.value),
-            );
+            let problem =
+                Problem::error(self.rate.location(), format!("transactions at {}", self.rate.value));
             problems.push(problem.note(format!("allowed: 1/s to {}", Rate(RATE_MAX))));
         }
         let (message, note) = match self.at.value {
@@ -128,10 +118,7 @@ impl Workload for Transactions {
 
     /// Each step counts as an operation.
     fn load(&self) -> (u32, f64) {
-        (
-            self.clients.value,
-            self.rate.0 * f64::from(1 + self.steps.value) / 2.0,
-        )
+        (self.clients.value, self.rate.0 * f64::from(1 + self.steps.value) / 2.0)
     }
 
     fn rehearse<'a>(&'a self, rehearsal: Rehearsal<'a>) -> BoxFuture<'a, Result<(), String>> {
@@ -184,9 +171,7 @@ impl Workload for Transactions {
 
     fn read(folder: &RunFolder, _file: &str) -> Result<(Vec<Transaction>, bool), RecordError> {
         let lines = folder.read_transactions()?;
-        Ok(lines.map_or((Vec::new(), true), |lines| {
-            (Transaction::all(lines.events), lines.torn.is_some())
-        }))
+        Ok(lines.map_or((Vec::new(), true), |lines| (Transaction::all(lines.events), lines.torn.is_some())))
     }
 }
 

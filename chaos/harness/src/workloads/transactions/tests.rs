@@ -13,24 +13,11 @@ fn parse(store: &str, rest: &str) -> Result<Scenario, String> {
 #[test]
 fn the_default_transactions_are_valid_and_survive_being_written() {
     for store in ["etcd", "redis", "valkey", "postgres", "galera"] {
-        let scenario = parse(
-            store,
-            "checks: { isolation: serializable }\nworkload:\n  transactions:",
-        )
-        .unwrap();
-        assert_eq!(
-            scenario.workload.transactions.as_deref(),
-            Some(&Transactions::default())
-        );
+        let scenario =
+            parse(store, "checks: { isolation: serializable }\nworkload:\n  transactions:").unwrap();
+        assert_eq!(scenario.workload.transactions.as_deref(), Some(&Transactions::default()));
         assert_eq!(Scenario::parse("a.yaml", &scenario.to_yaml()).unwrap(), scenario);
-        assert!(
-            scenario
-                .cluster
-                .target
-                .file()
-                .is_some_and(Transactions::INFO.is_declared),
-            "{store}"
-        );
+        assert!(scenario.cluster.target.file().is_some_and(Transactions::INFO.is_declared), "{store}");
     }
 }
 
@@ -44,24 +31,13 @@ fn transactions_that_cannot_be_tested_are_refused() {
         ("etcd", "rate: 0.5/s", "allowed: 1/s to"),
         ("etcd", "at: n4", "there is no node n4"),
         ("galera", "at: leader", "galera has no leader"),
-        (
-            "galera, with: { isolation: snapshot }",
-            "",
-            "expected read-uncommitted",
-        ),
-        (
-            "postgres, with: { isolation: snapshot }",
-            "",
-            "expected read-uncommitted",
-        ),
+        ("galera, with: { isolation: snapshot }", "", "expected read-uncommitted"),
+        ("postgres, with: { isolation: snapshot }", "", "expected read-uncommitted"),
     ] {
         let error = parse(store, &format!("workload: {{ transactions: {{ {fields} }} }}")).unwrap_err();
         assert!(error.contains(expected), "{error}");
     }
-    for (model, expected) in [
-        ("serializable", "needs `transactions`"),
-        ("repeatable-read", "is ambiguous"),
-    ] {
+    for (model, expected) in [("serializable", "needs `transactions`"), ("repeatable-read", "is ambiguous")] {
         let error = parse("etcd", &format!("checks: {{ isolation: {model} }}")).unwrap_err();
         assert!(error.contains(expected), "{error}");
     }

@@ -18,10 +18,7 @@ const RACES: usize = 10;
 
 pub(super) async fn run(trial: Trial<'_>) -> Result<String, Mistake> {
     let mut lists = Lists {
-        options: TransactionOptions {
-            timeout: trial.timeout,
-            security: Security::default(),
-        },
+        options: TransactionOptions { timeout: trial.timeout, security: Security::default() },
         keys: ["a", "b", "c", "d"].map(|key| format!("whitewater-check-list-{key}{}", trial.number)),
         node: 0,
         trial,
@@ -31,11 +28,7 @@ pub(super) async fn run(trial: Trial<'_>) -> Result<String, Mistake> {
 
 fn wrong(what: &str, got: &[Step], advice: &'static str) -> Mistake {
     let got = Some(("steps", serde_json::to_string(got).expect("steps are plain data")));
-    Mistake::Answer {
-        what: what.to_owned(),
-        got,
-        advice,
-    }
+    Mistake::Answer { what: what.to_owned(), got, advice }
 }
 
 /// The keys of one trial.
@@ -58,8 +51,7 @@ impl Lists<'_> {
                 "`txn` has to run the steps in their order, and to give an empty list for an absent key",
             ));
         }
-        self.commit(&[append(a, "3"), append(b, "1"), append(a, "2")])
-            .await?;
+        self.commit(&[append(a, "3"), append(b, "1"), append(a, "2")]).await?;
         let deadline = Instant::now() + PATIENCE;
         loop {
             let got = self.commit(&[read(a), read(b)]).await?;
@@ -76,11 +68,7 @@ impl Lists<'_> {
             sleep(PAUSE).await;
         }
         let passed = "transactions read their own appends, and keep their order".to_owned();
-        Ok(if self.trial.may_race {
-            passed + &self.race().await?
-        } else {
-            passed
-        })
+        Ok(if self.trial.may_race { passed + &self.race().await? } else { passed })
     }
 
     /// Lets transactions conflict, and looks for the elements of those that have failed.
@@ -118,10 +106,7 @@ impl Lists<'_> {
         }
         Ok(match failed.len() {
             0 => format!("; none of {} that competed has failed", RACERS * RACES),
-            failed => format!(
-                "; {failed} of {} that competed have failed, and left nothing",
-                RACERS * RACES
-            ),
+            failed => format!("; {failed} of {} that competed have failed, and left nothing", RACERS * RACES),
         })
     }
 
@@ -152,17 +137,11 @@ impl Lists<'_> {
 }
 
 fn read(key: &str) -> Step {
-    Step::Read {
-        key: key.to_owned(),
-        list: None,
-    }
+    Step::Read { key: key.to_owned(), list: None }
 }
 
 fn append(key: &str, element: &str) -> Step {
-    Step::Append {
-        key: key.to_owned(),
-        element: element.to_owned(),
-    }
+    Step::Append { key: key.to_owned(), element: element.to_owned() }
 }
 
 fn lists(steps: &[Step]) -> Vec<Vec<&str>> {

@@ -36,29 +36,20 @@ async fn a_crash_is_named_with_the_last_lines() {
 #[tokio::test]
 async fn nonsense_is_quoted() {
     let what = broken_by("babbles", LIMIT).await;
-    assert!(
-        what.contains("printed `debug: writing`: it is not a JSON object"),
-        "{what}"
-    );
+    assert!(what.contains("printed `debug: writing`: it is not a JSON object"), "{what}");
 }
 
 #[tokio::test]
 async fn a_hang_is_named_with_its_request() {
     let what = broken_by("hangs", Duration::from_millis(10)).await;
-    assert!(
-        what.contains("did not answer") && what.contains(r#""key":"hangs""#),
-        "{what}"
-    );
+    assert!(what.contains("did not answer") && what.contains(r#""key":"hangs""#), "{what}");
 }
 
 #[tokio::test]
 async fn a_program_that_does_not_open_stops_the_start_with_its_words() {
     for (command, words) in [
         ("[python3, plain.py, refuses]", "has refused `open`: `no licence`"),
-        (
-            "[python3, -c, import no_such_driver]",
-            "No module named 'no_such_driver'",
-        ),
+        ("[python3, -c, import no_such_driver]", "No module named 'no_such_driver'"),
     ] {
         let bench = Bench::new(&["plain.py"], command);
         let error = bench.target.start_client(LIMIT).await.unwrap_err();

@@ -18,11 +18,7 @@ const LONG_MS: u64 = 50_000;
 
 pub(super) fn are_handled(bench: &Bench, command: &str) {
     let start = |mode: &str, timeout_ms: u64| {
-        Program::start(
-            bench.scratch.folder.path(),
-            &format!("exec {command} {mode}"),
-            timeout_ms,
-        )
+        Program::start(bench.scratch.folder.path(), &format!("exec {command} {mode}"), timeout_ms)
     };
     for mode in ["", "shared"] {
         late_requests_are_unknown_once(start(mode, SHORT_MS));
@@ -109,9 +105,7 @@ fn a_broken_shared_client_is_replaced(mut program: Program) {
         for _ in 0..errors {
             assert_eq!(program.write("n4", "blocks"), "unknown");
         }
-        (program.number("n4", "serial") != first)
-            .then_some(())
-            .ok_or(errors)
+        (program.number("n4", "serial") != first).then_some(()).ok_or(errors)
     });
     program.closes(1);
     program.ends_with(0);
@@ -129,24 +123,12 @@ impl Program {
     fn start(directory: &Path, script: &str, timeout_ms: u64) -> Program {
         let mut command = Command::new("sh");
         command.args(["-c", script]).current_dir(directory);
-        command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let (sender, lines) = mpsc::channel();
-        let mut program = Program {
-            child: command.spawn().unwrap(),
-            lines,
-            last_id: 0,
-            unanswered: Vec::new(),
-        };
+        let mut program =
+            Program { child: command.spawn().unwrap(), lines, last_id: 0, unanswered: Vec::new() };
         let output = BufReader::new(program.child.stdout.take().unwrap());
-        thread::spawn(move || {
-            output
-                .lines()
-                .map_while(Result::ok)
-                .try_for_each(|line| sender.send(line))
-        });
+        thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
         let mut open = json!({ "f": "open", "protocol": 1, "with": {}, "timeout_ms": timeout_ms });
         for node in ["n1", "n2", "n3", "n4", "n5"] {
             open["nodes"][node] = json!("127.0.0.1:0");
@@ -162,12 +144,7 @@ impl Program {
         self.unanswered.push(self.last_id);
         request["id"] = json!(self.last_id);
         let line = format!("{request}\n");
-        self.child
-            .stdin
-            .as_mut()
-            .unwrap()
-            .write_all(line.as_bytes())
-            .unwrap();
+        self.child.stdin.as_mut().unwrap().write_all(line.as_bytes()).unwrap();
     }
 
     fn send(&mut self, function: &str, node: &str, key: &str) {
@@ -195,9 +172,7 @@ impl Program {
             self.send("write", node, key);
         }
         let answers = writes.iter().map(|_| self.answer().unwrap());
-        answers
-            .map(|answer| answer["type"].as_str().unwrap().to_owned())
-            .collect()
+        answers.map(|answer| answer["type"].as_str().unwrap().to_owned()).collect()
     }
 
     fn write(&mut self, node: &str, key: &str) -> String {
@@ -209,9 +184,7 @@ impl Program {
         eventually("a read", || {
             self.send("read", node, key);
             let answer = self.answer().unwrap();
-            (answer["type"] == "ok")
-                .then(|| answer["value"].clone())
-                .ok_or(answer)
+            (answer["type"] == "ok").then(|| answer["value"].clone()).ok_or(answer)
         })
     }
 

@@ -23,11 +23,7 @@ async fn the_loop_in_python_conforms() {
 async fn the_loop_in_go_conforms() {
     let bench = Bench::new(&["client.go", "whitewater.go"], "[./client]");
     build(&bench, "go", &["vet", "client.go", "whitewater.go"]);
-    build(
-        &bench,
-        "go",
-        &["build", "-o", "client", "client.go", "whitewater.go"],
-    );
+    build(&bench, "go", &["build", "-o", "client", "client.go", "whitewater.go"]);
     drivers::are_handled(&bench, "./client");
     conforms(bench).await;
 }
@@ -36,11 +32,7 @@ async fn the_loop_in_go_conforms() {
 #[ignore = "needs Java (Debian: default-jdk-headless)"]
 async fn the_loop_in_java_conforms() {
     let bench = Bench::new(&["Client.java", "Whitewater.java"], "[java, -cp, ., Client]");
-    build(
-        &bench,
-        "javac",
-        &["-Xlint", "-Werror", "Client.java", "Whitewater.java"],
-    );
+    build(&bench, "javac", &["-Xlint", "-Werror", "Client.java", "Whitewater.java"]);
     drivers::are_handled(&bench, "java -cp . Client");
     conforms(bench).await;
 }
@@ -48,18 +40,13 @@ async fn the_loop_in_java_conforms() {
 #[test]
 #[ignore = "needs Go and Java (Debian: golang-go, default-jdk-headless)"]
 fn the_clients_that_chaos_new_writes_compile() {
-    for (language, build) in [
-        ("go", "go vet && go build"),
-        ("java", "javac -Xlint -Werror *.java"),
-    ] {
+    for (language, build) in [("go", "go vet && go build"), ("java", "javac -Xlint -Werror *.java")] {
         let scratch = Scratch::new();
         let directory = scratch.folder.path();
         let mut new = chaos(&["new", "--store", "mine", "--client", language]);
         printed(&new.current_dir(directory).output().unwrap(), 0);
         let mut shell = Command::new("sh");
-        shell
-            .args(["-c", build])
-            .current_dir(directory.join("mine-client"));
+        shell.args(["-c", build]).current_dir(directory.join("mine-client"));
         printed(&shell.output().unwrap(), 0);
     }
 }
@@ -86,10 +73,7 @@ async fn conforms(bench: Bench) {
 
     let lacking = bench.call(0, Call::Delete { key: "k".into() }).await;
     let lacking = lacking.unwrap_err().to_string().to_lowercase();
-    assert!(
-        lacking.contains("has no method `delete") && lacking.ends_with("[broken client]"),
-        "{lacking}"
-    );
+    assert!(lacking.contains("has no method `delete") && lacking.ends_with("[broken client]"), "{lacking}");
 }
 
 async fn read(bench: &Bench, key: &str) -> Option<String> {
@@ -110,12 +94,9 @@ async fn operations_give_their_answers(bench: &Bench) {
         bench.write(odd, value).await.unwrap();
         assert_eq!(read(bench, odd).await.as_deref(), Some(value));
     }
-    for (expected, value, swaps) in [
-        (None, "a", true),
-        (None, "b", false),
-        (Some("b"), "c", false),
-        (Some("a"), "d", true),
-    ] {
+    for (expected, value, swaps) in
+        [(None, "a", true), (None, "b", false), (Some("b"), "c", false), (Some("a"), "d", true)]
+    {
         let (key, expected, value) = ("k".into(), expected.map(str::to_owned), value.to_owned());
         let answer = bench.call(0, Call::Cas { key, expected, value }).await.unwrap();
         assert_eq!(answer.is_acknowledged_write(), swaps, "{answer:?}");
@@ -126,10 +107,7 @@ async fn operations_give_their_answers(bench: &Bench) {
     connection.status(LIMIT).await.unwrap();
     let status = connection.last_exchange().unwrap().1.unwrap();
     let status: serde_json::Value = serde_json::from_str(&status).unwrap();
-    assert!(
-        status["role"] == "leader" && status["term"] == 3 && status["digest"] == "d",
-        "{status}"
-    );
+    assert!(status["role"] == "leader" && status["term"] == 3 && status["digest"] == "d", "{status}");
 }
 
 async fn errors_keep_their_meaning(bench: &Bench) {
@@ -137,45 +115,28 @@ async fn errors_keep_their_meaning(bench: &Bench) {
     assert_eq!(fails, "not the leader [fail by a.yaml:6]");
     let refused = bench.call(1, Call::Get { key: "k".into() }).await;
     let refused = refused.unwrap_err().to_string();
-    assert!(
-        refused.contains("refused") && refused.ends_with("[fail by a.yaml:6]"),
-        "{refused}"
-    );
+    assert!(refused.contains("refused") && refused.ends_with("[fail by a.yaml:6]"), "{refused}");
 
     let before = read(bench, "serial").await;
     assert_eq!(read(bench, "serial").await, before, "a client that works is kept");
     let throws = bench.write("throws", "v").await.unwrap_err().to_string();
     assert!(throws.ends_with("oops [unknown by a.yaml:6]"), "{throws}");
-    assert_ne!(
-        read(bench, "serial").await,
-        before,
-        "its connection may hold a late response"
-    );
+    assert_ne!(read(bench, "serial").await, before, "its connection may hold a late response");
 }
 
 async fn locks_give_their_answers(bench: &Bench) {
-    let options = LockOptions {
-        ttl: LIMIT,
-        timeout: LIMIT,
-        security: Security::default(),
-    };
+    let options = LockOptions { ttl: LIMIT, timeout: LIMIT, security: Security::default() };
     let locks = bench.target.locks(&bench.endpoints[0], &options).unwrap();
     // The client returns the TTL as the token.
     let (token, holder) = (Some(60_000), Some("a".to_owned()));
-    assert_eq!(
-        locks.acquire("l", "a").await,
-        Ok(Acquisition::Granted { token, ttl: None })
-    );
+    assert_eq!(locks.acquire("l", "a").await, Ok(Acquisition::Granted { token, ttl: None }));
     assert_eq!(locks.acquire("l", "b").await, Ok(Acquisition::Refused { holder }));
     assert_eq!(locks.release("l", "b").await, Ok(false));
     assert_eq!(locks.release("l", "a").await, Ok(true));
 }
 
 async fn a_transaction_gives_its_lists(bench: &Bench) {
-    let options = TransactionOptions {
-        timeout: LIMIT,
-        security: Security::default(),
-    };
+    let options = TransactionOptions { timeout: LIMIT, security: Security::default() };
     let mut client = bench.target.transactions(&bench.endpoints[0], &options).unwrap();
     let steps = |json| serde_json::from_str::<Vec<Step>>(json).unwrap();
     let asked = steps(r#"[["r","t",null],["append","t","1"],["r","t",null]]"#);

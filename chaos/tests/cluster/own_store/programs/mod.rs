@@ -55,20 +55,11 @@ impl Bench {
             ..ClusterView::of_endpoints(&endpoints, installed)
         };
         let target = stores::declared::target(file, &Settings::new()).unwrap();
-        Bench {
-            target: target.for_cluster(&cluster).unwrap(),
-            endpoints,
-            _ports: ports,
-            scratch,
-        }
+        Bench { target: target.for_cluster(&cluster).unwrap(), endpoints, _ports: ports, scratch }
     }
 
     fn connection(&self, node: usize) -> NodeConnection {
-        let options = Options {
-            connect_timeout: LIMIT,
-            keep_alive: LIMIT,
-            waiting_max: 1,
-        };
+        let options = Options { connect_timeout: LIMIT, keep_alive: LIMIT, waiting_max: 1 };
         NodeConnection::new(&self.target, &self.endpoints[node], options, Security::default())
     }
 

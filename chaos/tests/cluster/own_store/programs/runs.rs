@@ -18,15 +18,8 @@ fn store(scratch: &Scratch, mistake: &str) -> String {
     let client = format!(
         "client: {{ command: [python3, '{{here}}/plain.py', '{mistake}'], operations: [read, write, status] }}"
     );
-    let file = Variant::tiny()
-        .without("client")
-        .and(&client)
-        .write(scratch.folder.path());
-    fs::copy(
-        Path::new(HERE).join("plain.py"),
-        Path::new(&file).with_file_name("plain.py"),
-    )
-    .unwrap();
+    let file = Variant::tiny().without("client").and(&client).write(scratch.folder.path());
+    fs::copy(Path::new(HERE).join("plain.py"), Path::new(&file).with_file_name("plain.py")).unwrap();
     file
 }
 
@@ -38,11 +31,7 @@ fn a_client_that_crashes_is_named_and_the_store_is_not_accused() {
     let printed = printed(&output, 0);
     assert!(printed.contains("out of luck"), "{printed}");
     assert_eq!(scratch.status_of("linearizable"), CheckStatus::Pass, "{printed}");
-    assert_eq!(
-        scratch.status_of("one_leader_per_term"),
-        CheckStatus::Pass,
-        "{printed}"
-    );
+    assert_eq!(scratch.status_of("one_leader_per_term"), CheckStatus::Pass, "{printed}");
     scratch.wait_until_gone();
 }
 
@@ -54,25 +43,16 @@ fn episodes_run_on_the_roles_and_acknowledgements_of_a_client_program() {
          checks: { min_acknowledged: 10 }\nepisodes:\n- name: own\n  roles: { old: leader, a: follower }\n  steps:\n  \
          - kill: { id: crash, target: old, on: acknowledgement, for: 2T }\n  - pause: { target: a, after: crash, for: 1T }\n",
     );
-    printed(
-        &scratch.run(&scenario, &["--target", &store(&scratch, "none")]),
-        0,
-    );
+    printed(&scratch.run(&scenario, &["--target", &store(&scratch, "none")]), 0);
     let faults = faults(&scratch);
-    assert!(
-        faults.len() == 2 && faults.iter().all(|fault| fault.doubt().is_none()),
-        "{faults:?}"
-    );
+    assert!(faults.len() == 2 && faults.iter().all(|fault| fault.doubt().is_none()), "{faults:?}");
     scratch.wait_until_gone();
 }
 
 #[test]
 fn no_process_of_a_client_outlives_a_killed_run() {
     let scratch = Scratch::new();
-    let (scenario, file) = (
-        scratch.write("name: long\nduration: 5m\n"),
-        store(&scratch, "forks"),
-    );
+    let (scenario, file) = (scratch.write("name: long\nduration: 5m\n"), store(&scratch, "forks"));
     let out = scratch.out().display().to_string();
     let mut run = chaos(&["run", &scenario, "--target", &file, "--out", &out]);
     let mut run = run.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
@@ -104,11 +84,7 @@ fn tarantool_diverges_with_several_masters_and_is_linearizable_with_one() {
     let (several, one) = (Scratch::new(), Scratch::new());
     let printed = run_tarantool(&several, "anomaly.yaml", &[], 0);
     assert!(printed.contains("https://www.tarantool.io/"), "{printed}");
-    assert_eq!(
-        several.status_of("converges"),
-        CheckStatus::NotPromised,
-        "{printed}"
-    );
+    assert_eq!(several.status_of("converges"), CheckStatus::NotPromised, "{printed}");
     let printed = run_tarantool(&one, "cure.yaml", &[], 0);
     for check in ["linearizable", "faults_effective"] {
         assert_eq!(one.status_of(check), CheckStatus::Pass, "{check}: {printed}");
@@ -118,10 +94,9 @@ fn tarantool_diverges_with_several_masters_and_is_linearizable_with_one() {
 #[test]
 #[ignore = "needs Tarantool (Debian: tarantool), and its connector for python3 (PyPI: tarantool)"]
 fn a_power_loss_undoes_a_read_of_tarantool_unless_it_waits_for_the_log() {
-    for (reads, code, status) in [
-        ("reads=memory", 1, CheckStatus::Violation),
-        ("reads=log", 0, CheckStatus::Pass),
-    ] {
+    for (reads, code, status) in
+        [("reads=memory", 1, CheckStatus::Violation), ("reads=log", 0, CheckStatus::Pass)]
+    {
         let scratch = Scratch::new();
         let printed = run_tarantool(&scratch, "dirty-reads.yaml", &["--with", reads], code);
         assert_eq!(scratch.status_of("linearizable"), status, "{printed}");

@@ -45,11 +45,7 @@ impl Cluster {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let mut cluster = Cluster {
-            starter,
-            scratch,
-            _turn,
-        };
+        let mut cluster = Cluster { starter, scratch, _turn };
         let mut said = String::new();
         let stdout = cluster.starter.stdout.take().unwrap();
         BufReader::new(stdout).read_line(&mut said).unwrap();

@@ -50,11 +50,7 @@ impl Lab {
             lab.install(name, program);
         }
         let script = fs::read_to_string(scripts().join("any_store.sh")).unwrap();
-        fs::write(
-            lab.folder.path().join("store.sh"),
-            format!("set -- {store}\n{script}"),
-        )
-        .unwrap();
+        fs::write(lab.folder.path().join("store.sh"), format!("set -- {store}\n{script}")).unwrap();
         let mut more = "token_file: token,".to_owned();
         if store.ends_with("-tls") {
             super::etcd::issue_certificates(lab.folder.path());
@@ -97,11 +93,7 @@ impl Lab {
 
     /// Like `on`, but on the machine on which `chaos` runs.
     pub(crate) fn here(&self, script: &str) -> String {
-        let output = self
-            .command(Path::new("sh"))
-            .args(["-c", script])
-            .output()
-            .unwrap();
+        let output = self.command(Path::new("sh")).args(["-c", script]).output().unwrap();
         assert!(output.status.success(), "{script}: {output:?}");
         text(&output.stdout)
     }

@@ -10,19 +10,10 @@ use super::cluster::{Cluster, Member, ON_HOSTS};
 use super::{Lab, scripts, static_etcd};
 use crate::runs::text;
 
-static RUNS_ON_HOSTS: Cluster = Cluster {
-    program: "etcd",
-    members: ON_HOSTS,
-    read,
-    write,
-};
+static RUNS_ON_HOSTS: Cluster = Cluster { program: "etcd", members: ON_HOSTS, read, write };
 static RUNS_IN_CONTAINERS: Cluster = Cluster {
     // As in `etcd_containers.sh`.
-    members: [
-        ("etcd1", "10.88.0.11"),
-        ("etcd2", "10.88.0.12"),
-        ("etcd3", "10.88.0.13"),
-    ],
+    members: [("etcd1", "10.88.0.11"), ("etcd2", "10.88.0.12"), ("etcd3", "10.88.0.13")],
     program: "etcd",
     read,
     write,
@@ -97,9 +88,7 @@ pub(super) fn issue_certificates(folder: &Path) {
     for (name, subjects) in members.into_iter().chain([("client", Vec::new())]) {
         let subjects: Vec<String> = subjects.into_iter().map(str::to_owned).collect();
         let key = KeyPair::generate().unwrap();
-        let issued = CertificateParams::new(subjects)
-            .unwrap()
-            .signed_by(&key, &authority);
+        let issued = CertificateParams::new(subjects).unwrap().signed_by(&key, &authority);
         fs::write(folder.join(format!("{name}.pem")), issued.unwrap().pem()).unwrap();
         fs::write(folder.join(format!("{name}.key")), key.serialize_pem()).unwrap();
     }
@@ -112,12 +101,7 @@ fn read(lab: &Lab, address: &str) -> Option<Vec<Value>> {
 
 fn read_all(lab: &Lab, address: &str) -> Option<Value> {
     // From the first key to the last one.
-    ask(
-        lab,
-        address,
-        "range",
-        &json!({ "key": "AA==", "range_end": "AA==" }),
-    )
+    ask(lab, address, "range", &json!({ "key": "AA==", "range_end": "AA==" }))
 }
 
 fn write(lab: &Lab, members: &[Member]) {

@@ -68,12 +68,7 @@ impl Lab {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let mut lab = Lab {
-            starter,
-            folder,
-            program,
-            cluster: None,
-        };
+        let mut lab = Lab { starter, folder, program, cluster: None };
         let mut said = String::new();
         let stdout = lab.starter.stdout.take().unwrap();
         BufReader::new(stdout).read_line(&mut said).unwrap();
@@ -98,9 +93,7 @@ impl Lab {
     pub(crate) fn coordinate(&self, place: &str, scratch: &Scratch) -> Command {
         // `.ci/build-static` puts `chaos` and `loadgen` into the same directory.
         let mut command = self.command(&static_chaos().with_file_name("loadgen"));
-        command
-            .args(["coordinate", "--on"])
-            .arg(self.folder.path().join(place));
+        command.args(["coordinate", "--on"]).arg(self.folder.path().join(place));
         command.arg("--out").arg(scratch.out());
         command
     }
@@ -121,10 +114,7 @@ impl Lab {
     /// The names of all containers, also of those that have ended.
     pub(crate) fn containers(&self) -> Vec<String> {
         let mut list = self.command(Path::new("podman"));
-        let listed = list
-            .args(["ps", "--all", "--format", "{{.Names}}"])
-            .output()
-            .unwrap();
+        let listed = list.args(["ps", "--all", "--format", "{{.Names}}"]).output().unwrap();
         assert!(listed.status.success(), "{listed:?}");
         text(&listed.stdout).lines().map(str::to_owned).collect()
     }
@@ -177,9 +167,7 @@ impl Lab {
         let files = folders.flat_map(fs::read_dir).flatten().flatten();
         let paths = files.map(|file| file.path().display().to_string());
         let copies = ["/.cache/whitewater/chaos-", "/.cache/whitewater/loadgen-"];
-        paths
-            .filter(|path| !copies.iter().any(|copy| path.contains(copy)))
-            .collect()
+        paths.filter(|path| !copies.iter().any(|copy| path.contains(copy))).collect()
     }
 
     pub(crate) fn wait_until_clean(&self) {

@@ -13,10 +13,7 @@ impl Lab {
         let server = chaos.with_file_name("server");
         let lab = Lab::start("pods.sh", chaos);
         let mut make = lab.command(Path::new("sh"));
-        make.arg(scripts().join("store_image.sh"))
-            .arg(lab.folder.path())
-            .arg(server)
-            .arg(name);
+        make.arg(scripts().join("store_image.sh")).arg(lab.folder.path()).arg(server).arg(name);
         let made = make.output().unwrap();
         assert!(made.status.success(), "{made:?}");
         lab

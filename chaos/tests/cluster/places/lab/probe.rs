@@ -14,12 +14,9 @@ impl Lab {
     /// Waits until all probes of a container succeed. `container` is its description for Kubernetes.
     pub(crate) fn wait_until_ready(&self, container: &Value, address: &str) {
         wait_until_empty(|| {
-            let failing = PROBES
-                .into_iter()
-                .filter(|probe| !self.is_serving(address, &container[*probe]["grpc"]));
-            failing
-                .map(|probe| format!("the {probe} at {address} fails"))
-                .collect()
+            let failing =
+                PROBES.into_iter().filter(|probe| !self.is_serving(address, &container[*probe]["grpc"]));
+            failing.map(|probe| format!("the {probe} at {address} fails")).collect()
         });
     }
 

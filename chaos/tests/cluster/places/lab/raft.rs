@@ -16,12 +16,7 @@ use tonic::transport::Endpoint;
 use super::cluster::{Cluster, Member, ON_HOSTS};
 use super::{Lab, started_by};
 
-static RUNS_ON_HOSTS: Cluster = Cluster {
-    program: "raft-node",
-    members: ON_HOSTS,
-    read,
-    write,
-};
+static RUNS_ON_HOSTS: Cluster = Cluster { program: "raft-node", members: ON_HOSTS, read, write };
 /// Time for a response. A suspended member accepts connections and says nothing.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -80,15 +75,10 @@ fn read(lab: &Lab, address: &str) -> Option<Vec<Value>> {
 }
 
 fn write(lab: &Lab, members: &[Member]) {
-    let members: Vec<String> = members
-        .iter()
-        .map(|(_, address)| format!("{address}:50051"))
-        .collect();
+    let members: Vec<String> = members.iter().map(|(_, address)| format!("{address}:50051")).collect();
     let written = lab.wait_inside(async {
         let client = Client::connect(&members, ClientOptions::default()).unwrap();
-        client
-            .put("orders", "before", Instant::now() + ANSWER_TIMEOUT)
-            .await
+        client.put("orders", "before", Instant::now() + ANSWER_TIMEOUT).await
     });
     assert!(written.answer().is_some(), "{written:?}");
 }

@@ -40,30 +40,17 @@ pub(in crate::engine) struct Registers {
 impl Registers {
     pub(in crate::engine) fn load(thread: Pid) -> nix::Result<Registers> {
         let general = ptrace::getregs(thread)?;
-        Ok(Registers {
-            general,
-            number: general.regs[8] as c_int,
-            result: None,
-        })
+        Ok(Registers { general, number: general.regs[8] as c_int, result: None })
     }
 
     #[allow(unsafe_code, reason = "`nix` does not know NT_ARM_SYSTEM_CALL")]
     pub(in crate::engine) fn store(mut self, thread: Pid) -> nix::Result<()> {
         self.general.regs[0] = self.result().cast_unsigned();
         ptrace::setregs(thread, self.general)?;
-        let mut number = iovec {
-            iov_base: (&raw mut self.number).cast(),
-            iov_len: size_of::<c_int>(),
-        };
+        let mut number = iovec { iov_base: (&raw mut self.number).cast(), iov_len: size_of::<c_int>() };
         // SAFETY: the kernel reads the number, and writes the length in the `iovec`. Both outlive the call.
-        let status = unsafe {
-            ptrace(
-                PTRACE_SETREGSET,
-                thread.as_raw(),
-                NT_ARM_SYSTEM_CALL,
-                &raw mut number,
-            )
-        };
+        let status =
+            unsafe { ptrace(PTRACE_SETREGSET, thread.as_raw(), NT_ARM_SYSTEM_CALL, &raw mut number) };
         Errno::result(status).map(drop)
     }
 

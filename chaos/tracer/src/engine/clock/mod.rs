@@ -26,12 +26,7 @@ use timeouts::Wait;
 use vdso::Stub;
 
 /// A node that runs as root must not pass its wrong time on to the machine.
-const SETTERS: [i64; 4] = [
-    SYS_clock_settime,
-    SYS_settimeofday,
-    SYS_adjtimex,
-    SYS_clock_adjtime,
-];
+const SETTERS: [i64; 4] = [SYS_clock_settime, SYS_settimeofday, SYS_adjtimex, SYS_clock_adjtime];
 const READERS: [i64; 3] = [SYS_clock_gettime, SYS_gettimeofday, SYS_time];
 
 pub(super) fn add_calls(filter: &mut Filter, watch: Watch) {
@@ -55,9 +50,7 @@ fn query(call: &Call) -> Option<(i32, u64)> {
         _ => return None,
     };
     let [modes] = call.thread.read(address)?;
-    [0, ADJ_OFFSET_SS_READ]
-        .contains(&(modes as u32))
-        .then_some((clock, address))
+    [0, ADJ_OFFSET_SS_READ].contains(&(modes as u32)).then_some((clock, address))
 }
 
 pub(super) struct Clocks {
@@ -137,11 +130,7 @@ impl Clocks {
     /// If the signal has a handler, an interrupted wait is not repeated.
     pub(super) fn note_signal(&mut self, thread: Thread, signal: i32) {
         let handled = || {
-            u64::from_str_radix(
-                field(&fs::read_to_string(thread.proc("status")).ok()?, "SigCgt:")?,
-                16,
-            )
-            .ok()
+            u64::from_str_radix(field(&fs::read_to_string(thread.proc("status")).ok()?, "SigCgt:")?, 16).ok()
         };
         if self.interrupted.contains_key(&thread)
             && handled().is_none_or(|signals| signals >> (signal - 1) & 1 == 1)
@@ -162,8 +151,7 @@ impl Clocks {
     }
 
     pub(super) fn add(&mut self, id: usize, skew: Skew) {
-        self.skews
-            .insert(id, (skew, Clock::MONOTONIC.real(), ClockReadings::default()));
+        self.skews.insert(id, (skew, Clock::MONOTONIC.real(), ClockReadings::default()));
         self.change(skew.jump_ms);
     }
 
@@ -184,11 +172,7 @@ impl Clocks {
         self.time.set_rate(
             self.skews.values().map(|(skew, ..)| skew.rate).product::<f64>() * f64::from(self.base.rate),
         );
-        self.time.jump(if self.skews.is_empty() {
-            -self.ahead()
-        } else {
-            jump_ms * 1_000_000
-        });
+        self.time.jump(if self.skews.is_empty() { -self.ahead() } else { jump_ms * 1_000_000 });
         self.stubs.values().for_each(|stub| stub.set(self.time));
         self.waits.values_mut().for_each(Wait::interrupt);
     }
@@ -242,11 +226,7 @@ impl Clocks {
 
     fn note_reading(&mut self, thread: Thread, clock: Clock) {
         for (.., readings) in self.skews.values_mut() {
-            let readers = if clock.is_wall() {
-                &mut readings.wall
-            } else {
-                &mut readings.monotonic
-            };
+            let readers = if clock.is_wall() { &mut readings.wall } else { &mut readings.monotonic };
             readers.insert(thread.program());
         }
     }
@@ -258,10 +238,7 @@ impl Clocks {
         let [status, _] = stub.load(address + offset_of!(timex, status) as u64)?;
         let unit = if status as i32 & STA_NANO == 0 { 1000 } else { 1 };
         let now = self.time.now(Clock::WALL);
-        stub.store(
-            address + offset_of!(timex, time) as u64,
-            &[now / SECOND, now % SECOND / unit],
-        )
+        stub.store(address + offset_of!(timex, time) as u64, &[now / SECOND, now % SECOND / unit])
     }
 
     /// Does what one of the [`READERS`] asks for, and returns its result.
@@ -269,17 +246,13 @@ impl Clocks {
         let (now, [first, second, ..]) = (self.time.now(clock), call.arguments());
         let (seconds, nanoseconds) = (now / SECOND, now % SECOND);
         let optional = |address, words: &[i64]| {
-            if address == 0 {
-                Some(())
-            } else {
-                stub.store(address, words)
-            }
+            if address == 0 { Some(()) } else { stub.store(address, words) }
         };
         let result = match call.number() {
             SYS_time => optional(first, &[seconds]).map(|()| seconds),
-            SYS_gettimeofday => optional(first, &[seconds, nanoseconds / 1000])
-                .and(optional(second, &[0]))
-                .map(|()| 0),
+            SYS_gettimeofday => {
+                optional(first, &[seconds, nanoseconds / 1000]).and(optional(second, &[0])).map(|()| 0)
+            }
             _ => stub.store(second, &[seconds, nanoseconds]).map(|()| 0),
         };
         result.unwrap_or(-(Errno::EFAULT as i64))
@@ -292,10 +265,7 @@ impl Clocks {
         {
             self.note_reading(thread, Clock::WALL);
         }
-        let repeated = self
-            .waits
-            .remove(&thread)
-            .and_then(|wait| wait.end(self.stub(thread)?, &self.time));
+        let repeated = self.waits.remove(&thread).and_then(|wait| wait.end(self.stub(thread)?, &self.time));
         self.interrupted.extend(repeated.map(|wait| (thread, wait)));
     }
 }

@@ -52,9 +52,7 @@ impl Clock {
             CLOCK_MONOTONIC_COARSE => CLOCK_MONOTONIC,
             id => id,
         };
-        ClockId::from_raw(id)
-            .now()
-            .map_or(0, |time| time.tv_sec() * SECOND + time.tv_nsec())
+        ClockId::from_raw(id).now().map_or(0, |time| time.tv_sec() * SECOND + time.tv_nsec())
     }
 
     /// How far the machine's clock is ahead of its monotonic clock. A preemption between two readings only makes that larger.
@@ -77,12 +75,7 @@ pub(super) struct NodeTime {
 impl NodeTime {
     pub(super) fn of_machine() -> NodeTime {
         let offsets = std::array::from_fn(|id| Clock::of(id as i32).map_or(0, Clock::lead));
-        NodeTime {
-            since: 0,
-            gain: 0,
-            drift: 0,
-            offsets,
-        }
+        NodeTime { since: 0, gain: 0, drift: 0, offsets }
     }
 
     /// The fields, as the stub reads them.

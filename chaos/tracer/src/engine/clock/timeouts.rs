@@ -62,19 +62,11 @@ pub(super) fn has_timeout(number: i64) -> bool {
 /// Relative timeouts are stopped only `with_relative`.
 pub(super) fn add_calls(filter: &mut Filter, with_relative: bool) {
     for (call, index, form) in CALLS {
-        let is_given = if form == Form::Milliseconds {
-            Argument::Positive(index)
-        } else {
-            Argument::NotNull(index)
-        };
+        let is_given =
+            if form == Form::Milliseconds { Argument::Positive(index) } else { Argument::NotNull(index) };
         match call {
             SYS_futex => {
-                let absolute = [
-                    FUTEX_WAIT_BITSET,
-                    FUTEX_WAIT_REQUEUE_PI,
-                    FUTEX_LOCK_PI,
-                    FUTEX_LOCK_PI2,
-                ];
+                let absolute = [FUTEX_WAIT_BITSET, FUTEX_WAIT_REQUEUE_PI, FUTEX_LOCK_PI, FUTEX_LOCK_PI2];
                 for operation in absolute.into_iter().chain(with_relative.then_some(FUTEX_WAIT)) {
                     filter.stop_if(call, &[Argument::Bits(1, FUTEX_OPERATION, operation), is_given]);
                 }
@@ -102,13 +94,7 @@ enum Origin {
 fn origin(call: &Call) -> Option<Origin> {
     let [first, flags, _, _, fifth, sixth] = call.arguments().map(|argument| argument as i32);
     let by_flag = |id| {
-        Clock::of(id).map(|clock| {
-            if flags & TIMER_ABSTIME == 0 {
-                Origin::Now
-            } else {
-                Origin::Epoch(clock)
-            }
-        })
+        Clock::of(id).map(|clock| if flags & TIMER_ABSTIME == 0 { Origin::Now } else { Origin::Epoch(clock) })
     };
     let proc = |name: &str| fs::read_to_string(call.thread.proc(name)).ok();
     match call.number() {
@@ -123,18 +109,10 @@ fn origin(call: &Call) -> Option<Origin> {
         SYS_futex_waitv => Clock::of(fifth).map(Origin::Epoch),
         SYS_mq_timedsend | SYS_mq_timedreceive => Some(Origin::Epoch(Clock::WALL)),
         SYS_clock_nanosleep => by_flag(first),
-        SYS_timerfd_settime => by_flag(
-            field(&proc(&format!("fdinfo/{first}"))?, "clockid:")?
-                .parse()
-                .ok()?,
-        ),
+        SYS_timerfd_settime => by_flag(field(&proc(&format!("fdinfo/{first}"))?, "clockid:")?.parse().ok()?),
         SYS_timer_settime => {
             let timers = format!("\n{}", proc("timers")?);
-            by_flag(
-                field(timers.split_once(&format!("\nID: {first}\n"))?.1, "ClockID:")?
-                    .parse()
-                    .ok()?,
-            )
+            by_flag(field(timers.split_once(&format!("\nID: {first}\n"))?.1, "ClockID:")?.parse().ok()?)
         }
         _ => Some(Origin::Now),
     }
@@ -159,9 +137,7 @@ impl Form {
             Form::Timeval | Form::Timespec => stub.load(argument)?,
         };
         let is_valid = (0..SECONDS_MAX).contains(&seconds) && (0..SECOND).contains(&part);
-        is_valid
-            .then(|| seconds * SECOND + part * self.unit())
-            .filter(|time| *time > 0)
+        is_valid.then(|| seconds * SECOND + part * self.unit()).filter(|time| *time > 0)
     }
 
     /// The argument for another time. The program's own memory is not changed, since other threads may use it.
@@ -235,13 +211,7 @@ impl Wait {
             }
         }
         with_timeout(call, index, form.replace(stub, &call, argument, real)?).store();
-        Some(Wait {
-            call,
-            form,
-            deadline,
-            is_interrupted: false,
-            is_early: exact - real > MILLISECOND,
-        })
+        Some(Wait { call, form, deadline, is_interrupted: false, is_early: exact - real > MILLISECOND })
     }
 
     /// Makes the kernel repeat the call, so that it is translated for a clock that has changed.

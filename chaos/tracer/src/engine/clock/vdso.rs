@@ -19,11 +19,7 @@ const ORIGINAL: usize = 8;
 const TIME: usize = 16;
 const GETTIMEOFDAY: usize = 144;
 const SECONDS: usize = 208;
-const CLOCK_GETTIME: usize = if cfg!(target_arch = "x86_64") {
-    240
-} else {
-    SECONDS
-};
+const CLOCK_GETTIME: usize = if cfg!(target_arch = "x86_64") { 240 } else { SECONDS };
 const STUB_BYTES: usize = 464;
 
 // SAFETY: the assembly only defines constant bytes, which this process never executes. Its last `.org` makes them as long as the array.
@@ -87,10 +83,7 @@ impl Stub {
             .find(|line| line.ends_with("[vdso]"))
             .and_then(mapped_range);
         let vdso = vdso.ok_or_else(|| io::Error::other("it has no vDSO"))?;
-        Ok(Stub {
-            memory,
-            kernel_code: vdso.start..vdso.end - STUB_BYTES as u64,
-        })
+        Ok(Stub { memory, kernel_code: vdso.start..vdso.end - STUB_BYTES as u64 })
     }
 
     /// For a process whose new program has not run yet.
@@ -105,9 +98,8 @@ impl Stub {
                 "the vDSO of this kernel has less than {STUB_BYTES} free bytes"
             )));
         }
-        let original = image
-            .redirect(place)
-            .ok_or_else(|| io::Error::other("its vDSO has no `clock_gettime`"))?;
+        let original =
+            image.redirect(place).ok_or_else(|| io::Error::other("its vDSO has no `clock_gettime`"))?;
         image.0[place..].copy_from_slice(&WHITEWATER_STUB);
         image.set(place + ORIGINAL, start as usize + original);
         stub.memory.write_all_at(&image.0, start)?;
@@ -130,9 +122,7 @@ impl Stub {
     /// Reads the memory of the process. Unlike ptrace, this still works when the process has changed its user.
     pub(super) fn load(&self, address: u64) -> Option<[i64; 2]> {
         let mut words = [[0; 8]; 2];
-        self.memory
-            .read_exact_at(words.as_flattened_mut(), address)
-            .ok()?;
+        self.memory.read_exact_at(words.as_flattened_mut(), address).ok()?;
         Some(words.map(i64::from_le_bytes))
     }
 
@@ -142,9 +132,7 @@ impl Stub {
     }
 
     fn write(&self, offset: usize, bytes: &[u8]) {
-        let _ = self
-            .memory
-            .write_all_at(bytes, self.kernel_code.end + offset as u64);
+        let _ = self.memory.write_all_at(bytes, self.kernel_code.end + offset as u64);
         // The process has to see the writes in their order, which aarch64 does not keep by itself.
         fence(Ordering::SeqCst);
     }
@@ -171,13 +159,7 @@ struct Image(Vec<u8>);
 
 impl Image {
     fn get(&self, at: usize, bytes: usize) -> Option<usize> {
-        Some(
-            self.0
-                .get(at..)?
-                .get(..bytes)?
-                .iter()
-                .rfold(0, |number, byte| number << 8 | usize::from(*byte)),
-        )
+        Some(self.0.get(at..)?.get(..bytes)?.iter().rfold(0, |number, byte| number << 8 | usize::from(*byte)))
     }
 
     fn set(&mut self, at: usize, number: usize) {
@@ -212,11 +194,7 @@ impl Image {
         let names = self.get(section(self.get(table + SH_LINK, 4)?) + SH_OFFSET, 8)?;
         let (first, mut original) = (self.get(table + SH_OFFSET, 8)?, None);
         for symbol in (first..first + self.get(table + SH_SIZE, 8)?).step_by(SYMBOL_BYTES) {
-            let name = self
-                .0
-                .get(names + self.get(symbol, 4)?..)?
-                .split(|byte| *byte == 0)
-                .next()?;
+            let name = self.0.get(names + self.get(symbol, 4)?..)?.split(|byte| *byte == 0).next()?;
             let value = self.get(symbol + ST_VALUE, 8)?;
             let function = name.strip_prefix(b"__vdso_").or(name.strip_prefix(b"__kernel_"));
             let entry = match function.unwrap_or(name) {

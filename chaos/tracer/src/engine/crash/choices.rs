@@ -40,36 +40,22 @@ pub(in crate::engine) enum Strategy {
 }
 
 impl Strategy {
-    pub(in crate::engine) const ALL_LOST: Strategy = Strategy::Prefix {
-        changes: 0,
-        keeps_data: false,
-    };
-    pub(in crate::engine) const ALL_KEPT: Strategy = Strategy::Prefix {
-        changes: usize::MAX,
-        keeps_data: true,
-    };
+    pub(in crate::engine) const ALL_LOST: Strategy = Strategy::Prefix { changes: 0, keeps_data: false };
+    pub(in crate::engine) const ALL_KEPT: Strategy =
+        Strategy::Prefix { changes: usize::MAX, keeps_data: true };
 
     /// The strategies for the crash states of one moment, the most telling first.
     pub(super) fn all(unsynced: &Unsynced, model: Model, seed: u64) -> impl Iterator<Item = Strategy> {
         let count = unsynced.count_changes(model);
         let newest = (0..count).rev().take(VARIED_MAX);
-        let extremes = [
-            Strategy::Prefix {
-                changes: count,
-                keeps_data: false,
-            },
-            Strategy::ALL_LOST,
-            Strategy::ALL_KEPT,
-        ];
+        let extremes =
+            [Strategy::Prefix { changes: count, keeps_data: false }, Strategy::ALL_LOST, Strategy::ALL_KEPT];
         let prefixes = newest
             .clone()
             .flat_map(|changes| [false, true].map(|keeps_data| Strategy::Prefix { changes, keeps_data }));
         let files = unsynced.files.iter().take(VARIED_MAX);
         let files = files.flat_map(|file| {
-            [true, false].map(|keeps_others| Strategy::File {
-                inode: file.inode,
-                keeps_others,
-            })
+            [true, false].map(|keeps_others| Strategy::File { inode: file.inode, keeps_others })
         });
         let torn = move |number: u64| Strategy::Torn(seed.wrapping_add(number));
         extremes

@@ -47,10 +47,7 @@ impl Copier {
             return fs::hard_link(copy, to);
         }
         if about.is_symlink() {
-            symlink(
-                OsString::from_vec(readlinkat(file, "", Vec::new())?.into_bytes()),
-                to,
-            )?;
+            symlink(OsString::from_vec(readlinkat(file, "", Vec::new())?.into_bytes()), to)?;
         } else if about.is_dir() {
             fs::create_dir_all(to)?;
             for entry in fs::read_dir(&from)? {
@@ -59,11 +56,7 @@ impl Copier {
             }
             copy_attributes(&from, &about, to)?;
         } else if about.is_file() {
-            if self
-                .earlier
-                .get(&stamp)
-                .is_none_or(|copy| fs::hard_link(copy, to).is_err())
-            {
+            if self.earlier.get(&stamp).is_none_or(|copy| fs::hard_link(copy, to).is_err()) {
                 self.copy_data(&File::open(&from)?, &about, to)?;
                 copy_attributes(&from, &about, to)?;
             }
@@ -78,10 +71,7 @@ impl Copier {
 
     fn copy_data(&mut self, file: &File, about: &Metadata, to: &Path) -> io::Result<()> {
         static ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
-        let (copy, mut buffer) = (
-            File::create_new(to)?,
-            vec![0; about.len().min(CHUNK_BYTES) as usize],
-        );
+        let (copy, mut buffer) = (File::create_new(to)?, vec![0; about.len().min(CHUNK_BYTES) as usize]);
         copy.set_len(about.len())?;
         for range in data_ranges(file, 0..about.len()) {
             for start in range.clone().step_by(CHUNK_BYTES as usize) {
@@ -103,10 +93,7 @@ fn copy_attributes(from: &Path, about: &Metadata, to: &Path) -> io::Result<()> {
     let [mut names, mut buffer] = [(); 2].map(|()| vec![0; ATTRIBUTE_BYTES_MAX]);
     // Not every file system has attributes, and not every user may set all of them.
     let len = listxattr(from, &mut names[..]).unwrap_or(0);
-    for name in names[..len]
-        .split(|byte| *byte == 0)
-        .filter(|name| !name.is_empty())
-    {
+    for name in names[..len].split(|byte| *byte == 0).filter(|name| !name.is_empty()) {
         let _ = getxattr(from, name, &mut buffer[..])
             .and_then(|len| setxattr(to, name, &buffer[..len], XattrFlags::empty()));
     }

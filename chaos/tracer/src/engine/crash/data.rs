@@ -138,30 +138,19 @@ impl FileHistory {
 
     /// The indexes of the appends between the last resize that survives and the first one that is `lost`.
     fn appends_at_risk(&self, lost: &BTreeSet<Sequence>, written_out: Sequence) -> Range<usize> {
-        let end = self
-            .lengths
-            .iter()
-            .position(|length| lost.contains(&length.at))
-            .unwrap_or(self.lengths.len());
+        let end =
+            self.lengths.iter().position(|length| lost.contains(&length.at)).unwrap_or(self.lengths.len());
         let is_durable = |length: &Length| length.is_set() || length.at < written_out;
-        self.lengths[..end]
-            .iter()
-            .rposition(is_durable)
-            .map_or(0, |last| last + 1)..end
+        self.lengths[..end].iter().rposition(is_durable).map_or(0, |last| last + 1)..end
     }
 
     /// The lengths before, between and after these appends, and at the ends of the units that a disk writes whole. The shortest first.
     fn possible_lengths(&self, Range { start, end }: Range<usize>, unit: u64) -> Vec<u64> {
         let numbers = self.len_before(start).div_ceil(unit)..self.len_before(end).div_ceil(unit);
-        let boundaries = numbers
-            .clone()
-            .step_by(numbers.count() / BOUNDARIES_MAX + 1)
-            .map(|number| number * unit);
+        let boundaries =
+            numbers.clone().step_by(numbers.count() / BOUNDARIES_MAX + 1).map(|number| number * unit);
         Vec::from_iter(
-            (start..=end)
-                .map(|index| self.len_before(index))
-                .chain(boundaries)
-                .collect::<BTreeSet<u64>>(),
+            (start..=end).map(|index| self.len_before(index)).chain(boundaries).collect::<BTreeSet<u64>>(),
         )
     }
 
@@ -220,19 +209,15 @@ impl FileHistory {
         for (&page, (versions, now)) in self.pages.range(visible) {
             let (first, last_byte) = (page * PAGE_BYTES, len.min((page + 1) * PAGE_BYTES));
             let count_until = |at: Sequence| versions.partition_point(|version| version.at <= at);
-            let resizes = || {
-                self.lengths
-                    .iter()
-                    .filter_map(|length| Some((length.at, length.resize.as_ref()?)))
-            };
+            let resizes =
+                || self.lengths.iter().filter_map(|length| Some((length.at, length.resize.as_ref()?)));
             let freed = resizes().find(|(at, resize)| lost.contains(at) && resize.frees(page));
             let newest = freed.map_or(versions.len(), |(at, _)| count_until(at - 1));
             let cleared = resizes()
                 .filter(|(at, resize)| !lost.contains(at) && resize.settles(page, versions))
                 .map(|(at, _)| at);
-            let direct = versions
-                .iter()
-                .filter(|version| is_ext4 && version.is_direct && version.at < self.flushed);
+            let direct =
+                versions.iter().filter(|version| is_ext4 && version.is_direct && version.at < self.flushed);
             let append = is_ext4.then(|| self.ordered_append(start..end, page, len, committed));
             let durable = cleared
                 .chain(direct.map(|version| version.at))
@@ -263,14 +248,7 @@ impl FileHistory {
             bytes.push((page * PAGE_BYTES, part(old, &range)));
         }
         let differs = len != self.len || !bytes.is_empty();
-        (
-            differs.then_some(Patch {
-                inode: self.inode,
-                len,
-                bytes,
-            }),
-            fate,
-        )
+        (differs.then_some(Patch { inode: self.inode, len, bytes }), fate)
     }
 }
 
@@ -281,22 +259,13 @@ mod tests {
 
     /// Whether ext4 may leave the whole length without all data, after `x` was appended to an empty file at 1, and `y` at 3.
     fn may_end_in_zeros(allocations: &[(Sequence, Allocation)], committed: Sequence) -> bool {
-        let version = |at, old: &[u8]| Version {
-            at,
-            old: old.into(),
-            is_direct: false,
-            allocates: true,
-        };
+        let version = |at, old: &[u8]| Version { at, old: old.into(), is_direct: false, allocates: true };
         let history = FileHistory {
             inode: (0, 0),
             name: "log".to_owned(),
             has_name: true,
             len: 2,
-            lengths: Vec::from([(1, 0), (3, 1)].map(|(at, old)| Length {
-                at,
-                old,
-                resize: None,
-            })),
+            lengths: Vec::from([(1, 0), (3, 1)].map(|(at, old)| Length { at, old, resize: None })),
             pages: [(0, (vec![version(1, b""), version(3, b"x")], Page::from(*b"xy")))].into(),
             allocations: allocations.to_vec(),
             written_out: 0,
@@ -314,18 +283,9 @@ mod tests {
     #[test]
     fn an_append_to_a_page_that_was_written_out_may_be_committed_without_its_data() {
         assert!(may_end_in_zeros(&[(2, PartialWriteOut)], 4));
-        assert!(
-            !may_end_in_zeros(&[(2, PartialWriteOut)], 3),
-            "no commit has followed"
-        );
+        assert!(!may_end_in_zeros(&[(2, PartialWriteOut)], 3), "no commit has followed");
         assert!(!may_end_in_zeros(&[], 4), "the page has no block");
-        assert!(
-            !may_end_in_zeros(&[(2, Reservation)], 4),
-            "its block is only reserved"
-        );
-        assert!(
-            !may_end_in_zeros(&[(0, PartialWriteOut)], 4),
-            "the page is newer than the write-out"
-        );
+        assert!(!may_end_in_zeros(&[(2, Reservation)], 4), "its block is only reserved");
+        assert!(!may_end_in_zeros(&[(0, PartialWriteOut)], 4), "the page is newer than the write-out");
     }
 }

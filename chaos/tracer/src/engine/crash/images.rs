@@ -101,20 +101,14 @@ impl Images {
         self.model?;
         let step = (operation, kind.to_owned());
         let key = (self.last_step.replace(step.clone()), step);
-        let name = if name == Path::new(".") {
-            Path::new("the data directory")
-        } else {
-            name
-        };
+        let name = if name == Path::new(".") { Path::new("the data directory") } else { name };
         self.point_of(key, || format!("before `{operation}` of {}", name.display()))
     }
 
     /// Counts a second in which the node has had a file mapped: it makes no call for a store into that.
     pub(in crate::engine) fn point_of_mapping(&mut self, kind: String) -> Option<Point> {
         self.model?;
-        self.point_of((None, (Operation::Write, kind.clone())), || {
-            format!("while {kind} is mapped")
-        })
+        self.point_of((None, (Operation::Write, kind.clone())), || format!("while {kind} is mapped"))
     }
 
     fn point_of(&mut self, key: (Option<Step>, Step), shown: impl Fn() -> String) -> Option<Point> {
@@ -134,19 +128,13 @@ impl Images {
             self.left_out += u64::from(!is_repeated);
             return None;
         }
-        Some(Point {
-            shown: shown(),
-            key,
-            is_first_start: self.is_first_start,
-            since: Instant::now(),
-        })
+        Some(Point { shown: shown(), key, is_first_start: self.is_first_start, since: Instant::now() })
     }
 
     /// No call on a file may begin meanwhile.
     pub(in crate::engine) fn capture(&mut self, point: Point, journal: &mut Journal) {
         if let Err(error) = self.try_capture(point, journal) {
-            self.unseen
-                .insert(format!("the data directory, which cannot be copied ({error})"));
+            self.unseen.insert(format!("the data directory, which cannot be copied ({error})"));
             self.model = None;
         }
     }
@@ -155,10 +143,7 @@ impl Images {
         let folder = self.folder.join(self.images.len().to_string());
         remove(&folder)?;
         fs::create_dir_all(&folder)?;
-        let mut copier = Copier {
-            earlier: std::mem::take(&mut self.stamps),
-            ..Copier::default()
-        };
+        let mut copier = Copier { earlier: std::mem::take(&mut self.stamps), ..Copier::default() };
         let volatile = journal.volatile();
         copier.earlier.retain(|stamp, _| !volatile.contains(&stamp.0));
         copier.copy(&self.data, &folder.join("data"))?;
@@ -171,12 +156,7 @@ impl Images {
         copier.stamps.retain(|stamp, _| !volatile.contains(&stamp.0));
         (self.stamps, self.last_bytes) = (copier.stamps, copier.bytes + unsynced.bytes());
         self.used = (self.used.0 + 1, self.used.1 + self.last_bytes);
-        self.images.push(Image {
-            point,
-            ended: Instant::now(),
-            copies: copier.copied,
-            unsynced,
-        });
+        self.images.push(Image { point, ended: Instant::now(), copies: copier.copied, unsynced });
         Ok(())
     }
 
@@ -190,24 +170,14 @@ impl Images {
         };
         let key = (None, (Operation::Sync, ".".to_owned()));
         self.try_capture(
-            Point {
-                shown: "at the end of the run".to_owned(),
-                key,
-                is_first_start: false,
-                since: now,
-            },
+            Point { shown: "at the end of the run".to_owned(), key, is_first_start: false, since: now },
             journal,
         )?;
         let last = self.images.len() - 1;
-        let mut ranked = vec![(
-            (0, false, 0, Reverse(last)),
-            String::new(),
-            (last, Model::Ext4, Strategy::ALL_KEPT),
-        )];
+        let mut ranked =
+            vec![((0, false, 0, Reverse(last)), String::new(), (last, Model::Ext4, Strategy::ALL_KEPT))];
         for (index, image) in self.images.iter().enumerate() {
-            let Point {
-                key, is_first_start, ..
-            } = &image.point;
+            let Point { key, is_first_start, .. } = &image.point;
             let (mut known, seed) = (HashSet::new(), seed.wrapping_add((index as u64) << 8));
             // That is the first of the list.
             known.extend((index == last).then(|| image.state(Model::Ext4, Strategy::ALL_KEPT).fingerprint()));
@@ -254,9 +224,7 @@ impl Images {
                 undone: image.state(model, strategy).loss.undone,
             }
         });
-        let holds = self.images[..last]
-            .iter()
-            .map(|image| (now - image.point.since, now - image.ended));
+        let holds = self.images[..last].iter().map(|image| (now - image.point.since, now - image.ended));
         Ok(CrashStates {
             states: states.collect(),
             holds: holds.collect(),
@@ -269,11 +237,8 @@ impl Images {
     /// Builds a state of the list at a path, or else in the place of the data.
     pub(in crate::engine) fn build(&self, state: usize, into: Option<&Path>) -> io::Result<()> {
         let &(index, model, strategy) = self.states.get(state).ok_or(io::ErrorKind::NotFound)?;
-        let (image, folder, removed) = (
-            &self.images[index],
-            self.folder.join(index.to_string()),
-            self.folder.join("removed"),
-        );
+        let (image, folder, removed) =
+            (&self.images[index], self.folder.join(index.to_string()), self.folder.join("removed"));
         let (state, mut tree) = (image.state(model, strategy), HashMap::new());
         let mut copier = replace(&folder.join("data"), into.unwrap_or(&self.data))?;
         fs::create_dir_all(&removed)?;
@@ -320,10 +285,7 @@ impl Image {
         let mut whole = |choice: Choice, options: usize| match choice {
             Choice::Change(_, None) => choices.choose(choice, options),
             Choice::Change(_, Some(file)) | Choice::Length(file) | Choice::Data(file) => {
-                *is_whole
-                    .entry(file)
-                    .or_insert_with(|| choices.choose(Choice::Data(file), 2))
-                    * (options - 1)
+                *is_whole.entry(file).or_insert_with(|| choices.choose(Choice::Data(file), 2)) * (options - 1)
             }
         };
         self.unsynced.state(model, &mut whole)

@@ -62,8 +62,7 @@ impl Naming {
     /// Whether no file system can have this change without an earlier one: they share a name, or a file was moved into a new directory.
     pub(super) fn needs(&self, earlier: &Naming) -> bool {
         let is_moved = self.from.as_ref().is_some_and(|from| from.0 != self.to.0);
-        self.entries()
-            .any(|own| earlier.entries().any(|other| own == other))
+        self.entries().any(|own| earlier.entries().any(|other| own == other))
             || (is_moved && earlier.subject == Some(self.to.0))
     }
 }
@@ -115,10 +114,8 @@ pub(super) struct State {
 impl Unsynced {
     /// The changes of metadata that a model may lose, the oldest first.
     fn changes(&self, model: Model) -> Vec<Change<'_>> {
-        let resizes = self
-            .files
-            .iter()
-            .flat_map(|file| file.resizes().map(move |length| Change::Resize(file, length)));
+        let resizes =
+            self.files.iter().flat_map(|file| file.resizes().map(move |length| Change::Resize(file, length)));
         let mut changes: Vec<Change<'_>> = self.namings.iter().map(Change::Naming).chain(resizes).collect();
         changes.retain(|change| model == Model::Posix || change.at() >= self.committed);
         changes.sort_by_key(|change| change.at());
@@ -149,17 +146,11 @@ impl Unsynced {
         for change in lost {
             match change {
                 Change::Naming(naming) => {
-                    undone.push((
-                        naming.at,
-                        format!("{} (its directory was not synced)", naming.shown),
-                    ));
+                    undone.push((naming.at, format!("{} (its directory was not synced)", naming.shown)));
                     lost_namings.push(Rc::clone(naming));
                 }
                 Change::Resize(file, length) => {
-                    undone.push((
-                        length.at,
-                        format!("resize of {} (the file was not synced)", file.name),
-                    ));
+                    undone.push((length.at, format!("resize of {} (the file was not synced)", file.name)));
                     lost_resizes.insert(length.at);
                 }
             }
@@ -181,11 +172,7 @@ impl Unsynced {
         }
         undone.sort_unstable_by(|one, other| other.cmp(one));
         loss.undone = undone.into_iter().map(|(_, what)| what).take(NAMED_MAX).collect();
-        State {
-            patches,
-            lost_namings,
-            loss,
-        }
+        State { patches, lost_namings, loss }
     }
 
     /// The memory that it takes, roughly.
@@ -200,9 +187,7 @@ impl State {
         use std::hash::{DefaultHasher, Hash, Hasher};
         let mut hasher = DefaultHasher::new();
         self.patches.hash(&mut hasher);
-        self.lost_namings
-            .iter()
-            .for_each(|naming| naming.at.hash(&mut hasher));
+        self.lost_namings.iter().for_each(|naming| naming.at.hash(&mut hasher));
         hasher.finish()
     }
 }

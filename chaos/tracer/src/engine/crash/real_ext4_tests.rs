@@ -22,14 +22,8 @@ use crate::engine::thread::Thread;
 use crate::{Model, Request, TracedArgs, TracerArgs, Watch};
 
 const LISTS: u64 = 400;
-const WATCH: Watch = Watch {
-    disks: true,
-    reads: false,
-    clocks: false,
-    drift: false,
-    fast_clock: None,
-    crash_states: None,
-};
+const WATCH: Watch =
+    Watch { disks: true, reads: false, clocks: false, drift: false, fast_clock: None, crash_states: None };
 const FILES: [&str; 4] = ["a", "b", "c", "d/e"];
 /// Evaluates its arguments, of which any may fail, and then waits with its files open.
 const PROGRAM: &str = r#"
@@ -56,12 +50,7 @@ fn draw_call(rng: &mut ChaCha8Rng, byte: u8) -> String {
         [[0, 100, 4096, 5000, 8192], [1, 100, 3000, 4096, 6000]].map(|choices| *choices.choose(rng).unwrap());
     let data = format!("bytes([{byte}]) * {len}");
     let on = |flags: &str, call: &str| format!("on('{name}', os.O_RDWR{flags}, lambda fd: {call})");
-    let fallocate = |mode: u8| {
-        on(
-            "",
-            &format!("libc.fallocate(fd, {mode}, long({at}), long({len}))"),
-        )
-    };
+    let fallocate = |mode: u8| on("", &format!("libc.fallocate(fd, {mode}, long({at}), long({len}))"));
     match rng.random_range(0..25) {
         0..3 => on(" | os.O_CREAT", &format!("os.pwrite(fd, {data}, {at})")),
         3..6 => on(" | os.O_CREAT | os.O_APPEND", &format!("os.write(fd, {data})")),
@@ -81,20 +70,13 @@ fn draw_call(rng: &mut ChaCha8Rng, byte: u8) -> String {
         23 => on("", "libc.sync_file_range(fd, long(0), long(0), 7)"),
         _ => on(
             "",
-            &format!(
-                "store(fd, {at}, bytes([{byte}]), {})",
-                ["None", "0", "4096"].choose(rng).unwrap()
-            ),
+            &format!("store(fd, {at}, bytes([{byte}]), {})", ["None", "0", "4096"].choose(rng).unwrap()),
         ),
     }
 }
 
 fn run(program: &str, arguments: &[&str], paths: &[&Path]) {
-    let output = Command::new(program)
-        .args(arguments)
-        .args(paths)
-        .output()
-        .unwrap();
+    let output = Command::new(program).args(arguments).args(paths).output().unwrap();
     assert!(output.status.success(), "{program}: {output:?}");
 }
 
@@ -120,13 +102,7 @@ type Files = BTreeMap<&'static str, (u64, Vec<u8>)>;
 
 fn read_files(data: &Path) -> Files {
     let read = |name: &&'static str| {
-        Some((
-            *name,
-            (
-                fs::metadata(data.join(name)).ok()?.ino(),
-                fs::read(data.join(name)).unwrap(),
-            ),
-        ))
+        Some((*name, (fs::metadata(data.join(name)).ok()?.ino(), fs::read(data.join(name)).unwrap())))
     };
     FILES.iter().filter_map(read).collect()
 }
@@ -134,40 +110,21 @@ fn read_files(data: &Path) -> Files {
 /// The contents as runs of equal bytes.
 fn shown(files: &Files) -> String {
     let runs = |bytes: &[u8]| {
-        Vec::from_iter(
-            bytes
-                .chunk_by(u8::eq)
-                .map(|run| format!("{}×{}", run.len(), run[0])),
-        )
-        .join(" ")
+        Vec::from_iter(bytes.chunk_by(u8::eq).map(|run| format!("{}×{}", run.len(), run[0]))).join(" ")
     };
-    Vec::from_iter(
-        files
-            .iter()
-            .map(|(name, (_, bytes))| format!("{name}: {}", runs(bytes))),
-    )
-    .join("; ")
+    Vec::from_iter(files.iter().map(|(name, (_, bytes))| format!("{name}: {}", runs(bytes)))).join("; ")
 }
 
 /// Makes the calls below the tracer. Returns when they are done.
 fn trace(engine: &mut Engine, data: &Path, done: &Path, calls: &[String]) -> std::process::Child {
     // A thread that the test starts before it is traced would stay untraced.
     let mut program = Command::new("sh");
+    program.args(["-c", r#"read -r line; exec "$0" "$@""#]).arg(std::env::current_exe().unwrap());
+    program.args(["--ignored", "--nocapture", "become_the_traced_program"]).current_dir(data);
     program
-        .args(["-c", r#"read -r line; exec "$0" "$@""#])
-        .arg(std::env::current_exe().unwrap());
-    program
-        .args(["--ignored", "--nocapture", "become_the_traced_program"])
-        .current_dir(data);
-    program.env("TRACED_CALLS", calls.join("\n")).env(
-        "TRACER",
-        fs::read_link("/proc/thread-self").unwrap().file_name().unwrap(),
-    );
-    let child = program
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
+        .env("TRACED_CALLS", calls.join("\n"))
+        .env("TRACER", fs::read_link("/proc/thread-self").unwrap().file_name().unwrap());
+    let child = program.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     engine.obey(Request::Attach(child.id().cast_signed())).unwrap();
     writeln!(child.stdin.as_ref().unwrap()).unwrap();
     while !done.exists() {
@@ -187,17 +144,9 @@ fn become_the_traced_program() {
     let (Ok(calls), Ok(tracer)) = (std::env::var("TRACED_CALLS"), std::env::var("TRACER")) else {
         return;
     };
-    let program = ["python3", "-IS", "-c", PROGRAM]
-        .into_iter()
-        .chain(calls.lines())
-        .map(Into::into)
-        .collect();
-    crate::exec_traced(&TracedArgs {
-        watch: WATCH,
-        tracer: tracer.parse().unwrap(),
-        program,
-    })
-    .unwrap();
+    let program =
+        ["python3", "-IS", "-c", PROGRAM].into_iter().chain(calls.lines()).map(Into::into).collect();
+    crate::exec_traced(&TracedArgs { watch: WATCH, tracer: tracer.parse().unwrap(), program }).unwrap();
 }
 
 /// The state in which so many changes survive, and each file has its choices. Also returns how many options each of these had.
@@ -212,11 +161,7 @@ fn state_of(
         Choice::Length(file) | Choice::Data(file) => {
             let asked = options.entry(file).or_default();
             asked.push(count);
-            chosen
-                .get(&file)
-                .and_then(|chosen| chosen.get(asked.len() - 1))
-                .copied()
-                .unwrap_or(0)
+            chosen.get(&file).and_then(|chosen| chosen.get(asked.len() - 1)).copied().unwrap_or(0)
         }
     });
     (state, options)
@@ -232,10 +177,8 @@ fn choices_for(
 ) -> Option<Vec<usize>> {
     let mut chosen = Vec::new();
     loop {
-        let ((state, mut options), mut bytes) = (
-            state_of(unsynced, changes, &[(file, chosen.clone())].into()),
-            now.to_vec(),
-        );
+        let ((state, mut options), mut bytes) =
+            (state_of(unsynced, changes, &[(file, chosen.clone())].into()), now.to_vec());
         if let Some(patch) = state.patches.iter().find(|patch| patch.inode == file) {
             bytes.resize(patch.len as usize, 0);
             patch
@@ -263,35 +206,18 @@ fn find_state(
 ) -> Option<State> {
     let entry = |name: &str| {
         let path = data.join(name);
-        (
-            inode(&fs::metadata(path.parent().unwrap()).unwrap()),
-            path.file_name().unwrap().to_owned(),
-        )
+        (inode(&fs::metadata(path.parent().unwrap()).unwrap()), path.file_name().unwrap().to_owned())
     };
     (0..=unsynced.count_changes(Model::Ext4)).find_map(|changes| {
-        let mut names = HashMap::<_, _>::from_iter(FILES.map(|name| {
-            (
-                entry(name),
-                fs::metadata(data.join(name)).ok().as_ref().map(inode),
-            )
-        }));
-        for naming in state_of(unsynced, changes, &HashMap::new())
-            .0
-            .lost_namings
-            .iter()
-            .rev()
-        {
-            let exchanged = naming
-                .from
-                .as_ref()
-                .and_then(|from| names.insert(from.clone(), naming.subject)?);
+        let mut names = HashMap::<_, _>::from_iter(
+            FILES.map(|name| (entry(name), fs::metadata(data.join(name)).ok().as_ref().map(inode))),
+        );
+        for naming in state_of(unsynced, changes, &HashMap::new()).0.lost_namings.iter().rev() {
+            let exchanged =
+                naming.from.as_ref().and_then(|from| names.insert(from.clone(), naming.subject)?);
             names.insert(
                 naming.to.clone(),
-                if naming.exchanges {
-                    exchanged
-                } else {
-                    naming.previous.as_ref().map(inode)
-                },
+                if naming.exchanges { exchanged } else { naming.previous.as_ref().map(inode) },
             );
         }
         let mut chosen = HashMap::new();
@@ -313,23 +239,14 @@ fn try_list(folder: &Path, mount: &Mount, calls: &[String]) -> Result<bool, Stri
     let (data, done) = (mount.0.join("data"), folder.join("done"));
     let _ = (fs::remove_dir_all(&data), fs::remove_file(&done));
     fs::create_dir_all(data.join("d")).unwrap();
-    fs::write(data.join("a"), [1; 8192])
-        .and_then(|()| fs::write(data.join("b"), [2; 4500]))
-        .unwrap();
+    fs::write(data.join("a"), [1; 8192]).and_then(|()| fs::write(data.join("b"), [2; 4500])).unwrap();
     run("sync", &["--file-system"], &[&data]);
     // Through a link, so that the tracer has its own files elsewhere.
-    let mut engine = Engine::new(&TracerArgs {
-        watch: WATCH,
-        data: folder.join("data"),
-    })
-    .unwrap();
+    let mut engine = Engine::new(&TracerArgs { watch: WATCH, data: folder.join("data") }).unwrap();
     let mut program = trace(&mut engine, &data, &done, calls);
     let device = fs::metadata(&data).unwrap().dev();
-    let in_flight = format!(
-        "/sys/dev/block/{}:{}/inflight",
-        rustix::fs::major(device),
-        rustix::fs::minor(device)
-    );
+    let in_flight =
+        format!("/sys/dev/block/{}:{}/inflight", rustix::fs::major(device), rustix::fs::minor(device));
     testkit::eventually("an idle device", || {
         fs::read_to_string(&in_flight)
             .unwrap()
@@ -338,32 +255,18 @@ fn try_list(folder: &Path, mount: &Mount, calls: &[String]) -> Result<bool, Stri
             .then_some(())
             .ok_or("it writes")
     });
-    run(
-        "cp",
-        &["--sparse=always"],
-        &[&folder.join("disk"), &folder.join("copy")],
-    );
+    run("cp", &["--sparse=always"], &[&folder.join("disk"), &folder.join("copy")]);
     engine.kill_all();
     let _ = program.wait();
-    let real = read_files(
-        &Mount::new(&folder.join("copy"), folder.join("after"))
-            .0
-            .join("data"),
-    );
+    let real = read_files(&Mount::new(&folder.join("copy"), folder.join("after")).0.join("data"));
     fs::remove_file(folder.join("copy")).unwrap();
 
     let (journal, whole) = (&mut engine.disk.journal, read_files(&data));
-    let removed = journal.removed_files().map(|file| {
-        (
-            inode(&file.metadata().unwrap()),
-            fs::read(super::path_of(file)).unwrap(),
-        )
-    });
-    let now = whole
-        .values()
-        .map(|(number, bytes)| ((device, *number), bytes.clone()))
-        .chain(removed)
-        .collect();
+    let removed = journal
+        .removed_files()
+        .map(|file| (inode(&file.metadata().unwrap()), fs::read(super::path_of(file)).unwrap()));
+    let now =
+        whole.values().map(|(number, bytes)| ((device, *number), bytes.clone())).chain(removed).collect();
     let state = find_state(&journal.unsynced().unwrap(), &data, &now, &real)
         .ok_or_else(|| format!("ext4: {}\nthe program saw: {}", shown(&real), shown(&whole)))?;
     journal.undo(&state).unwrap();
@@ -376,15 +279,8 @@ fn try_list(folder: &Path, mount: &Mount, calls: &[String]) -> Result<bool, Stri
 fn the_model_can_give_whatever_a_real_ext4_leaves() {
     let (seed, folder) = (testkit::seed(), tempfile::tempdir().unwrap());
     let (folder, mut rng) = (folder.path(), ChaCha8Rng::seed_from_u64(seed));
-    fs::File::create(folder.join("disk"))
-        .unwrap()
-        .set_len(32 << 20)
-        .unwrap();
-    run(
-        "mkfs.ext4",
-        &["-q", "-T", "default", "-E", "lazy_itable_init=0"],
-        &[&folder.join("disk")],
-    );
+    fs::File::create(folder.join("disk")).unwrap().set_len(32 << 20).unwrap();
+    run("mkfs.ext4", &["-q", "-T", "default", "-E", "lazy_itable_init=0"], &[&folder.join("disk")]);
     let mount = Mount::new(&folder.join("disk"), folder.join("before"));
     symlink(mount.0.join("data"), folder.join("data")).unwrap();
     symlink(folder.join("done"), mount.0.join("done")).unwrap();
@@ -397,11 +293,6 @@ fn the_model_can_give_whatever_a_real_ext4_leaves() {
         }
     }
     println!("ext4 has lost something in {losses} of {LISTS} lists");
-    assert!(
-        wrong.is_empty(),
-        "the model cannot give {} results:\n\n{}",
-        wrong.len(),
-        wrong.join("\n\n")
-    );
+    assert!(wrong.is_empty(), "the model cannot give {} results:\n\n{}", wrong.len(), wrong.join("\n\n"));
     assert!(losses > LISTS / 4, "the copies show no power cut");
 }

@@ -16,11 +16,7 @@ use super::{Entry, Inode, Naming, State, inode};
 
 /// Refers to a file, a directory or a symbolic link wherever it is moved. While it is open, nothing else gets its inode.
 pub(in crate::engine) fn handle(path: &Path) -> io::Result<Rc<File>> {
-    File::options()
-        .read(true)
-        .custom_flags(libc::O_PATH | libc::O_NOFOLLOW)
-        .open(path)
-        .map(Rc::new)
+    File::options().read(true).custom_flags(libc::O_PATH | libc::O_NOFOLLOW).open(path).map(Rc::new)
 }
 
 pub(in crate::engine) fn path_of(file: &File) -> PathBuf {
@@ -45,10 +41,7 @@ impl State {
     /// The inodes that it refers to.
     pub(super) fn inodes(&self) -> impl Iterator<Item = Inode> {
         let of_namings = self.lost_namings.iter().flat_map(|naming| {
-            naming
-                .entries()
-                .map(|entry| entry.0)
-                .chain(naming.previous.as_ref().map(inode))
+            naming.entries().map(|entry| entry.0).chain(naming.previous.as_ref().map(inode))
         });
         self.patches.iter().map(|patch| patch.inode).chain(of_namings)
     }
@@ -63,10 +56,7 @@ impl Tree {
             };
             let file = writable(file)?;
             file.set_len(patch.len)?;
-            patch
-                .bytes
-                .iter()
-                .try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))?;
+            patch.bytes.iter().try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))?;
         }
         for naming in state.lost_namings.iter().rev() {
             match self.undo(naming) {
@@ -79,10 +69,7 @@ impl Tree {
     }
 
     fn file(&self, inode: Inode) -> io::Result<PathBuf> {
-        self.0
-            .get(&inode)
-            .map(|file| path_of(file))
-            .ok_or_else(|| io::ErrorKind::NotFound.into())
+        self.0.get(&inode).map(|file| path_of(file)).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
     fn path(&self, (directory, name): &Entry) -> io::Result<PathBuf> {

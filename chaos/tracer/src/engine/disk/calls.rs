@@ -35,10 +35,7 @@ pub(in crate::engine) fn add_calls(filter: &mut Filter, watch: Watch) {
         filter.stop_if(SYS_openat, &[Argument::Bits(2, flag, flag)]);
     }
     filter.stop_if(SYS_msync, &[Argument::Bits(2, MS_SYNC, MS_SYNC)]);
-    filter.stop_if(
-        SYS_mmap,
-        &[Argument::Bits(3, MAP_SHARED | MAP_ANONYMOUS, MAP_SHARED)],
-    );
+    filter.stop_if(SYS_mmap, &[Argument::Bits(3, MAP_SHARED | MAP_ANONYMOUS, MAP_SHARED)]);
     filter.stop_if(SYS_mprotect, &[Argument::Bits(2, PROT_WRITE, PROT_WRITE)]);
 }
 
@@ -74,11 +71,7 @@ pub(in crate::engine) struct Sync {
 
 impl Sync {
     pub(super) fn of(target: Target, bytes: Range<u64>, is_data_only: bool) -> FileCall {
-        FileCall::Sync(vec![Sync {
-            target,
-            bytes,
-            is_data_only,
-        }])
+        FileCall::Sync(vec![Sync { target, bytes, is_data_only }])
     }
 }
 
@@ -98,13 +91,7 @@ impl Resize {
     pub(super) fn to(target: Target, len: u64, is_rewrite: bool) -> FileCall {
         let (old, len) = (target.about.len(), len.min(WHOLE_FILE.end));
         let cleared = if len < old { len..WHOLE_FILE.end } else { 0..0 };
-        FileCall::Resize(Resize {
-            target,
-            cleared,
-            is_rewrite,
-            reserved: None,
-            is_visible: len != old,
-        })
+        FileCall::Resize(Resize { target, cleared, is_rewrite, reserved: None, is_visible: len != old })
     }
 }
 
@@ -186,10 +173,8 @@ impl Write {
         };
         let unit = if self.is_direct { PAGE_BYTES } else { 1 };
         let len = len.min(available) / unit * unit;
-        (1..self.len()).contains(&len).then(|| {
-            call.with_number(number)
-                .with_argument(1, buffer)
-                .with_argument(2, len)
-        })
+        (1..self.len())
+            .contains(&len)
+            .then(|| call.with_number(number).with_argument(1, buffer).with_argument(2, len))
     }
 }

@@ -24,20 +24,14 @@ impl Census {
     pub(super) fn kind(&mut self, name: &str, is_created: bool) -> String {
         let mut pattern = String::new();
         for (index, part) in name.split('/').enumerate() {
-            let (kind, is_last, has_room) = (
-                kind_of(part),
-                index == name.matches('/').count(),
-                self.kinds.len() < NAMES_MAX,
-            );
+            let (kind, is_last, has_room) =
+                (kind_of(part), index == name.matches('/').count(), self.kinds.len() < NAMES_MAX);
             let known = self.kinds.get(&pattern);
-            let is_own = known.map_or(has_room, |known| {
-                known.contains(&kind) || known.len() < KINDS_PER_DIRECTORY
-            }) || (is_last && is_created && !self.created.insert(format!("{pattern}{kind}")));
+            let is_own = known
+                .map_or(has_room, |known| known.contains(&kind) || known.len() < KINDS_PER_DIRECTORY)
+                || (is_last && is_created && !self.created.insert(format!("{pattern}{kind}")));
             if is_own {
-                self.kinds
-                    .entry(pattern.clone())
-                    .or_default()
-                    .insert(kind.clone());
+                self.kinds.entry(pattern.clone()).or_default().insert(kind.clone());
             }
             pattern.extend([if is_own { &kind } else { "*" }, if is_last { "" } else { "/" }]);
         }
@@ -60,8 +54,7 @@ impl Census {
 
     pub(in crate::engine) fn take(&mut self) -> Vec<SeenOperation> {
         let seen = std::mem::take(&mut self.seen).into_iter();
-        seen.map(|(operation, files)| SeenOperation { operation, files })
-            .collect()
+        seen.map(|(operation, files)| SeenOperation { operation, files }).collect()
     }
 }
 
@@ -101,10 +94,7 @@ mod tests {
     #[test]
     fn numbers_and_random_parts_do_not_make_another_kind_of_file() {
         for (name, kind) in [
-            (
-                "member/wal/0000000000000001-00000000000000af.wal",
-                "member/wal/*-*.wal",
-            ),
+            ("member/wal/0000000000000001-00000000000000af.wal", "member/wal/*-*.wal"),
             ("member/snap/db", "member/snap/db"),
             ("ib_logfile0", "ib_logfile*"),
             ("log.a00000001", "log.*"),
@@ -123,11 +113,7 @@ mod tests {
             census.add(Operation::Create, format!("dir/{first}{second}").as_ref());
         }
         assert_eq!(census.take().len(), KINDS_PER_DIRECTORY + 1);
-        let kinds = [(); 2].map(|()| {
-            census
-                .add(Operation::Create, "dir/new".as_ref())
-                .unwrap_or_default()
-        });
+        let kinds = [(); 2].map(|()| census.add(Operation::Create, "dir/new".as_ref()).unwrap_or_default());
         assert_eq!(kinds, ["dir/*", "dir/new"]);
     }
 }

@@ -42,24 +42,17 @@ pub(super) fn decode(call: &Call, data: &DataDirectory) -> io::Result<FileCall> 
         SYS_mmap => decoder.map(e, c as i32),
         SYS_mprotect => {
             let targets = Vec::from_iter(
-                data.mappings(thread, &(a..a.saturating_add(b)))
-                    .into_iter()
-                    .map(|(target, _)| target),
+                data.mappings(thread, &(a..a.saturating_add(b))).into_iter().map(|(target, _)| target),
             );
             concerning((!targets.is_empty()).then_some(FileCall::Map(targets)))
         }
-        SYS_fsync | SYS_fdatasync => Ok(Sync::of(
-            data.descriptor(thread, a)?,
-            WHOLE_FILE,
-            call.number() == SYS_fdatasync,
-        )),
+        SYS_fsync | SYS_fdatasync => {
+            Ok(Sync::of(data.descriptor(thread, a)?, WHOLE_FILE, call.number() == SYS_fdatasync))
+        }
         SYS_msync => {
             let mappings = data.mappings(thread, &(a..a.saturating_add(b))).into_iter();
-            let syncs = Vec::from_iter(mappings.map(|(target, bytes)| Sync {
-                target,
-                bytes,
-                is_data_only: true,
-            }));
+            let syncs =
+                Vec::from_iter(mappings.map(|(target, bytes)| Sync { target, bytes, is_data_only: true }));
             concerning((!syncs.is_empty()).then_some(FileCall::Sync(syncs)))
         }
         SYS_sync_file_range => Ok(FileCall::WriteOut(decoder.file(a)?, None)),
@@ -69,16 +62,12 @@ pub(super) fn decode(call: &Call, data: &DataDirectory) -> io::Result<FileCall> 
                 .then_some(FileCall::SyncAll),
         ),
         SYS_ftruncate => concerning(resize(decoder.any_file(a)?, b, false)),
-        SYS_truncate => concerning(
-            decoder
-                .followed(WORKING_DIRECTORY, a)
-                .and_then(|target| resize(target, b, false)),
-        ),
-        SYS_fallocate => decoder.allocate(
-            a,
-            b as i32,
-            c.min(WHOLE_FILE.end)..c.saturating_add(d).min(WHOLE_FILE.end),
-        ),
+        SYS_truncate => {
+            concerning(decoder.followed(WORKING_DIRECTORY, a).and_then(|target| resize(target, b, false)))
+        }
+        SYS_fallocate => {
+            decoder.allocate(a, b as i32, c.min(WHOLE_FILE.end)..c.saturating_add(d).min(WHOLE_FILE.end))
+        }
         SYS_creat => decoder.open(WORKING_DIRECTORY, a, O_CREAT | O_TRUNC),
         SYS_open => decoder.open(WORKING_DIRECTORY, a, b as i32),
         SYS_openat => decoder.open(a, b, c as i32),
@@ -94,17 +83,10 @@ pub(super) fn decode(call: &Call, data: &DataDirectory) -> io::Result<FileCall> 
         SYS_rename => decoder.rename([WORKING_DIRECTORY, a, WORKING_DIRECTORY, b], 0),
         SYS_renameat => decoder.rename([a, b, c, d], 0),
         SYS_renameat2 => decoder.rename([a, b, c, d], e as u32),
-        SYS_statfs => concerning(
-            data.followed(thread, WORKING_DIRECTORY, a)?
-                .is_relative()
-                .then_some(FileCall::Space),
-        ),
-        SYS_fstatfs => concerning(
-            data.descriptor(thread, a)?
-                .name
-                .is_relative()
-                .then_some(FileCall::Space),
-        ),
+        SYS_statfs => {
+            concerning(data.followed(thread, WORKING_DIRECTORY, a)?.is_relative().then_some(FileCall::Space))
+        }
+        SYS_fstatfs => concerning(data.descriptor(thread, a)?.name.is_relative().then_some(FileCall::Space)),
         _ => concerning(None),
     }
 }
@@ -155,8 +137,7 @@ impl Decoder<'_> {
 
     /// What the path leads to, if it exists. A symbolic link is followed.
     fn followed(&self, directory: u64, path: u64) -> Option<Target> {
-        self.data
-            .existing(&self.data.followed(self.thread, directory, path).ok()?)
+        self.data.existing(&self.data.followed(self.thread, directory, path).ok()?)
     }
 
     /// The length of a copy between descriptors is unknown: it counts as a write of the rest of the file, and of one more page.
@@ -174,16 +155,10 @@ impl Decoder<'_> {
             return Ok(FileCall::WriteOutside(target, is_synchronous));
         }
         let appends = flags & O_APPEND != 0 || options & RWF_APPEND != 0;
-        let start = if appends {
-            target.about.len()
-        } else {
-            offset.unwrap_or(position)
-        };
+        let start = if appends { target.about.len() } else { offset.unwrap_or(position) };
         // The kernel refuses a negative offset, and writes at most 2 GiB at once.
         concerning(i64::try_from(start).ok())?;
-        let len = len()
-            .unwrap_or(target.about.len().saturating_sub(start) + PAGE_BYTES)
-            .min(i32::MAX as u64);
+        let len = len().unwrap_or(target.about.len().saturating_sub(start) + PAGE_BYTES).min(i32::MAX as u64);
         Ok(FileCall::Write(Write {
             target,
             descriptor,
@@ -206,17 +181,12 @@ impl Decoder<'_> {
         let (descriptor, options) = (operation >> 32, (options >> 32) as i32);
         match operation as u16 {
             AIO_PWRITE => self.write(descriptor, Some(offset), || Some(count), options),
-            AIO_PWRITEV => self.write(
-                descriptor,
-                Some(offset),
-                || Some(self.length_of_vectors(buffer, count)),
-                options,
-            ),
-            sync @ (AIO_FSYNC | AIO_FDSYNC) => Ok(Sync::of(
-                self.data.descriptor(self.thread, descriptor)?,
-                WHOLE_FILE,
-                sync == AIO_FDSYNC,
-            )),
+            AIO_PWRITEV => {
+                self.write(descriptor, Some(offset), || Some(self.length_of_vectors(buffer, count)), options)
+            }
+            sync @ (AIO_FSYNC | AIO_FDSYNC) => {
+                Ok(Sync::of(self.data.descriptor(self.thread, descriptor)?, WHOLE_FILE, sync == AIO_FDSYNC))
+            }
             _ => concerning(None),
         }
     }
@@ -258,18 +228,11 @@ impl Decoder<'_> {
 
     fn link(&self, directory: u64, path: u64) -> io::Result<FileCall> {
         let name = self.data.entry(self.thread, directory, path)?;
-        concerning(
-            self.data
-                .existing(&name)
-                .is_none()
-                .then(|| naming(Operation::Create, name, false)),
-        )
+        concerning(self.data.existing(&name).is_none().then(|| naming(Operation::Create, name, false)))
     }
 
     fn remove(&self, directory: u64, path: u64) -> io::Result<FileCall> {
-        let target = self
-            .data
-            .existing(&self.data.entry(self.thread, directory, path)?);
+        let target = self.data.existing(&self.data.entry(self.thread, directory, path)?);
         // A socket or the like holds no data.
         let target = target.filter(|target| {
             target.name.is_relative()
@@ -289,15 +252,7 @@ impl Decoder<'_> {
         let to = self.data.entry(self.thread, new_directory, new)?;
         concerning(self.data.existing(&from))?;
         let exchanges = flags & RENAME_EXCHANGE != 0;
-        Ok(FileCall::Name(
-            Operation::Rename,
-            NameChange {
-                from: Some(from),
-                to,
-                exchanges,
-                is_new: false,
-            },
-        ))
+        Ok(FileCall::Name(Operation::Rename, NameChange { from: Some(from), to, exchanges, is_new: false }))
     }
 }
 
@@ -309,13 +264,5 @@ fn resize(target: Target, len: u64, is_rewrite: bool) -> Option<FileCall> {
 }
 
 fn naming(operation: Operation, to: PathBuf, is_new: bool) -> FileCall {
-    FileCall::Name(
-        operation,
-        NameChange {
-            from: None,
-            to,
-            exchanges: false,
-            is_new,
-        },
-    )
+    FileCall::Name(operation, NameChange { from: None, to, exchanges: false, is_new })
 }

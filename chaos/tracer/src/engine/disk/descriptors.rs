@@ -23,10 +23,7 @@ pub(in crate::engine) struct Descriptors {
 }
 
 fn file_of((process, number): Descriptor) -> Option<Inode> {
-    fs::metadata(process.proc(format_args!("fd/{number}")))
-        .ok()
-        .as_ref()
-        .map(inode)
+    fs::metadata(process.proc(format_args!("fd/{number}"))).ok().as_ref().map(inode)
 }
 
 impl Descriptors {
@@ -52,15 +49,8 @@ impl Descriptors {
     pub(super) fn is_mapped(&self, (_, number): Inode) -> bool {
         let number = number.to_string();
         let is_mapping = |line: &str| matches!(Vec::from_iter(line.splitn(6, ' '))[..], [_, "rw-s" | "-w-s" | "rwxs", _, _, inode, ..] if inode == number);
-        let mut maps = self
-            .processes
-            .iter()
-            .map(|process| fs::read(process.proc("maps")));
-        maps.any(|maps| {
-            maps.map_or(true, |maps| {
-                String::from_utf8_lossy(&maps).lines().any(is_mapping)
-            })
-        })
+        let mut maps = self.processes.iter().map(|process| fs::read(process.proc("maps")));
+        maps.any(|maps| maps.map_or(true, |maps| String::from_utf8_lossy(&maps).lines().any(is_mapping)))
     }
 
     /// A sync of a file has failed, which the thread that has made it with some descriptor is told.
@@ -77,9 +67,7 @@ impl Descriptors {
 
     /// Whether the sync of a file with this descriptor has to fail.
     pub(super) fn pay_error(&mut self, file: Inode, thread: Thread, number: u64) -> bool {
-        let owed = (!self.owed.is_empty())
-            .then(|| self.owed.remove(&(thread.process()?, number)))
-            .flatten();
+        let owed = (!self.owed.is_empty()).then(|| self.owed.remove(&(thread.process()?, number))).flatten();
         let is_owed = owed.is_some_and(|(owed, _)| owed == file);
         self.has_paid |= is_owed;
         is_owed
@@ -87,8 +75,7 @@ impl Descriptors {
 
     /// Forgets the descriptors that were closed, since a new one with the same number is owed nothing.
     pub(super) fn forget_closed(&mut self) {
-        self.owed
-            .retain(|descriptor, (file, _)| file_of(*descriptor) == Some(*file));
+        self.owed.retain(|descriptor, (file, _)| file_of(*descriptor) == Some(*file));
     }
 
     /// See [`Report::owes_errors`](crate::Report::owes_errors).

@@ -114,9 +114,8 @@ impl Disk {
 
     /// The node gets a new process.
     pub(super) fn note_start(&mut self, process: Thread) {
-        let outputs = ["fd/1", "fd/2"]
-            .into_iter()
-            .filter_map(|stream| std::fs::metadata(process.proc(stream)).ok());
+        let outputs =
+            ["fd/1", "fd/2"].into_iter().filter_map(|stream| std::fs::metadata(process.proc(stream)).ok());
         self.data.outputs = outputs.map(|about| inode(&about)).collect();
         self.descriptors.add(process);
         self.rules.note_start();
@@ -157,8 +156,7 @@ impl Disk {
 
     fn note_closed(&mut self) {
         self.descriptors.forget_closed();
-        self.journal
-            .note_closed(|file| self.descriptors.of(file).next().is_some());
+        self.journal.note_closed(|file| self.descriptors.of(file).next().is_some());
     }
 
     pub(super) fn remove_rule(&mut self, id: RuleId) -> Hits {
@@ -180,8 +178,7 @@ impl Disk {
         let now = Instant::now();
         if now >= self.next_writeback {
             self.note_closed();
-            self.journal
-                .note_unmapped(|file| self.descriptors.is_mapped(file));
+            self.journal.note_unmapped(|file| self.descriptors.is_mapped(file));
             self.journal.write_back();
             if !self.is_blocked() {
                 self.point = self
@@ -193,44 +190,28 @@ impl Disk {
             self.next_writeback = now + WRITEBACK_INTERVAL;
         }
         self.end_delays(|_, _, until| until.is_some_and(|until| until <= now));
-        if let Some(point) = self
-            .point
-            .take_if(|point| self.exclusive.is_none() && point.since + HOLD_AT_POINT <= now)
+        if let Some(point) =
+            self.point.take_if(|point| self.exclusive.is_none() && point.since + HOLD_AT_POINT <= now)
         {
             self.images.capture(point, &mut self.journal);
         }
         while !self.is_blocked()
             && let Some(index) = self.held.iter().position(|held| held.delays.is_empty())
         {
-            let Held {
-                call,
-                stage,
-                is_counted,
-                ..
-            } = self.held.remove(index);
+            let Held { call, stage, is_counted, .. } = self.held.remove(index);
             // The files may have changed meanwhile.
             if let Some(what) = self.decode_or_resume(call, stage) {
                 self.execute(call, stage, what, is_counted);
             }
         }
-        let ends = self
-            .held
-            .iter()
-            .flat_map(|held| &held.delays)
-            .filter_map(|(_, until)| *until);
-        let point = self
-            .point
-            .as_ref()
-            .filter(|_| self.exclusive.is_none())
-            .map(|point| point.since + HOLD_AT_POINT);
+        let ends = self.held.iter().flat_map(|held| &held.delays).filter_map(|(_, until)| *until);
+        let point =
+            self.point.as_ref().filter(|_| self.exclusive.is_none()).map(|point| point.since + HOLD_AT_POINT);
         ends.chain(point).fold(self.next_writeback, Instant::min)
     }
 
     fn end_delays(&mut self, has_ended: impl Fn(Thread, RuleId, Option<Instant>) -> bool) {
-        for Held {
-            call, since, delays, ..
-        } in &mut self.held
-        {
+        for Held { call, since, delays, .. } in &mut self.held {
             for (rule, _) in delays.extract_if(.., |(rule, until)| has_ended(call.thread, *rule, *until)) {
                 self.rules.update_hits(rule, |hits| hits.held += since.elapsed());
             }
@@ -242,13 +223,7 @@ impl Disk {
     }
 
     fn hold(&mut self, call: Call, stage: Stage, delays: Vec<(RuleId, Option<Instant>)>) {
-        self.held.push(Held {
-            call,
-            stage,
-            is_counted: false,
-            since: Instant::now(),
-            delays,
-        });
+        self.held.push(Held { call, stage, is_counted: false, since: Instant::now(), delays });
     }
 
     pub(super) fn enter(&mut self, call: Call) {
@@ -291,8 +266,7 @@ impl Disk {
         if let Err(error) = &decoded {
             // The files of a thread that was killed cannot be inspected either.
             if error.kind() != io::ErrorKind::NotFound && call.thread.call().is_some() {
-                self.journal
-                    .give_up(Some(format!("the calls of {} ({error})", call.thread.program())));
+                self.journal.give_up(Some(format!("the calls of {} ({error})", call.thread.program())));
             }
             call.thread.resume();
         }
@@ -306,15 +280,9 @@ impl Disk {
             _ => PAGE_BYTES,
         };
         let mut until = Instant::now();
-        let rules = self.rules.hit(what, |action| {
-            matches!(action, Action::Stall | Action::Slow { .. })
-        });
+        let rules = self.rules.hit(what, |action| matches!(action, Action::Stall | Action::Slow { .. }));
         let delays = rules.map(|(id, action)| {
-            let Action::Slow {
-                delay,
-                bytes_per_second,
-            } = action
-            else {
+            let Action::Slow { delay, bytes_per_second } = action else {
                 return (id, None);
             };
             if let Some(rate) = bytes_per_second {
@@ -339,16 +307,7 @@ impl Disk {
         }
         if self.is_blocked() {
             let (since, delays) = (Instant::now(), Vec::new());
-            return self.held.insert(
-                0,
-                Held {
-                    call,
-                    stage,
-                    is_counted: true,
-                    since,
-                    delays,
-                },
-            );
+            return self.held.insert(0, Held { call, stage, is_counted: true, since, delays });
         }
         // `msync` has none.
         let descriptor = (call.number() != libc::SYS_msync).then(|| match (&what, stage) {
@@ -359,11 +318,7 @@ impl Disk {
         let disturbed = match (&what, stage) {
             // Its sync has to fail before the position of its descriptor moves.
             (FileCall::Write(write), _) if write.is_synchronous && !write.is_positioned => self
-                .disturb(
-                    call,
-                    &Sync::of(write.target.clone(), WHOLE_FILE, true),
-                    descriptor,
-                )
+                .disturb(call, &Sync::of(write.target.clone(), WHOLE_FILE, true), descriptor)
                 .and_then(|_| self.disturb(call, &what, descriptor)),
             (_, Stage::Flush(.., false)) => Ok(None),
             _ => self.disturb(call, &what, descriptor),
@@ -389,15 +344,7 @@ impl Disk {
             _ => self.exclusive.is_some(),
         };
         if needs_exit || may_break {
-            self.running.insert(
-                call.thread,
-                Running {
-                    call,
-                    what,
-                    kind,
-                    since,
-                },
-            );
+            self.running.insert(call.thread, Running { call, what, kind, since });
             call.thread.resume_until_exit();
         } else {
             call.thread.resume();
@@ -412,18 +359,12 @@ impl Disk {
         descriptor: Option<u64>,
     ) -> Result<Option<Call>, Errno> {
         if let (FileCall::Sync(syncs), Some(number)) = (what, descriptor)
-            && self
-                .descriptors
-                .pay_error(inode(&syncs[0].target.about), call.thread, number)
+            && self.descriptors.pay_error(inode(&syncs[0].target.about), call.thread, number)
         {
             self.witnesses.extend(call.thread.process());
             return Err(Errno::EIO);
         }
-        let write = if let FileCall::Write(write) = what {
-            Some(write)
-        } else {
-            None
-        };
+        let write = if let FileCall::Write(write) = what { Some(write) } else { None };
         let half = || write.and_then(|write| write.shortened(call, write.len() / 2));
         let applies = |action| match action {
             Action::IoError { .. } => true,
@@ -438,8 +379,7 @@ impl Disk {
             (Action::IoError { seed }, FileCall::Sync(syncs)) => {
                 let target = &syncs[0].target;
                 if target.about.is_file() {
-                    self.descriptors
-                        .owe_error(inode(&target.about), call.thread, descriptor);
+                    self.descriptors.owe_error(inode(&target.about), call.thread, descriptor);
                 }
                 self.rules.update_hits(id, |hits| {
                     hits.bytes_dropped += self.journal.fail_sync(target, seed.wrapping_add(hits.calls))
@@ -448,10 +388,9 @@ impl Disk {
                 Err(Errno::EIO)
             }
             (Action::IoError { .. }, _) => Err(Errno::EIO),
-            (Action::Full { .. }, _) => write
-                .and_then(|write| write.shortened(call, write.room()))
-                .map(Some)
-                .ok_or(Errno::ENOSPC),
+            (Action::Full { .. }, _) => {
+                write.and_then(|write| write.shortened(call, write.room())).map(Some).ok_or(Errno::ENOSPC)
+            }
             _ => Ok(half()),
         }
     }
@@ -515,12 +454,8 @@ impl Disk {
     /// Handles the exit of any call, and lets its thread go on in its turn.
     pub(super) fn exit(&mut self, thread: Thread) {
         let result = thread.call().map(|ended| ended.result());
-        let Some(Running {
-            call,
-            what,
-            kind,
-            since,
-        }) = self.finish(thread, result.is_some_and(|result| result < 0))
+        let Some(Running { call, what, kind, since }) =
+            self.finish(thread, result.is_some_and(|result| result < 0))
         else {
             return thread.resume();
         };
@@ -544,10 +479,7 @@ impl Disk {
             }
             FileCall::Space => {
                 // The free blocks, and those of them that are available to users.
-                thread.write(
-                    call.arguments()[1] + offset_of!(libc::statfs, f_bfree) as u64,
-                    &[0, 0],
-                );
+                thread.write(call.arguments()[1] + offset_of!(libc::statfs, f_bfree) as u64, &[0, 0]);
                 thread.resume();
             }
             _ if self.rules.is_at_breakpoint() => self.hold(call, Stage::Return, Vec::new()),

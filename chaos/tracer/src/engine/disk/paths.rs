@@ -60,19 +60,12 @@ impl DataDirectory {
             let (parent, name) = given.parent().zip(given.file_name()).ok_or(error)?;
             parent.canonicalize().map(|parent| parent.join(name))
         })?;
-        Ok(DataDirectory {
-            real,
-            given: given.to_owned(),
-            outputs: Vec::new(),
-        })
+        Ok(DataDirectory { real, given: given.to_owned(), outputs: Vec::new() })
     }
 
     /// See [`Target::name`].
     fn name(&self, path: &Path) -> PathBuf {
-        match path
-            .strip_prefix(&self.real)
-            .or_else(|_| path.strip_prefix(&self.given))
-        {
+        match path.strip_prefix(&self.real).or_else(|_| path.strip_prefix(&self.given)) {
             Ok(name) if name.as_os_str().is_empty() => ".".into(),
             name => name.unwrap_or(path).to_owned(),
         }
@@ -83,20 +76,13 @@ impl DataDirectory {
         let path = thread.proc(format_args!("fd/{}", descriptor as i32));
         let link = Some(fs::read_link(&path)?).filter(|link| link.is_absolute());
         let name = self.name(&link.ok_or(io::ErrorKind::NotFound)?);
-        Ok(Target {
-            about: fs::metadata(&path)?,
-            name,
-            path,
-        })
+        Ok(Target { about: fs::metadata(&path)?, name, path })
     }
 
     /// The [name](Target::name) for the path at `address`, which need not exist. A relative path starts at the descriptor `directory`.
     pub(super) fn entry(&self, thread: Thread, directory: u64, address: u64) -> io::Result<PathBuf> {
         let path = reachable(thread, directory as i32, address)?;
-        let (parent, name) = path
-            .parent()
-            .zip(path.file_name())
-            .ok_or(io::ErrorKind::NotFound)?;
+        let (parent, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::NotFound)?;
         Ok(self.name(&resolved(parent)?.join(name)))
     }
 
@@ -108,11 +94,7 @@ impl DataDirectory {
     /// What has this name. A symbolic link is not followed.
     pub(super) fn existing(&self, name: &Path) -> Option<Target> {
         let path: PathBuf = self.real.join(name).components().collect();
-        Some(Target {
-            about: fs::symlink_metadata(&path).ok()?,
-            name: name.to_owned(),
-            path,
-        })
+        Some(Target { about: fs::symlink_metadata(&path).ok()?, name: name.to_owned(), path })
     }
 
     /// The files that have names and are shared at these addresses, each with its bytes there.
@@ -122,23 +104,14 @@ impl DataDirectory {
             let (all, mut fields) = (mapped_range(line)?, line.split(' ').skip(1));
             let (start, end) = (
                 all.start.max(addresses.start),
-                all.end
-                    .min(addresses.end.div_ceil(PAGE_BYTES).saturating_mul(PAGE_BYTES)),
+                all.end.min(addresses.end.div_ceil(PAGE_BYTES).saturating_mul(PAGE_BYTES)),
             );
-            fields
-                .next()
-                .filter(|permissions| start < end && permissions.ends_with('s'))?;
+            fields.next().filter(|permissions| start < end && permissions.ends_with('s'))?;
             let offset = u64::from_str_radix(fields.next()?, 16).ok()?;
             let target = self.existing(&self.name(line[line.find('/')?..].as_ref()))?;
-            target
-                .about
-                .is_file()
-                .then(|| (target, offset + (start - all.start)..offset + (end - all.start)))
+            target.about.is_file().then(|| (target, offset + (start - all.start)..offset + (end - all.start)))
         };
-        String::from_utf8_lossy(&maps)
-            .lines()
-            .filter_map(mapping)
-            .collect()
+        String::from_utf8_lossy(&maps).lines().filter_map(mapping).collect()
     }
 }
 
@@ -168,8 +141,6 @@ fn resolved(path: &Path) -> io::Result<PathBuf> {
 
 /// The addresses in a line of `/proc/PID/maps`.
 pub(in crate::engine) fn mapped_range(line: &str) -> Option<Range<u64>> {
-    let mut ends = line
-        .split(['-', ' '])
-        .map(|end| u64::from_str_radix(end, 16).ok());
+    let mut ends = line.split(['-', ' ']).map(|end| u64::from_str_radix(end, 16).ok());
     Some(ends.next()??..ends.next()??)
 }

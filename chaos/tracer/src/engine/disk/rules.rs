@@ -64,11 +64,8 @@ impl ActiveRule {
             Operation::Rename => &[Moment::After, Moment::Before],
             _ => &[Moment::After],
         };
-        let mut points = sides.iter().map(|&moment| CrashPoint {
-            operation,
-            files: files.to_owned(),
-            moment,
-        });
+        let mut points =
+            sides.iter().map(|&moment| CrashPoint { operation, files: files.to_owned(), moment });
         let point =
             points.find(|point| !sight.known.contains(point) || self.since.elapsed() >= sight.patience)?;
         Some((point.moment, Some(point)))
@@ -83,9 +80,8 @@ impl ActiveRule {
         self.hits.calls += 1;
         if self.hits.first.is_none() {
             self.unnoticed_since = Some(Instant::now());
-            self.hits.first = call
-                .operation()
-                .map(|(operation, [name, _])| (operation, name.display().to_string()));
+            self.hits.first =
+                call.operation().map(|(operation, [name, _])| (operation, name.display().to_string()));
         }
         true
     }
@@ -118,10 +114,7 @@ impl Rules {
 
     pub(super) fn drop_unnoticed_breakpoints(&mut self) {
         self.0.retain(|_, active| {
-            !active.is_reached()
-                || active
-                    .unnoticed_since
-                    .is_none_or(|since| since.elapsed() < UNNOTICED_MAX)
+            !active.is_reached() || active.unnoticed_since.is_none_or(|since| since.elapsed() < UNNOTICED_MAX)
         });
     }
 
@@ -177,14 +170,10 @@ impl Rules {
     pub(super) fn pass(&mut self, call: &FileCall, kind: Option<&str>) -> bool {
         let mut may_break = false;
         for active in self.0.values_mut() {
-            if active
-                .point(call, kind)
-                .is_some_and(|(side, _)| side == Moment::After)
-            {
+            if active.point(call, kind).is_some_and(|(side, _)| side == Moment::After) {
                 may_break = true;
-            } else if let Some((operation, names)) = call
-                .operation()
-                .filter(|_| active.rule.first_sight.is_some() && active.matches(call))
+            } else if let Some((operation, names)) =
+                call.operation().filter(|_| active.rule.first_sight.is_some() && active.matches(call))
             {
                 *active
                     .passed
@@ -196,28 +185,15 @@ impl Rules {
     }
 
     pub(super) fn is_at_breakpoint(&self) -> bool {
-        self.0
-            .values()
-            .any(|active| active.is_reached() && !active.has_ended)
+        self.0.values().any(|active| active.is_reached() && !active.has_ended)
     }
 
     /// Whether a question for the free space finds none, which then counts as a hit.
     pub(super) fn shows_full_disk(&mut self) -> bool {
         let is_full = |active: &&mut ActiveRule| {
             active.is_in_force()
-                && matches!(
-                    active.rule,
-                    Rule {
-                        action: Action::Full { .. },
-                        files: None,
-                        count: None,
-                        ..
-                    }
-                )
+                && matches!(active.rule, Rule { action: Action::Full { .. }, files: None, count: None, .. })
         };
-        self.0
-            .values_mut()
-            .find(is_full)
-            .is_some_and(|active| active.count(&FileCall::Space))
+        self.0.values_mut().find(is_full).is_some_and(|active| active.count(&FileCall::Space))
     }
 }

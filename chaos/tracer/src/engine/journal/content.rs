@@ -69,18 +69,12 @@ pub(in crate::engine) fn data_ranges(file: &File, bytes: Range<u64>) -> impl Ite
 
 fn pages_of(bytes: &Range<u64>) -> Range<u64> {
     let first = bytes.start / PAGE_BYTES;
-    first..if bytes.is_empty() {
-        first
-    } else {
-        bytes.end.div_ceil(PAGE_BYTES)
-    }
+    first..if bytes.is_empty() { first } else { bytes.end.div_ceil(PAGE_BYTES) }
 }
 
 fn trimmed(page: &[u8]) -> &[u8] {
     static ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
-    let last = (*page != ZEROS[..page.len()])
-        .then(|| page.iter().rposition(|byte| *byte != 0))
-        .flatten();
+    let last = (*page != ZEROS[..page.len()]).then(|| page.iter().rposition(|byte| *byte != 0)).flatten();
     &page[..last.map_or(0, |last| last + 1)]
 }
 
@@ -134,10 +128,7 @@ impl Content {
     fn read_pages(&self, bytes: &Range<u64>) -> io::Result<Option<BTreeMap<u64, Page>>> {
         let mut pages = BTreeMap::new();
         let whole = bytes.start / PAGE_BYTES * PAGE_BYTES..bytes.end;
-        let (ranges, mut buffer) = (
-            data_ranges(&self.file, whole).map(|range| pages_of(&range)),
-            Vec::new(),
-        );
+        let (ranges, mut buffer) = (data_ranges(&self.file, whole).map(|range| pages_of(&range)), Vec::new());
         for chunk in ranges.flat_map(|range| {
             range
                 .clone()
@@ -156,12 +147,7 @@ impl Content {
                 } else {
                     None
                 };
-                pages.insert(
-                    number,
-                    known
-                        .filter(|known| **known == *page)
-                        .unwrap_or_else(|| page.into()),
-                );
+                pages.insert(number, known.filter(|known| **known == *page).unwrap_or_else(|| page.into()));
             }
             if pages.len() as u64 * PAGE_BYTES > SAVED_BYTES_MAX {
                 return Ok(None);
@@ -200,12 +186,8 @@ impl Content {
         if matches!(self.access, Access::Calls) {
             match self.read_pages(&WHOLE_FILE)? {
                 Some(pages) => {
-                    self.access = Access::Mapped(
-                        pages
-                            .into_iter()
-                            .map(|(number, page)| (number, Some(page)))
-                            .collect(),
-                    )
+                    self.access =
+                        Access::Mapped(pages.into_iter().map(|(number, page)| (number, Some(page))).collect())
                 }
                 None => self.lose_sight(TOO_LARGE_TO_COPY),
             }
@@ -229,21 +211,11 @@ impl Content {
             pages.entry(*number).or_default();
         }
         let replaced = pages.into_iter().filter_map(|(number, now)| {
-            let old = known
-                .insert(number, Some(Rc::clone(&now)))
-                .unwrap_or(Some(Page::default()))?;
+            let old = known.insert(number, Some(Rc::clone(&now))).unwrap_or(Some(Page::default()))?;
             (old != now).then_some((number, old))
         });
         for (number, old) in Vec::from_iter(replaced) {
-            self.push(
-                number,
-                Version {
-                    at,
-                    old,
-                    is_direct: false,
-                    allocates: false,
-                },
-            );
+            self.push(number, Version { at, old, is_direct: false, allocates: false });
         }
         Ok(())
     }
@@ -275,27 +247,14 @@ impl Content {
             let start = page * PAGE_BYTES;
             let allocates = start >= len
                 || lseek(&*self.file, start.cast_signed(), Whence::SeekData) != Ok(start.cast_signed());
-            let old = if allocates {
-                Page::default()
-            } else {
-                read_page(&self.file, page)?
-            };
-            self.change(
-                page,
-                Version {
-                    at,
-                    old,
-                    is_direct,
-                    allocates,
-                },
-            );
+            let old = if allocates { Page::default() } else { read_page(&self.file, page)? };
+            self.change(page, Version { at, old, is_direct, allocates });
         }
-        self.lengths
-            .extend((bytes.end > len && !bytes.is_empty()).then_some(Length {
-                at,
-                old: len,
-                resize: None,
-            }));
+        self.lengths.extend((bytes.end > len && !bytes.is_empty()).then_some(Length {
+            at,
+            old: len,
+            resize: None,
+        }));
         Ok(())
     }
 
@@ -306,27 +265,14 @@ impl Content {
         at: Sequence,
     ) -> io::Result<Option<Resizing>> {
         self.observe(&cleared, at - 1)?;
-        let pages = if cleared.is_empty() {
-            Some(BTreeMap::new())
-        } else {
-            self.read_pages(&cleared)?
-        };
-        let length = Length {
-            at,
-            old: self.len()?,
-            resize: Some(Resize {
-                cleared,
-                sets_length: false,
-            }),
-        };
+        let pages = if cleared.is_empty() { Some(BTreeMap::new()) } else { self.read_pages(&cleared)? };
+        let length = Length { at, old: self.len()?, resize: Some(Resize { cleared, sets_length: false }) };
         Ok(pages.map(|pages| Resizing(length, pages)))
     }
 
     pub(super) fn after_resize(&mut self, Resizing(mut length, mut pages): Resizing) -> io::Result<()> {
-        let Some(Resize { cleared, sets_length }) = length
-            .resize
-            .as_mut()
-            .filter(|_| !matches!(self.access, Access::Unseen(_)))
+        let Some(Resize { cleared, sets_length }) =
+            length.resize.as_mut().filter(|_| !matches!(self.access, Access::Unseen(_)))
         else {
             return Ok(());
         };
@@ -336,22 +282,11 @@ impl Content {
         }
         // Data may have moved into holes.
         let filled = self.read_pages(cleared)?.unwrap_or_default();
-        for number in filled
-            .keys()
-            .chain(self.dropped.range(pages_of(cleared)).map(|(number, _)| number))
-        {
+        for number in filled.keys().chain(self.dropped.range(pages_of(cleared)).map(|(number, _)| number)) {
             pages.entry(*number).or_default();
         }
         for (page, old) in pages {
-            self.change(
-                page,
-                Version {
-                    at: length.at,
-                    old,
-                    is_direct: false,
-                    allocates: false,
-                },
-            );
+            self.change(page, Version { at: length.at, old, is_direct: false, allocates: false });
         }
         self.lengths.push(length);
         Ok(())
@@ -374,13 +309,7 @@ impl Content {
             .filter(|index| self.lengths[*index].resize.is_none())
         {
             if end < self.lengths.get(index + 1).map_or(len, |next| next.old) {
-                self.lengths.insert(
-                    index + 1,
-                    Length {
-                        old: end,
-                        ..self.lengths[index].clone()
-                    },
-                );
+                self.lengths.insert(index + 1, Length { old: end, ..self.lengths[index].clone() });
             }
             self.allocations.push((at, Allocation::Reservation));
         }
@@ -388,10 +317,7 @@ impl Content {
 
     /// The last change of the file's metadata that ext4 has to commit for a sync of these bytes that began `at` some point.
     pub(super) fn last_metadata(&self, bytes: &Range<u64>, at: Sequence) -> Option<Sequence> {
-        let versions = self
-            .pages
-            .range(pages_of(bytes))
-            .flat_map(|(_, versions)| versions);
+        let versions = self.pages.range(pages_of(bytes)).flat_map(|(_, versions)| versions);
         let allocations = versions.filter(|version| version.allocates && version.at < at);
         // The allocation of blocks is delayed until the data is written.
         let allocations = allocations.map(|version| {
@@ -410,36 +336,19 @@ impl Content {
 
     /// Makes durable what these bytes had `before` some point, with the length that they need.
     pub(super) fn sync(&mut self, bytes: &Range<u64>, before: Sequence) {
-        let later = self
-            .lengths
-            .split_off(self.lengths.partition_point(|length| length.at < before));
+        let later = self.lengths.split_off(self.lengths.partition_point(|length| length.at < before));
         let mut synced = std::mem::take(&mut self.lengths);
         let first_append = synced.iter().rposition(Length::is_set).map_or(0, |last| last + 1);
         let appends = Vec::from_iter(synced.extract_if(first_append.., |length| length.resize.is_none()));
-        let len = later
-            .first()
-            .map_or_else(|| self.len().unwrap_or(0), |length| length.old);
-        let last_written = self
-            .pages
-            .range(pages_of(bytes))
-            .next_back()
-            .map_or(0, |(page, _)| (page + 1) * PAGE_BYTES);
-        let needed = if *bytes == WHOLE_FILE {
-            len
-        } else {
-            last_written.min(bytes.end)
-        };
-        let raised = appends.into_iter().map(|length| Length {
-            old: length.old.max(needed),
-            ..length
-        });
+        let len = later.first().map_or_else(|| self.len().unwrap_or(0), |length| length.old);
+        let last_written =
+            self.pages.range(pages_of(bytes)).next_back().map_or(0, |(page, _)| (page + 1) * PAGE_BYTES);
+        let needed = if *bytes == WHOLE_FILE { len } else { last_written.min(bytes.end) };
+        let raised = appends.into_iter().map(|length| Length { old: length.old.max(needed), ..length });
         self.lengths = raised.filter(|length| length.old < len).chain(later).collect();
         self.pages.retain(|page, versions| {
             let clears = |length: &&Length| {
-                length
-                    .resize
-                    .as_ref()
-                    .is_some_and(|resize| resize.settles(*page, versions))
+                length.resize.as_ref().is_some_and(|resize| resize.settles(*page, versions))
             };
             let from = if pages_of(bytes).contains(page) {
                 before
@@ -464,12 +373,9 @@ impl Content {
         }
         let (before, len, mut failed) = (self.bytes_dropped(), self.len()?, Vec::new());
         let last_resize = |page, versions| {
-            self.lengths.iter().rfind(|length| {
-                length
-                    .resize
-                    .as_ref()
-                    .is_some_and(|resize| resize.settles(page, versions))
-            })
+            self.lengths
+                .iter()
+                .rfind(|length| length.resize.as_ref().is_some_and(|resize| resize.settles(page, versions)))
         };
         for (&page, versions) in self.pages.range(..len.div_ceil(PAGE_BYTES)) {
             let written = versions
@@ -477,9 +383,7 @@ impl Content {
                 .find(|version| last_resize(page, versions).is_none_or(|resize| version.at > resize.at));
             let now = read_page(&self.file, page)?;
             failed.extend(
-                written
-                    .filter(|version| version.old != now)
-                    .map(|version| (page, Rc::clone(&version.old))),
+                written.filter(|version| version.old != now).map(|version| (page, Rc::clone(&version.old))),
             );
         }
         if let Some(&(certain, _)) = failed.get(rng.random_range(0..=failed.len() * 2)) {
@@ -496,10 +400,7 @@ impl Content {
 
     pub(super) fn bytes_dropped(&self) -> u64 {
         let len = self.len().unwrap_or(0);
-        self.dropped
-            .keys()
-            .map(|page| len.saturating_sub(page * PAGE_BYTES).min(PAGE_BYTES))
-            .sum()
+        self.dropped.keys().map(|page| len.saturating_sub(page * PAGE_BYTES).min(PAGE_BYTES)).sum()
     }
 
     /// Replaces the pages of failed syncs with what the disk has.

@@ -103,10 +103,7 @@ impl Journal {
 
     /// Forgets everything if the data was replaced while the node was down, as by a backup.
     pub(super) fn note_start(&mut self) {
-        let known = self
-            .directory
-            .as_ref()
-            .and_then(|directory| directory.metadata().ok());
+        let known = self.directory.as_ref().and_then(|directory| directory.metadata().ok());
         if known.is_some_and(|known| Some(inode(&known)) != inode_at(&self.root)) {
             self.forget();
         }
@@ -145,8 +142,7 @@ impl Journal {
     /// A file outside of the data directory is written.
     pub(super) fn write_outside(&mut self, target: &Target, is_synchronous: bool) {
         let at = Some(self.next()).filter(|_| !is_synchronous);
-        self.unseen
-            .add_outside("writes to", &target.name, inode(&target.about), at);
+        self.unseen.add_outside("writes to", &target.name, inode(&target.about), at);
     }
 
     fn open_directory(&mut self) {
@@ -175,12 +171,9 @@ impl Journal {
             }
             // The thread was killed, so its call has no effect.
             Err(_) if !target.path.exists() => {}
-            Err(error) => self.unseen.add(
-                None,
-                self.unseen
-                    .describe("writes to", &target.name, &error.to_string()),
-                at,
-            ),
+            Err(error) => {
+                self.unseen.add(None, self.unseen.describe("writes to", &target.name, &error.to_string()), at)
+            }
         }
         None
     }
@@ -214,8 +207,7 @@ impl Journal {
         if target.name.is_relative() {
             self.update(target, |content, _| content.before_mapping());
         } else {
-            self.unseen
-                .add_outside("stores into", &target.name, inode(&target.about), Some(LASTING));
+            self.unseen.add_outside("stores into", &target.name, inode(&target.about), Some(LASTING));
         }
     }
 
@@ -250,9 +242,7 @@ impl Journal {
         let (at, names) = (self.next(), || change.from.iter().chain([&change.to]));
         if names().all(|name| name.is_absolute()) {
             let directory = change.to.parent().and_then(inode_at).unwrap_or_default();
-            return self
-                .unseen
-                .rename_outside(change, directory, inode_at(&change.to), at);
+            return self.unseen.rename_outside(change, directory, inode_at(&change.to), at);
         }
         if names().any(|name| name.is_absolute() || name == Path::new(".")) {
             let what = self.unseen.describe(
@@ -266,11 +256,9 @@ impl Journal {
         match names::Pending::new(change, &self.root, &self.links, at) {
             Ok(pending) => self.pending = Some(Pending::Naming(Box::new(pending))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => self.give_up(self.unseen.describe(
-                "a change of the name",
-                &change.to,
-                &error.to_string(),
-            )),
+            Err(error) => {
+                self.give_up(self.unseen.describe("a change of the name", &change.to, &error.to_string()))
+            }
         }
     }
 
@@ -309,18 +297,14 @@ impl Journal {
     }
 
     pub(super) fn unsynced_bytes(&self, target: &Target) -> u64 {
-        self.files
-            .get(&inode(&target.about))
-            .map_or(0, Content::unsynced_bytes)
+        self.files.get(&inode(&target.about)).map_or(0, Content::unsynced_bytes)
     }
 
     /// Notes which of the files that were opened with `O_TRUNC` are closed by now.
     pub(super) fn note_closed(&mut self, is_open: impl Fn(Inode) -> bool) {
         let at = self.next();
-        for (_, content) in self
-            .files
-            .iter_mut()
-            .filter(|(key, content)| content.is_rewritten && !is_open(**key))
+        for (_, content) in
+            self.files.iter_mut().filter(|(key, content)| content.is_rewritten && !is_open(**key))
         {
             content.is_rewritten = false;
             content.write_out(Allocation::WholeWriteOut, at);
@@ -355,15 +339,7 @@ impl Journal {
     }
 
     /// A sync that began `at` some point has succeeded.
-    pub(super) fn after_sync(
-        &mut self,
-        Sync {
-            target,
-            bytes,
-            is_data_only,
-        }: &Sync,
-        at: Sequence,
-    ) {
+    pub(super) fn after_sync(&mut self, Sync { target, bytes, is_data_only }: &Sync, at: Sequence) {
         let key = inode(&target.about);
         self.flushed = self.flushed.max(at);
         self.unseen.sync(Some(key), at);
@@ -373,9 +349,7 @@ impl Journal {
             return self.names.sync(key, at);
         }
         let content = self.files.get_mut(&key);
-        let metadata = content
-            .as_ref()
-            .and_then(|content| content.last_metadata(bytes, at));
+        let metadata = content.as_ref().and_then(|content| content.last_metadata(bytes, at));
         let metadata = metadata.max(self.names.last_of(key, *is_data_only, at));
         self.committed = self.committed.max(metadata.map_or(0, |last| last + 1));
         if content.is_some_and(|content| {
@@ -390,18 +364,14 @@ impl Journal {
     pub(super) fn after_sync_all(&mut self, at: Sequence) {
         self.names.sync_all(at);
         self.unseen.sync(None, at);
-        self.files
-            .values_mut()
-            .for_each(|content| content.sync(&WHOLE_FILE, at));
+        self.files.values_mut().for_each(|content| content.sync(&WHOLE_FILE, at));
         self.files.retain(|_, content| content.is_needed());
     }
 
     /// Returns the number of bytes that now count as clean, although the disk lacks them.
     pub(super) fn fail_sync(&mut self, target: &Target, seed: u64) -> u64 {
         let content = self.files.get_mut(&inode(&target.about));
-        content
-            .and_then(|content| content.fail_sync(&mut ChaCha8Rng::seed_from_u64(seed)).ok())
-            .unwrap_or(0)
+        content.and_then(|content| content.fail_sync(&mut ChaCha8Rng::seed_from_u64(seed)).ok()).unwrap_or(0)
     }
 
     pub(super) fn bytes_dropped(&self) -> u64 {
@@ -409,11 +379,7 @@ impl Journal {
     }
 
     pub(super) fn bytes_inherited(&self) -> u64 {
-        self.files
-            .values()
-            .filter(|content| content.is_inherited)
-            .map(Content::bytes_dropped)
-            .sum()
+        self.files.values().filter(|content| content.is_inherited).map(Content::bytes_dropped).sum()
     }
 
     pub(super) fn evict(&mut self) -> io::Result<()> {
@@ -427,12 +393,8 @@ impl Journal {
         }
         let at = self.next();
         self.seconds.push_back((Instant::now(), at));
-        let before = |age| {
-            self.seconds
-                .iter()
-                .rfind(|(time, _)| time.elapsed() >= age)
-                .map_or(0, |(_, at)| *at)
-        };
+        let before =
+            |age| self.seconds.iter().rfind(|(time, _)| time.elapsed() >= age).map_or(0, |(_, at)| *at);
         let (committed, written) = (before(COMMIT_INTERVAL), before(WRITEBACK_AGE));
         (self.committed, self.aged) = (self.committed.max(committed), committed);
         self.seconds.retain(|(_, at)| *at > written);
@@ -461,18 +423,12 @@ impl Journal {
 
     pub(super) fn unsynced(&mut self) -> io::Result<Unsynced> {
         self.before_sync(None);
-        let files = self
-            .files
-            .values()
-            .filter_map(|content| content.history(self.flushed, self.aged).transpose());
+        let files =
+            self.files.values().filter_map(|content| content.history(self.flushed, self.aged).transpose());
         let mut files = files.collect::<io::Result<Vec<_>>>()?;
         // The numbers of inodes differ from run to run.
         files.sort_by(|one, other| one.name.cmp(&other.name));
-        Ok(Unsynced {
-            files,
-            namings: self.names.namings(),
-            committed: self.committed,
-        })
+        Ok(Unsynced { files, namings: self.names.namings(), committed: self.committed })
     }
 
     /// Undoes what is not durable. No process of the node may be left. Returns the loss, and what was unseen.
@@ -482,21 +438,14 @@ impl Journal {
         torn: Option<u64>,
     ) -> io::Result<(Loss, BTreeSet<String>)> {
         let unsynced = self.unsynced()?;
-        let state = unsynced.state(
-            model,
-            &mut torn
-                .map_or(Strategy::ALL_LOST, Strategy::Torn)
-                .choices(&unsynced, model),
-        );
+        let state = unsynced
+            .state(model, &mut torn.map_or(Strategy::ALL_LOST, Strategy::Torn).choices(&unsynced, model));
         let unseen = self.unseen();
         self.undo(&state).map(|()| (state.loss, unseen))
     }
 
     pub(super) fn undo(&mut self, state: &State) -> io::Result<()> {
-        let files = self
-            .files
-            .iter()
-            .map(|(key, content)| (*key, Rc::clone(&content.file)));
+        let files = self.files.iter().map(|(key, content)| (*key, Rc::clone(&content.file)));
         let applied = Tree(self.names.handles().chain(files).collect()).apply(state);
         self.forget();
         applied

@@ -56,24 +56,15 @@ impl Pending {
         };
         let mut entry = |name: &PathBuf| -> io::Result<Entry> {
             let path = root.join(name);
-            let (directory, name) = path
-                .parent()
-                .zip(path.file_name())
-                .ok_or(io::ErrorKind::InvalidInput)?;
+            let (directory, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
             Ok((inode(&open(directory)?), name.to_owned()))
         };
-        let (from, to) = (
-            change.from.as_ref().map(&mut entry).transpose()?,
-            entry(&change.to)?,
-        );
+        let (from, to) = (change.from.as_ref().map(&mut entry).transpose()?, entry(&change.to)?);
         let before = open(&path).ok();
         let previous = before.clone().filter(|_| !change.exchanges);
         let link = previous.as_ref().filter(|about| !about.is_dir()).and_then(|_| {
             let link = links.join(at.to_string());
-            fs::create_dir_all(links)
-                .and_then(|()| fs::hard_link(&path, &link))
-                .ok()
-                .map(|()| Link(link))
+            fs::create_dir_all(links).and_then(|()| fs::hard_link(&path, &link)).ok().map(|()| Link(link))
         });
         let name = change.to.display();
         let shown = match &change.from {
@@ -82,27 +73,10 @@ impl Pending {
             None if previous.is_some() => format!("removal of {name}"),
             None => format!("creation of {name}"),
         };
-        let naming = Rc::new(Naming {
-            at,
-            from,
-            to,
-            exchanges: change.exchanges,
-            subject: None,
-            previous,
-            shown,
-        });
-        let recorded = Recorded {
-            naming,
-            is_new: change.is_new,
-            handles,
-            _link: link,
-        };
-        Ok(Pending {
-            to: change.to.clone(),
-            path,
-            before: before.as_ref().map(inode),
-            recorded,
-        })
+        let naming =
+            Rc::new(Naming { at, from, to, exchanges: change.exchanges, subject: None, previous, shown });
+        let recorded = Recorded { naming, is_new: change.is_new, handles, _link: link };
+        Ok(Pending { to: change.to.clone(), path, before: before.as_ref().map(inode), recorded })
     }
 
     /// The call has returned, or its thread was killed. In either case, the files tell whether it has had its effect.
@@ -121,11 +95,7 @@ impl Names {
     /// Returns the point before which the changes have had to become durable.
     pub(super) fn push(&mut self, recorded: Recorded) -> Sequence {
         self.0.push(recorded);
-        if self.0.len() > NAMINGS_MAX {
-            self.0.remove(0).naming.at + 1
-        } else {
-            0
-        }
+        if self.0.len() > NAMINGS_MAX { self.0.remove(0).naming.at + 1 } else { 0 }
     }
 
     pub(super) fn sync_all(&mut self, before: Sequence) {
@@ -150,32 +120,23 @@ impl Names {
             .0
             .iter()
             .filter(|recorded| recorded.naming.subject == Some(file) && recorded.naming.at < before);
-        own.rfind(|recorded| recorded.is_new || !is_data_only)
-            .map(|recorded| recorded.naming.at)
+        own.rfind(|recorded| recorded.is_new || !is_data_only).map(|recorded| recorded.naming.at)
     }
 
     pub(super) fn namings(&self) -> Vec<Rc<Naming>> {
-        self.0
-            .iter()
-            .map(|recorded| Rc::clone(&recorded.naming))
-            .collect()
+        self.0.iter().map(|recorded| Rc::clone(&recorded.naming)).collect()
     }
 
     pub(super) fn handles(&self) -> impl Iterator<Item = (Inode, Rc<File>)> {
-        self.0
-            .iter()
-            .flat_map(|recorded| recorded.handles.iter().cloned())
+        self.0.iter().flat_map(|recorded| recorded.handles.iter().cloned())
     }
 
     /// The files that have lost a name.
     pub(super) fn removed_files(&self) -> impl Iterator<Item = &File> {
-        let removals = self.0.iter().filter(|recorded| {
-            recorded
-                .naming
-                .previous
-                .as_ref()
-                .is_some_and(|about| !about.is_dir())
-        });
+        let removals = self
+            .0
+            .iter()
+            .filter(|recorded| recorded.naming.previous.as_ref().is_some_and(|about| !about.is_dir()));
         removals.filter_map(|recorded| Some(&*recorded.handles.last()?.1))
     }
 }

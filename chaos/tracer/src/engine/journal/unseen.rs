@@ -40,8 +40,7 @@ impl Unseen {
 
     /// Takes patterns for further files that hold no data.
     pub(in crate::engine) fn ignore(&mut self, patterns: &[String]) {
-        self.no_data
-            .extend(patterns.iter().map(|pattern| WildMatch::new(pattern)));
+        self.no_data.extend(patterns.iter().map(|pattern| WildMatch::new(pattern)));
     }
 
     /// `writes to a/* (why)`, unless that file holds no data.
@@ -65,8 +64,7 @@ impl Unseen {
     /// A change outside of the data directory. Unless it is durable `at` once, it lasts until a sync of this inode.
     pub(super) fn add_outside(&mut self, what: &str, name: &Path, inode: Inode, at: Option<Sequence>) {
         let what = self.describe(what, name, OUTSIDE);
-        self.outside
-            .extend(what.clone().filter(|_| self.outside.len() <= NAMED_MAX));
+        self.outside.extend(what.clone().filter(|_| self.outside.len() <= NAMED_MAX));
         if let Some(at) = at {
             self.add(Some(inode), what, at);
         }
@@ -88,14 +86,8 @@ impl Unseen {
                 self.sync(Some(file), at);
                 // A temporary file leaves no trace.
                 let creation = self.describe(CREATION, &change.to, OUTSIDE).unwrap_or_default();
-                if self
-                    .entries
-                    .remove(&(Some(directory), creation.clone()))
-                    .is_some()
-                {
-                    let writes = self
-                        .describe("writes to", &change.to, OUTSIDE)
-                        .unwrap_or_default();
+                if self.entries.remove(&(Some(directory), creation.clone())).is_some() {
+                    let writes = self.describe("writes to", &change.to, OUTSIDE).unwrap_or_default();
                     return self.outside.retain(|what| *what != creation && *what != writes);
                 }
                 "the removal of"

@@ -37,10 +37,7 @@ impl Session {
 
     /// Reads the client's key at the node in use.
     pub(super) fn get(&self, consistency: Consistency) -> Step {
-        self.nodes.call(Request::Get(GetRequest {
-            key: self.key.clone(),
-            consistency: consistency.into(),
-        }))
+        self.nodes.call(Request::Get(GetRequest { key: self.key.clone(), consistency: consistency.into() }))
     }
 
     /// Reports the result. A stale read says what a stale scan of its key does, and is judged as one.

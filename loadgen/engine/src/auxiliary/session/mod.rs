@@ -150,13 +150,7 @@ impl Session {
 
     pub(super) fn step(&mut self, result: StepResult, now: Nanos, reports: &mut Vec<Report>) -> Step {
         if let Some(Err(error)) = &result {
-            reports.extend(refusal::report(
-                error,
-                self.request(),
-                &self.key,
-                self.nodes.name(),
-                now,
-            ));
+            reports.extend(refusal::report(error, self.request(), &self.key, self.nodes.name(), now));
         }
         match (std::mem::replace(&mut self.state, State::Idle), result) {
             (State::Writing(open), None) => self.attempt(open),
@@ -175,11 +169,7 @@ impl Session {
             (State::Extra(extra), Some(result)) => self.end_extra(extra, result, now, reports),
             (State::Closing, Some(result)) => self.closed(result, now, reports),
             (State::WritingAfterClose(id), Some(result)) => {
-                reports.extend(
-                    result
-                        .ok()
-                        .map(|_| self.answer(id, SessionReply::AcceptedAfterClose, now)),
-                );
+                reports.extend(result.ok().map(|_| self.answer(id, SessionReply::AcceptedAfterClose, now)));
                 self.sleep_or_finish(Duration::ZERO)
             }
         }
@@ -188,10 +178,9 @@ impl Session {
     /// The request in progress, for the record of its error.
     fn request(&self) -> Refused {
         match &self.state {
-            State::Writing(OpenWrite { stamped, .. }) | State::Resending(stamped) => Refused::Write {
-                sequence: stamped.sequence,
-                acknowledged: self.acknowledged_up_to(),
-            },
+            State::Writing(OpenWrite { stamped, .. }) | State::Resending(stamped) => {
+                Refused::Write { sequence: stamped.sequence, acknowledged: self.acknowledged_up_to() }
+            }
             _ => Refused::Session,
         }
     }
@@ -239,25 +228,17 @@ impl Session {
             };
             if self.varies(CLOSE_PROBABILITY) {
                 self.state = State::Closing;
-                return self
-                    .nodes
-                    .call(Request::CloseSession(CloseSessionRequest { session_id }));
+                return self.nodes.call(Request::CloseSession(CloseSessionRequest { session_id }));
             }
             if let Some(step) = self.begin_extra(now) {
                 return step;
             }
         }
         let Some(known_value) = self.known_value.clone().filter(|_| self.rng.random_bool(0.8)) else {
-            reports.push(Report::Event(
-                self.event(EventKind::Invoke, (Function::Read, Value::Absent)),
-            ));
+            reports.push(Report::Event(self.event(EventKind::Invoke, (Function::Read, Value::Absent))));
             self.state = State::Reading;
             let has_lease = self.phase == Phase::Writing && self.varies(0.3);
-            return self.get(if has_lease {
-                Consistency::Lease
-            } else {
-                Consistency::Linearizable
-            });
+            return self.get(if has_lease { Consistency::Lease } else { Consistency::Linearizable });
         };
         let write = self.draw_write(known_value);
         reports.push(Report::Event(self.event(EventKind::Invoke, write.in_history())));
@@ -266,11 +247,7 @@ impl Session {
         let may_give_up = !self.has_given_up && !matches!(write, Write::Delete) && self.varies(0.3);
         let attempts_left = may_give_up.then(|| self.rng.random_range(1..=4));
         self.attempt(OpenWrite {
-            stamped: Stamped {
-                sequence: self.sequence,
-                begun: now,
-                write,
-            },
+            stamped: Stamped { sequence: self.sequence, begun: now, write },
             attempts_left,
             is_in_doubt: false,
         })
@@ -285,10 +262,7 @@ impl Session {
         if let Arguments::Varied { value_bytes_max } = self.arguments
             && self.rng.random_bool(0.125)
         {
-            value = padded(
-                value,
-                draw::magnitude(&mut self.rng, 1, value_bytes_max.into()) as usize,
-            );
+            value = padded(value, draw::magnitude(&mut self.rng, 1, value_bytes_max.into()) as usize);
         }
         if self.varies(0.2) {
             // An absent key is not an empty value, and a value is not its beginning.
@@ -389,8 +363,7 @@ impl Session {
             sequence: stamped.sequence,
             acknowledged: self.acknowledged_up_to(),
         };
-        self.nodes
-            .call(stamped.write.into_request(self.key.clone(), stamp))
+        self.nodes.call(stamped.write.into_request(self.key.clone(), stamp))
     }
 
     /// An attempt of the current write has failed. It is retried until there is a response, or until no attempts are left.
@@ -415,11 +388,7 @@ impl Session {
 
     /// Ends the current write without a response. If it was certainly not executed, the next one gets its sequence number.
     fn give_up(&mut self, open: OpenWrite, error: &Status, reports: &mut Vec<Report>) {
-        let kind = if open.is_in_doubt {
-            EventKind::Info
-        } else {
-            EventKind::Fail
-        };
+        let kind = if open.is_in_doubt { EventKind::Info } else { EventKind::Fail };
         reports.push(Report::Event(Event {
             error: Some(error.message().to_owned()),
             ..self.event(kind, open.stamped.write.in_history())
@@ -459,15 +428,10 @@ impl Session {
             reply: response.reply,
         })));
         let says = match (response.existed, response.reply) {
-            (Some(existed), _) => Some(SessionReply::Deleted {
-                sequence,
-                begun: stamped.begun,
-                existed,
-            }),
-            (_, StampReply::Mismatch(_)) => Some(SessionReply::Mismatch {
-                sequence,
-                current: response.current.as_deref().map(name_of),
-            }),
+            (Some(existed), _) => Some(SessionReply::Deleted { sequence, begun: stamped.begun, existed }),
+            (_, StampReply::Mismatch(_)) => {
+                Some(SessionReply::Mismatch { sequence, current: response.current.as_deref().map(name_of) })
+            }
             _ => None,
         };
         reports.extend(says.map(|says| self.answer(session, says, now)));
@@ -477,39 +441,23 @@ impl Session {
     fn write_response(&self, result: Result<Response, Status>) -> Result<WriteResponse, Status> {
         let (header, reply, current, existed) = match result {
             Ok(Response::Put(answer)) => (answer.header, StampReply::Done(answer.index), None, None),
-            Ok(Response::Delete(answer)) => (
-                answer.header,
-                StampReply::Done(answer.index),
-                None,
-                Some(answer.existed),
-            ),
+            Ok(Response::Delete(answer)) => {
+                (answer.header, StampReply::Done(answer.index), None, Some(answer.existed))
+            }
             Ok(Response::CompareAndSwap(answer)) if answer.swapped => {
                 (answer.header, StampReply::Done(answer.index), None, None)
             }
-            Ok(Response::CompareAndSwap(answer)) => (
-                answer.header,
-                StampReply::Mismatch(answer.index),
-                answer.current,
-                None,
-            ),
+            Ok(Response::CompareAndSwap(answer)) => {
+                (answer.header, StampReply::Mismatch(answer.index), answer.current, None)
+            }
             Ok(other) => unreachable!("{other:?} answers no write"),
             Err(error) if has_reason(&error, metadata::SESSION_EXPIRED) => {
                 let node_id = self.nodes.name().to_owned();
-                (
-                    Some(ResponseHeader { node_id, term: 0 }),
-                    StampReply::Expired,
-                    None,
-                    None,
-                )
+                (Some(ResponseHeader { node_id, term: 0 }), StampReply::Expired, None, None)
             }
             Err(error) => return Err(error),
         };
-        Ok(WriteResponse {
-            header: header.unwrap_or_default(),
-            reply,
-            current,
-            existed,
-        })
+        Ok(WriteResponse { header: header.unwrap_or_default(), reply, current, existed })
     }
 
     /// Ends the current write.

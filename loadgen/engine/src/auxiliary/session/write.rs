@@ -50,12 +50,9 @@ impl Write {
         match self {
             Write::Put(value) => Request::Put(PutRequest { key, value, session }),
             Write::Delete => Request::Delete(DeleteRequest { key, session }),
-            Write::CompareAndSwap(expected, value) => Request::CompareAndSwap(CompareAndSwapRequest {
-                key,
-                expected,
-                value,
-                session,
-            }),
+            Write::CompareAndSwap(expected, value) => {
+                Request::CompareAndSwap(CompareAndSwapRequest { key, expected, value, session })
+            }
         }
     }
 }

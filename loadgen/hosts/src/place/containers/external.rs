@@ -167,24 +167,15 @@ mod tests {
     fn mistakes_are_shown_with_their_line() {
         for (fields, expected) in [
             ("running: []", "no containers"),
-            (
-                "running: [etcd1, --latest]",
-                "`--latest` is not the name of a container",
-            ),
+            ("running: [etcd1, --latest]", "`--latest` is not the name of a container"),
             ("running: [etcd1, etcd2, etcd1]", "`etcd1` is given twice"),
             ("{ running: [etcd1], ports: [0, 2380] }", "0 is not a port"),
             ("{ running: [etcd1], image: debian:12 }", "`image` has no effect"),
-            (
-                "{ running: [etcd1], options: [--network, lab] }",
-                "`options` has no effect",
-            ),
+            ("{ running: [etcd1], options: [--network, lab] }", "`options` has no effect"),
             ("{ image: debian:12, ports: [2379] }", "`ports` has no effect"),
         ] {
             let error = parse(fields).unwrap_err();
-            assert!(
-                error.contains(expected) && error.contains("┌ box.yaml:2:"),
-                "{error}"
-            );
+            assert!(error.contains(expected) && error.contains("┌ box.yaml:2:"), "{error}");
         }
         let error = parse("engine: podman").unwrap_err();
         assert!(error.contains("neither `image` nor `running`"), "{error}");
@@ -192,10 +183,7 @@ mod tests {
 
     #[test]
     fn a_process_with_the_same_id_as_one_of_another_machine_is_not_entered() {
-        assert!(!is_in_container(
-            &std::process::id().to_string(),
-            &"5e".repeat(32)
-        ));
+        assert!(!is_in_container(&std::process::id().to_string(), &"5e".repeat(32)));
     }
 
     #[test]
@@ -210,10 +198,7 @@ mod tests {
         let command = command.as_std();
         let words = [command.get_program()].into_iter().chain(command.get_args());
         let words: Vec<&str> = words.map(|word| word.to_str().unwrap()).collect();
-        assert_eq!(
-            words.join(" "),
-            "nsenter --target 4711 --net -- /usr/bin/chaos agent --allowed"
-        );
+        assert_eq!(words.join(" "), "nsenter --target 4711 --net -- /usr/bin/chaos agent --allowed");
         let removed = command.get_envs().find(|(name, _)| *name == "SSH_CONNECTION");
         assert_eq!(removed.unwrap().1, None);
     }

@@ -116,12 +116,7 @@ impl PlaceKind for Containers {
         let engine = self.engine().program();
         let Some(running) = &self.running else {
             let run = [engine, "run"].map(str::to_owned);
-            let run = [
-                &run[..],
-                &self.options.value,
-                std::slice::from_ref(&self.image.value),
-            ]
-            .concat();
+            let run = [&run[..], &self.options.value, std::slice::from_ref(&self.image.value)].concat();
             return Preview {
                 hosts: (1..=hosts).map(|host| format!("new container {host}")).collect(),
                 steps: vec![format!(
@@ -131,11 +126,7 @@ impl PlaceKind for Containers {
             };
         };
         Preview {
-            hosts: running
-                .iter()
-                .take(hosts)
-                .map(|name| format!("container {}", name.value))
-                .collect(),
+            hosts: running.iter().take(hosts).map(|name| format!("container {}", name.value)).collect(),
             steps: vec![
                 format!("go on only if `{engine}` shows the label `whitewater=allowed` on each container"),
                 "run this program as an agent in the network of each container, as root of this machine"
@@ -200,17 +191,10 @@ impl Containers {
         tell: Tell<'_>,
     ) -> Result<Delivery, PlaceError> {
         let image = format!("`{}`", self.image.value);
-        tell(format!(
-            "starting a first container of {image}, which is fetched if it is not here"
-        ));
+        tell(format!("starting a first container of {image}, which is fetched if it is not here"));
         let test = |delivery, name: &str| {
-            let mut test = self.command(
-                delivery,
-                file,
-                program,
-                &format!("{run_name}-{name}"),
-                &["--version"],
-            );
+            let mut test =
+                self.command(delivery, file, program, &format!("{run_name}-{name}"), &["--version"]);
             async move { run(test.stdin(Stdio::null())).await }
         };
         if test(Delivery::Mount, "test").await?.status.success() {
@@ -248,14 +232,7 @@ impl Containers {
             }
             Delivery::Copy => {
                 let (mut command, path) = (Command::new("sh"), format!("{VOLUME}/{program}"));
-                command.args([
-                    "-c",
-                    RUN_WITH_COPY,
-                    "sh",
-                    engine,
-                    &ENGINE_FAILED.to_string(),
-                    container,
-                ]);
+                command.args(["-c", RUN_WITH_COPY, "sh", engine, &ENGINE_FAILED.to_string(), container]);
                 command.arg(file).args([&path, "--volume", VOLUME]);
                 (command, path)
             }

@@ -57,10 +57,7 @@ impl Kubernetes {
         };
         let private = names(|pod| pod["metadata"]["labels"]["whitewater"] != CONSENT);
         if !private.is_empty() {
-            let reason = format!(
-                "the label `whitewater: allowed` is missing on {}",
-                private.join(", ")
-            );
+            let reason = format!("the label `whitewater: allowed` is missing on {}", private.join(", "));
             return Err(self.error(reason, &self.advice_for_owner(&private)));
         }
         let idle = names(|pod| !is_running(pod));
@@ -84,13 +81,7 @@ impl Kubernetes {
     fn advice_for_owner(&self, pods: &[String]) -> String {
         let pods: Vec<&str> = pods.iter().map(String::as_str).collect();
         let namespace = ["--namespace", self.namespace.as_str()];
-        let words = [
-            &namespace[..],
-            &["label", "pods"],
-            &pods[..],
-            &["whitewater=allowed"],
-        ]
-        .concat();
+        let words = [&namespace[..], &["label", "pods"], &pods[..], &["whitewater=allowed"]].concat();
         let command = self.command_for_owner(&words);
         format!("if tests may disturb what runs there, add it: `{command}`")
     }
@@ -173,18 +164,12 @@ mod tests {
             ("running: ' '", "no labels"),
             // A null value must not start new pods instead.
             ("running: null", "found no value for `running`, expected a text"),
-            (
-                "running: app=etcd, user: 101",
-                "`user` has no effect on the pods of an external cluster",
-            ),
+            ("running: app=etcd, user: 101", "`user` has no effect on the pods of an external cluster"),
             ("running: app=etcd, ports: [0, 2380]", "0 is not a port"),
         ] {
             let file = FILE.replace("running: app=etcd", fields);
             let error = Inventory::parse("staging.yaml", &file).unwrap_err().to_string();
-            assert!(
-                error.contains(expected) && error.contains("┌ staging.yaml:2:"),
-                "{error}"
-            );
+            assert!(error.contains(expected) && error.contains("┌ staging.yaml:2:"), "{error}");
         }
     }
 
@@ -217,10 +202,7 @@ mod tests {
         let command =
             "`kubectl --context staging --namespace shop label pods etcd-0 etcd-2 whitewater=allowed`";
         let error = check(&private).unwrap_err();
-        assert!(
-            error.starts_with("cannot use staging/shop: ") && error.ends_with(command),
-            "{error}"
-        );
+        assert!(error.starts_with("cannot use staging/shop: ") && error.ends_with(command), "{error}");
 
         let (mut pending, mut leaving) = (pods.clone(), pods.clone());
         pending[1]["status"]["phase"] = json!("Pending");

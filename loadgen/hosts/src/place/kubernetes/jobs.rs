@@ -19,9 +19,7 @@ impl Kubernetes {
     pub(super) async fn create(&self, hosts: usize, tell: Tell<'_>) -> Result<Pods, PlaceError> {
         tell(format!("starting {} in {}", count(hosts, "pod"), self.name()));
         let group = new_group_name();
-        let jobs: Vec<String> = (0..hosts)
-            .map(|host| format!("{group}-{}", node_name(host)))
-            .collect();
+        let jobs: Vec<String> = (0..hosts).map(|host| format!("{group}-{}", node_name(host))).collect();
         let manifest = manifest(&group, &jobs, &self.template(&group));
         let selector = format!("--selector={}={group}", pod::GROUP_LABEL);
         // The cluster deletes the pods of the Jobs.
@@ -31,8 +29,7 @@ impl Kubernetes {
         let mut create = self.kubectl(&["create", "--filename=-", REQUEST_TIMEOUT]);
         create.stdin(input(&manifest.to_string()).map_err(not_started)?);
         let own = if self.pod.is_some() { "check `pod`; " } else { "" };
-        self.run_kubectl(create, &format!("{own}{}", self.advice_on_rights()))
-            .await?;
+        self.run_kubectl(create, &format!("{own}{}", self.advice_on_rights())).await?;
         pods.names = self.wait_for_pods(&jobs, &pods.selector).await?;
         Ok(pods)
     }
@@ -55,10 +52,9 @@ impl Kubernetes {
             }
             if Instant::now() > deadline {
                 let why = format!("a Job has got no pod within {START_TIMEOUT:?}");
-                return Err(self.error(
-                    why,
-                    "check that the cluster runs Jobs, and that nothing suspends them",
-                ));
+                return Err(
+                    self.error(why, "check that the cluster runs Jobs, and that nothing suspends them")
+                );
             }
             sleep(POLL_INTERVAL).await;
         }

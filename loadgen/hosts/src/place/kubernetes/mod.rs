@@ -85,11 +85,8 @@ fn default_user() -> Spanned<u32> {
 impl PlaceKind for Kubernetes {
     fn problems(&self) -> Vec<Problem> {
         let wrong = |field: &Spanned<String>, what: &str, allowed: String| {
-            Problem::error(
-                field.location(),
-                format!("`{}` is not the name of {what}", field.value),
-            )
-            .note(allowed)
+            Problem::error(field.location(), format!("`{}` is not the name of {what}", field.value))
+                .note(allowed)
         };
         let all_contexts = "`kubectl config get-contexts` lists them";
         let context = self.context.is_empty();
@@ -115,11 +112,7 @@ impl PlaceKind for Kubernetes {
             None => {
                 problems.extend(self.user_problem());
                 problems.extend(self.pod.as_deref().and_then(overrides::problem));
-                problems.extend(unused_field_problem(
-                    "ports",
-                    ports.and_then(Spanned::location),
-                    "new pods",
-                ));
+                problems.extend(unused_field_problem("ports", ports.and_then(Spanned::location), "new pods"));
                 let tls = self.tls.as_ref().and_then(Tls::location);
                 problems.extend(unused_field_problem("tls", tls, "new pods"));
             }
@@ -148,10 +141,7 @@ impl PlaceKind for Kubernetes {
     fn preview(&self, hosts: usize) -> Preview {
         let (image, place) = (&self.image.value, self.name());
         let login = self.command_for_owner(&["--namespace", &self.namespace.value]);
-        let own = self
-            .pod
-            .as_ref()
-            .map(|own| format!(" and the fields `{}`", own.value));
+        let own = self.pod.as_ref().map(|own| format!(" and the fields `{}`", own.value));
         let own = own.unwrap_or_default();
         let (name, consent, start) = match &self.running {
             Some(labels) => (
@@ -263,10 +253,7 @@ impl Kubernetes {
     async fn install(&self, pods: &Pods, program: &str, tell: Tell<'_>) -> Result<(), PlaceError> {
         let machines = self.wait_until_running(pods, tell).await?;
         let machines: Vec<String> = machines.into_iter().collect();
-        tell(format!(
-            "copying this program to the pods, which run on {}",
-            machines.join(", ")
-        ));
+        tell(format!("copying this program to the pods, which run on {}", machines.join(", ")));
         self.copy_to(pods, program).await
     }
 
@@ -277,23 +264,15 @@ impl Kubernetes {
         loop {
             match self.machines(pods).await? {
                 Ok(machines) => return Ok(machines),
-                Err(NotRunning {
-                    why,
-                    state: StartState::Failed,
-                }) => {
+                Err(NotRunning { why, state: StartState::Failed }) => {
                     return Err(self.error(why, &format!("check `image`, which has to contain {TOOLS}")));
                 }
                 Err(NotRunning { why, .. }) if Instant::now() > deadline => {
                     let why = format!("a pod has not started within {START_TIMEOUT:?}: {why}");
                     return Err(self.error(why, "check that the cluster has the resources for it; `pod` takes tolerations and a node selector"));
                 }
-                Err(NotRunning {
-                    why,
-                    state: StartState::Unschedulable,
-                }) if !is_told => {
-                    tell(format!(
-                        "waiting up to {START_TIMEOUT:?} for room in the cluster: {why}"
-                    ));
+                Err(NotRunning { why, state: StartState::Unschedulable }) if !is_told => {
+                    tell(format!("waiting up to {START_TIMEOUT:?} for room in the cluster: {why}"));
                     is_told = true;
                 }
                 Err(_) => sleep(POLL_INTERVAL).await,
@@ -344,11 +323,7 @@ impl Kubernetes {
     /// Runs `kubectl`, and returns what it prints. `advice` is for an error.
     async fn run_kubectl(&self, mut kubectl: Command, advice: &str) -> Result<Vec<u8>, PlaceError> {
         let output = run(&mut kubectl).await?;
-        if output.status.success() {
-            Ok(output.stdout)
-        } else {
-            Err(self.error(last_lines(&output), advice))
-        }
+        if output.status.success() { Ok(output.stdout) } else { Err(self.error(last_lines(&output), advice)) }
     }
 
     /// `kubectl` for this namespace and no other.
@@ -368,19 +343,12 @@ impl Kubernetes {
     }
 
     fn error(&self, reason: String, advice: &str) -> PlaceError {
-        PlaceError::Host {
-            host: self.name(),
-            said: reason,
-            advice: advice.to_owned(),
-        }
+        PlaceError::Host { host: self.name(), said: reason, advice: advice.to_owned() }
     }
 }
 
 fn not_started(source: io::Error) -> PlaceError {
-    PlaceError::NotStarted {
-        program: "kubectl".to_owned(),
-        source,
-    }
+    PlaceError::NotStarted { program: "kubectl".to_owned(), source }
 }
 
 /// This text as the standard input of a command.
@@ -431,38 +399,17 @@ mod tests {
     fn the_context_and_the_namespace_have_to_be_named() {
         for (wrong, expected) in [
             (FILE.replace("context: staging, ", ""), "missing field `context`"),
-            (
-                FILE.replace("namespace: chaos-test, ", ""),
-                "missing field `namespace`",
-            ),
+            (FILE.replace("namespace: chaos-test, ", ""), "missing field `namespace`"),
             (FILE.replace("staging", "''"), "`` is not the name of a context"),
-            (
-                FILE.replace("chaos-test", "''"),
-                "`` is not the name of a namespace",
-            ),
-            (
-                FILE.replace("chaos-test", "--all"),
-                "`--all` is not the name of a namespace",
-            ),
-            (
-                FILE.replace("debian:12", "-it"),
-                "`-it` is not the name of an image",
-            ),
+            (FILE.replace("chaos-test", "''"), "`` is not the name of a namespace"),
+            (FILE.replace("chaos-test", "--all"), "`--all` is not the name of a namespace"),
+            (FILE.replace("debian:12", "-it"), "`-it` is not the name of an image"),
             (FILE.replace(" }", ", user: 0 }"), "do not run as root"),
-            (
-                FILE.replace(" }", ", ports: [2379] }"),
-                "`ports` has no effect on new pods",
-            ),
-            (
-                FILE.replace(" }", ", users: 1 }"),
-                "allowed: context, namespace, image, user",
-            ),
+            (FILE.replace(" }", ", ports: [2379] }"), "`ports` has no effect on new pods"),
+            (FILE.replace(" }", ", users: 1 }"), "allowed: context, namespace, image, user"),
         ] {
             let error = Inventory::parse("staging.yaml", &wrong).unwrap_err().to_string();
-            assert!(
-                error.contains(expected) && error.contains("┌ staging.yaml"),
-                "{error}"
-            );
+            assert!(error.contains(expected) && error.contains("┌ staging.yaml"), "{error}");
         }
     }
 

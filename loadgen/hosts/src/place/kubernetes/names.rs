@@ -41,17 +41,7 @@ mod tests {
             assert_eq!(parse_label(name).as_deref(), Ok(name));
         }
         let too_long = format!("{longest}a");
-        for name in [
-            "",
-            "-a",
-            "a-",
-            "Test",
-            "a.b",
-            "a b",
-            "a\nb",
-            "--all-namespaces",
-            &too_long,
-        ] {
+        for name in ["", "-a", "a-", "Test", "a.b", "a b", "a\nb", "--all-namespaces", &too_long] {
             assert!(parse_label(name).is_err(), "{name:?}");
         }
     }

@@ -7,10 +7,7 @@ use crate::yaml::{Problem, Spanned};
 
 /// The fields that a run relies on: a JSON pointer into the pod, and the name of that field in messages.
 const FIXED: [(&str, &str); 6] = [
-    (
-        "/metadata/labels/app.kubernetes.io~1instance",
-        "the label `app.kubernetes.io/instance`",
-    ),
+    ("/metadata/labels/app.kubernetes.io~1instance", "the label `app.kubernetes.io/instance`"),
     ("/spec/restartPolicy", "`restartPolicy`"),
     ("/spec/containers/0/name", "the first container"),
     ("/spec/containers/0/image", "the `image` of the agent"),
@@ -70,28 +67,16 @@ pub(super) fn problem(own: &Spanned<Value>) -> Option<Problem> {
     let Some(fields) = own.as_object() else {
         return problem("`pod` takes fields of a pod".to_owned(), EXAMPLE);
     };
-    if let Some(key) = fields
-        .keys()
-        .find(|key| !["metadata", "spec"].contains(&key.as_str()))
-    {
-        return problem(
-            format!("`pod` has `metadata` and `spec`, but no `{key}`"),
-            EXAMPLE,
-        );
+    if let Some(key) = fields.keys().find(|key| !["metadata", "spec"].contains(&key.as_str())) {
+        return problem(format!("`pod` has `metadata` and `spec`, but no `{key}`"), EXAMPLE);
     }
     let usual = pod::template("group", "image", 1);
     let merged = merged(usual.clone(), own);
     let mut fixed = FIXED.iter();
     if let Some((_, field)) = fixed.find(|(path, _)| merged.pointer(path) != usual.pointer(path)) {
-        return problem(
-            format!("`pod` cannot change {field}"),
-            "a run relies on it: leave it out",
-        );
+        return problem(format!("`pod` cannot change {field}"), "a run relies on it: leave it out");
     }
-    if containers(&merged)
-        .iter()
-        .all(|one| one["name"].is_string() && one["image"].is_string())
-    {
+    if containers(&merged).iter().all(|one| one["name"].is_string() && one["image"].is_string()) {
         return None;
     }
     problem(
@@ -135,13 +120,8 @@ mod tests {
         assert_eq!(spec["imagePullSecrets"], json!([{ "name": "registry" }]));
         let rights = spec["securityContext"].as_object().unwrap();
         assert!(rights.contains_key("runAsNonRoot") && !rights.contains_key("runAsUser"));
-        assert_eq!(
-            spec["volumes"],
-            json!([{ "name": "tmp", "emptyDir": { "sizeLimit": "1Gi" } }])
-        );
-        let [agent, mesh] = containers(&pod) else {
-            panic!("{pod}")
-        };
+        assert_eq!(spec["volumes"], json!([{ "name": "tmp", "emptyDir": { "sizeLimit": "1Gi" } }]));
+        let [agent, mesh] = containers(&pod) else { panic!("{pod}") };
         assert_eq!([&agent["image"], &mesh["image"]], ["c", "d"]);
         let resources = json!({ "limits": { "cpu": "200m" }, "requests": { "memory": "512Mi" } });
         assert_eq!(agent["resources"], resources);
@@ -152,27 +132,15 @@ mod tests {
         for (fields, expected) in [
             ("[]", "`pod` takes fields of a pod"),
             ("{ nodeSelector: { a: b } }", "but no `nodeSelector`"),
-            (
-                "{ spec: { restartPolicy: Always } }",
-                "cannot change `restartPolicy`",
-            ),
+            ("{ spec: { restartPolicy: Always } }", "cannot change `restartPolicy`"),
             ("{ metadata: { labels: null } }", "cannot change the label"),
             ("{ spec: { containers: 1 } }", "cannot change the first container"),
-            (
-                "{ spec: { containers: [{ name: node, args: [a] }] } }",
-                "the `args` of the agent",
-            ),
-            (
-                "{ spec: { containers: [{ resources: {} }] } }",
-                "write `name: node`",
-            ),
+            ("{ spec: { containers: [{ name: node, args: [a] }] } }", "the `args` of the agent"),
+            ("{ spec: { containers: [{ resources: {} }] } }", "write `name: node`"),
             ("{}, running: app=etcd", "`pod` has no effect"),
         ] {
             let error = pod_with(fields).unwrap_err();
-            assert!(
-                error.contains(expected) && error.contains("pods.yaml:2:"),
-                "{error}"
-            );
+            assert!(error.contains(expected) && error.contains("pods.yaml:2:"), "{error}");
         }
     }
 }

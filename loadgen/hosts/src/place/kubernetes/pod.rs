@@ -36,11 +36,7 @@ pub(super) fn agent_script(program: AgentProgram, is_allowed: bool) -> String {
         arguments.extend(["--folder", "/tmp"]);
     }
     arguments.extend(program.consent.filter(|_| is_allowed));
-    format!(
-        "echo $$ > /tmp/agent && exec /tmp/{} {}",
-        program.name,
-        arguments.join(" ")
-    )
+    format!("echo $$ > /tmp/agent && exec /tmp/{} {}", program.name, arguments.join(" "))
 }
 
 /// Stores standard input as this program. The size is checked, because a connection that breaks looks like the end of the file.
@@ -142,10 +138,7 @@ pub(super) fn machines(
 
 fn machine(pod: &Value, container: &str) -> Result<String, NotRunning> {
     let status = &pod["status"];
-    let statuses = [
-        &status["containerStatuses"],
-        &status["ephemeralContainerStatuses"],
-    ];
+    let statuses = [&status["containerStatuses"], &status["ephemeralContainerStatuses"]];
     let mut containers = statuses.into_iter().filter_map(Value::as_array).flatten();
     let status_of_container = containers.find(|status| status["name"] == container);
     let state = status_of_container.map_or(&Value::Null, |status| &status["state"]);
@@ -194,10 +187,7 @@ mod tests {
         assert_eq!(spec["automountServiceAccountToken"], false);
         assert_eq!(spec["restartPolicy"], "Never");
         let rights = &spec["securityContext"];
-        assert_eq!(
-            [&rights["runAsNonRoot"], &rights["runAsUser"]],
-            [&json!(true), &json!(1000)]
-        );
+        assert_eq!([&rights["runAsNonRoot"], &rights["runAsUser"]], [&json!(true), &json!(1000)]);
         let container = &spec["containers"][0];
         assert_eq!(container["securityContext"]["allowPrivilegeEscalation"], false);
         assert!(container["resources"]["requests"]["memory"].is_string());
@@ -212,10 +202,7 @@ mod tests {
             consent: Some("--allowed"),
         };
         let script = agent_script(program, false);
-        assert!(
-            script.ends_with("exec /tmp/chaos agent --folder /tmp"),
-            "{script}"
-        );
+        assert!(script.ends_with("exec /tmp/chaos agent --folder /tmp"), "{script}");
         program.takes_folder = false;
         assert!(agent_script(program, false).ends_with("exec /tmp/chaos agent"));
         assert!(agent_script(program, true).ends_with("exec /tmp/chaos agent --allowed"));
@@ -254,10 +241,7 @@ mod tests {
         let running = listed(with_container(json!({ "running": {} })));
         assert_eq!(machine(&running).as_deref(), Ok("worker-1"));
         let missing = machines(&running, &["n1", "n2"].map(str::to_owned), CONTAINER).unwrap_err();
-        assert!(
-            missing.state == StartState::Failed && missing.why.ends_with("n2"),
-            "{missing:?}"
-        );
+        assert!(missing.state == StartState::Failed && missing.why.ends_with("n2"), "{missing:?}");
     }
 
     #[test]
@@ -272,10 +256,7 @@ mod tests {
         };
         assert_eq!(added(Value::Null).unwrap_err().state, StartState::Starting);
         let state = json!({ "running": {} });
-        assert_eq!(
-            added(json!([{ "name": CONTAINER, "state": state }])).as_deref(),
-            Ok("worker-1")
-        );
+        assert_eq!(added(json!([{ "name": CONTAINER, "state": state }])).as_deref(), Ok("worker-1"));
     }
 
     #[test]
@@ -287,33 +268,14 @@ mod tests {
         let waiting = |reason: &str| with_container(json!({ "waiting": { "reason": reason } }));
         let ended = json!({ "terminated": { "reason": "StartError", "message": "no \"sh\" in $PATH" } });
         for (status, why, state) in [
-            (
-                unscheduled,
-                "n1: Unschedulable: Insufficient cpu",
-                StartState::Unschedulable,
-            ),
+            (unscheduled, "n1: Unschedulable: Insufficient cpu", StartState::Unschedulable),
             (json!({ "phase": "Pending" }), "n1", StartState::Starting),
-            (
-                waiting("ContainerCreating"),
-                "n1: ContainerCreating",
-                StartState::Starting,
-            ),
+            (waiting("ContainerCreating"), "n1: ContainerCreating", StartState::Starting),
             (waiting("ErrImagePull"), "n1: ErrImagePull", StartState::Failed),
-            (
-                with_container(ended),
-                "n1: StartError: no \"sh\" in $PATH",
-                StartState::Failed,
-            ),
-            (
-                json!({ "phase": "Failed", "reason": "Evicted" }),
-                "n1: Evicted",
-                StartState::Failed,
-            ),
+            (with_container(ended), "n1: StartError: no \"sh\" in $PATH", StartState::Failed),
+            (json!({ "phase": "Failed", "reason": "Evicted" }), "n1: Evicted", StartState::Failed),
         ] {
-            let expected = NotRunning {
-                why: why.to_owned(),
-                state,
-            };
+            let expected = NotRunning { why: why.to_owned(), state };
             assert_eq!(machine(&listed(status)), Err(expected));
         }
     }

@@ -31,12 +31,7 @@ impl Pods {
         ends: &[Command],
     ) -> io::Result<Pods> {
         let removers = ends.iter().map(start_remover).collect::<io::Result<_>>()?;
-        Ok(Pods {
-            names,
-            selector,
-            container,
-            removers,
-        })
+        Ok(Pods { names, selector, container, removers })
     }
 }
 

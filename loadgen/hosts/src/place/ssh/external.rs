@@ -53,10 +53,7 @@ mod tests {
         let usual = [2379, 2380];
         let place = parse("{}").unwrap();
         let running = place.running().unwrap();
-        assert_eq!(
-            (running.restart.command(), running.ports(&usual)),
-            (None, usual.to_vec())
-        );
+        assert_eq!((running.restart.command(), running.ports(&usual)), (None, usual.to_vec()));
         let place = parse("{ restart: systemctl start etcd, ports: [12379, 12380] }").unwrap();
         let running = place.running().unwrap();
         assert_eq!(running.restart.command(), Some("systemctl start etcd"));
@@ -76,10 +73,7 @@ mod tests {
             ("{ port: [2379] }", "did you mean `ports`?"),
         ] {
             let error = parse(running).unwrap_err();
-            assert!(
-                error.contains(expected) && error.contains("┌ lab.yaml:3:"),
-                "{error}"
-            );
+            assert!(error.contains(expected) && error.contains("┌ lab.yaml:3:"), "{error}");
         }
         let error = parse("").unwrap_err();
         assert!(error.contains("allowed: restart, ports, tls"), "{error}");

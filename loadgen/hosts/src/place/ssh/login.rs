@@ -10,11 +10,8 @@ use crate::place::command::{last_lines, last_lines_of};
 /// What `ssh` says about the key of a host, in lower case.
 const HOST_KEY: [&str; 2] = ["host key verification failed", "host identification has changed"];
 /// What `ssh` says if the host does not let the user in.
-const REFUSED: [&str; 3] = [
-    "permission denied",
-    "too many authentication failures",
-    "no more authentication methods",
-];
+const REFUSED: [&str; 3] =
+    ["permission denied", "too many authentication failures", "no more authentication methods"];
 /// What `ssh` says if there is no connection.
 const UNREACHABLE: [&str; 7] = [
     "could not resolve",
@@ -41,11 +38,7 @@ pub(super) struct Login {
 impl Login {
     pub(super) fn new(host: &str, remote: Remote<'_>) -> Login {
         let words = [remote.options, &[host.to_owned()]].concat();
-        Login {
-            host: host.to_owned(),
-            arguments: record::format::command(&words),
-            sudo: remote.sudo,
-        }
+        Login { host: host.to_owned(), arguments: record::format::command(&words), sudo: remote.sudo }
     }
 
     /// The error for a login that has failed.
@@ -132,22 +125,10 @@ mod tests {
     #[test]
     fn the_advice_follows_from_what_ssh_says() {
         let options = ["-F", "my file"].map(str::to_owned);
-        let login = Login::new(
-            "db1",
-            Remote {
-                options: &options,
-                sudo: false,
-            },
-        );
+        let login = Login::new("db1", Remote { options: &options, sudo: false });
         for (stderr, expected) in [
-            (
-                "ssh: Could not resolve hostname db1: Name or service not known",
-                "check the name of the host",
-            ),
-            (
-                "ssh: connect to host db1 port 22: Connection refused",
-                "check the name of the host",
-            ),
+            ("ssh: Could not resolve hostname db1: Name or service not known", "check the name of the host"),
+            ("ssh: connect to host db1 port 22: Connection refused", "check the name of the host"),
             (
                 "db1: Permission denied (publickey,password)",
                 "`ssh-copy-id -F 'my file' db1` installs your key",
@@ -160,16 +141,10 @@ mod tests {
                 "Host key verification failed | Connection closed by UNKNOWN port 65535",
                 "its jump host would ask something",
             ),
-            (
-                "Bad configuration option: port2",
-                "`ssh -F 'my file' db1` has to work",
-            ),
+            ("Bad configuration option: port2", "`ssh -F 'my file' db1` has to work"),
         ] {
-            let output = Output {
-                status: ExitStatus::from_raw(255 << 8),
-                stdout: Vec::new(),
-                stderr: stderr.into(),
-            };
+            let output =
+                Output { status: ExitStatus::from_raw(255 << 8), stdout: Vec::new(), stderr: stderr.into() };
             let error = login.failed(&output).to_string();
             let start = format!("cannot use db1: {stderr}; ");
             assert!(error.starts_with(&start) && error.contains(expected), "{error}");

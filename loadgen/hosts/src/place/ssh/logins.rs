@@ -30,11 +30,7 @@ const CONNECTION: &str = "10.0.0.1 50000 10.0.0.2 22";
 /// A path full of shell metacharacters.
 const FOLDER: &str = r#"/it's a "b"/$HOME/`id`/$(id)/!!/!x/\/\\n/*?/{a,b}/~/;#&|<>%ü''\"#;
 /// What logins print to both streams, for `printf`.
-const GREETINGS: [&str; 3] = [
-    "",
-    r"Welcome\n\n8 cores\n",
-    r"\033]0;title\007 \377 no line break",
-];
+const GREETINGS: [&str; 3] = ["", r"Welcome\n\n8 cores\n", r"\033]0;title\007 \377 no line break"];
 
 /// Writes an executable through `sh`. If this process wrote it, a child that another test starts meanwhile would keep the file open, and
 /// then it could not be executed.
@@ -51,33 +47,19 @@ async fn use_host(shell: &str, sudo: bool, greeting: &str) {
     write_program(&home.join("sudo"), SUDO).await;
     fs::write(home.join("agent"), AGENT).unwrap();
     let name = format!("chaos-{}", record::binary_sha256(&home.join("agent")).unwrap());
-    let cached = Cached {
-        name: &name,
-        cache: None,
-    };
+    let cached = Cached { name: &name, cache: None };
     let remote = Remote { options: &[], sudo };
     let log_in = |script: Script| {
         let mut command = Command::new("sh");
         let sshd = r#"printf "$1"; printf "$1" >&2; exec $2 -c "$3""#;
-        command.args([
-            "-c",
-            sshd,
-            "sh",
-            greeting,
-            shell,
-            &remote.for_login_shell(&script),
-        ]);
+        command.args(["-c", sshd, "sh", greeting, shell, &remote.for_login_shell(&script)]);
         let path = format!("{}:{}", home.display(), std::env::var("PATH").unwrap());
         command.env_clear().env("HOME", home).env("PATH", path);
         command.env("SSH_CONNECTION", CONNECTION);
         command
     };
     let login = Login::new("db1", remote);
-    let search = async || {
-        program::search(&login, log_in(cached.search()))
-            .await
-            .expect(&case)
-    };
+    let search = async || program::search(&login, log_in(cached.search())).await.expect(&case);
     assert!(!search().await.has_program, "{case}");
     let mut copy = log_in(cached.copy(AGENT.len() as u64));
     copy.stdin(fs::File::open(home.join("agent")).unwrap());
@@ -93,11 +75,7 @@ async fn use_host(shell: &str, sudo: bool, greeting: &str) {
     wait_for_agent(&mut pipes).await.expect(&case);
     let mut told = String::new();
     pipes.read_to_string(&mut told).await.unwrap();
-    assert_eq!(
-        told,
-        format!("{CONNECTION}\nagent\n--folder\n{FOLDER}\n"),
-        "{case}"
-    );
+    assert_eq!(told, format!("{CONNECTION}\nagent\n--folder\n{FOLDER}\n"), "{case}");
     assert_eq!(process.last_lines().await, "its last words", "{case}");
 }
 
@@ -123,10 +101,7 @@ async fn every_script_runs_after_every_login_with_every_shell() {
 
 #[tokio::test]
 async fn a_login_that_runs_no_script_is_quoted() {
-    let remote = Remote {
-        options: &[],
-        sudo: true,
-    };
+    let remote = Remote { options: &[], sudo: true };
     for (login, expected) in [
         (
             "echo This account is currently not available.; exit 1",
@@ -137,10 +112,7 @@ async fn a_login_that_runs_no_script_is_quoted() {
             "Please login as the user admin; the login has not run the command",
         ),
         ("echo sudo: a password is required >&2; exit 1", "`NOPASSWD: ALL`"),
-        (
-            "echo sh: 1: exec: sudo: not found >&2; exit 127",
-            "`NOPASSWD: ALL`",
-        ),
+        ("echo sh: 1: exec: sudo: not found >&2; exit 127", "`NOPASSWD: ALL`"),
     ] {
         let mut command = Command::new("sh");
         command.args(["-c", login]);

@@ -90,11 +90,9 @@ impl PlaceKind for Ssh {
         }
         problems.extend(self.folder.iter().chain(&self.cache).filter_map(folder_problem));
         problems.extend(self.port.filter(|port| port.value == SSH_PORT).map(|port| {
-            Problem::error(
-                port.location(),
-                "`port` is for the traffic between agents, not for `ssh`",
+            Problem::error(port.location(), "`port` is for the traffic between agents, not for `ssh`").note(
+                "name a free port that the firewall lets through; that of `ssh` is `options: [-p, PORT]`",
             )
-            .note("name a free port that the firewall lets through; that of `ssh` is `options: [-p, PORT]`")
         }));
         problems.extend(self.running.iter().flat_map(Running::problems));
         problems
@@ -129,10 +127,7 @@ impl PlaceKind for Ssh {
                 "copy this program to `{cache}/whitewater` there, where it stays, and run it as an agent"
             ),
         ];
-        steps.extend(
-            self.sudo
-                .then(|| "do everything there as root, with `sudo -n`".to_owned()),
-        );
+        steps.extend(self.sudo.then(|| "do everything there as root, with `sudo -n`".to_owned()));
         let folder = self.folder.as_ref();
         steps.extend(folder.map(|folder| format!("keep its temporary files in `{}` there", folder.value)));
         if let Some(external) = self.external() {
@@ -140,15 +135,7 @@ impl PlaceKind for Ssh {
             let restart = external.restart.command();
             steps.extend(restart.map(|command| format!("run `{command}` on a host whose node is down")));
         }
-        Preview {
-            hosts: self
-                .hosts
-                .iter()
-                .take(hosts)
-                .map(|host| host.name.clone())
-                .collect(),
-            steps,
-        }
+        Preview { hosts: self.hosts.iter().take(hosts).map(|host| host.name.clone()).collect(), steps }
     }
 
     async fn prepare(
@@ -159,10 +146,7 @@ impl PlaceKind for Ssh {
     ) -> Result<Vec<HostPipe>, PlaceError> {
         let checksum = own_sha256().ok_or_else(|| PlaceError::OwnProgram(io::ErrorKind::NotFound.into()))?;
         let copy = format!("{}-{checksum}", program.name);
-        let cached = Cached {
-            name: &copy,
-            cache: self.cache.as_ref().map(|cache| cache.as_str()),
-        };
+        let cached = Cached { name: &copy, cache: self.cache.as_ref().map(|cache| cache.as_str()) };
         let hosts = &self.hosts.value[..hosts.min(self.hosts.len())];
         self.install(cached, hosts, tell).await?;
         let folder = self.folder.as_ref().filter(|_| program.takes_folder);
@@ -232,10 +216,7 @@ impl Ssh {
     }
 
     fn remote(&self) -> Remote<'_> {
-        Remote {
-            options: &self.options,
-            sudo: self.sudo,
-        }
+        Remote { options: &self.options, sudo: self.sudo }
     }
 }
 
@@ -264,11 +245,7 @@ fn folder_problem(folder: &Spanned<String>) -> Option<Problem> {
 impl Host {
     fn new(name: String, address: Option<IpAddr>) -> Host {
         let system = OnceLock::new();
-        Host {
-            name,
-            address,
-            system,
-        }
+        Host { name, address, system }
     }
 }
 
@@ -324,10 +301,7 @@ mod tests {
         let hosts: Vec<(&str, Option<IpAddr>)> =
             ssh.hosts.iter().map(|host| (&*host.name, host.address)).collect();
         let address = "10.0.0.2".parse().unwrap();
-        assert_eq!(
-            hosts,
-            [("db1", None), ("root@db2", Some(address)), ("10.0.0.3", None)]
-        );
+        assert_eq!(hosts, [("db1", None), ("root@db2", Some(address)), ("10.0.0.3", None)]);
     }
 
     #[test]
@@ -346,19 +320,13 @@ mod tests {
     fn names_that_are_no_hosts_are_refused() {
         for (hosts, expected) in [
             ("", "no hosts"),
-            (
-                "db1, -oProxyCommand=ls",
-                "`-oProxyCommand=ls` is not the name of a host",
-            ),
+            ("db1, -oProxyCommand=ls", "`-oProxyCommand=ls` is not the name of a host"),
             ("''", "`` is not the name of a host"),
             ("db1, db2, db1", "`db1` is given twice"),
         ] {
             let text = format!("ssh:\n  hosts: [{hosts}]\n");
             let error = Inventory::parse("lab.yaml", &text).unwrap_err().to_string();
-            assert!(
-                error.contains(expected) && error.contains("lab.yaml:2:"),
-                "{error}"
-            );
+            assert!(error.contains(expected) && error.contains("lab.yaml:2:"), "{error}");
         }
     }
 
@@ -371,27 +339,15 @@ mod tests {
         ] {
             let text = format!("ssh:\n  hosts: [db1]\n  folder: {folder}\n");
             let error = Inventory::parse("lab.yaml", &text).unwrap_err().to_string();
-            assert!(
-                error.contains(expected) && error.contains("lab.yaml:3:"),
-                "{error}"
-            );
+            assert!(error.contains(expected) && error.contains("lab.yaml:3:"), "{error}");
         }
-        assert_eq!(
-            ssh("ssh: { hosts: [db1], folder: /my data }")
-                .folder
-                .unwrap()
-                .value,
-            "/my data"
-        );
+        assert_eq!(ssh("ssh: { hosts: [db1], folder: /my data }").folder.unwrap().value, "/my data");
     }
 
     #[test]
     fn the_system_of_a_host_is_known_after_its_first_login() {
         let ssh = ssh("ssh: { hosts: [db1, db2] }");
-        let system = HostSystem {
-            os: Some("Linux 6.1.0".to_owned()),
-            cores: Some(8),
-        };
+        let system = HostSystem { os: Some("Linux 6.1.0".to_owned()), cores: Some(8) };
         ssh.hosts[1].system.set(system.clone()).unwrap();
         assert_eq!(ssh.system("db1"), HostSystem::default());
         assert_eq!(ssh.system("db2"), system);

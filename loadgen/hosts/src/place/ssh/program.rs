@@ -181,10 +181,7 @@ pub(super) async fn search(login: &Login, mut command: Command) -> Result<Found,
 fn system(printed: &str) -> Option<HostSystem> {
     let (_, rest) = printed.rsplit_once(SYSTEM)?;
     let (cores, os) = rest.lines().next()?.split_once(' ')?;
-    Some(HostSystem {
-        os: (!os.is_empty()).then(|| os.to_owned()),
-        cores: cores.parse().ok(),
-    })
+    Some(HostSystem { os: (!os.is_empty()).then(|| os.to_owned()), cores: cores.parse().ok() })
 }
 
 /// Runs [`Cached::copy`].
@@ -224,14 +221,8 @@ mod tests {
     /// The name of [`PROGRAM`] on a host.
     const NAME: &str = "chaos-a8076d3d28d21e02012b20eaf7dbf75409a6277134439025f282e368e3305abf";
 
-    const CACHED: Cached<'static> = Cached {
-        name: NAME,
-        cache: None,
-    };
-    const REMOTE: Remote<'static> = Remote {
-        options: &[],
-        sudo: false,
-    };
+    const CACHED: Cached<'static> = Cached { name: NAME, cache: None };
+    const REMOTE: Remote<'static> = Remote { options: &[], sudo: false };
 
     fn login() -> Login {
         Login::new("db1", REMOTE)
@@ -321,9 +312,7 @@ mod tests {
             &|| fs::write(&program, "exit 9 #.\n").unwrap(),
             &|| set_mode(&program, 0o777),
             &|| {
-                fs::remove_file(&program)
-                    .and(symlink(&elsewhere, &program))
-                    .unwrap();
+                fs::remove_file(&program).and(symlink(&elsewhere, &program)).unwrap();
             },
             &|| fs::remove_file(&program).and(fs::create_dir(&program)).unwrap(),
         ];
@@ -332,11 +321,7 @@ mod tests {
             set_mode(&folder, 0o777);
             install(PROGRAM, cache).await.unwrap();
             let mode = |path: &Path| fs::symlink_metadata(path).unwrap().permissions().mode();
-            assert_eq!(
-                (mode(&program), mode(&folder) & 0o022),
-                (0o100_700, 0),
-                "{number}"
-            );
+            assert_eq!((mode(&program), mode(&folder) & 0o022), (0o100_700, 0), "{number}");
             assert_eq!(fs::read(&program).unwrap(), PROGRAM, "{number}");
         }
         fs::remove_file(&program).unwrap();
@@ -356,10 +341,7 @@ mod tests {
         set_mode(cache, 0o777);
         let expected = format!("{} can be written by other users", cache.display());
         let error = install(PROGRAM, cache).await.unwrap_err().to_string();
-        assert!(
-            error.contains(&expected) && error.contains("with `cache`"),
-            "{error}"
-        );
+        assert!(error.contains(&expected) && error.contains("with `cache`"), "{error}");
         assert_eq!(last_lines(&start_agent().await), expected);
     }
 
@@ -383,10 +365,7 @@ mod tests {
     #[test]
     fn the_system_is_found_among_what_a_login_prints() {
         let known = system("Welcome!whitewater host: 8 Linux 6.1.0-18-amd64\nGoodbye\n").unwrap();
-        assert_eq!(
-            (known.os.as_deref(), known.cores),
-            (Some("Linux 6.1.0-18-amd64"), Some(8))
-        );
+        assert_eq!((known.os.as_deref(), known.cores), (Some("Linux 6.1.0-18-amd64"), Some(8)));
         let without_nproc = system("whitewater host:  Linux 6.1.0\n").unwrap();
         assert_eq!(without_nproc.os.as_deref(), Some("Linux 6.1.0"));
         assert_eq!(system("8 Linux 6.1.0\n"), None);
@@ -397,10 +376,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let cache = folder.path().join("it's mine");
         install(PROGRAM, &cache).await.unwrap();
-        let cached = Cached {
-            cache: cache.to_str(),
-            ..CACHED
-        };
+        let cached = Cached { cache: cache.to_str(), ..CACHED };
         let found = search(&login(), run_here(&cached.search(), folder.path())).await;
         assert!(found.unwrap().has_program);
     }

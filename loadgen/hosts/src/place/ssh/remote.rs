@@ -114,14 +114,8 @@ mod tests {
     #[test]
     fn options_of_the_user_have_priority_but_nothing_is_asked() {
         let own = ["-p", "2222", "-oConnectTimeout=60", "-t"];
-        let remote = Remote {
-            options: &own.map(str::to_owned),
-            sudo: false,
-        };
-        let script = Script {
-            text: "true".to_owned(),
-            arguments: Vec::new(),
-        };
+        let remote = Remote { options: &own.map(str::to_owned), sudo: false };
+        let script = Script { text: "true".to_owned(), arguments: Vec::new() };
         let command = remote.command(&["-C"], "db1", &script);
         let arguments = command.as_std().get_args();
         let arguments: Vec<&str> = arguments.map(|argument| argument.to_str().unwrap()).collect();

@@ -98,9 +98,7 @@ impl Trusted {
         if has_root {
             Ok(chain)
         } else if chain.iter().any(|link| self.has(link)) {
-            Err(refusal(
-                "the CA file has a part of its chain, but not the root; add that",
-            ))
+            Err(refusal("the CA file has a part of its chain, but not the root; add that"))
         } else {
             Err(CertificateError::UnknownIssuer)
         }
@@ -152,9 +150,7 @@ fn check_server(server: &Certificate<'_>) -> Result<(), CertificateError> {
         ParsedExtension::NSCertType(usage) => usage.ssl_server(),
         _ => true,
     });
-    is_for_servers
-        .then_some(())
-        .ok_or(CertificateError::InvalidPurpose)
+    is_for_servers.then_some(()).ok_or(CertificateError::InvalidPurpose)
 }
 
 /// Checks that an authority may sign the certificates `below` it, of which the server's is the first.
@@ -169,23 +165,13 @@ fn check_authority(
         match extension {
             ParsedExtension::BasicConstraints(constraints) => {
                 is_authority = constraints.ca;
-                let between = below[1..]
-                    .iter()
-                    .filter(|link| !link.certificate.is_self_issued())
-                    .count();
-                if constraints
-                    .path_len_constraint
-                    .is_some_and(|most| between as u64 > most.into())
-                {
-                    return Err(refusal(
-                        "its chain is longer than the `pathlen` of an authority allows",
-                    ));
+                let between = below[1..].iter().filter(|link| !link.certificate.is_self_issued()).count();
+                if constraints.path_len_constraint.is_some_and(|most| between as u64 > most.into()) {
+                    return Err(refusal("its chain is longer than the `pathlen` of an authority allows"));
                 }
             }
             ParsedExtension::KeyUsage(usage) if !usage.key_cert_sign() => {
-                return Err(refusal(
-                    "the `keyUsage` of an issuer in its chain lacks `keyCertSign`",
-                ));
+                return Err(refusal("the `keyUsage` of an issuer in its chain lacks `keyCertSign`"));
             }
             ParsedExtension::NameConstraints(constraints) if escapes(constraints, below) => {
                 return Err(refusal(
@@ -202,13 +188,7 @@ fn check_authority(
 /// Whether a subject has a name that falls under the constraints for OpenSSL. `rustls` applies them only to alternative names.
 fn escapes(constraints: &NameConstraints<'_>, below: &[Link<'_>]) -> bool {
     let subtrees = [&constraints.permitted_subtrees, &constraints.excluded_subtrees];
-    let bases = || {
-        subtrees
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|subtree| &subtree.base)
-    };
+    let bases = || subtrees.into_iter().flatten().flatten().map(|subtree| &subtree.base);
     let is_host = |name: &GeneralName<'_>| matches!(name, GeneralName::DNSName(_));
     let server = &below[0].certificate.0;
     let Ok(Some(alternatives)) = server.subject_alternative_name() else {
@@ -222,9 +202,7 @@ fn escapes(constraints: &NameConstraints<'_>, below: &[Link<'_>]) -> bool {
 }
 
 fn refusal(why: &str) -> CertificateError {
-    CertificateError::Other(OtherError(Arc::from(
-        Box::<dyn std::error::Error + Send + Sync>::from(why),
-    )))
+    CertificateError::Other(OtherError(Arc::from(Box::<dyn std::error::Error + Send + Sync>::from(why))))
 }
 
 #[cfg(test)]

@@ -68,10 +68,7 @@ const CONFIGURATION: &str = "[ca]\ndefault_ca=own\n[own]\ndatabase=index\nnew_ce
     unique_subject=no\npolicy=any\n[any]\ncommonName=optional\nemailAddress=optional\n";
 
 fn openssl(here: &Path, line: &str) -> Output {
-    let output = Command::new("openssl")
-        .args(line.split_whitespace())
-        .current_dir(here)
-        .output();
+    let output = Command::new("openssl").args(line.split_whitespace()).current_dir(here).output();
     output.expect("this test needs the program `openssl`")
 }
 
@@ -107,11 +104,7 @@ fn issue(here: &Path, number: usize, description: &str) -> String {
         Some(above) => format!("-cert {above}.pem -keyfile {above}.key"),
     };
     fs::write(here.join("extensions"), &extensions).unwrap();
-    let extensions = if extensions.is_empty() {
-        ""
-    } else {
-        "-extfile extensions"
-    };
+    let extensions = if extensions.is_empty() { "" } else { "-extfile extensions" };
     run(format!(
         "ca -batch -notext -config configuration -in request -out {number}.pem {issuer} {extensions} \
          -startdate {}0101000000Z -enddate {}0101000000Z",
@@ -122,9 +115,7 @@ fn issue(here: &Path, number: usize, description: &str) -> String {
 
 #[test]
 fn a_chain_is_judged_as_openssl_judges_it() {
-    let algorithms = rustls::crypto::ring::default_provider()
-        .signature_verification_algorithms
-        .all;
+    let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms.all;
     let read =
         |text: &str| Vec::from_iter(CertificateDer::pem_slice_iter(text.as_bytes()).map(Result::unwrap));
     let mut wrong = Vec::new();
@@ -133,11 +124,7 @@ fn a_chain_is_judged_as_openssl_judges_it() {
         let folder = tempfile::tempdir().unwrap();
         let here = folder.path();
         let write = |name: &str, text: &str| fs::write(here.join(name), text).unwrap();
-        for (name, text) in [
-            ("configuration", CONFIGURATION),
-            ("index", ""),
-            ("serial", "01\n"),
-        ] {
+        for (name, text) in [("configuration", CONFIGURATION), ("index", ""), ("serial", "01\n")] {
             write(name, text);
         }
         // No CA file is empty.
@@ -145,19 +132,13 @@ fn a_chain_is_judged_as_openssl_judges_it() {
         let (mut sent, mut shown) = (String::new(), String::new());
         for (number, description) in chain.trim().split(" > ").enumerate() {
             shown = issue(here, number, description);
-            *(if description.contains('+') {
-                &mut in_file
-            } else {
-                &mut sent
-            }) += &shown;
+            *(if description.contains('+') { &mut in_file } else { &mut sent }) += &shown;
         }
         write("trusted", &in_file);
         write("sent", &(sent.clone() + &shown));
         write("shown", &shown);
-        let theirs = openssl(
-            here,
-            "verify -no-CApath -purpose sslserver -CAfile trusted -untrusted sent shown",
-        );
+        let theirs =
+            openssl(here, "verify -no-CApath -purpose sslserver -CAfile trusted -untrusted sent shown");
         let mut trusted = Trusted::default();
         for der in read(&in_file) {
             trusted.add(der).unwrap();

@@ -38,9 +38,7 @@ pub(super) fn exchange_of(http: &'static Http, call: &Call) -> Option<(Operation
     Some(match call {
         Call::Put { .. } => (Operation::Write, &http.write),
         Call::Get { .. } => (Operation::Read, &http.read),
-        Call::Cas {
-            expected: Some(_), ..
-        } => (Operation::Cas, http.cas.as_deref()?),
+        Call::Cas { expected: Some(_), .. } => (Operation::Cas, http.cas.as_deref()?),
         Call::Cas { expected: None, .. } => (Operation::Create, http.create.as_deref()?),
         Call::Delete { .. } => (Operation::Delete, http.delete.as_deref()?),
         Call::Scan { .. } => return None,
@@ -97,11 +95,7 @@ impl Conversation {
         out: &mut Vec<u8>,
     ) -> Result<Reader, String> {
         let headers = self.file.client.http.as_ref().map(|http| &http.headers);
-        let common = Common {
-            host,
-            authorization,
-            headers,
-        };
+        let common = Common { host, authorization, headers };
         let closes = request::write(self.exchange, common, &|name| self.value(name, values), out);
         let closes = closes
             .map_err(|error| format!("{}: {error}", self.file.cite(self.exchange.request.location())))?;
@@ -140,10 +134,7 @@ impl Conversation {
         };
         // A role alone cannot cause a violation.
         let is_evidence = rule.term.is_some() || rule.index.is_some() || rule.digest.is_some();
-        let interpretation = Interpretation {
-            rule: rule.location(),
-            result,
-        };
+        let interpretation = Interpretation { rule: rule.location(), result };
         if is_evidence && response.may_be_truncated && interpretation.result.is_ok() {
             self.unconfirmed = Some(interpretation);
             return None;
@@ -163,12 +154,7 @@ impl Conversation {
         response: &Response,
         values: Values<'_>,
     ) -> Result<Option<&'static Spanned<Rule>>, (&'static Spanned<Rule>, PartError)> {
-        let http = self
-            .file
-            .client
-            .http
-            .as_ref()
-            .filter(|_| self.purpose != Purpose::Start);
+        let http = self.file.client.http.as_ref().filter(|_| self.purpose != Purpose::Start);
         let shared = http.into_iter().flat_map(|http| &http.answers);
         let candidates = self.exchange.answers.iter().chain(shared).filter(|rule| {
             let leads_nowhere =
@@ -225,10 +211,7 @@ impl Conversation {
             Meaning::Fail | Meaning::Unknown => return Ok(None),
             Meaning::Leader | Meaning::Follower => return report(rule, &|at| part(Some(at))).map(Some),
             Meaning::Next => {
-                let kept = rule
-                    .keep
-                    .iter()
-                    .map(|(name, at)| Ok((name.as_str(), part(Some(at))?)));
+                let kept = rule.keep.iter().map(|(name, at)| Ok((name.as_str(), part(Some(at))?)));
                 let kept: Vec<_> = kept.collect::<Result<_, PartError>>()?;
                 self.kept.extend(kept);
                 match &rule.next {
@@ -270,11 +253,7 @@ fn report(
         number.map_err(|_| PartError::Missing(format!("`{text}` is not a whole number")))
     };
     Ok(Answered::Report(NodeReport {
-        role: Some(if *rule.is == Meaning::Leader {
-            Role::Leader
-        } else {
-            Role::Follower
-        }),
+        role: Some(if *rule.is == Meaning::Leader { Role::Leader } else { Role::Follower }),
         term: rule.term.as_deref().map(number).transpose()?,
         index: rule.index.as_deref().map(number).transpose()?,
         digest: rule.digest.as_deref().map(part).transpose()?,

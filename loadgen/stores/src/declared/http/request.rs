@@ -87,11 +87,7 @@ pub(super) fn write(
 
     let mut headers = vec![("Host", common.host.to_owned())];
     headers.extend(content_type.map(|kind| ("Content-Type", kind.to_owned())));
-    headers.extend(
-        common
-            .authorization
-            .map(|token| ("Authorization", token.to_owned())),
-    );
+    headers.extend(common.authorization.map(|token| ("Authorization", token.to_owned())));
     for (name, value) in common.headers.into_iter().flatten().chain(&exchange.headers) {
         headers.retain(|(earlier, _)| !earlier.eq_ignore_ascii_case(name));
         headers.push((name, fill(value.trim(), Place::Text, values)?));
@@ -136,9 +132,7 @@ fn fill_json(json: &Value, values: Values<'_>) -> Result<Value, String> {
         Value::String(template) => text(template).map(Value::String),
         Value::Array(items) => items.iter().map(|item| fill_json(item, values)).collect(),
         Value::Object(fields) => {
-            let fields = fields
-                .iter()
-                .map(|(name, value)| Ok((text(name)?, fill_json(value, values)?)));
+            let fields = fields.iter().map(|(name, value)| Ok((text(name)?, fill_json(value, values)?)));
             fields.collect::<Result<_, String>>().map(Value::Object)
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => Ok(json.clone()),
@@ -153,11 +147,7 @@ mod tests {
 
     fn written(exchange: &str) -> Result<String, String> {
         let exchange = hosts::yaml::parse_yaml(exchange).unwrap();
-        let common = Common {
-            host: "h:1",
-            authorization: None,
-            headers: None,
-        };
+        let common = Common { host: "h:1", authorization: None, headers: None };
         let values = |name: &str| match name {
             "key" => Some("a/b c".to_owned()),
             "value" => Some("'\"&\r\n{key}".to_owned()),
@@ -175,31 +165,16 @@ mod tests {
                 "request: GET /{key}?v={value}",
                 "GET /a%2Fb%20c?v=%27%22%26%0D%0A%7Bkey%7D HTTP/1.1\r\nHost: h:1\r\n\r\n",
             ),
-            (
-                "request: GET /{key.raw}/{key.url}?q=a b",
-                "GET /a/b%20c/a%2Fb%20c?q=a%20b HTTP",
-            ),
+            ("request: GET /{key.raw}/{key.url}?q=a b", "GET /a/b%20c/a%2Fb%20c?q=a%20b HTTP"),
             ("request: GET /{value.raw}", "GET /'%22&%0D%0A%7Bkey%7D HTTP"),
-            (
-                "{ request: GET /, headers: { X: '{value}' } }",
-                "\r\nX: '\"&%0D%0A{key}\r\n\r\n",
-            ),
-            (
-                "{ request: PUT /, body: '{value}' }",
-                "Content-Length: 10\r\n\r\n'\"&\r\n{key}",
-            ),
-            (
-                "{ request: PUT /, body: '[\"{value.json}\"]' }",
-                r#"["'\"&\r\n{key}"]"#,
-            ),
+            ("{ request: GET /, headers: { X: '{value}' } }", "\r\nX: '\"&%0D%0A{key}\r\n\r\n"),
+            ("{ request: PUT /, body: '{value}' }", "Content-Length: 10\r\n\r\n'\"&\r\n{key}"),
+            ("{ request: PUT /, body: '[\"{value.json}\"]' }", r#"["'\"&\r\n{key}"]"#),
             (
                 "{ request: PUT /, json: { '{key}': ['{value.sql}', 1] } }",
                 r#"{"a/b c":["''\"&\r\n{key}",1]}"#,
             ),
-            (
-                "{ request: PUT /, form: { a: '{key}', b: x&y } }",
-                "\r\n\r\na=a%2Fb%20c&b=x%26y",
-            ),
+            ("{ request: PUT /, form: { a: '{key}', b: x&y } }", "\r\n\r\na=a%2Fb%20c&b=x%26y"),
             ("request: POST /", "Content-Length: 0\r\n"),
         ] {
             let written = written(exchange).unwrap();
@@ -216,9 +191,6 @@ mod tests {
 
     #[test]
     fn a_placeholder_without_a_value_is_not_sent() {
-        assert_eq!(
-            written("request: GET /{id.hex}").unwrap_err(),
-            "`{id}` has no value here"
-        );
+        assert_eq!(written("request: GET /{id.hex}").unwrap_err(), "`{id}` has no value here");
     }
 }

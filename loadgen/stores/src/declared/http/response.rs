@@ -26,10 +26,7 @@ pub(super) struct Response {
 impl Response {
     /// The first header with this name.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
-        let found = self
-            .headers
-            .iter()
-            .find(|(one, _)| one.eq_ignore_ascii_case(name));
+        let found = self.headers.iter().find(|(one, _)| one.eq_ignore_ascii_case(name));
         found.map(|(_, value)| value.as_str())
     }
 
@@ -88,10 +85,7 @@ impl Reader {
         Reader {
             stage: Stage::Head,
             is_for_head: method == "HEAD",
-            response: Response {
-                is_last: closes,
-                ..Response::default()
-            },
+            response: Response { is_last: closes, ..Response::default() },
         }
     }
 
@@ -101,9 +95,7 @@ impl Reader {
         while self.stage != Stage::Done {
             match self.advance(rest)? {
                 0 if rest.len() > HEAD_BYTES_MAX => {
-                    return Err(format!(
-                        "the headers of a response are longer than {HEAD_BYTES_MAX} bytes"
-                    ));
+                    return Err(format!("the headers of a response are longer than {HEAD_BYTES_MAX} bytes"));
                 }
                 0 => return Ok((received.len() - rest.len(), None)),
                 used => rest = &rest[used..],
@@ -111,10 +103,7 @@ impl Reader {
         }
         // Further bytes would be taken for the response to the next request.
         self.response.is_last |= !rest.is_empty();
-        Ok((
-            received.len() - rest.len(),
-            Some(std::mem::take(&mut self.response)),
-        ))
+        Ok((received.len() - rest.len(), Some(std::mem::take(&mut self.response))))
     }
 
     /// The response, if it ends with the socket.
@@ -204,9 +193,7 @@ impl Reader {
 }
 
 fn limited(length: u64) -> Result<usize, String> {
-    let length = usize::try_from(length)
-        .ok()
-        .filter(|length| *length <= BODY_BYTES_MAX);
+    let length = usize::try_from(length).ok().filter(|length| *length <= BODY_BYTES_MAX);
     length.ok_or_else(|| format!("the body of a response is longer than {BODY_BYTES_MAX} bytes"))
 }
 
@@ -243,24 +230,9 @@ pub(super) mod tests {
             ("GET", chunked, "abc", false),
             ("GET", "1.1 200 OK\r\n\r\nabc", "abc", true),
             ("GET", "1.0 200 OK\r\nContent-Length: 3\r\n\r\nabc", "abc", true),
-            (
-                "GET",
-                "1.0 200 OK\r\nConnection: Keep-Alive\r\nContent-Length: 0\r\n\r\n",
-                "",
-                false,
-            ),
-            (
-                "GET",
-                "1.1 200\nConnection: close\nContent-Length: 1\n\na",
-                "a",
-                true,
-            ),
-            (
-                "PUT",
-                "1.1 100 Continue\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n",
-                "",
-                false,
-            ),
+            ("GET", "1.0 200 OK\r\nConnection: Keep-Alive\r\nContent-Length: 0\r\n\r\n", "", false),
+            ("GET", "1.1 200\nConnection: close\nContent-Length: 1\n\na", "a", true),
+            ("PUT", "1.1 100 Continue\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n", "", false),
             ("HEAD", "1.1 200 OK\r\nContent-Length: 3\r\n\r\n", "", false),
         ] {
             let text = format!("HTTP/{text}");
@@ -293,19 +265,10 @@ pub(super) mod tests {
     fn other_protocols_and_excessive_sizes_are_errors() {
         let endless = format!("HTTP/1.1 200 OK\r\nA: {}", "a".repeat(HEAD_BYTES_MAX));
         for (text, error) in [
-            (
-                "-ERR unknown command\r\n",
-                "not HTTP/1: \"-ERR unknown command\\r\\n\"",
-            ),
+            ("-ERR unknown command\r\n", "not HTTP/1: \"-ERR unknown command\\r\\n\""),
             ("HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n", "not a number"),
-            (
-                "HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n",
-                "longer than",
-            ),
-            (
-                "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffffff\r\n",
-                "longer than",
-            ),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n", "longer than"),
+            ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffffff\r\n", "longer than"),
             (&endless, "longer than"),
         ] {
             let found = read("GET", text, 4096).unwrap_err();

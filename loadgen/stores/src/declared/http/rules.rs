@@ -21,9 +21,7 @@ pub(crate) enum PartError {
 
 /// Whether the status code is one that the rule is for.
 pub(super) fn has_status(rule: &Rule, response: &Response) -> bool {
-    rule.status
-        .as_ref()
-        .is_none_or(|codes| codes.0.contains(&response.status))
+    rule.status.as_ref().is_none_or(|codes| codes.0.contains(&response.status))
 }
 
 /// Whether the conditions of the rule depend on the body.
@@ -45,19 +43,14 @@ pub(super) fn overlooks_error(rule: &Rule, response: &Response) -> bool {
         Ok(json) => {
             json["error"].is_object() || json["error"].as_str().is_some_and(|error| !error.is_empty())
         }
-        Err(_) => text
-            .trim_start()
-            .get(..5)
-            .is_some_and(|start| start.eq_ignore_ascii_case("error")),
+        Err(_) => text.trim_start().get(..5).is_some_and(|start| start.eq_ignore_ascii_case("error")),
     };
     response.status / 100 == 2 && has_error
 }
 
 /// Whether the rule's `value` comes from the body.
 pub(super) fn has_value_in_body(rule: &Rule) -> bool {
-    rule.value
-        .as_ref()
-        .is_none_or(|value| value.header.is_none() && value.text.is_none())
+    rule.value.as_ref().is_none_or(|value| value.header.is_none() && value.text.is_none())
 }
 
 /// Whether `body` and `equals` hold.
@@ -112,9 +105,7 @@ pub(crate) fn extract(
     }
     if let Some(pattern) = &extraction.pattern {
         let groups = pattern.regex().captures(&text);
-        let group = groups
-            .and_then(|groups| groups.get(1))
-            .map(|group| group.as_str().to_owned());
+        let group = groups.and_then(|groups| groups.get(1)).map(|group| group.as_str().to_owned());
         text = group.ok_or_else(|| PartError::Missing(format!("`{}` does not match", *pattern.text)))?;
     }
     match extraction.decode {
@@ -168,20 +159,12 @@ mod tests {
     fn parts_are_taken_in_steps() {
         for (extraction, body, expected) in [
             ("{ json: /0/v, decode: base64 }", r#"[{"v":"YWI="}]"#, Ok("ab")),
-            (
-                "{ json: '/{key}' }",
-                r#"{"a/.*":18446744073709551615}"#,
-                Ok("18446744073709551615"),
-            ),
+            ("{ json: '/{key}' }", r#"{"a/.*":18446744073709551615}"#, Ok("18446744073709551615")),
             ("{ json: '' }", r#""a\"b""#, Ok("a\"b")),
             ("{ header: etag, match: '\"(.*)\"' }", "", Ok("7")),
             ("{ match: '=(.*)', decode: hex }", "v=6162\n", Ok("ab")),
             ("{ decode: hex }", "616", Err("the text is not hexadecimal")),
-            (
-                "{ json: /v }",
-                r#"{"v":null}"#,
-                Err("the JSON has no value at `/v`"),
-            ),
+            ("{ json: /v }", r#"{"v":null}"#, Err("the JSON has no value at `/v`")),
             ("{ json: /v }", r#"{"v":"#, Err("the text is not JSON")),
             ("{ header: other }", "", Err("there is no header other")),
         ] {
@@ -221,25 +204,13 @@ mod tests {
             ("body: ^a, equals: '{expected}'", "a/.*", true),
             ("body: ^b, equals: '{expected}'", "a/.*", false),
             ("equals: '{expected}'", "a/b", false),
-            (
-                "value: { json: /v }, equals: '{expected}'",
-                r#"{"v":"a/.*"}"#,
-                true,
-            ),
-            (
-                "value: { json: /v }, equals: '{expected}'",
-                r#"{"v":"a/.*x"}"#,
-                false,
-            ),
+            ("value: { json: /v }, equals: '{expected}'", r#"{"v":"a/.*"}"#, true),
+            ("value: { json: /v }, equals: '{expected}'", r#"{"v":"a/.*x"}"#, false),
             ("value: { json: /v }, equals: 1", r#"{"v":1}"#, true),
             ("value: { json: /v }, equals: ''", "{}", false),
         ] {
             let rule = parse_yaml(&format!("{{ is: ok, {conditions} }}")).unwrap();
-            assert_eq!(
-                holds(&rule, &response(body), &values),
-                Ok(expected),
-                "{conditions} {body}"
-            );
+            assert_eq!(holds(&rule, &response(body), &values), Ok(expected), "{conditions} {body}");
         }
     }
 }

@@ -63,15 +63,10 @@ pub enum SendError {
 impl Sent {
     /// The definite answer, or the last request line and what became of it.
     pub fn answered(self) -> Result<Answered, String> {
-        let line = self
-            .steps
-            .last()
-            .and_then(|step| step.request.split_once(" HTTP/1.1"));
+        let line = self.steps.last().and_then(|step| step.request.split_once(" HTTP/1.1"));
         let line = line.map(|(line, _)| format!("{line}: ")).unwrap_or_default();
         match self.result {
-            Ok(interpretation) => interpretation
-                .result
-                .map_err(|status| format!("{line}{}", status.message)),
+            Ok(interpretation) => interpretation.result.map_err(|status| format!("{line}{}", status.message)),
             Err(error) => Err(format!("{line}{error}")),
         }
     }
@@ -96,9 +91,7 @@ pub async fn send(
     let converse = async {
         loop {
             let mut request = Vec::new();
-            let reader = conversation
-                .write(address, None, values, &mut request)
-                .map_err(SendError::File)?;
+            let reader = conversation.write(address, None, values, &mut request).map_err(SendError::File)?;
             let last = steps.len();
             steps.push(Step {
                 request: String::from_utf8_lossy(&request).into_owned(),
@@ -114,9 +107,7 @@ pub async fn send(
             }
         }
     };
-    let result = timeout(limit, converse)
-        .await
-        .unwrap_or(Err(SendError::Timeout(limit)));
+    let result = timeout(limit, converse).await.unwrap_or(Err(SendError::Timeout(limit)));
     Sent { steps, result }
 }
 
@@ -131,22 +122,11 @@ pub async fn send_call(
     let Some((operation, exchange)) = file.client.http.as_ref().and_then(|http| exchange_of(http, call))
     else {
         let result = Err(SendError::File(super::NO_REQUEST.to_owned()));
-        return Sent {
-            steps: Vec::new(),
-            result,
-        };
+        return Sent { steps: Vec::new(), result };
     };
     let placeholders = storefile::Placeholders::without_nodes(file, settings);
     let values = |name: &str| value_in_call(call, name).or_else(|| placeholders.value(0, name));
-    send(
-        file,
-        exchange,
-        Purpose::Operation(operation),
-        address,
-        &values,
-        limit,
-    )
-    .await
+    send(file, exchange, Purpose::Operation(operation), address, &values, limit).await
 }
 
 async fn receive(

@@ -86,11 +86,7 @@ impl Session {
             Request::Status => {
                 let status = http.status.as_deref().zip(self.shared.locate(&self.address));
                 let status = status.filter(|(status, (_, port))| {
-                    status
-                        .port
-                        .as_ref()
-                        .map_or(Some(0), |name| file.port_number(name))
-                        == Some(*port)
+                    status.port.as_ref().map_or(Some(0), |name| file.port_number(name)) == Some(*port)
                 });
                 match status {
                     Some((status, (node, _))) => (Subject::Status(node), (Operation::Status, status)),
@@ -98,10 +94,7 @@ impl Session {
                 }
             }
         };
-        Some((
-            subject,
-            Conversation::new(file, Purpose::Operation(operation), exchange),
-        ))
+        Some((subject, Conversation::new(file, Purpose::Operation(operation), exchange)))
     }
 
     fn value(&self, subject: &Subject, name: &str) -> Option<String> {
@@ -129,12 +122,7 @@ impl Session {
             &values,
             out,
         )?;
-        self.in_flight = Some(InFlight {
-            number,
-            subject,
-            conversation,
-            reader,
-        });
+        self.in_flight = Some(InFlight { number, subject, conversation, reader });
         Ok(())
     }
 
@@ -147,12 +135,7 @@ impl Session {
         self.leaves_socket = response.is_last || !reuse.is_advisable();
         self.responded = (!self.leaves_socket).then(Instant::now);
 
-        let InFlight {
-            number,
-            subject,
-            mut conversation,
-            ..
-        } = in_flight;
+        let InFlight { number, subject, mut conversation, .. } = in_flight;
         let is_call = matches!(subject, Subject::Call(_));
         let interpretation = conversation.interpret(response, &|name| self.value(&subject, name));
         let result = match interpretation.map(|interpretation| interpretation.result) {
@@ -207,19 +190,15 @@ impl Codec for Session {
             return Ok(None);
         }
         let Some(mut in_flight) = self.in_flight.take() else {
-            return Err(CodecError::protocol(
-                "the server sends something without a request",
-            ));
+            return Err(CodecError::protocol("the server sends something without a request"));
         };
-        Ok(
-            match in_flight.reader.read(received).map_err(CodecError::Protocol)? {
-                (used, Some(response)) => Some((used, self.respond(in_flight, &response, out))),
-                (used, None) => {
-                    self.in_flight = Some(in_flight);
-                    (used > 0).then_some((used, Received::Nothing))
-                }
-            },
-        )
+        Ok(match in_flight.reader.read(received).map_err(CodecError::Protocol)? {
+            (used, Some(response)) => Some((used, self.respond(in_flight, &response, out))),
+            (used, None) => {
+                self.in_flight = Some(in_flight);
+                (used > 0).then_some((used, Received::Nothing))
+            }
+        })
     }
 
     fn end_of_stream(&mut self, out: &mut Vec<u8>) -> Option<Received> {

@@ -77,21 +77,12 @@ impl LeaderCommand {
 fn named_node(output: &str, nodes: &[NodeValues]) -> Option<usize> {
     let words: Vec<&str> = output.split(|one: char| !one.is_ascii_alphanumeric()).collect();
     let addresses = output.split(|one: char| !one.is_ascii_digit() && one != '.');
-    let addresses: Vec<Ipv4Addr> = addresses
-        .filter_map(|word| word.trim_matches('.').parse().ok())
-        .collect();
+    let addresses: Vec<Ipv4Addr> = addresses.filter_map(|word| word.trim_matches('.').parse().ok()).collect();
     let mut named = (0..nodes.len()).filter(|node| {
-        let NodeValues {
-            name,
-            own_address,
-            ports,
-            ..
-        } = &nodes[*node];
+        let NodeValues { name, own_address, ports, .. } = &nodes[*node];
         let has_address = match own_address {
             Some(own) => addresses.contains(own),
-            None => words
-                .iter()
-                .any(|word| word.parse().is_ok_and(|port| ports.contains(&port))),
+            None => words.iter().any(|word| word.parse().is_ok_and(|port| ports.contains(&port))),
         };
         has_address || words.contains(&name.as_str()) || output.trim().parse() == Ok(node + 1)
     });
@@ -115,11 +106,9 @@ mod tests {
     fn nodes_with_the_same_ports_are_told_apart_by_their_addresses() {
         let nodes =
             [1, 2].map(|number| node(&format!("n{number}"), Some([127, 80, 0, number]), [7001, 7002]));
-        for (output, expected) in [
-            ("kv@127.80.0.2", Some(1)),
-            ("127.80.0.1:7002.", Some(0)),
-            ("127.80.0.12:7001", None),
-        ] {
+        for (output, expected) in
+            [("kv@127.80.0.2", Some(1)), ("127.80.0.1:7002.", Some(0)), ("127.80.0.12:7001", None)]
+        {
             assert_eq!(named_node(output, &nodes), expected, "{output}");
         }
     }

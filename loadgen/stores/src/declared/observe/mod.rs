@@ -28,10 +28,7 @@ const NO_LOG: &str = "a store file shows no log";
 const LOOSE_INDEX: &str = "the index of a store file need not be that of Raft";
 /// The checks that these observers cannot support. The first is supported if leaders report their terms.
 const UNSUPPORTED: &[(&str, &str)] = &[
-    (
-        CheckName::OneLeaderPerTerm.as_str(),
-        "`status` has not named the term of each leader",
-    ),
+    (CheckName::OneLeaderPerTerm.as_str(), "`status` has not named the term of each leader"),
     (CheckName::LogMatching.as_str(), NO_LOG),
     (CheckName::LeaderCompleteness.as_str(), NO_LOG),
     (CheckName::Monotonic.as_str(), LOOSE_INDEX),
@@ -71,11 +68,8 @@ impl Observation {
         nodes: &[(String, String)],
         security: &Security,
     ) -> Vec<Box<dyn Observer>> {
-        let options = Options {
-            connect_timeout: RESPONSE_TIMEOUT,
-            keep_alive: RESPONSE_TIMEOUT,
-            waiting_max: 16,
-        };
+        let options =
+            Options { connect_timeout: RESPONSE_TIMEOUT, keep_alive: RESPONSE_TIMEOUT, waiting_max: 16 };
         let observer = |(node, (_, address)): (usize, &(String, String))| -> Box<dyn Observer> {
             Box::new(NodeObserver {
                 file: launcher.file,
@@ -87,10 +81,7 @@ impl Observation {
                     with_token(security, &|token| client.credential(token)),
                 ),
                 command: LeaderCommand::of(launcher, plan, node),
-                has_port: launcher
-                    .file
-                    .ports_of(node)
-                    .contains(&observed_port(launcher.file)),
+                has_port: launcher.file.ports_of(node).contains(&observed_port(launcher.file)),
                 observation: self.clone(),
             })
         };
@@ -174,10 +165,7 @@ impl Observer for NodeObserver {
             }
             if self.file.shards.is_some() {
                 // Terms, indexes and digests of different shards cannot be compared.
-                report = NodeReport {
-                    role: report.role,
-                    ..NodeReport::default()
-                };
+                report = NodeReport { role: report.role, ..NodeReport::default() };
             }
             Some(self.observation.sample(report))
         })
@@ -189,11 +177,7 @@ mod tests {
     use super::*;
 
     fn report(role: Role, term: Option<u64>) -> NodeReport {
-        NodeReport {
-            role: Some(role),
-            term,
-            ..NodeReport::default()
-        }
+        NodeReport { role: Some(role), term, ..NodeReport::default() }
     }
 
     fn has_terms(observation: &Observation) -> bool {

@@ -179,11 +179,7 @@ impl Dispatch {
     }
 
     fn free_slot(&self, node: usize) -> Option<usize> {
-        let most = if self.is_concurrent? {
-            CONCURRENT_PER_NODE_MAX
-        } else {
-            1
-        };
+        let most = if self.is_concurrent? { CONCURRENT_PER_NODE_MAX } else { 1 };
         self.slots_of(node).find(|slot| {
             let Slot { is_open, sent, .. } = &self.slots[*slot];
             *is_open
@@ -193,10 +189,7 @@ impl Dispatch {
 
     pub(super) fn cancel(&mut self, id: u64) -> Cancelled {
         if let Some((job, _)) = self.slots.iter_mut().find_map(|slot| slot.sent.get_mut(&id)) {
-            return job
-                .reply
-                .take()
-                .map_or(Cancelled::AlreadyDone, |_| Cancelled::MaybeSent);
+            return job.reply.take().map_or(Cancelled::AlreadyDone, |_| Cancelled::MaybeSent);
         }
         let mut queues = self.queues.iter_mut();
         let queued = queues.find_map(|queue| queue.remove(queue.iter().position(|job| job.id == id)?));
@@ -261,13 +254,8 @@ impl Dispatch {
 
     /// What this process has left unanswered, if it hangs. Completes "the client program …".
     pub(super) fn hang(&self, slot: usize, now: Instant) -> Option<String> {
-        let limit = self
-            .config
-            .timeout
-            .saturating_mul(HANG_TIMEOUTS)
-            .saturating_add(HANG_GRACE);
-        self.overdue_request(&self.slots[slot], limit, now)
-            .map(|(_, what)| what)
+        let limit = self.config.timeout.saturating_mul(HANG_TIMEOUTS).saturating_add(HANG_GRACE);
+        self.overdue_request(&self.slots[slot], limit, now).map(|(_, what)| what)
     }
 
     /// The oldest request of a process, if it has been open for `limit`: when it was sent, and a description.
@@ -292,10 +280,7 @@ impl Dispatch {
         let mut from = now;
         for (job, since) in std::mem::take(&mut slot.sent).into_values() {
             from = from.min(since);
-            job.end(
-                Err(CallError::Status(Box::new(Claim::BrokenClient.error(&what)))),
-                now,
-            );
+            job.end(Err(CallError::Status(Box::new(Claim::BrokenClient.error(&what)))), now);
         }
         if slot.broken.is_none() {
             let until = None;
@@ -310,10 +295,7 @@ impl Dispatch {
     /// All breaks so far, and the requests that are overdue.
     pub(super) fn breaks(&self, now: Instant) -> Vec<ClientBreak> {
         let limit = self.config.timeout.saturating_add(OVERDUE_GRACE);
-        let overdue = self
-            .slots
-            .iter()
-            .filter_map(|slot| self.overdue_request(slot, limit, now));
+        let overdue = self.slots.iter().filter_map(|slot| self.overdue_request(slot, limit, now));
         let overdue = overdue.map(|(from, what)| ClientBreak {
             from,
             until: None,
@@ -341,14 +323,8 @@ pub(super) fn quoted(line: &str) -> String {
     const CHARS_MAX: usize = 160;
     let line = edges::secrets::mask_line(line);
     let shown = line.trim().chars().take(CHARS_MAX);
-    let shown: String = shown
-        .map(|one| if one.is_control() { ' ' } else { one })
-        .collect();
-    let more = if line.trim().chars().nth(CHARS_MAX).is_some() {
-        "…"
-    } else {
-        ""
-    };
+    let shown: String = shown.map(|one| if one.is_control() { ' ' } else { one }).collect();
+    let more = if line.trim().chars().nth(CHARS_MAX).is_some() { "…" } else { "" };
     format!("`{shown}{more}`")
 }
 
@@ -371,21 +347,13 @@ mod tests {
     impl Bench {
         fn new(is_concurrent: bool) -> Bench {
             let (cite, start) = ("a.yaml:3".to_owned(), Instant::now());
-            let mut dispatch = Dispatch::new(PoolConfig {
-                nodes: 2,
-                processes_per_node: 1,
-                timeout: 2 * SECOND,
-                cite,
-            });
+            let mut dispatch =
+                Dispatch::new(PoolConfig { nodes: 2, processes_per_node: 1, timeout: 2 * SECOND, cite });
             dispatch.opened(0, is_concurrent, start);
             dispatch.opened(dispatch.slots() - 1, is_concurrent, start);
             assert_eq!(dispatch.are_all_open(), Ok(true));
             let completions = Completions::new();
-            Bench {
-                dispatch,
-                completions,
-                start,
-            }
+            Bench { dispatch, completions, start }
         }
 
         fn submit(&mut self, id: u64, node: usize, request_kind: RequestKind) {
@@ -464,19 +432,9 @@ mod tests {
         bench.answer(0, 2, "mismatch").unwrap_err();
         bench.dispatch.broke(0, "nonsense".to_owned(), start + SECOND);
         bench.dispatch.expire(start + SECOND);
-        assert_eq!(
-            bench.ended(),
-            [
-                "2 nonsense [broken client]",
-                "3 not sent: nonsense [broken client]"
-            ]
-        );
+        assert_eq!(bench.ended(), ["2 nonsense [broken client]", "3 not sent: nonsense [broken client]"]);
         bench.dispatch.opened(0, false, start + 2 * SECOND);
-        assert_eq!(
-            bench.written(0),
-            "",
-            "a successor never gets the requests of the broken process"
-        );
+        assert_eq!(bench.written(0), "", "a successor never gets the requests of the broken process");
         let breaks = bench.dispatch.breaks(start);
         let periods: Vec<_> = breaks.iter().map(|one| (one.from, one.until)).collect();
         assert_eq!(periods, [(start, Some(start + 2 * SECOND))]);

@@ -40,11 +40,7 @@ const PROCESSES_PER_NODE: usize = 4;
 
 /// The client of a file with `client.command`, with all its settings. It reaches nodes once it has a cluster: see [`Target::for_cluster`].
 pub(super) fn client(file: &'static StoreFile, settings: &Settings) -> Arc<dyn Target> {
-    Arc::new(Program {
-        file,
-        settings: settings.clone(),
-        pools: None,
-    })
+    Arc::new(Program { file, settings: settings.clone(), pools: None })
 }
 
 #[derive(Debug)]
@@ -78,10 +74,7 @@ impl Target for Program {
     fn start_client(&self, timeout: Duration) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             let pools = self.pools.as_ref();
-            pools
-                .ok_or("the client program has no cluster")?
-                .start(timeout)
-                .await
+            pools.ok_or("the client program has no cluster")?.start(timeout).await
         })
     }
 
@@ -97,9 +90,8 @@ impl Target for Program {
 
     fn client_breaks(&self) -> Vec<ClientBreak> {
         let pools = self.pools.iter().flat_map(|pools| pools.started());
-        let mut breaks: Vec<ClientBreak> = pools
-            .flat_map(|pool| pool.dispatch().breaks(Instant::now()))
-            .collect();
+        let mut breaks: Vec<ClientBreak> =
+            pools.flat_map(|pool| pool.dispatch().breaks(Instant::now())).collect();
         if let Some(pools) = &self.pools {
             breaks.extend_from_slice(&lock(&pools.running).earlier_breaks);
         }
@@ -122,10 +114,7 @@ impl Target for Program {
 
     fn locks(&self, address: &str, options: &LockOptions) -> Option<Box<dyn LockClient>> {
         let route = Route::to(self.pools.as_ref()?, address)?;
-        Some(Box::new(locks::Locks {
-            route,
-            options: options.clone(),
-        }))
+        Some(Box::new(locks::Locks { route, options: options.clone() }))
     }
 
     fn transactions(
@@ -182,11 +171,7 @@ struct Running {
 impl Running {
     fn new(timeout: Duration) -> Running {
         let pools = [None, None];
-        Running {
-            timeout,
-            pools,
-            earlier_breaks: Vec::new(),
-        }
+        Running { timeout, pools, earlier_breaks: Vec::new() }
     }
 }
 
@@ -200,10 +185,7 @@ impl Pools {
             }
         }
         // One pool after the other, because the first start may compile the program.
-        for kind in [PoolKind::Load]
-            .into_iter()
-            .chain(self.has_status.then_some(PoolKind::Status))
-        {
+        for kind in [PoolKind::Load].into_iter().chain(self.has_status.then_some(PoolKind::Status)) {
             let opened = self.pool(kind).opened().await;
             opened.map_err(|what| self.not_started(&what))?;
         }
@@ -291,12 +273,7 @@ impl Pools {
             name,
             directory: self.file.here(),
         };
-        let config = PoolConfig {
-            nodes: nodes.len(),
-            processes_per_node,
-            timeout,
-            cite: self.cite(),
-        };
+        let config = PoolConfig { nodes: nodes.len(), processes_per_node, timeout, cite: self.cite() };
         Pool::start(spawn, Dispatch::new(config))
     }
 }
@@ -344,9 +321,7 @@ impl Route {
             expires: now + timeout / 2,
         };
         pools.pool(PoolKind::Load).dispatch().submit(job, now);
-        result
-            .await
-            .unwrap_or_else(|_| Err(CallError::lost("the client program was stopped")))
+        result.await.unwrap_or_else(|_| Err(CallError::lost("the client program was stopped")))
     }
 }
 
@@ -385,11 +360,7 @@ impl Carrier for ProgramCarrier {
             // With less time left, the request would probably end as unknown.
             expires: now + timeout / 2,
         };
-        let pool = pools.pool(if is_direct {
-            PoolKind::Status
-        } else {
-            PoolKind::Load
-        });
+        let pool = pools.pool(if is_direct { PoolKind::Status } else { PoolKind::Load });
         pool.dispatch().submit(job, now);
         id
     }

@@ -73,24 +73,16 @@ struct Shared {
 impl Pool {
     pub(super) fn start(spawn: Spawn, dispatch: Dispatch) -> Pool {
         let dispatch = Mutex::new(dispatch);
-        let shared = Arc::new(Shared {
-            spawn,
-            dispatch,
-            pids: Mutex::default(),
-        });
+        let shared = Arc::new(Shared { spawn, dispatch, pids: Mutex::default() });
         let (stop, stopped) = watch::channel(false);
         let own = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("client-program".to_owned());
         let thread =
-            thread.spawn(
-                move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-                    Ok(runtime) => runtime.block_on(run(own, stopped)),
-                    Err(error) => own.broke(0, &not_started(&error)),
-                },
-            );
-        let thread = thread
-            .inspect_err(|error| shared.broke(0, &not_started(error)))
-            .ok();
+            thread.spawn(move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+                Ok(runtime) => runtime.block_on(run(own, stopped)),
+                Err(error) => own.broke(0, &not_started(&error)),
+            });
+        let thread = thread.inspect_err(|error| shared.broke(0, &not_started(error))).ok();
         Pool { shared, stop, thread }
     }
 
@@ -174,10 +166,7 @@ impl Shared {
     fn start(&self, slot: usize) -> io::Result<(Child, Log)> {
         let log = Log::open(&self.spawn, slot)?;
         let mut command = self.spawn.installed.run_task(&self.spawn.words);
-        command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(log.file.try_clone()?);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log.file.try_clone()?);
         // In a recorded run, the store file's directory may be gone, and the program need not depend on it.
         if self.spawn.directory.is_dir() {
             command.current_dir(self.spawn.directory);
@@ -248,25 +237,16 @@ impl Shared {
 async fn next_line(output: &mut BufReader<ChildStdout>) -> Result<Option<String>, String> {
     loop {
         let mut line = Vec::new();
-        let read = (&mut *output)
-            .take(LINE_BYTES_MAX)
-            .read_until(b'\n', &mut line)
-            .await;
+        let read = (&mut *output).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await;
         let length = read.map_err(|error| format!("cannot be read from: {error}"))?;
         if length as u64 == LINE_BYTES_MAX {
-            return Err(format!(
-                "printed a line of more than {} MiB",
-                LINE_BYTES_MAX >> 20
-            ));
+            return Err(format!("printed a line of more than {} MiB", LINE_BYTES_MAX >> 20));
         }
         if line.pop() != Some(b'\n') {
             return Ok(None);
         }
         let line = String::from_utf8(line).map_err(|error| {
-            format!(
-                "printed {}: it is not UTF-8",
-                quoted(&String::from_utf8_lossy(error.as_bytes()))
-            )
+            format!("printed {}: it is not UTF-8", quoted(&String::from_utf8_lossy(error.as_bytes())))
         })?;
         if !line.trim().is_empty() {
             return Ok(Some(line));
@@ -302,9 +282,7 @@ impl Log {
         let mut tail = vec![0; end.saturating_sub(from) as usize];
         let length = self.file.read_at(&mut tail, from).unwrap_or(0);
         let tail = String::from_utf8_lossy(&tail[..length]);
-        let lines = tail
-            .lines()
-            .filter(|line| line.chars().any(char::is_alphanumeric));
+        let lines = tail.lines().filter(|line| line.chars().any(char::is_alphanumeric));
         let lines: Vec<String> = lines.map(quoted).collect();
         match &lines[lines.len().saturating_sub(TAIL_LINES)..] {
             [] => String::new(),

@@ -66,20 +66,16 @@ pub(super) fn request(
             Call::Put { key, value } => (RequestKind::Change, "write", vec![("key", key), ("value", value)]),
             Call::Delete { key } => (RequestKind::Change, "delete", vec![("key", key)]),
             Call::Cas { key, expected, value } => match expected {
-                Some(expected) => (
-                    RequestKind::Swap,
-                    "cas",
-                    vec![("key", key), ("expected", expected), ("value", value)],
-                ),
+                Some(expected) => {
+                    (RequestKind::Swap, "cas", vec![("key", key), ("expected", expected), ("value", value)])
+                }
                 None => (RequestKind::Swap, "create", vec![("key", key), ("value", value)]),
             },
             Call::Scan { .. } => return None,
         },
     };
     let fields = [("f", name), ("node", node)].into_iter().chain(fields);
-    let fields: Vec<String> = fields
-        .map(|(name, text)| format!(r#""{name}":{}"#, json!(text)))
-        .collect();
+    let fields: Vec<String> = fields.map(|(name, text)| format!(r#""{name}":{}"#, json!(text))).collect();
     Some((request_kind, format!(r#"{{"id":{id},{}}}"#, fields.join(","))))
 }
 
@@ -195,11 +191,8 @@ mod tests {
 
     #[test]
     fn keys_and_values_stay_text() {
-        let call = Call::Cas {
-            key: "a\"b".into(),
-            expected: Some("1\n2".to_owned()),
-            value: "\\".to_owned(),
-        };
+        let call =
+            Call::Cas { key: "a\"b".into(), expected: Some("1\n2".to_owned()), value: "\\".to_owned() };
         let serializable = false;
         let (request_kind, line) = request(7, "n1", &Request::Call { call, serializable }, true).unwrap();
         let expected = r#"{"id":7,"f":"cas","node":"n1","key":"a\"b","expected":"1\n2","value":"\\"}"#;
@@ -219,11 +212,7 @@ mod tests {
             (RequestKind::Change, r#""type":"mismatch""#, "`type` must be"),
             (RequestKind::Swap, r#""type":"info""#, "`type` must be"),
             (RequestKind::Swap, r#""ok":true"#, "`type` must be"),
-            (
-                RequestKind::Status,
-                r#""type":"ok","role":"primary""#,
-                "`role` must be",
-            ),
+            (RequestKind::Status, r#""type":"ok","role":"primary""#, "`role` must be"),
             (RequestKind::Status, r#""type":"ok","term":-1"#, "`term` must be"),
             (RequestKind::Change, r#""type":"ok"} {"#, "not a JSON object"),
         ] {

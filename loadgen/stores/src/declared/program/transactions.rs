@@ -24,10 +24,7 @@ impl TransactionClient for Transactions {
         Box::pin(async move {
             *may_commit = true;
             let request = json!({ "f": "txn", "steps": steps });
-            let result = self
-                .route
-                .send(RequestKind::Transaction, request, self.timeout)
-                .await;
+            let result = self.route.send(RequestKind::Transaction, request, self.timeout).await;
             let answer = result.map_err(|error| TransactionError::of_call(&error, answer::disposition))?;
             Ok(serde_json::from_slice(answer.body()).expect("the dispatch has encoded it"))
         })
@@ -48,13 +45,9 @@ pub(super) fn lists(request: &str, answered: &Value) -> Result<Lists, String> {
     let mut lists = Vec::new();
     for (asked, answered) in asked.into_iter().zip(answered) {
         match (asked, answered) {
-            (
-                Step::Read { key, .. },
-                Step::Read {
-                    key: same,
-                    list: Some(list),
-                },
-            ) if key == same => lists.push(list),
+            (Step::Read { key, .. }, Step::Read { key: same, list: Some(list) }) if key == same => {
+                lists.push(list)
+            }
             (asked @ Step::Append { .. }, answered) if asked == answered => {}
             _ => return Err(FORM.to_owned()),
         }

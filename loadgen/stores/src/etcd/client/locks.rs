@@ -40,14 +40,9 @@ impl LockClient for Leases {
                     put_number(3, lease, put);
                 });
             });
-            put_message(3, &mut body, |failure| {
-                put_message(1, failure, |get| put_text(1, name, get))
-            });
+            put_message(3, &mut body, |failure| put_message(1, failure, |get| put_text(1, name, get)));
             Ok(match self.transact(name, &body).await? {
-                Answer::Swapped { index } => Acquisition::Granted {
-                    token: Some(index),
-                    ttl: Some(ttl),
-                },
+                Answer::Swapped { index } => Acquisition::Granted { token: Some(index), ttl: Some(ttl) },
                 Answer::Mismatch { current, .. } => Acquisition::Refused { holder: current },
                 other => unreachable!("a transaction succeeds or not: {other:?}"),
             })
@@ -78,13 +73,8 @@ impl LockClient for Leases {
                 put_text(3, name, is_owner);
                 put_text(7, owner, is_owner);
             });
-            put_message(2, &mut body, |success| {
-                put_message(3, success, |delete| put_text(1, name, delete))
-            });
-            Ok(matches!(
-                self.transact(name, &body).await?,
-                Answer::Swapped { .. }
-            ))
+            put_message(2, &mut body, |success| put_message(3, success, |delete| put_text(1, name, delete)));
+            Ok(matches!(self.transact(name, &body).await?, Answer::Swapped { .. }))
         })
     }
 }
@@ -144,11 +134,7 @@ impl Leases {
 
     /// Sends a transaction, whose response has the form of that of a compare-and-swap.
     async fn transact(&self, name: &str, body: &[u8]) -> Result<Answer, LockError> {
-        let swap = Call::Cas {
-            key: name.into(),
-            expected: None,
-            value: String::new(),
-        };
+        let swap = Call::Cas { key: name.into(), expected: None, value: String::new() };
         let response = self.rpc(TXN, body).await?;
         Ok(Etcd.answer(&swap, response.body())?.answer)
     }

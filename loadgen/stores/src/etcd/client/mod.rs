@@ -135,17 +135,10 @@ impl Target for Etcd {
                 index: found.as_ref().map_or(index, |found| found.mod_revision),
                 current: found.map(|found| found.value.to_owned()),
             },
-            Call::Delete { .. } => Answer::Deleted {
-                index,
-                existed: number != 0,
-            },
+            Call::Delete { .. } => Answer::Deleted { index, existed: number != 0 },
             Call::Scan { .. } => Answer::Scanned { entries, index },
         };
-        Ok(Reply {
-            answer,
-            node: "",
-            term: Some(header.term),
-        })
+        Ok(Reply { answer, node: "", term: Some(header.term) })
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {

@@ -57,13 +57,9 @@ impl Ranges {
                 keep_alive: self.options.timeout,
                 waiting_max: 1,
             };
-            let field = tokens
-                .field_for(&self.address, &options, &self.options.security)
-                .await;
+            let field = tokens.field_for(&self.address, &options, &self.options.security).await;
             if let Some((name, token)) = field.map_err(unavailable)? {
-                request
-                    .metadata_mut()
-                    .insert(name, token.expose().parse().map_err(unavailable)?);
+                request.metadata_mut().insert(name, token.expose().parse().map_err(unavailable)?);
             }
         }
         grpc.ready().await.map_err(unavailable)?;
@@ -87,10 +83,7 @@ impl Ranges {
         // The watch outlasts the end of the requests.
         let opened = grpc.server_streaming(request, PathAndQuery::from_static(WATCH), ProstCodec::default());
         let mut stream: Streaming<WatchResponse> = opened.await?.into_inner();
-        let first = stream
-            .message()
-            .await?
-            .ok_or_else(|| unavailable("the stream has ended"))?;
+        let first = stream.message().await?.ok_or_else(|| unavailable("the stream has ended"))?;
         check_not_canceled(&first)?;
         Ok(Box::new(Events(stream)))
     }
@@ -111,14 +104,9 @@ impl RangeClient for Ranges {
                 range_end,
             };
             let (mut grpc, request) = self.prepare(range).await?;
-            let response = grpc
-                .unary(request, PathAndQuery::from_static(RANGE), ProstCodec::default())
-                .await;
+            let response = grpc.unary(request, PathAndQuery::from_static(RANGE), ProstCodec::default()).await;
             let response = response.inspect_err(|error| self.note(error))?;
-            Ok(ScanResponse {
-                consistency,
-                ..to_page(response.into_inner())
-            })
+            Ok(ScanResponse { consistency, ..to_page(response.into_inner()) })
         })
     }
 
@@ -140,11 +128,7 @@ fn unavailable(error: impl ToString) -> Status {
 }
 
 fn bound(key: String) -> Vec<u8> {
-    if key.is_empty() {
-        UNBOUNDED.into()
-    } else {
-        key.into_bytes()
-    }
+    if key.is_empty() { UNBOUNDED.into() } else { key.into_bytes() }
 }
 
 /// The range that ends before the lowest key is empty, but etcd would take that end for none.
@@ -177,9 +161,7 @@ fn to_page(response: RangeResponse) -> ScanResponse {
     let last = response.kvs.last().filter(|_| response.more);
     ScanResponse {
         next_start: last.map(|last| text(&last.key) + "\0").unwrap_or_default(),
-        applied_index: response
-            .header
-            .map_or(0, |header| header.revision.cast_unsigned()),
+        applied_index: response.header.map_or(0, |header| header.revision.cast_unsigned()),
         entries: response.kvs.into_iter().map(entry).collect(),
         ..ScanResponse::default()
     }
@@ -188,9 +170,7 @@ fn to_page(response: RangeResponse) -> ScanResponse {
 fn check_not_canceled(response: &WatchResponse) -> Result<(), Status> {
     if response.compact_revision > 0 {
         let mut error = Status::out_of_range("the start revision has been compacted");
-        error
-            .metadata_mut()
-            .insert(metadata::FIRST_INDEX, response.compact_revision.into());
+        error.metadata_mut().insert(metadata::FIRST_INDEX, response.compact_revision.into());
         return Err(error);
     }
     if response.canceled {
@@ -212,14 +192,8 @@ fn to_changes(response: WatchResponse) -> Result<raft::WatchResponse, Status> {
         }
     });
     let events: Vec<raft::Event> = events.collect();
-    let progress = response
-        .header
-        .map_or(0, |header| header.revision.cast_unsigned());
-    Ok(raft::WatchResponse {
-        header: None,
-        index: events.last().map_or(progress, |last| last.index),
-        events,
-    })
+    let progress = response.header.map_or(0, |header| header.revision.cast_unsigned());
+    Ok(raft::WatchResponse { header: None, index: events.last().map_or(progress, |last| last.index), events })
 }
 
 #[cfg(test)]
@@ -238,34 +212,18 @@ mod tests {
 
     #[test]
     fn a_watch_resumes_after_its_last_event_or_at_the_compacted_revision() {
-        let event = |kind, mod_revision| Event {
-            kind,
-            kv: Some(KeyValue {
-                mod_revision,
-                ..KeyValue::default()
-            }),
-        };
+        let event =
+            |kind, mod_revision| Event { kind, kv: Some(KeyValue { mod_revision, ..KeyValue::default() }) };
         let response = WatchResponse {
-            header: Some(ResponseHeader {
-                revision: 90,
-                ..ResponseHeader::default()
-            }),
+            header: Some(ResponseHeader { revision: 90, ..ResponseHeader::default() }),
             events: vec![event(0, 7), event(DELETE_EVENT, 8)],
             ..WatchResponse::default()
         };
         let changes = to_changes(response).unwrap();
-        let values: Vec<_> = changes
-            .events
-            .iter()
-            .map(|event| event.value.as_deref())
-            .collect();
+        let values: Vec<_> = changes.events.iter().map(|event| event.value.as_deref()).collect();
         assert_eq!((changes.index, values), (8, vec![Some(""), None]));
 
-        let compacted = WatchResponse {
-            canceled: true,
-            compact_revision: 40,
-            ..WatchResponse::default()
-        };
+        let compacted = WatchResponse { canceled: true, compact_revision: 40, ..WatchResponse::default() };
         let error = to_changes(compacted).unwrap_err();
         assert_eq!(error.metadata().get(metadata::FIRST_INDEX).unwrap(), "40");
     }

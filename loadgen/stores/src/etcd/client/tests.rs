@@ -22,12 +22,7 @@ fn answered(call: &Call, message: &impl Message) -> (Answer, Option<u64>) {
 }
 
 fn range(key: &str, range_end: &str, limit: i64) -> pb::RangeRequest {
-    pb::RangeRequest {
-        key: key.into(),
-        range_end: range_end.into(),
-        limit,
-        serializable: false,
-    }
+    pb::RangeRequest { key: key.into(), range_end: range_end.into(), limit, serializable: false }
 }
 
 proptest! {
@@ -122,14 +117,8 @@ proptest! {
 
 #[test]
 fn a_value_that_is_not_utf8_is_an_error() {
-    let kvs = vec![pb::KeyValue {
-        value: vec![0xff],
-        ..Default::default()
-    }];
-    let body = pb::RangeResponse {
-        kvs,
-        ..Default::default()
-    };
+    let kvs = vec![pb::KeyValue { value: vec![0xff], ..Default::default() }];
+    let body = pb::RangeResponse { kvs, ..Default::default() };
     let get = Call::Get { key: "k".into() };
     assert!(Etcd.answer(&get, &body.encode_to_vec()).is_err());
 }
@@ -137,10 +126,7 @@ fn a_value_that_is_not_utf8_is_an_error() {
 #[test]
 fn a_scan_is_bounded_and_may_start_at_the_first_key() {
     for (limit, sent) in [(0, 1000), (1, 1), (1000, 1000), (1001, 1000), (u32::MAX, 1000)] {
-        let scan = Call::Scan {
-            start: "".into(),
-            limit,
-        };
+        let scan = Call::Scan { start: "".into(), limit };
         let request = pb::RangeRequest::decode(&*encoded(&scan)).unwrap();
         assert_eq!(request, range("\0", "\0", sent), "{limit}");
     }
@@ -149,10 +135,7 @@ fn a_scan_is_bounded_and_may_start_at_the_first_key() {
 #[test]
 fn the_probe_reports_node_leader_and_version() {
     let mut status = pb::StatusResponse {
-        header: Some(pb::ResponseHeader {
-            member_id: 0xbf97_1f4b,
-            ..Default::default()
-        }),
+        header: Some(pb::ResponseHeader { member_id: 0xbf97_1f4b, ..Default::default() }),
         version: "3.5.16".into(),
         db_size: 20480,
         leader: 0x8e9e_05c5_2164_694d,
@@ -200,16 +183,8 @@ fn errors_are_classified() {
         (7, "etcdserver: permission denied", Rejected),
         // Returned after a proposal.
         (14, "etcdserver: request timed out", timed_out),
-        (
-            14,
-            "etcdserver: request timed out, possibly due to previous leader failure",
-            timed_out,
-        ),
-        (
-            14,
-            "etcdserver: request timed out, possibly due to connection lost",
-            timed_out,
-        ),
+        (14, "etcdserver: request timed out, possibly due to previous leader failure", timed_out),
+        (14, "etcdserver: request timed out, possibly due to connection lost", timed_out),
         (4, "context deadline exceeded", timed_out),
         (1, "context canceled", Ambiguous(OutcomeKind::Cancelled)),
         // The first write beyond the quota is executed.
@@ -232,11 +207,7 @@ fn errors_are_classified() {
         (2, "no leader", unlabelled),
     ];
     for (code, message, expected) in table {
-        let status = RpcStatus {
-            code: *code,
-            message: (*message).into(),
-            metadata: Vec::new(),
-        };
+        let status = RpcStatus { code: *code, message: (*message).into(), metadata: Vec::new() };
         assert_eq!(Etcd.disposition(&status), *expected, "{code} {message}");
         assert_eq!(Etcd.leader_hint(&status), (None, None));
     }

@@ -74,9 +74,7 @@ impl Transactions {
         let mut entries: Entries<'a> = steps.iter().map(|step| (step.key(), Entry::default())).collect();
         let mut body = Vec::new();
         for key in entries.keys() {
-            put_message(2, &mut body, |success| {
-                put_message(1, success, |get| put_text(1, key, get))
-            });
+            put_message(2, &mut body, |success| put_message(1, success, |get| put_text(1, key, get)));
         }
         let response = self.send(&body).await?;
         let (mut fields, mut unread) = (Fields::of(response.body()), entries.values_mut());
@@ -118,9 +116,7 @@ impl Transactions {
                 return Ok(());
             }
         }
-        Err(TransactionError::Conflict(
-            "a key has changed since it was read".to_owned(),
-        ))
+        Err(TransactionError::Conflict("a key has changed since it was read".to_owned()))
     }
 
     async fn send(&self, body: &[u8]) -> Result<wire::Answer, TransactionError> {

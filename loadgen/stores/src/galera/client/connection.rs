@@ -22,17 +22,12 @@ impl Connection {
         login: &Settings,
     ) -> Result<Connection, String> {
         let session = Session::for_queries(sql::Login::new(security.credential(), login, default_login()));
-        Ok(Connection(
-            DirectConnection::open(address, security, session).await?,
-        ))
+        Ok(Connection(DirectConnection::open(address, security, session).await?))
     }
 
     /// Runs a statement, and returns the first column of its row; `None` for NULL. It is an error if a query has no row.
     pub(crate) async fn ask(&mut self, statement: &str) -> Result<Option<String>, String> {
-        let body = self
-            .0
-            .ask(|session, out| session.query(statement, false, out))
-            .await?;
+        let body = self.0.ask(|session, out| session.query(statement, false, out)).await?;
         Ok(sql::value(&body))
     }
 }

@@ -20,10 +20,9 @@ pub(super) fn needs_confirmation(exchange: &Exchange, error: &Report) -> bool {
 /// The error of a write, after its key was read.
 pub(super) fn after_read(request: &Request, error: Report, read: Result<Returned, Report>) -> Report {
     let written = match request {
-        Request::Call {
-            call: Call::Put { value, .. } | Call::Cas { value, .. },
-            ..
-        } => Some(value.as_bytes()),
+        Request::Call { call: Call::Put { value, .. } | Call::Cas { value, .. }, .. } => {
+            Some(value.as_bytes())
+        }
         _ => None,
     };
     let doubt = match read {
@@ -32,9 +31,5 @@ pub(super) fn after_read(request: &Request, error: Report, read: Result<Returned
         Ok(_) => return error,
         Err(failure) => format!("a read got {failure}"),
     };
-    Report {
-        severity: UNCONFIRMED.to_owned(),
-        text: format!("{}; then {doubt}", error.text),
-        ..error
-    }
+    Report { severity: UNCONFIRMED.to_owned(), text: format!("{}; then {doubt}", error.text), ..error }
 }

@@ -27,17 +27,11 @@ impl Dialect for Galera {
     }
 
     fn prepare(&self) -> Option<String> {
-        Some(format!(
-            "SET SESSION TRANSACTION ISOLATION LEVEL {}",
-            self.isolation.sql()
-        ))
+        Some(format!("SET SESSION TRANSACTION ISOLATION LEVEL {}", self.isolation.sql()))
     }
 
     fn create(&self) -> Vec<String> {
-        vec![
-            statement::create_database(&self.login_with(None).database),
-            statement::create(&self.lists()),
-        ]
+        vec![statement::create_database(&self.login_with(None).database), statement::create(&self.lists())]
     }
 
     fn begin(&self) -> String {

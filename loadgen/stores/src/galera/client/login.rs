@@ -59,9 +59,7 @@ pub(super) fn answer(
 /// The error if the server refuses the connection.
 pub(super) fn refused(error: &Report, with_tls: bool) -> CodecError {
     if TOO_MANY_CONNECTIONS.contains(&&*error.code) {
-        CodecError::Settings(format!(
-            "the server refuses the connection: {error}; pass fewer --connections"
-        ))
+        CodecError::Settings(format!("the server refuses the connection: {error}; pass fewer --connections"))
     } else {
         refusal(error, &LOGIN_REFUSED, with_tls)
     }
@@ -74,11 +72,7 @@ mod tests {
     use super::*;
 
     fn answer_to(body: &[u8], with_tls: bool) -> Result<Option<Answer>, CodecError> {
-        let login = Login {
-            user: "me".into(),
-            password: "secret".into(),
-            database: "mine".into(),
-        };
+        let login = Login { user: "me".into(), password: "secret".into(), database: "mine".into() };
         answer(&Packet { sequence: 2, body }, &login, with_tls)
     }
 
@@ -99,15 +93,9 @@ mod tests {
             (b"\xfesha256_password\0salt\0", "sha256_password"),
             (b"\xfemysql_clear_password\0", "mysql_clear_password"),
         ] {
-            assert_eq!(
-                answer_to(request, true),
-                Ok(Some(Answer::Send(b"secret\0".to_vec())))
-            );
+            assert_eq!(answer_to(request, true), Ok(Some(Answer::Send(b"secret\0".to_vec()))));
             let refused = answer_to(request, false).unwrap_err().to_string();
-            assert!(
-                refused.contains(method) && refused.contains("--tls-ca"),
-                "{refused}"
-            );
+            assert!(refused.contains(method) && refused.contains("--tls-ca"), "{refused}");
         }
     }
 

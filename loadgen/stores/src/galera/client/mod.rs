@@ -59,10 +59,7 @@ impl Galera {
     /// Galera with the user and the database of a new MariaDB server.
     pub const DEFAULT: Galera = Galera {
         settings: BTreeMap::new(),
-        options: SessionOptions {
-            sync_wait: SYNC_WAIT_DEFAULT,
-            swaps_in_transactions: false,
-        },
+        options: SessionOptions { sync_wait: SYNC_WAIT_DEFAULT, swaps_in_transactions: false },
         isolation: Level::Serializable,
         servers: BTreeMap::new(),
     };
@@ -84,10 +81,7 @@ impl Galera {
         Ok(Galera {
             isolation: Level::of(&settings)?,
             settings,
-            options: SessionOptions {
-                sync_wait,
-                swaps_in_transactions,
-            },
+            options: SessionOptions { sync_wait, swaps_in_transactions },
             servers,
         })
     }
@@ -95,11 +89,7 @@ impl Galera {
 
 /// The login of a new server.
 fn default_login() -> Login {
-    Login {
-        user: "root".to_owned(),
-        password: String::new(),
-        database: "test".to_owned(),
-    }
+    Login { user: "root".to_owned(), password: String::new(), database: "test".to_owned() }
 }
 
 impl Target for Galera {
@@ -109,9 +99,8 @@ impl Target for Galera {
 
     fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
         let is_of_clients = |(name, _): &(String, String)| self.client_settings().contains(&name.as_str());
-        let (of_clients, of_servers) = super::names::as_declared(settings)?
-            .into_iter()
-            .partition(is_of_clients);
+        let (of_clients, of_servers) =
+            super::names::as_declared(settings)?.into_iter().partition(is_of_clients);
         super::FILE.settings_with(&of_servers)?;
         Ok(Arc::new(Galera::new(of_clients, of_servers)?))
     }
@@ -129,11 +118,7 @@ impl Target for Galera {
         address: &str,
         options: &TransactionOptions,
     ) -> Option<Box<dyn TransactionClient>> {
-        Some(Box::new(Transactions::new(
-            self.clone(),
-            address,
-            &options.security,
-        )))
+        Some(Box::new(Transactions::new(self.clone(), address, &options.security)))
     }
 
     fn overlooks_closes(&self) -> bool {
@@ -181,11 +166,7 @@ impl Target for Galera {
         let mut lines = text.lines();
         let mut line = || lines.next().unwrap_or_default();
         let (address, version, name, is_primary) = (line(), line(), line(), line() == "1");
-        let product = if version.contains("MariaDB") {
-            "MariaDB"
-        } else {
-            "MySQL"
-        };
+        let product = if version.contains("MariaDB") { "MariaDB" } else { "MySQL" };
         let version = version.split('-').next().unwrap_or_default();
         Ok(NodeStatus {
             node: if name.is_empty() { address } else { name }.to_owned(),
@@ -209,21 +190,15 @@ mod tests {
     #[test]
     fn only_errors_before_the_commit_are_certain() {
         let of = |severity: &str, code: &str| {
-            let report = Report {
-                severity: severity.to_owned(),
-                ..Report::error(code, "text")
-            };
+            let report = Report { severity: severity.to_owned(), ..Report::error(code, "text") };
             Galera::DEFAULT.disposition(&report.to_status())
         };
         assert_eq!(of("ERROR", "1213"), Disposition::Again);
         assert_eq!(of("ERROR", "1047"), Disposition::Elsewhere);
         let unlabelled = Disposition::Ambiguous(OutcomeKind::Unlabelled);
-        for (severity, code) in [
-            ("ERROR", "1180"),
-            (deadlock::UNCONFIRMED, "1213"),
-            ("ERROR", "1053"),
-            ("", ""),
-        ] {
+        for (severity, code) in
+            [("ERROR", "1180"), (deadlock::UNCONFIRMED, "1213"), ("ERROR", "1053"), ("", "")]
+        {
             assert_eq!(of(severity, code), unlabelled, "{severity} {code}");
         }
     }
@@ -252,19 +227,11 @@ mod tests {
         assert!(with(CAS, "transaction").is_ok());
         assert!(with(CAS, "yes").unwrap_err().contains("statement or transaction"));
         for wrong in ["16", "on", "-1"] {
-            assert!(
-                with(SYNC_WAIT, wrong).unwrap_err().contains("from 0 to 15"),
-                "{wrong}"
-            );
+            assert!(with(SYNC_WAIT, wrong).unwrap_err().contains("from 0 to 15"), "{wrong}");
         }
         assert!(with("wsrep_retry_autocommit", "1").is_ok());
         assert!(with("Bind-Address", "::1").unwrap_err().contains("cannot be set"));
         let external = "galera://a:1?wsrep_retry_autocommit=1".parse::<crate::endpoints::Endpoints>();
-        assert!(
-            external
-                .unwrap_err()
-                .to_string()
-                .contains("a setting of the servers")
-        );
+        assert!(external.unwrap_err().to_string().contains("a setting of the servers"));
     }
 }

@@ -36,9 +36,7 @@ impl<'a> Packet<'a> {
         };
         let length = u32::from_le_bytes([a, b, c, 0]) as usize;
         if length == 0 || length == BYTES_MAX {
-            return Err(Malformed(
-                "the server sent an empty packet, or a value of more than 16 MiB".into(),
-            ));
+            return Err(Malformed("the server sent an empty packet, or a value of more than 16 MiB".into()));
         }
         let packet = rest.get(..length).map(|body| Packet { sequence, body });
         Ok(packet.map(|packet| (packet, length + 4)))
@@ -72,9 +70,7 @@ impl<'a> Packet<'a> {
             return Ok(None);
         }
         let column = number(self.body).and_then(|(length, rest)| rest.get(..usize::try_from(length).ok()?));
-        column
-            .map(Some)
-            .ok_or_else(|| Malformed("a row is cut off".into()))
+        column.map(Some).ok_or_else(|| Malformed("a row is cut off".into()))
     }
 
     /// The salt for the password in the server's greeting.
@@ -99,10 +95,7 @@ impl<'a> Packet<'a> {
     /// The authentication plugin that the server wants instead, and the salt.
     pub(super) fn auth_switch(&self) -> Option<(String, &'a [u8])> {
         let (method, salt) = until_zero(self.body.strip_prefix(&[0xfe])?)?;
-        Some((
-            String::from_utf8_lossy(method).into_owned(),
-            salt.strip_suffix(&[0]).unwrap_or(salt),
-        ))
+        Some((String::from_utf8_lossy(method).into_owned(), salt.strip_suffix(&[0]).unwrap_or(salt)))
     }
 }
 
@@ -118,10 +111,7 @@ fn number(bytes: &[u8]) -> Option<(u64, &[u8])> {
     };
     let (digits, rest) = rest.split_at_checked(length)?;
     let number = digits.iter().rev();
-    Some((
-        number.fold(0, |number, digit| number << 8 | u64::from(*digit)),
-        rest,
-    ))
+    Some((number.fold(0, |number, digit| number << 8 | u64::from(*digit)), rest))
 }
 
 fn until_zero(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
@@ -152,11 +142,7 @@ pub(super) fn query(sql: &str, out: &mut Vec<u8>) {
 
 /// The beginning of a login, which is also the request for TLS.
 pub(super) fn handshake_header(with_tls: bool) -> Vec<u8> {
-    let capabilities = if with_tls {
-        CAPABILITIES | TLS
-    } else {
-        CAPABILITIES
-    };
+    let capabilities = if with_tls { CAPABILITIES | TLS } else { CAPABILITIES };
     let mut body = capabilities.to_le_bytes().to_vec();
     body.extend_from_slice(&(BYTES_MAX as u32).to_le_bytes());
     body.push(UTF8);
@@ -227,9 +213,7 @@ mod tests {
     fn a_login_hides_the_password() {
         assert_eq!(
             scramble("secret", b"IVU+r\"NA;D$'5tk<'O7f"),
-            [
-                189, 19, 103, 175, 38, 183, 49, 119, 65, 91, 106, 45, 160, 216, 251, 111, 246, 196, 1, 201
-            ]
+            [189, 19, 103, 175, 38, 183, 49, 119, 65, 91, 106, 45, 160, 216, 251, 111, 246, 196, 1, 201]
         );
         assert!(scramble("", b"salt").is_empty());
     }

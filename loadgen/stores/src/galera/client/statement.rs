@@ -42,10 +42,7 @@ pub(super) const AFTER_EARLIER_WRITES: &str = "/*M! SET STATEMENT wsrep_sync_wai
 /// says. `sync_wait` is `None` for a server without the variables of Galera, such as MySQL.
 pub(super) fn prepare(sync_wait: Option<u8>) -> String {
     let wait = sync_wait.map(|wait| format!(", wsrep_sync_wait = {wait}"));
-    format!(
-        "SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES'{}",
-        wait.unwrap_or_default()
-    )
+    format!("SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES'{}", wait.unwrap_or_default())
 }
 
 /// The statement that precedes the creation of the table. Its error is ignored: the database may exist, and the user have no right to
@@ -137,11 +134,7 @@ mod tests {
     #[test]
     fn no_content_ends_a_text_early() {
         let request = Request::Call {
-            call: Call::Cas {
-                key: "'".into(),
-                expected: Some("\\".into()),
-                value: "é".into(),
-            },
+            call: Call::Cas { key: "'".into(), expected: Some("\\".into()), value: "é".into() },
             serializable: false,
         };
         assert_eq!(

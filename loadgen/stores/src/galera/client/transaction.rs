@@ -94,15 +94,8 @@ mod tests {
     const CHANGED: Outcome = Ok(Returned::Changed(true));
 
     fn swap(expected: Option<&str>) -> Option<Transaction> {
-        let call = Call::Cas {
-            key: "k".into(),
-            expected: expected.map(str::to_owned),
-            value: "new".into(),
-        };
-        let request = Request::Call {
-            call,
-            serializable: false,
-        };
+        let call = Call::Cas { key: "k".into(), expected: expected.map(str::to_owned), value: "new".into() };
+        let request = Request::Call { call, serializable: false };
         Transaction::of(&request, "test")
     }
 
@@ -136,18 +129,9 @@ mod tests {
 
     #[test]
     fn an_error_is_the_result_once_no_transaction_is_open() {
-        let (before, error) = (
-            [NOTHING_CHANGED, found("old"), CHANGED],
-            Err(Report::error("1213", "")),
-        );
-        assert_eq!(
-            execute(std::slice::from_ref(&error)),
-            (String::new(), error.clone())
-        );
-        assert_eq!(
-            execute(&[NOTHING_CHANGED, error.clone(), error.clone()]).0,
-            "stuck"
-        );
+        let (before, error) = ([NOTHING_CHANGED, found("old"), CHANGED], Err(Report::error("1213", "")));
+        assert_eq!(execute(std::slice::from_ref(&error)), (String::new(), error.clone()));
+        assert_eq!(execute(&[NOTHING_CHANGED, error.clone(), error.clone()]).0, "stuck");
         for successes in 1..=before.len() {
             let (words, result) =
                 execute(&[&before[..successes], &[error.clone(), NOTHING_CHANGED]].concat());

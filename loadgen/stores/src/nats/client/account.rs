@@ -78,11 +78,8 @@ impl Account {
                 .await?
             }
         };
-        let Ok(Ok(answer)) = timeout(
-            GAUGE_TIMEOUT,
-            connection.ask(|codec, out| codec.ask_api(subject, out)),
-        )
-        .await
+        let Ok(Ok(answer)) =
+            timeout(GAUGE_TIMEOUT, connection.ask(|codec, out| codec.ask_api(subject, out))).await
         else {
             return Ok(T::default());
         };
@@ -94,14 +91,10 @@ impl Account {
 impl QuotaGauge for Account {
     fn read(&mut self) -> Attempt<'_, QuotaUsage> {
         Box::pin(async {
-            let usage = timeout(2 * GAUGE_TIMEOUT, self.usage())
-                .await
-                .map_err(|_| "no answer")??;
+            let usage = timeout(2 * GAUGE_TIMEOUT, self.usage()).await.map_err(|_| "no answer")??;
             Ok(QuotaUsage {
                 size: usage.storage,
-                quota: u64::try_from(usage.limits.max_storage)
-                    .ok()
-                    .filter(|bytes| *bytes > 0),
+                quota: u64::try_from(usage.limits.max_storage).ok().filter(|bytes| *bytes > 0),
                 remedy: "to make room, raise the `max_file` of the account".to_owned(),
                 ..QuotaUsage::default()
             })

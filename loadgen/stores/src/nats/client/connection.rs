@@ -12,9 +12,7 @@ pub(crate) struct Connection(DirectConnection<Pings>);
 
 impl Connection {
     pub(crate) async fn open(address: &str) -> Result<Connection, String> {
-        Ok(Connection(
-            DirectConnection::open(address, &Security::default(), Pings::default()).await?,
-        ))
+        Ok(Connection(DirectConnection::open(address, &Security::default(), Pings::default()).await?))
     }
 }
 
@@ -73,10 +71,7 @@ impl Codec for Pings {
             _ if !self.has_connected => {
                 return Err("the server does not speak the protocol of NATS".to_owned());
             }
-            Some(Message::Pong) => Received::Result {
-                number: 0,
-                result: Ok(Vec::new()),
-            },
+            Some(Message::Pong) => Received::Result { number: 0, result: Ok(Vec::new()) },
             Some(Message::Ping) => {
                 out.extend_from_slice(b"PONG\r\n");
                 Received::Nothing

@@ -39,9 +39,7 @@ impl Server {
     /// Reads `INFO`. It is an error if only one side wants TLS, so that no password is sent in plain text by mistake.
     pub(super) fn read(about: &str, tls: Tls) -> Result<Server, CodecError> {
         let server: Server = serde_json::from_str(about).map_err(|error| {
-            CodecError::Protocol(format!(
-                "cannot decode what the server says about itself: {error}"
-            ))
+            CodecError::Protocol(format!("cannot decode what the server says about itself: {error}"))
         })?;
         let mismatch = match tls {
             Tls::Off if server.tls_required => {

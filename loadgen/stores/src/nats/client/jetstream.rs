@@ -64,10 +64,7 @@ impl Reply {
         if NO_MESSAGE.contains(&code) {
             Reply::Entry(Entry::default())
         } else {
-            Reply::Refused {
-                code,
-                reason: reason.to_owned(),
-            }
+            Reply::Refused { code, reason: reason.to_owned() }
         }
     }
 }
@@ -110,11 +107,7 @@ struct Cluster {
 
 fn from_json(payload: &[u8]) -> Option<Reply> {
     let answer: Answer = serde_json::from_slice(payload).ok()?;
-    if let Some(Refusal {
-        err_code,
-        description,
-    }) = answer.error
-    {
+    if let Some(Refusal { err_code, description }) = answer.error {
         return Some(Reply::refused(err_code, &description));
     }
     if let Some(Stored { seq, hdrs, data }) = answer.message {
@@ -129,14 +122,8 @@ fn from_json(payload: &[u8]) -> Option<Reply> {
             },
         }));
     }
-    let bucket = |_| Reply::Bucket {
-        leader: answer.cluster.map(|cluster| cluster.leader),
-    };
-    answer
-        .seq
-        .map(Reply::Stored)
-        .or(answer.purged.map(Reply::Purged))
-        .or(answer.config.map(bucket))
+    let bucket = |_| Reply::Bucket { leader: answer.cluster.map(|cluster| cluster.leader) };
+    answer.seq.map(Reply::Stored).or(answer.purged.map(Reply::Purged)).or(answer.config.map(bucket))
 }
 
 fn from_headers(headers: &str, payload: &[u8]) -> Option<Reply> {
@@ -164,22 +151,13 @@ mod tests {
 
     fn entry(sequence: u64, value: Option<&str>) -> Reply {
         let value = value.map(|value| value.as_bytes().to_vec());
-        Reply::Entry(Entry {
-            written: false,
-            sequence,
-            value,
-        })
+        Reply::Entry(Entry { written: false, sequence, value })
     }
 
     #[test]
     fn answers_in_json_are_read() {
-        let refused = |code, reason: &str| Reply::Refused {
-            code,
-            reason: reason.into(),
-        };
-        let bucket = |leader: Option<&str>| Reply::Bucket {
-            leader: leader.map(str::to_owned),
-        };
+        let refused = |code, reason: &str| Reply::Refused { code, reason: reason.into() };
+        let bucket = |leader: Option<&str>| Reply::Bucket { leader: leader.map(str::to_owned) };
         for (json, expected) in [
             (r#"{"stream":"KV_b", "seq":7}"#, Reply::Stored(7)),
             (r#"{"success":true,"purged":1}"#, Reply::Purged(1)),

@@ -52,11 +52,7 @@ fn deliver<'a>(line: &'a str, has_headers: bool, body: &'a [u8]) -> Option<Optio
     let mut words = line.split(' ');
     let subject = words.next()?;
     let total: usize = number(words.next_back())?;
-    let headers = if has_headers {
-        number(words.next_back())?
-    } else {
-        0
-    };
+    let headers = if has_headers { number(words.next_back())? } else { 0 };
     if headers > total {
         return None;
     }
@@ -64,11 +60,7 @@ fn deliver<'a>(line: &'a str, has_headers: bool, body: &'a [u8]) -> Option<Optio
         return Some(None);
     };
     let (headers, payload) = body[..total].split_at(headers);
-    let message = Message::Delivery {
-        subject,
-        headers,
-        payload,
-    };
+    let message = Message::Delivery { subject, headers, payload };
     (end == b"\r\n").then_some(Some((message, total + 2)))
 }
 
@@ -101,11 +93,7 @@ mod tests {
     #[test]
     fn deliveries_are_read_once_they_are_complete() {
         let plain = b"MSG a.1 1 2\r\nhi\r\nPING\r\n";
-        let delivery = |headers, payload| Message::Delivery {
-            subject: "a.1",
-            headers,
-            payload,
-        };
+        let delivery = |headers, payload| Message::Delivery { subject: "a.1", headers, payload };
         assert_eq!(Message::read(plain), Ok(Some((delivery(b"", b"hi"), 17))));
         assert_eq!(Message::read(&plain[17..]), Ok(Some((Message::Ping, 6))));
         for length in 0..17 {

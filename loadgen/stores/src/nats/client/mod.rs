@@ -59,20 +59,12 @@ impl Target for Nats {
     fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
         let replicas = settings.get(REPLICAS).map(|given| match given.parse() {
             Ok(replicas @ 1..=REPLICAS_MAX) => Ok(replicas),
-            _ => Err(format!(
-                "`{REPLICAS}={given}`: expected a number from 1 to {REPLICAS_MAX}"
-            )),
+            _ => Err(format!("`{REPLICAS}={given}`: expected a number from 1 to {REPLICAS_MAX}")),
         });
         let mut settings = settings.clone();
-        let purges = settings
-            .remove(REMOVING.0)
-            .is_some_and(|value| value == REMOVING.1);
+        let purges = settings.remove(REMOVING.0).is_some_and(|value| value == REMOVING.1);
         super::FILE.settings_with(&settings)?;
-        Ok(Arc::new(Nats {
-            replicas: replicas.transpose()?,
-            purges,
-            settings,
-        }))
+        Ok(Arc::new(Nats { replicas: replicas.transpose()?, purges, settings }))
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
@@ -80,9 +72,7 @@ impl Target for Nats {
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
-        Some(Box::new(
-            codec::Nats::new(credential, self.replicas).purging(self.purges),
-        ))
+        Some(Box::new(codec::Nats::new(credential, self.replicas).purging(self.purges)))
     }
 
     /// A token, `user:password`, or an NKey.
@@ -91,11 +81,7 @@ impl Target for Nats {
     }
 
     fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
-        let Entry {
-            written,
-            sequence: index,
-            value,
-        } = Entry::decode(body)?;
+        let Entry { written, sequence: index, value } = Entry::decode(body)?;
         let existed = value.is_some();
         let value = value.map(value_text);
         let answer = match (call, written) {
@@ -103,17 +89,10 @@ impl Target for Nats {
             (Call::Get { .. }, false) => Answer::Read { value, index },
             (Call::Delete { .. }, true) => Answer::Deleted { index, existed },
             (Call::Cas { .. }, true) => Answer::Swapped { index },
-            (Call::Cas { .. }, false) => Answer::Mismatch {
-                current: value,
-                index,
-            },
+            (Call::Cas { .. }, false) => Answer::Mismatch { current: value, index },
             _ => return Err(Malformed("the answer belongs to another operation".into())),
         };
-        Ok(Reply {
-            answer,
-            node: "",
-            term: None,
-        })
+        Ok(Reply { answer, node: "", term: None })
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
@@ -136,11 +115,9 @@ impl Target for Nats {
         let text = String::from_utf8_lossy(body);
         let mut lines = text.lines().map(str::to_owned);
         match (lines.next(), lines.next(), lines.next()) {
-            (Some(node), Some(leader), Some(version)) => Ok(NodeStatus {
-                node,
-                leader,
-                software: format!("NATS {version}"),
-            }),
+            (Some(node), Some(leader), Some(version)) => {
+                Ok(NodeStatus { node, leader, software: format!("NATS {version}") })
+            }
             _ => Err(Malformed("the status is incomplete".into())),
         }
     }
@@ -169,20 +146,10 @@ mod tests {
     #[test]
     fn answers_are_decoded() {
         let get = Call::Get { key: "k".into() };
-        let put = Call::Put {
-            key: "k".into(),
-            value: "v".into(),
-        };
-        let read = Entry {
-            written: false,
-            sequence: 7,
-            value: Some(b"v".to_vec()),
-        };
+        let put = Call::Put { key: "k".into(), value: "v".into() };
+        let read = Entry { written: false, sequence: 7, value: Some(b"v".to_vec()) };
         let answer = |call, body: &[u8]| Nats::default().answer(call, body).map(|reply| reply.answer);
-        let expected = Answer::Read {
-            value: Some("v".into()),
-            index: 7,
-        };
+        let expected = Answer::Read { value: Some("v".into()), index: 7 };
         assert_eq!(answer(&get, &read.encode()), Ok(expected));
         assert!(answer(&put, &read.encode()).is_err());
         assert!(answer(&get, b"").is_err());

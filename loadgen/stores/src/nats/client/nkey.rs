@@ -48,26 +48,15 @@ impl<'a> Nkey<'a> {
             Some(jwt) => ("jwt", jwt.to_owned()),
             None => {
                 let public = [&[USER], pair.public_key().as_ref()].concat();
-                (
-                    "nkey",
-                    encode(&[&public[..], &crc16(&public).to_le_bytes()].concat()),
-                )
+                ("nkey", encode(&[&public[..], &crc16(&public).to_le_bytes()].concat()))
             }
         };
-        Some([
-            identity,
-            ("sig", URL_SAFE_NO_PAD.encode(pair.sign(nonce.as_bytes()))),
-        ])
+        Some([identity, ("sig", URL_SAFE_NO_PAD.encode(pair.sign(nonce.as_bytes())))])
     }
 }
 
 fn decode(text: &str) -> Option<Vec<u8>> {
-    let digit = |letter| {
-        ALPHABET
-            .iter()
-            .position(|known| *known == letter)
-            .map(|digit| digit as u8)
-    };
+    let digit = |letter| ALPHABET.iter().position(|known| *known == letter).map(|digit| digit as u8);
     let digits: Vec<u8> = text.bytes().map(digit).collect::<Option<_>>()?;
     Some(regroup(&digits, 5, 8))
 }
@@ -75,9 +64,7 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 /// Encodes in Base32. The number of bytes must be a multiple of five.
 fn encode(bytes: &[u8]) -> String {
     let digits = regroup(bytes, 8, 5).into_iter();
-    digits
-        .map(|digit| char::from(ALPHABET[usize::from(digit)]))
-        .collect()
+    digits.map(|digit| char::from(ALPHABET[usize::from(digit)])).collect()
 }
 
 /// Numbers of `from` bits as numbers of `to` bits. Bits that are left over are dropped.
@@ -85,9 +72,7 @@ fn regroup(numbers: &[u8], from: u8, to: usize) -> Vec<u8> {
     let bits_of = |number: u8| (0..from).rev().map(move |bit| (number >> bit) & 1);
     let bits: Vec<u8> = numbers.iter().copied().flat_map(bits_of).collect();
     let groups = bits.chunks_exact(to);
-    groups
-        .map(|group| group.iter().fold(0, |number, bit| (number << 1) | bit))
-        .collect()
+    groups.map(|group| group.iter().fold(0, |number, bit| (number << 1) | bit)).collect()
 }
 
 #[cfg(test)]
@@ -106,25 +91,16 @@ mod tests {
     fn the_nonce_is_signed_for_the_public_key() {
         let [identity, (_, signature)] = Nkey::of(SEED).unwrap().sign("nonce").unwrap();
         assert_eq!(identity, ("nkey", PUBLIC.to_owned()));
-        let (public, signature) = (
-            decode(PUBLIC).unwrap(),
-            URL_SAFE_NO_PAD.decode(signature).unwrap(),
-        );
+        let (public, signature) = (decode(PUBLIC).unwrap(), URL_SAFE_NO_PAD.decode(signature).unwrap());
         let key = UnparsedPublicKey::new(&ED25519, &public[1..33]);
         assert_eq!(key.verify(b"nonce", &signature), Ok(()));
-        let [identity, _] = Nkey::of(&format!("eyJa.b.c {SEED}"))
-            .unwrap()
-            .sign("nonce")
-            .unwrap();
+        let [identity, _] = Nkey::of(&format!("eyJa.b.c {SEED}")).unwrap().sign("nonce").unwrap();
         assert_eq!(identity, ("jwt", "eyJa.b.c".to_owned()));
     }
 
     #[test]
     fn a_damaged_seed_is_no_token() {
-        assert_eq!(
-            Nkey::of(&SEED.replacen("AA", "AB", 1)).unwrap().sign("nonce"),
-            None
-        );
+        assert_eq!(Nkey::of(&SEED.replacen("AA", "AB", 1)).unwrap().sign("nonce"), None);
         assert!(Nkey::of("SUPER:secret").is_none());
     }
 }

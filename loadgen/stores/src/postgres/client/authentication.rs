@@ -49,9 +49,7 @@ impl Authentication {
             }
             (Message::AuthenticationSaslContinue(challenge), Some(scram)) => {
                 let proof = scram.prove(challenge.data())?;
-                append(buffer, out, |buffer| {
-                    frontend::sasl_response(proof.as_bytes(), buffer)
-                });
+                append(buffer, out, |buffer| frontend::sasl_response(proof.as_bytes(), buffer));
             }
             (Message::AuthenticationSaslFinal(proof), Some(scram)) => {
                 scram.check(proof.data())?;
@@ -70,16 +68,10 @@ impl Authentication {
             }
             (Message::AuthenticationMd5Password(request), None) => {
                 let hash = md5_hash(user.as_bytes(), password.as_bytes(), request.salt());
-                append(buffer, out, |buffer| {
-                    frontend::password_message(hash.as_bytes(), buffer)
-                });
+                append(buffer, out, |buffer| frontend::password_message(hash.as_bytes(), buffer));
             }
             (Message::AuthenticationSasl(offer), None) => {
-                if !offer
-                    .mechanisms()
-                    .any(|name| Ok(name == MECHANISM))
-                    .unwrap_or(false)
-                {
+                if !offer.mechanisms().any(|name| Ok(name == MECHANISM)).unwrap_or(false) {
                     return unsupported("SASL without SCRAM-SHA-256");
                 }
                 let scram = Scram::new(password)?;
@@ -91,9 +83,7 @@ impl Authentication {
             (Message::AuthenticationCleartextPassword, None) if self.with_tls => {
                 // Strings are NUL-terminated.
                 let password = password.split('\0').next().unwrap_or_default();
-                append(buffer, out, |buffer| {
-                    frontend::password_message(password.as_bytes(), buffer)
-                });
+                append(buffer, out, |buffer| frontend::password_message(password.as_bytes(), buffer));
             }
             (Message::AuthenticationCleartextPassword, None) => {
                 return Err(CodecError::Settings(
@@ -135,21 +125,13 @@ mod tests {
 
     impl Client {
         fn new(password: &str) -> Client {
-            let login = Login {
-                user: "me".into(),
-                password: password.into(),
-                database: "mine".into(),
-            };
+            let login = Login { user: "me".into(), password: password.into(), database: "mine".into() };
             Client(Authentication::default(), login)
         }
 
         /// The body of the client's answer to the authentication request with this number.
         fn answer(&mut self, number: u8, data: &str) -> Result<String, CodecError> {
-            let bytes = [
-                &[b'R', 0, 0, 0, data.len() as u8 + 8, 0, 0, 0, number],
-                data.as_bytes(),
-            ]
-            .concat();
+            let bytes = [&[b'R', 0, 0, 0, data.len() as u8 + 8, 0, 0, 0, number], data.as_bytes()].concat();
             let mut buffer = BytesMut::new();
             let (request, _) = message::read(&bytes, false, &mut buffer).unwrap().unwrap();
             let mut out = Vec::new();
@@ -183,9 +165,7 @@ mod tests {
             |key: &[u8], text: &str| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes());
         let auth_message = format!("n=,r={nonce},{server_first},{without_proof}");
         let signature = sign(sign(&salted, "Server Key").as_ref(), &auth_message);
-        client
-            .answer(12, &format!("v={}", STANDARD.encode(signature)))
-            .is_ok()
+        client.answer(12, &format!("v={}", STANDARD.encode(signature))).is_ok()
             && client.answer(0, "").is_ok()
     }
 
@@ -198,12 +178,8 @@ mod tests {
 
     #[test]
     fn an_impostor_is_refused() {
-        for challenge in [
-            "",
-            "r=other,s=SALT,i=4096",
-            "r=NONCEx,s=SALT,i=4000000000",
-            "r=NONCEx,s=?,i=4096",
-        ] {
+        for challenge in ["", "r=other,s=SALT,i=4096", "r=NONCEx,s=SALT,i=4000000000", "r=NONCEx,s=?,i=4096"]
+        {
             let mut client = Client::new("pencil");
             let challenge = challenge.replace("SALT", SALT).replace("NONCE", &client.begin());
             assert!(client.answer(11, &challenge).is_err(), "{challenge}");

@@ -19,9 +19,7 @@ impl Dialect for Postgres {
     }
 
     fn create(&self) -> Vec<String> {
-        vec![format!(
-            "CREATE TABLE IF NOT EXISTS {LISTS} (k bytea PRIMARY KEY, v bytea NOT NULL)"
-        )]
+        vec![format!("CREATE TABLE IF NOT EXISTS {LISTS} (k bytea PRIMARY KEY, v bytea NOT NULL)")]
     }
 
     fn begin(&self) -> String {

@@ -37,12 +37,7 @@ pub(super) fn read(
     let Some(message) = bytes.get(..length) else {
         return Ok(None);
     };
-    let invalid = |error| {
-        Malformed(format!(
-            "a message `{}` is invalid: {error}",
-            char::from(header.tag())
-        ))
-    };
+    let invalid = |error| Malformed(format!("a message `{}` is invalid: {error}", char::from(header.tag())));
     buffer.extend_from_slice(message);
     // This takes the message out of the buffer, also if it is invalid.
     let message = Message::parse(buffer).map_err(invalid)?;
@@ -94,12 +89,9 @@ pub(super) fn ssl_request(buffer: &mut BytesMut, out: &mut Vec<u8>) {
 
 /// Appends a `StartupMessage`. Strings are NUL-terminated, so a value ends early if it contains a NUL.
 pub(super) fn startup(parameters: &[(&str, &str)], buffer: &mut BytesMut, out: &mut Vec<u8>) {
-    let parameters = parameters
-        .iter()
-        .map(|(name, value)| (*name, value.split('\0').next().unwrap_or_default()));
-    append(buffer, out, |buffer| {
-        frontend::startup_message(parameters, buffer)
-    });
+    let parameters =
+        parameters.iter().map(|(name, value)| (*name, value.split('\0').next().unwrap_or_default()));
+    append(buffer, out, |buffer| frontend::startup_message(parameters, buffer));
 }
 
 /// Appends a `Parse`, which prepares a statement.
@@ -176,11 +168,7 @@ mod tests {
 
     #[test]
     fn another_protocol_is_refused() {
-        for bytes in [
-            &b"-ERR unknown command"[..],
-            b"HTTP/1.1 400 Bad Request",
-            b"R\0\0\0\x03",
-        ] {
+        for bytes in [&b"-ERR unknown command"[..], b"HTTP/1.1 400 Bad Request", b"R\0\0\0\x03"] {
             assert!(read(bytes, false).is_err());
         }
     }

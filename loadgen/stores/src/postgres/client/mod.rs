@@ -48,20 +48,13 @@ pub struct Postgres {
 
 impl Postgres {
     /// PostgreSQL with the user and the database that its packages create.
-    pub const DEFAULT: Postgres = Postgres {
-        settings: BTreeMap::new(),
-        isolation: Level::Serializable,
-        servers: BTreeMap::new(),
-    };
+    pub const DEFAULT: Postgres =
+        Postgres { settings: BTreeMap::new(), isolation: Level::Serializable, servers: BTreeMap::new() };
 }
 
 /// The user that the packages of PostgreSQL create. As for psql, the database is that with the name of the user.
 fn default_login() -> Login {
-    Login {
-        user: "postgres".to_owned(),
-        password: String::new(),
-        database: String::new(),
-    }
+    Login { user: "postgres".to_owned(), password: String::new(), database: String::new() }
 }
 
 impl Target for Postgres {
@@ -75,11 +68,7 @@ impl Target for Postgres {
         let checked = super::FILE.settings_with(&servers);
         checked.map_err(|why| format!("{why}; the client takes {}", self.client_settings().join(", ")))?;
         let isolation = Level::of(&settings)?;
-        Ok(Arc::new(Postgres {
-            settings,
-            isolation,
-            servers,
-        }))
+        Ok(Arc::new(Postgres { settings, isolation, servers }))
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
@@ -95,11 +84,7 @@ impl Target for Postgres {
         address: &str,
         options: &TransactionOptions,
     ) -> Option<Box<dyn TransactionClient>> {
-        Some(Box::new(Transactions::new(
-            self.clone(),
-            address,
-            &options.security,
-        )))
+        Some(Box::new(Transactions::new(self.clone(), address, &options.security)))
     }
 
     fn asks_for_tls(&self) -> bool {
@@ -162,11 +147,7 @@ impl Target for Postgres {
         };
         let version = version.split(' ').next().unwrap_or_default();
         Ok(NodeStatus {
-            node: if is_standby {
-                address.to_owned()
-            } else {
-                leader.clone()
-            },
+            node: if is_standby { address.to_owned() } else { leader.clone() },
             leader,
             software: format!("PostgreSQL {version}"),
         })
@@ -187,10 +168,7 @@ mod tests {
     #[test]
     fn only_errors_before_the_commit_are_certain() {
         let of = |severity: &str, code: &str| {
-            let report = Report {
-                severity: severity.to_owned(),
-                ..Report::error(code, "text")
-            };
+            let report = Report { severity: severity.to_owned(), ..Report::error(code, "text") };
             Postgres::DEFAULT.disposition(&report.to_status())
         };
         assert_eq!(of("ERROR", "25006"), Disposition::Redirect);
@@ -214,10 +192,7 @@ mod tests {
         assert_eq!((&*primary.node, &*primary.leader), ("timeline-1A", "timeline-1A"));
         assert_eq!(primary.software, "PostgreSQL 15.14");
         let standby = probed("10.0.0.2:5432\n15.14\nt\n1A");
-        assert_eq!(
-            (&*standby.node, &*standby.leader),
-            ("10.0.0.2:5432", "timeline-1A")
-        );
+        assert_eq!((&*standby.node, &*standby.leader), ("10.0.0.2:5432", "timeline-1A"));
         assert_eq!(probed("10.0.0.2:5432\n15.14\nt").leader, "");
         let without_log = probed("10.0.0.1:5432\n15.14\nf");
         assert!(without_log.node == without_log.leader && without_log.node.contains("10.0.0.1:5432"));

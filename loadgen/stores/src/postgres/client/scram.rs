@@ -64,9 +64,7 @@ impl Scram {
         let challenge = std::str::from_utf8(challenge).map_err(|_| malformed())?;
         let field = |name: &str| {
             let mut fields = challenge.split(',');
-            fields
-                .find_map(|field| field.strip_prefix(name))
-                .ok_or_else(malformed)
+            fields.find_map(|field| field.strip_prefix(name)).ok_or_else(malformed)
         };
         let nonce = field("r=")?;
         let salt = STANDARD.decode(field("s=")?).map_err(|_| malformed())?;
@@ -80,13 +78,7 @@ impl Scram {
         let mut salted = [0; digest::SHA256_OUTPUT_LEN];
         let password = self.password.as_bytes();
         let iterations = iterations.ok_or_else(malformed)?;
-        pbkdf2::derive(
-            pbkdf2::PBKDF2_HMAC_SHA256,
-            iterations,
-            &salt,
-            password,
-            &mut salted,
-        );
+        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, &salt, password, &mut salted);
         let client_key = sign(&salted, b"Client Key");
         let stored_key = digest::digest(&digest::SHA256, client_key.as_ref());
         let unproven = format!("c=biws,r={nonce}");
@@ -124,11 +116,7 @@ mod tests {
     use super::*;
 
     fn example() -> Scram {
-        Scram {
-            password: "pencil".into(),
-            first: "n=user,r=rOprNGfwEbeRWgbNEkqO".into(),
-            expected: None,
-        }
+        Scram { password: "pencil".into(), first: "n=user,r=rOprNGfwEbeRWgbNEkqO".into(), expected: None }
     }
 
     #[test]
@@ -137,14 +125,8 @@ mod tests {
         let nonce = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
         let challenge = format!("r={nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096");
         let proof = "dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
-        assert_eq!(
-            scram.prove(challenge.as_bytes()).unwrap(),
-            format!("c=biws,r={nonce},p={proof}")
-        );
-        assert_eq!(
-            scram.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="),
-            Ok(())
-        );
+        assert_eq!(scram.prove(challenge.as_bytes()).unwrap(), format!("c=biws,r={nonce},p={proof}"));
+        assert_eq!(scram.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(()));
     }
 
     #[test]

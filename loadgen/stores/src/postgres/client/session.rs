@@ -86,11 +86,7 @@ impl Session {
     }
 
     pub(super) fn with_startup(self, application_name: Option<String>, options: Option<String>) -> Session {
-        Session {
-            application_name,
-            options,
-            ..self
-        }
+        Session { application_name, options, ..self }
     }
 
     /// Sends the statement for the next step of a request.
@@ -107,12 +103,7 @@ impl Session {
         if is_new {
             message::parse(name, statement.sql(), &mut self.buffer, out);
         }
-        message::execute(
-            name,
-            &statement.parameters(&exchange.request),
-            &mut self.buffer,
-            out,
-        );
+        message::execute(name, &statement.parameters(&exchange.request), &mut self.buffer, out);
         self.running = Some(exchange);
     }
 
@@ -188,10 +179,7 @@ impl Session {
             Message::CommandComplete(complete) => match complete.tag() {
                 Ok(tag) if tag.starts_with("SELECT") => exchange.needs_row(standby),
                 Ok("ROLLBACK") if exchange.commits => {
-                    exchange.failed(Report::error(
-                        "40001",
-                        "the server has answered COMMIT with ROLLBACK",
-                    ));
+                    exchange.failed(Report::error("40001", "the server has answered COMMIT with ROLLBACK"));
                 }
                 // Such as `INSERT 0 1`.
                 Ok(tag) => exchange.returned(Returned::Changed(!tag.ends_with(" 0"))),
@@ -217,10 +205,9 @@ impl Session {
         let is_first_status =
             exchange.request == Request::Status && !self.is_query && self.status == Statement::Status;
         match exchange.ended() {
-            Some(Received::Result {
-                number,
-                result: Err(error),
-            }) if is_first_status && !is_transient(&error) => {
+            Some(Received::Result { number, result: Err(error) })
+                if is_first_status && !is_transient(&error) =>
+            {
                 self.status = Statement::StatusWithoutLog;
                 self.run(Exchange::new(number, Request::Status), out);
             }
@@ -254,9 +241,9 @@ impl Codec for Session {
             )),
             // An error, such as from a server that cannot start another process.
             [b'E', ..] => Err(CodecError::Closed(REFUSED_BEFORE_TLS.to_owned())),
-            _ => Err(CodecError::protocol(
-                "the server does not answer the request for TLS as PostgreSQL does",
-            )),
+            _ => {
+                Err(CodecError::protocol("the server does not answer the request for TLS as PostgreSQL does"))
+            }
         }
     }
 
@@ -264,10 +251,7 @@ impl Codec for Session {
         let mut parameters = vec![
             ("user", &*self.login.user),
             ("database", &self.login.database),
-            (
-                "application_name",
-                self.application_name.as_deref().unwrap_or("whitewater"),
-            ),
+            ("application_name", self.application_name.as_deref().unwrap_or("whitewater")),
             ("client_encoding", "UTF8"),
         ];
         parameters.extend(self.options.as_deref().map(|options| ("options", options)));
@@ -306,9 +290,7 @@ impl Codec for Session {
                 return Err(self.refused(&report));
             }
             if is_last {
-                return Err(CodecError::Closed(format!(
-                    "the server ended the connection: {report}"
-                )));
+                return Err(CodecError::Closed(format!("the server ended the connection: {report}")));
             }
         }
         let is_ready = matches!(message, Message::ReadyForQuery(_));
@@ -319,11 +301,7 @@ impl Codec for Session {
                 if let Message::BackendKeyData(key) = &message {
                     self.process = Some(key.process_id());
                 }
-                if is_ready {
-                    self.logged_in(out)
-                } else {
-                    Received::Nothing
-                }
+                if is_ready { self.logged_in(out) } else { Received::Nothing }
             }
             Stage::Asking if is_ready => {
                 self.stage = Stage::Open;
@@ -347,17 +325,12 @@ impl Codec for Session {
 
 /// Whether the class of an error is a rollback, a lack of resources or an intervention.
 fn is_transient(error: &RpcStatus) -> bool {
-    ["40", "53", "57"]
-        .iter()
-        .any(|class| Report::severity_and_code(error).1.starts_with(class))
+    ["40", "53", "57"].iter().any(|class| Report::severity_and_code(error).1.starts_with(class))
 }
 
 /// The error for a linearizable read of a node that takes no writes. The server has the same code for writes.
 fn standby() -> Report {
-    Report::error(
-        "25006",
-        "this node is a standby or read-only, so its answer may be out of date",
-    )
+    Report::error("25006", "this node is a standby or read-only, so its answer may be out of date")
 }
 
 #[cfg(test)]
@@ -392,30 +365,20 @@ mod tests {
     }
 
     fn session() -> Session {
-        Session::new(Login {
-            user: "me".into(),
-            password: "secret".into(),
-            database: "mine".into(),
-        })
+        Session::new(Login { user: "me".into(), password: "secret".into(), database: "mine".into() })
     }
 
     /// A connection that has sent this operation.
     fn sent(call: Call) -> Session {
         let mut session = session();
         receive(&mut session, &[message(b'R', "\0\0\0\0"), message(b'Z', "I")]);
-        let request = Request::Call {
-            call,
-            serializable: false,
-        };
+        let request = Request::Call { call, serializable: false };
         session.request(0, &request, &mut Vec::new());
         session
     }
 
     fn put() -> Call {
-        Call::Put {
-            key: "k".into(),
-            value: "v".into(),
-        }
+        Call::Put { key: "k".into(), value: "v".into() }
     }
 
     #[test]
@@ -437,33 +400,16 @@ mod tests {
         let (mut session, ready) = (session(), message(b'Z', "I"));
         let row = message(b'D', &format!("\0\x01\0\0\0{}{about}", about.len() as u8 as char));
         let key = message(b'K', "\0\0\0\x07word");
-        receive(
-            &mut session,
-            &[message(b'R', "\0\0\0\0"), key, ready.clone(), row, ready],
-        );
+        receive(&mut session, &[message(b'R', "\0\0\0\0"), key, ready.clone(), row, ready]);
         session
     }
 
     /// What is sent for a put, which these messages answer before those of its own statement.
     fn acknowledged_put(session: &mut Session, before: &[Vec<u8>]) -> String {
         let (call, mut out) = (put(), Vec::new());
-        session.request(
-            0,
-            &Request::Call {
-                call,
-                serializable: false,
-            },
-            &mut out,
-        );
-        let own = [
-            message(b'1', ""),
-            message(b'C', "INSERT 0 1\0"),
-            message(b'Z', "I"),
-        ];
-        assert_eq!(
-            receive(session, &[before, &own].concat()),
-            Some(Ok(b"+".to_vec()))
-        );
+        session.request(0, &Request::Call { call, serializable: false }, &mut out);
+        let own = [message(b'1', ""), message(b'C', "INSERT 0 1\0"), message(b'Z', "I")];
+        assert_eq!(receive(session, &[before, &own].concat()), Some(Ok(b"+".to_vec())));
         String::from_utf8_lossy(&out).into_owned()
     }
 
@@ -527,10 +473,7 @@ mod tests {
         let refused = [report(b'E', "ERROR", "42501"), ready];
         session.request(0, &Request::Status, &mut Vec::new());
         assert_eq!(receive(&mut session, &refused), None);
-        assert_eq!(
-            receive(&mut session, &refused),
-            Some(Err("ERROR 42501: text".to_owned()))
-        );
+        assert_eq!(receive(&mut session, &refused), Some(Err("ERROR 42501: text".to_owned())));
         let mut sent = Vec::new();
         session.request(1, &Request::Status, &mut sent);
         assert!(!String::from_utf8_lossy(&sent).contains("wal"));
@@ -572,11 +515,7 @@ mod tests {
         let mut encrypted = session();
         let agreed = encrypted.start_tls(b"S", &mut Vec::new(), &mut Vec::new());
         assert_eq!(agreed, Ok(true));
-        assert!(
-            refused(&mut encrypted, "28000")
-                .unwrap()
-                .contains("--tls-cert and --tls-key")
-        );
+        assert!(refused(&mut encrypted, "28000").unwrap().contains("--tls-cert and --tls-key"));
     }
 
     proptest! {

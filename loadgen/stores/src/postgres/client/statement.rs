@@ -53,13 +53,7 @@ impl Statement {
     pub(super) fn of(step: Step, request: &Request) -> Statement {
         let (call, serializable) = match (step, request) {
             (Step::CreateTable, _) => return Statement::CreateTable,
-            (
-                Step::Read,
-                Request::Call {
-                    call: Call::Delete { .. },
-                    ..
-                },
-            ) => return Statement::Confirm,
+            (Step::Read, Request::Call { call: Call::Delete { .. }, .. }) => return Statement::Confirm,
             (Step::Read, _) => return Statement::Read,
             (Step::Operation, Request::Status) => return Statement::Status,
             (Step::Operation, Request::Call { call, serializable }) => (call, *serializable),

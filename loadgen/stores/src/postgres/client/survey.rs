@@ -28,26 +28,14 @@ const FREE_CONNECTIONS: &str = "SELECT greatest(0, 1 + least(\
 
 /// Asks a server. `names` are those of the settings to report, spelled as in a scenario.
 pub(crate) async fn ask(contact: Contact<'_>, names: &[&str]) -> Result<Survey, String> {
-    let (client, security) = (
-        Postgres {
-            settings: contact.settings.clone(),
-            ..Postgres::DEFAULT
-        },
-        as_client(contact.security),
-    );
+    let (client, security) =
+        (Postgres { settings: contact.settings.clone(), ..Postgres::DEFAULT }, as_client(contact.security));
     let session = client.session(security.credential());
     let mut connection = DirectConnection::open(contact.address, &security, session).await?;
     let mut survey = Survey::default();
     for name in names {
-        let query = format!(
-            "SELECT current_setting('{}')",
-            name.trim_start_matches(SERVER_PREFIX)
-        );
-        survey.settings.extend(
-            value(&mut connection, &query)
-                .await
-                .map(|value| ((*name).to_owned(), value)),
-        );
+        let query = format!("SELECT current_setting('{}')", name.trim_start_matches(SERVER_PREFIX));
+        survey.settings.extend(value(&mut connection, &query).await.map(|value| ((*name).to_owned(), value)));
     }
     for query in PUBLICATIONS {
         if let Some(name) = value(&mut connection, query).await {
@@ -59,19 +47,13 @@ pub(crate) async fn ask(contact: Contact<'_>, names: &[&str]) -> Result<Survey, 
     }
     // A pooler has limits of its own.
     if connection.codec().is_direct() {
-        survey.free_connections = value(&mut connection, FREE_CONNECTIONS)
-            .await
-            .and_then(|free| free.parse().ok());
+        survey.free_connections =
+            value(&mut connection, FREE_CONNECTIONS).await.and_then(|free| free.parse().ok());
     }
     Ok(survey)
 }
 
 /// The first column of a query's row; `None` for NULL and for an error.
 async fn value(connection: &mut DirectConnection<Session>, query: &str) -> Option<String> {
-    sql::value(
-        &connection
-            .ask(|session, out| session.query(query, false, out))
-            .await
-            .ok()?,
-    )
+    sql::value(&connection.ask(|session, out| session.query(query, false, out)).await.ok()?)
 }

@@ -41,10 +41,7 @@ impl Sharding for Redis {
     }
 
     fn importing(&self) -> Arc<dyn Target> {
-        Arc::new(Redis {
-            is_asking: true,
-            ..self.clone()
-        })
+        Arc::new(Redis { is_asking: true, ..self.clone() })
     }
 }
 
@@ -95,11 +92,8 @@ mod tests {
             ("ERR 7 a:2", None),
         ] {
             let error = redirect(message, "seed:1");
-            let expected = expected.map(|(address, is_temporary)| SlotRedirect {
-                slot: 7,
-                address,
-                is_temporary,
-            });
+            let expected =
+                expected.map(|(address, is_temporary)| SlotRedirect { slot: 7, address, is_temporary });
             let found = error.as_ref().and_then(|error| Redis::REDIS.redirect(error));
             assert_eq!(found, expected, "{message}");
         }

@@ -54,25 +54,12 @@ mod tests {
 
     #[tokio::test]
     async fn each_command_gets_its_answer_or_its_error() {
-        let script = &[
-            ("PING", "+PONG\r\n"),
-            ("DEBUG", "-ERR not allowed\r\n"),
-            ("DBSIZE", ":7\r\n"),
-        ];
-        let mut connection = Connection::open(&scripted_server(script).await, &Security::default())
-            .await
-            .unwrap();
+        let script = &[("PING", "+PONG\r\n"), ("DEBUG", "-ERR not allowed\r\n"), ("DBSIZE", ":7\r\n")];
+        let mut connection =
+            Connection::open(&scripted_server(script).await, &Security::default()).await.unwrap();
         assert_eq!(connection.ping(0).await, Ok(()));
-        assert_eq!(
-            connection.ask(&["DEBUG"], |_| ()).await.unwrap_err(),
-            "ERR not allowed"
-        );
-        assert_eq!(
-            connection
-                .ask(&["DBSIZE"], |size| size == Value::Integer(7))
-                .await,
-            Ok(true)
-        );
+        assert_eq!(connection.ask(&["DEBUG"], |_| ()).await.unwrap_err(), "ERR not allowed");
+        assert_eq!(connection.ask(&["DBSIZE"], |size| size == Value::Integer(7)).await, Ok(true));
         assert!(connection.ping(0).await.is_err());
     }
 }

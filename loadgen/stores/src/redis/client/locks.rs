@@ -26,30 +26,19 @@ impl LockClient for Locks {
         Box::pin(async move {
             Ok(match self.swap(name, None, owner).await? {
                 Answer::Mismatch { current, .. } => Acquisition::Refused { holder: current },
-                _ => Acquisition::Granted {
-                    token: None,
-                    ttl: None,
-                },
+                _ => Acquisition::Granted { token: None, ttl: None },
             })
         })
     }
 
     fn renew<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<bool, LockError>> {
-        Box::pin(async move {
-            Ok(matches!(
-                self.swap(name, Some(owner), owner).await?,
-                Answer::Swapped { .. }
-            ))
-        })
+        Box::pin(
+            async move { Ok(matches!(self.swap(name, Some(owner), owner).await?, Answer::Swapped { .. })) },
+        )
     }
 
     fn release<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<bool, LockError>> {
-        Box::pin(async move {
-            Ok(matches!(
-                self.swap(name, Some(owner), "").await?,
-                Answer::Swapped { .. }
-            ))
-        })
+        Box::pin(async move { Ok(matches!(self.swap(name, Some(owner), "").await?, Answer::Swapped { .. })) })
     }
 }
 
@@ -71,11 +60,7 @@ impl Locks {
     }
 
     async fn swap(&self, name: &str, from: Option<&str>, to: &str) -> Result<Answer, LockError> {
-        let call = Call::Cas {
-            key: name.into(),
-            expected: from.map(str::to_owned),
-            value: to.to_owned(),
-        };
+        let call = Call::Cas { key: name.into(), expected: from.map(str::to_owned), value: to.to_owned() };
         let response = self.0.request(Request::of(&call, false)).await;
         let response =
             response.map_err(|error| LockError::of(&error, |status| Redis::REDIS.disposition(status)))?;
@@ -96,11 +81,7 @@ impl Codec for LockCodec {
     }
 
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
-        let Request::Call {
-            call: Call::Cas { key, expected, value },
-            ..
-        } = request
-        else {
+        let Request::Call { call: Call::Cas { key, expected, value }, .. } = request else {
             return self.resp.request(number, request, out);
         };
         match expected {

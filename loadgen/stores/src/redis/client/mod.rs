@@ -100,14 +100,7 @@ impl Target for Redis {
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[
-            WAIT,
-            DB,
-            sentinels::ASK,
-            sentinels::ADDRESSES,
-            sentinels::USER,
-            sentinels::PASSWORD,
-        ]
+        &[WAIT, DB, sentinels::ASK, sentinels::ADDRESSES, sentinels::USER, sentinels::PASSWORD]
     }
 
     fn for_cluster(&self, cluster: &ClusterView) -> Option<Arc<dyn Target>> {
@@ -162,29 +155,16 @@ impl Target for Redis {
         let text = |value: Option<&[u8]>| value.map(value_text);
         let answer = match (call, Value::parse(body)?) {
             (Call::Put { .. }, Value::Simple(b"OK")) => Answer::Written { index },
-            (Call::Get { .. }, Value::Bulk(value)) => Answer::Read {
-                value: text(value),
-                index,
-            },
-            (Call::Delete { .. }, Value::Integer(deleted)) => Answer::Deleted {
-                index,
-                existed: deleted > 0,
-            },
+            (Call::Get { .. }, Value::Bulk(value)) => Answer::Read { value: text(value), index },
+            (Call::Delete { .. }, Value::Integer(deleted)) => Answer::Deleted { index, existed: deleted > 0 },
             (Call::Cas { .. }, Value::Integer(_)) => Answer::Swapped { index },
             (Call::Cas { .. }, Value::Array(found)) => match found.first() {
-                Some(Value::Bulk(value)) => Answer::Mismatch {
-                    current: text(*value),
-                    index,
-                },
+                Some(Value::Bulk(value)) => Answer::Mismatch { current: text(*value), index },
                 _ => return Err(Malformed("the script returned something else".into())),
             },
             (_, other) => return Err(Malformed(format!("unexpected answer {other:?}"))),
         };
-        Ok(Reply {
-            answer,
-            node: "",
-            term: None,
-        })
+        Ok(Reply { answer, node: "", term: None })
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
@@ -237,9 +217,7 @@ impl Redis {
     /// If a value is invalid.
     pub fn configured(&self, settings: &BTreeMap<String, String>) -> Result<Redis, String> {
         let wait = settings.get(WAIT).map(|replicas| match replicas.parse() {
-            Ok(0) | Err(_) => Err(format!(
-                "`{WAIT}={replicas}`: expected a number of replicas from 1"
-            )),
+            Ok(0) | Err(_) => Err(format!("`{WAIT}={replicas}`: expected a number of replicas from 1")),
             Ok(replicas) => Ok(replicas),
         });
         let db = settings.get(DB).map_or(Ok(0), |db| {
@@ -258,10 +236,7 @@ impl Redis {
     }
 
     fn following(&self, following: Following) -> Redis {
-        Redis {
-            following: Some(Arc::new(following)),
-            ..self.clone()
-        }
+        Redis { following: Some(Arc::new(following)), ..self.clone() }
     }
 
     /// The store file of Redis or Valkey.
@@ -280,32 +255,21 @@ mod tests {
     use super::*;
 
     fn answer(call: &Call, body: &str) -> Result<Answer, Malformed> {
-        Redis::REDIS
-            .answer(call, body.as_bytes())
-            .map(|reply| reply.answer)
+        Redis::REDIS.answer(call, body.as_bytes()).map(|reply| reply.answer)
     }
 
     #[test]
     fn answers_are_decoded() {
         let index = 0;
         let get = Call::Get { key: "k".into() };
-        let cas = Call::Cas {
-            key: "k".into(),
-            expected: None,
-            value: "v".into(),
-        };
-        let read = |value: Option<&str>| Answer::Read {
-            value: value.map(str::to_owned),
-            index,
-        };
+        let cas = Call::Cas { key: "k".into(), expected: None, value: "v".into() };
+        let read = |value: Option<&str>| Answer::Read { value: value.map(str::to_owned), index };
         assert_eq!(answer(&get, "$2\r\nab\r\n"), Ok(read(Some("ab"))));
         assert_eq!(answer(&get, "$-1\r\n"), Ok(read(None)));
         assert!(answer(&get, "+OK\r\n").is_err());
         assert_eq!(answer(&cas, ":1\r\n"), Ok(Answer::Swapped { index }));
-        let mismatch = |current: Option<&str>| Answer::Mismatch {
-            current: current.map(str::to_owned),
-            index,
-        };
+        let mismatch =
+            |current: Option<&str>| Answer::Mismatch { current: current.map(str::to_owned), index };
         assert_eq!(answer(&cas, "*1\r\n$1\r\nx\r\n"), Ok(mismatch(Some("x"))));
         assert_eq!(answer(&cas, "*1\r\n$-1\r\n"), Ok(mismatch(None)));
         let delete = Call::Delete { key: "k".into() };
@@ -321,18 +285,12 @@ mod tests {
         let unconfirmed =
             Redis::REDIS.disposition(&resp::not_replicated("only 0 of 1 replica confirmed the write"));
         assert_eq!(unconfirmed, Disposition::Ambiguous(OutcomeKind::Unsure));
-        assert_eq!(
-            of("NOREPLICAS Not enough good replicas to write."),
-            Disposition::Elsewhere
-        );
+        assert_eq!(of("NOREPLICAS Not enough good replicas to write."), Disposition::Elsewhere);
         assert_eq!(
             of("UNBLOCKED force unblock from blocking operation"),
             Disposition::Ambiguous(OutcomeKind::Unsure)
         );
-        assert_eq!(
-            of("ERR something else"),
-            Disposition::Ambiguous(OutcomeKind::Unlabelled)
-        );
+        assert_eq!(of("ERR something else"), Disposition::Ambiguous(OutcomeKind::Unlabelled));
     }
 
     #[test]

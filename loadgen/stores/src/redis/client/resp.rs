@@ -192,9 +192,7 @@ impl Resp {
         };
         self.is_connection_refused = true;
         let words = error_text(error);
-        Some(CodecError::Settings(format!(
-            "the server refuses the connection: {words}{advice}"
-        )))
+        Some(CodecError::Settings(format!("the server refuses the connection: {words}{advice}")))
     }
 }
 
@@ -420,9 +418,7 @@ impl<'a> Value<'a> {
                 };
                 let text = bytes.get(after..after.saturating_add(length));
                 let is_complete = bytes.len() >= after.saturating_add(length).saturating_add(2);
-                Ok(text
-                    .filter(|_| is_complete)
-                    .map(|text| (Value::Bulk(Some(text)), after + length + 2)))
+                Ok(text.filter(|_| is_complete).map(|text| (Value::Bulk(Some(text)), after + length + 2)))
             }
             b'*' if depth < DEPTH_MAX => {
                 let (mut values, mut at) = (Vec::new(), after);
@@ -435,9 +431,7 @@ impl<'a> Value<'a> {
                 }
                 Ok(Some((Value::Array(values), at)))
             }
-            _ => Err(Malformed(
-                "the server does not speak the protocol of Redis".into(),
-            )),
+            _ => Err(Malformed("the server does not speak the protocol of Redis".into())),
         }
     }
 }
@@ -464,13 +458,7 @@ mod tests {
     }
 
     fn put() -> Request {
-        Request::Call {
-            call: Call::Put {
-                key: "k".into(),
-                value: "v".into(),
-            },
-            serializable: false,
-        }
+        Request::Call { call: Call::Put { key: "k".into(), value: "v".into() }, serializable: false }
     }
 
     #[test]
@@ -482,10 +470,8 @@ mod tests {
         }
         let text = String::from_utf8(out).unwrap();
         assert!(text.starts_with("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n*3\r\n$4\r\nWAIT\r\n"));
-        let results = results(
-            &mut codec,
-            b"+OK\r\n:2\r\n+OK\r\n:0\r\n-READONLY no\r\n:0\r\n+OK\r\n-NOPERM no\r\n",
-        );
+        let results =
+            results(&mut codec, b"+OK\r\n:2\r\n+OK\r\n:0\r\n-READONLY no\r\n:0\r\n+OK\r\n-NOPERM no\r\n");
         assert_eq!(results[0], (0, Ok("+OK\r\n".into())));
         assert!(results[1].1.as_ref().unwrap_err().starts_with("NOTREPLICATED "));
         assert_eq!(results[2], (2, Err("READONLY no".into())));
@@ -515,10 +501,7 @@ mod tests {
         }
         let answers = b"+OK\r\n-MOVED 1 a:1\r\n:0\r\n+OK\r\n+OK\r\n-MOVED 1 a:1\r\n";
         let expected = ["MOVED to a:1", "NOTREPLICATED MOVED 1 a:1"].map(|error| Err(error.to_owned()));
-        assert_eq!(
-            results(&mut codec, answers),
-            (0..).zip(expected).collect::<Vec<_>>()
-        );
+        assert_eq!(results(&mut codec, answers), (0..).zip(expected).collect::<Vec<_>>());
     }
 
     #[test]
@@ -551,11 +534,7 @@ mod tests {
     #[test]
     fn replicas_refuse_what_must_not_be_old() {
         let key: Arc<str> = "k".into();
-        let swap = Call::Cas {
-            key: key.clone(),
-            expected: None,
-            value: "v".into(),
-        };
+        let swap = Call::Cas { key: key.clone(), expected: None, value: "v".into() };
         for call in [Call::Get { key }, swap] {
             let mut out = Vec::new();
             write_call(&call, false, &mut out);

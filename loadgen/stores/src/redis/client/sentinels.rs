@@ -44,11 +44,7 @@ pub(super) struct Sentinels {
 }
 
 impl Sentinels {
-    pub(super) const UNSTATED: Sentinels = Sentinels {
-        are_asked: None,
-        addresses: Vec::new(),
-        login: None,
-    };
+    pub(super) const UNSTATED: Sentinels = Sentinels { are_asked: None, addresses: Vec::new(), login: None };
 
     pub(super) fn of(settings: &BTreeMap<String, String>) -> Result<Sentinels, String> {
         let given = |name| settings.get(name).map(String::as_str);
@@ -65,11 +61,7 @@ impl Sentinels {
             (user, Some(password)) => Some(Secret::new(format!("{}:{password}", user.unwrap_or_default()))),
         };
         let addresses = given(ADDRESSES).into_iter().flat_map(|list| list.split(','));
-        Ok(Sentinels {
-            are_asked,
-            addresses: addresses.map(with_port).collect::<Result<_, _>>()?,
-            login,
-        })
+        Ok(Sentinels { are_asked, addresses: addresses.map(with_port).collect::<Result<_, _>>()?, login })
     }
 
     /// Finds the Sentinels of these servers. Fails if the settings demand some, and none can be asked.
@@ -77,11 +69,8 @@ impl Sentinels {
         if self.are_asked == Some(false) {
             return Ok(LeaderService::default());
         }
-        let addresses = if self.addresses.is_empty() {
-            announced(&servers).await
-        } else {
-            Ok(self.addresses.clone())
-        };
+        let addresses =
+            if self.addresses.is_empty() { announced(&servers).await } else { Ok(self.addresses.clone()) };
         let asked = match addresses {
             Ok(addresses) if addresses.is_empty() && self.are_asked.is_none() => {
                 return Ok(LeaderService::default());
@@ -99,10 +88,7 @@ impl Sentinels {
                      run: {why}; {advice}"
                 ));
                 let remarks = Remarks { news: None, note };
-                Ok(LeaderService {
-                    client: None,
-                    remarks,
-                })
+                Ok(LeaderService { client: None, remarks })
             }
         }
     }
@@ -144,9 +130,7 @@ fn with_port(address: &str) -> Result<String, String> {
     match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
         None if !address.is_empty() => Ok(format!("{address}:{DEFAULT_PORT}")),
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => Ok(address.to_owned()),
-        _ => Err(format!(
-            "`{address}` in `{ADDRESSES}`: expected HOST or HOST:PORT"
-        )),
+        _ => Err(format!("`{address}` in `{ADDRESSES}`: expected HOST or HOST:PORT")),
     }
 }
 
@@ -201,11 +185,9 @@ async fn announced(servers: &Servers) -> Result<Vec<String>, String> {
 /// A connection to a server, and how many Sentinels watch it. `None` if it does not say.
 async fn subscribers(address: &str, security: &Security) -> Option<(Connection, usize)> {
     let mut server = Connection::open(address, security).await.ok()?;
-    let number = server.ask(&["PUBSUB", "NUMSUB", HELLO_CHANNEL], |answer| {
-        match last(answer) {
-            Some(Value::Integer(number)) => usize::try_from(number).ok(),
-            _ => None,
-        }
+    let number = server.ask(&["PUBSUB", "NUMSUB", HELLO_CHANNEL], |answer| match last(answer) {
+        Some(Value::Integer(number)) => usize::try_from(number).ok(),
+        _ => None,
     });
     let number = number.await.ok()??;
     Some((server, number))
@@ -268,11 +250,7 @@ async fn ask(
         };
         for primary in primaries {
             if let (Some(_), Some(name)) = (servers.position(&primary).await, primary.get("name")) {
-                let sentinel = Sentinel {
-                    cluster: name.clone(),
-                    address,
-                    security,
-                };
+                let sentinel = Sentinel { cluster: name.clone(), address, security };
                 return Ok((sentinel, primary));
             }
         }
@@ -305,12 +283,7 @@ mod tests {
         assert_eq!(named.login.unwrap().expose(), ":x:y");
         assert_eq!(named.are_asked, Some(true));
         assert_eq!(Sentinels::of(&of(&[])).unwrap().are_asked, None);
-        for wrong in [
-            (ADDRESSES, "a,"),
-            (ADDRESSES, "a:b"),
-            (USER, "me"),
-            (ASK, "often"),
-        ] {
+        for wrong in [(ADDRESSES, "a,"), (ADDRESSES, "a:b"), (USER, "me"), (ASK, "often")] {
             assert!(Sentinels::of(&of(&[wrong])).unwrap_err().contains(wrong.0));
         }
     }

@@ -36,10 +36,7 @@ enum StatusCommand {
 impl StatusQuery {
     pub(super) fn begin(out: &mut Vec<u8>) -> StatusQuery {
         command(&["INFO"], out);
-        StatusQuery {
-            asked: StatusCommand::Info,
-            text: String::new(),
-        }
+        StatusQuery { asked: StatusCommand::Info, text: String::new() }
     }
 
     /// Takes an answer of the node at `address`. Returns the result, or appends another command.
@@ -118,11 +115,7 @@ pub(super) fn node_status(body: &[u8]) -> Result<NodeStatus, Malformed> {
         ("", version) => format!("Redis {version}"),
         (version, _) => format!("Valkey {version}"),
     };
-    Ok(NodeStatus {
-        node,
-        leader,
-        software,
-    })
+    Ok(NodeStatus { node, leader, software })
 }
 
 /// The shards in a node's status. Each has at least one node.
@@ -135,23 +128,14 @@ pub(super) fn shards(body: &[u8]) -> Vec<Shard> {
             let (id, address) = (id.to_owned(), address.to_owned());
             Some(ShardNode { id, address })
         });
-        Some(Shard {
-            slots: first.parse().ok()?..=last.parse().ok()?,
-            nodes: nodes.collect::<Option<_>>()?,
-        })
+        Some(Shard { slots: first.parse().ok()?..=last.parse().ok()?, nodes: nodes.collect::<Option<_>>()? })
     };
     String::from_utf8_lossy(body).lines().filter_map(shard).collect()
 }
 
 /// The line for an element of `CLUSTER SLOTS`: two slots, the primary, and its replicas.
 fn shard_line(range: &Value<'_>, asked: &str) -> Option<String> {
-    let [
-        Value::Integer(first),
-        Value::Integer(last),
-        primary,
-        replicas @ ..,
-    ] = list(range)
-    else {
+    let [Value::Integer(first), Value::Integer(last), primary, replicas @ ..] = list(range) else {
         return None;
     };
     let node = |node: &Value<'_>| {
@@ -185,9 +169,7 @@ fn mode(info: &str) -> &str {
 
 /// The error for a Sentinel, whose lines such as `master0:name=db,status=ok,address=10.0.0.1:6379` name the primaries.
 fn sentinel(info: &str) -> RpcStatus {
-    let address = field(info, "master0")
-        .split(',')
-        .find_map(|part| part.strip_prefix("address="));
+    let address = field(info, "master0").split(',').find_map(|part| part.strip_prefix("address="));
     let primary = address.map(|address| format!(" ({address})")).unwrap_or_default();
     RpcStatus::of_store(format!(
         "it is a Sentinel, which holds no data; name the primary{primary} and its replicas instead"
@@ -195,9 +177,7 @@ fn sentinel(info: &str) -> RpcStatus {
 }
 
 fn field<'a>(info: &'a str, name: &str) -> &'a str {
-    let value = info
-        .lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    let value = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     value.unwrap_or_default()
 }
 
@@ -247,16 +227,7 @@ mod tests {
     #[test]
     fn a_user_without_info_still_finds_the_primary() {
         for (role, leader) in [("master", "seed:1"), ("replica", "")] {
-            let hello = [
-                "server",
-                "valkey",
-                "version",
-                "9.1.0",
-                "mode",
-                "standalone",
-                "role",
-                role,
-            ];
+            let hello = ["server", "valkey", "version", "9.1.0", "mode", "standalone", "role", role];
             let body = after(&[NOPERM, Value::Array(hello.map(bulk).into())]).unwrap();
             let status = node_status(&body).unwrap();
             assert_eq!(
@@ -266,10 +237,7 @@ mod tests {
         }
         let of_proxy = after(&[NOPERM, NOPERM, Value::Simple(b"PONG")]).unwrap();
         assert_eq!(node_status(&of_proxy), Ok(NodeStatus::default()));
-        assert_eq!(
-            after(&[NOPERM, NOPERM, NOPERM]).unwrap_err(),
-            "NOPERM no permissions"
-        );
+        assert_eq!(after(&[NOPERM, NOPERM, NOPERM]).unwrap_err(), "NOPERM no permissions");
         assert_eq!(after(&[Value::Error(b"NOAUTH no")]).unwrap_err(), "NOAUTH no");
     }
 
@@ -289,10 +257,7 @@ mod tests {
         let found: Vec<_> = shards(&body)
             .into_iter()
             .map(|shard| {
-                let nodes = shard
-                    .nodes
-                    .iter()
-                    .map(|node| format!(" {} {}", node.id, node.address));
+                let nodes = shard.nodes.iter().map(|node| format!(" {} {}", node.id, node.address));
                 format!("{:?}{}", shard.slots, nodes.collect::<Vec<_>>().concat())
             })
             .collect();
@@ -307,9 +272,6 @@ mod tests {
     fn a_sentinel_is_named_with_its_primary() {
         let info = "server_mode:sentinel\r\nmaster0:name=db,status=ok,address=10.0.0.1:6379,slaves=2\r\n";
         let refused = after(&[bulk(info)]).unwrap_err();
-        assert!(
-            refused.contains("Sentinel") && refused.contains("(10.0.0.1:6379)"),
-            "{refused}"
-        );
+        assert!(refused.contains("Sentinel") && refused.contains("(10.0.0.1:6379)"), "{refused}");
     }
 }

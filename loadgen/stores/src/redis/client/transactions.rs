@@ -29,10 +29,7 @@ impl TransactionClient for Transactions {
     ) -> BoxFuture<'a, Result<Lists, TransactionError>> {
         Box::pin(async move {
             let body = self.send(steps, may_commit).await;
-            lists(
-                steps,
-                &body.map_err(|error| TransactionError::of_direct(error, &self.redis))?,
-            )
+            lists(steps, &body.map_err(|error| TransactionError::of_direct(error, &self.redis))?)
         })
     }
 }
@@ -53,12 +50,8 @@ impl Transactions {
             Some(connection) => connection,
             None => {
                 let resp = Resp::new(self.options.security.credential(), self.redis.wait);
-                DirectConnection::open(
-                    &self.address,
-                    &self.options.security,
-                    resp.in_database(self.redis.db),
-                )
-                .await?
+                DirectConnection::open(&self.address, &self.options.security, resp.in_database(self.redis.db))
+                    .await?
             }
         };
         let mut commands = vec![vec!["MULTI"], ON_PRIMARY.to_vec()];
@@ -120,10 +113,7 @@ mod tests {
     fn an_error_of_one_command_leaves_the_outcome_unknown() {
         let steps: Vec<Step> =
             serde_json::from_str(r#"[["append","a","1"],["r","a",null]]"#).expect("they are valid");
-        assert_eq!(
-            lists(&steps, b"*3\r\n:0\r\n:1\r\n*1\r\n$1\r\n1\r\n"),
-            Ok(vec![vec!["1".to_owned()]])
-        );
+        assert_eq!(lists(&steps, b"*3\r\n:0\r\n:1\r\n*1\r\n$1\r\n1\r\n"), Ok(vec![vec!["1".to_owned()]]));
         assert_eq!(
             lists(&steps, b"*3\r\n:0\r\n:1\r\n-WRONGTYPE no list\r\n"),
             Err(TransactionError::Unknown("WRONGTYPE no list".to_owned()))

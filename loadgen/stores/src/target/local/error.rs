@@ -155,11 +155,7 @@ mod tests {
                 exit: Some(Exit::from_raw(code << 8)),
             }
         };
-        let is_retried = |program| {
-            ended(5, "in any words")
-                .of_program(program)
-                .may_be_port_conflict()
-        };
+        let is_retried = |program| ended(5, "in any words").of_program(program).may_be_port_conflict();
         assert!(is_retried(Program::Own));
         assert!(!is_retried(Program::Installed {
             name: "patroni",

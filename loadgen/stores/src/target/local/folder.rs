@@ -39,10 +39,8 @@ impl TemporaryFolder {
     /// # Errors
     /// If the directory cannot be created.
     pub fn within(parent: &Path) -> Result<TemporaryFolder, LocalError> {
-        TemporaryFolder::create(parent).map_err(|source| LocalError::Folder {
-            path: parent.to_owned(),
-            source,
-        })
+        TemporaryFolder::create(parent)
+            .map_err(|source| LocalError::Folder { path: parent.to_owned(), source })
     }
 
     /// The directory's path.
@@ -77,16 +75,10 @@ impl TemporaryFolder {
 pub(super) fn remove_abandoned(within: &Path) {
     for entry in fs::read_dir(within).into_iter().flatten().flatten() {
         let is_ours = entry.file_name().to_string_lossy().starts_with(PREFIX);
-        let Some(lock) = is_ours
-            .then(|| File::open(entry.path().join(LOCK_FILE)).ok())
-            .flatten()
-        else {
+        let Some(lock) = is_ours.then(|| File::open(entry.path().join(LOCK_FILE)).ok()).flatten() else {
             continue;
         };
-        if !matches!(
-            lock.try_lock(),
-            Err(TryLockError::WouldBlock | TryLockError::Error(_))
-        ) {
+        if !matches!(lock.try_lock(), Err(TryLockError::WouldBlock | TryLockError::Error(_))) {
             let _ = fs::remove_dir_all(entry.path());
         }
     }
@@ -94,20 +86,14 @@ pub(super) fn remove_abandoned(within: &Path) {
 
 /// Creates a directory and its parents.
 pub(super) fn create_folder(path: &Path) -> Result<(), LocalError> {
-    fs::create_dir_all(path).map_err(|source| LocalError::Folder {
-        path: path.to_owned(),
-        source,
-    })
+    fs::create_dir_all(path).map_err(|source| LocalError::Folder { path: path.to_owned(), source })
 }
 
 /// Creates a directory for the data of a node, which only its owner may enter. Its parents stay open, for a node of another user.
 pub(crate) fn create_private_folder(path: &Path) -> Result<(), LocalError> {
     path.parent().map_or(Ok(()), create_folder)?;
     let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-    created.map_err(|source| LocalError::Folder {
-        path: path.to_owned(),
-        source,
-    })
+    created.map_err(|source| LocalError::Folder { path: path.to_owned(), source })
 }
 
 /// Prepares the directory of a cluster. Also returns the guard of a temporary one.
@@ -116,10 +102,7 @@ pub(super) fn prepare_folder(given: Option<&Path>) -> Result<(PathBuf, Option<Te
         let made = TemporaryFolder::new()?;
         return Ok((made.path().to_owned(), Some(made)));
     };
-    let failed = |source| LocalError::Folder {
-        path: given.to_owned(),
-        source,
-    };
+    let failed = |source| LocalError::Folder { path: given.to_owned(), source };
     create_folder(given)?;
     if fs::read_dir(given).map_err(failed)?.next().is_some() {
         let path = given.to_owned();

@@ -23,10 +23,7 @@ impl Installed {
     /// `executable` is this project's binary, which acts as a node and as the launcher of other programs (`node-exec`). These programs are
     /// looked up in `search_path`, in the format of `PATH`, which is the default.
     pub fn new(executable: PathBuf, search_path: Option<OsString>) -> Installed {
-        Installed {
-            executable,
-            search_path: search_path.or_else(|| std::env::var_os("PATH")),
-        }
+        Installed { executable, search_path: search_path.or_else(|| std::env::var_os("PATH")) }
     }
 
     /// The command that starts a node, with its arguments.
@@ -36,11 +33,7 @@ impl Installed {
     pub fn command(&self, node: &NodeCommand) -> Result<Command, LocalError> {
         let mut command = match node.program {
             Program::Own => self.run(&self.executable),
-            Program::Installed {
-                name,
-                package,
-                withheld,
-            } => {
+            Program::Installed { name, package, withheld } => {
                 let mut command = self.run(&self.program(name, package)?);
                 let variables = std::env::vars_os().map(|(variable, _)| variable);
                 for variable in variables.filter(|variable| variable.to_str().is_some_and(withheld)) {
@@ -74,18 +67,14 @@ impl Installed {
     /// # Errors
     /// If the program is not installed.
     pub fn program(&self, name: &'static str, package: Package) -> Result<PathBuf, LocalError> {
-        self.find(OsStr::new(name))
-            .ok_or(LocalError::NotInstalled { name, package })
+        self.find(OsStr::new(name)).ok_or(LocalError::NotInstalled { name, package })
     }
 
     /// The same, with a directory that is searched first.
     pub(crate) fn preferring(&self, directory: Option<&Path>) -> Installed {
         let others = self.search_path.iter().flat_map(std::env::split_paths);
         let joined = std::env::join_paths(directory.map(Path::to_owned).into_iter().chain(others));
-        Installed {
-            search_path: joined.ok().or_else(|| self.search_path.clone()),
-            ..self.clone()
-        }
+        Installed { search_path: joined.ok().or_else(|| self.search_path.clone()), ..self.clone() }
     }
 
     /// The search path for programs, in the format of `PATH`.

@@ -21,9 +21,7 @@ const LINE_CHARS_MAX: usize = 300;
 const GAP: &str = "…";
 
 /// The log levels below a warning. They are matched case-sensitively.
-const QUIET: [&str; 10] = [
-    "INFO", "INF", "info", "DEBUG", "DBG", "debug", "TRACE", "LOG", "NOTICE", "Note",
-];
+const QUIET: [&str; 10] = ["INFO", "INF", "info", "DEBUG", "DBG", "debug", "TRACE", "LOG", "NOTICE", "Note"];
 /// The log levels of warnings. These and the higher levels are matched case-insensitively.
 const WARNINGS: [&str; 3] = ["warn", "warning", "wrn"];
 const ERRORS: [&str; 4] = ["error", "err", "severe", "exception"];
@@ -92,15 +90,9 @@ impl Log {
         let (mut lines, mut is_usage) = (Vec::new(), false);
         for raw in text.lines().map(without_colours) {
             let (is_indented, text) = (raw.starts_with([' ', '\t']), readable(raw.trim()));
-            let severity = if is_indented {
-                Severity::Plain
-            } else {
-                severity(&text)
-            };
-            let is_frame = is_indented
-                && ["at ", "File \"", "... ", "^"]
-                    .iter()
-                    .any(|start| text.starts_with(start));
+            let severity = if is_indented { Severity::Plain } else { severity(&text) };
+            let is_frame =
+                is_indented && ["at ", "File \"", "... ", "^"].iter().any(|start| text.starts_with(start));
             let is_noise = text.is_empty() || is_frame || (is_usage && severity < Severity::Complaint);
             is_usage |= text.to_lowercase().starts_with("usage:") || text.starts_with("Usage of ");
             if !is_noise {
@@ -130,19 +122,13 @@ impl Log {
 
     /// The [excerpt](Log::excerpt) in one line.
     pub fn cause(&self) -> String {
-        if self.lines.is_empty() {
-            "(empty)".to_owned()
-        } else {
-            self.excerpt().join(" | ")
-        }
+        if self.lines.is_empty() { "(empty)".to_owned() } else { self.excerpt().join(" | ") }
     }
 
     /// For nodes that run but do not serve, each given with its name: a sentence with the errors of the first log with the highest
     /// severity.
     pub fn worst<'a>(logs: impl IntoIterator<Item = (&'a str, Log)>) -> Option<String> {
-        let (name, log) = logs
-            .into_iter()
-            .min_by_key(|(_, log)| std::cmp::Reverse(log.severity()))?;
+        let (name, log) = logs.into_iter().min_by_key(|(_, log)| std::cmp::Reverse(log.severity()))?;
         let errors = log.shown(&log.errors());
         (!errors.is_empty()).then(|| format!("from the log of {name}: {}", errors.join(" | ")))
     }
@@ -161,25 +147,14 @@ impl Log {
             .filter(|number| self.lines[*number].severity >= least)
             .filter(|number| seen.insert(self.lines[*number].text.replace(char::is_numeric, "")))
             .collect();
-        let fatal = errors
-            .iter()
-            .find(|number| self.lines[**number].severity == Severity::Fatal);
+        let fatal = errors.iter().find(|number| self.lines[**number].severity == Severity::Fatal);
         let mut chosen = BTreeSet::new();
-        for (number, continued) in [
-            (errors.first(), 1),
-            (errors.get(1), 0),
-            (fatal, 3),
-            (errors.last(), 1),
-        ] {
+        for (number, continued) in [(errors.first(), 1), (errors.get(1), 0), (fatal, 3), (errors.last(), 1)] {
             let Some(&number) = number else { continue };
             let continues =
                 |next: &usize| matches!(self.lines[*next].severity, Severity::Plain | Severity::Complaint);
             chosen.insert(number);
-            chosen.extend(
-                (number + 1..self.lines.len())
-                    .take(continued)
-                    .take_while(continues),
-            );
+            chosen.extend((number + 1..self.lines.len()).take(continued).take_while(continues));
         }
         chosen
     }
@@ -215,28 +190,16 @@ fn readable(line: &str) -> String {
         return line.to_owned();
     };
     let text = |value: serde_json::Value| {
-        value
-            .as_str()
-            .map_or_else(|| value.to_string(), |text| text.replace('\n', " "))
+        value.as_str().map_or_else(|| value.to_string(), |text| text.replace('\n', " "))
     };
     fields.retain(|name, _| !IGNORED_FIELDS.contains(&name.as_str()));
-    let has_letter = fields
-        .get(LETTER_FIELD)
-        .and_then(|value| level_name(value.as_str()?))
-        .is_some();
+    let has_letter = fields.get(LETTER_FIELD).and_then(|value| level_name(value.as_str()?)).is_some();
     let mut names = LEVEL_FIELDS.into_iter().chain(has_letter.then_some(LETTER_FIELD));
     let level = names.find_map(|name| fields.remove(name)).map(text);
     let mut parts = Vec::from_iter(level.map(|level| level_name(&level).map_or(level, str::to_owned)));
-    parts.extend(
-        LEADING_FIELDS
-            .iter()
-            .filter_map(|name| fields.remove(*name))
-            .map(text),
-    );
-    let others: Vec<String> = fields
-        .into_iter()
-        .map(|(name, value)| format!("{name}={}", text(value)))
-        .collect();
+    parts.extend(LEADING_FIELDS.iter().filter_map(|name| fields.remove(*name)).map(text));
+    let others: Vec<String> =
+        fields.into_iter().map(|(name, value)| format!("{name}={}", text(value))).collect();
     parts.extend((!others.is_empty()).then(|| others.join(" ")));
     parts.join(": ")
 }
@@ -261,14 +224,9 @@ fn severity(line: &str) -> Severity {
             (QUIET.contains(&word), Severity::Quiet),
             (is_in(&WARNINGS), Severity::Warning),
             (is_in(&FATAL), Severity::Fatal),
-            (
-                is_in(&ERRORS) || word.ends_with("Exception") || word.ends_with("Error"),
-                Severity::Error,
-            ),
+            (is_in(&ERRORS) || word.ends_with("Exception") || word.ends_with("Error"), Severity::Error),
         ];
-        levels
-            .into_iter()
-            .find_map(|(holds, severity)| holds.then_some(severity))
+        levels.into_iter().find_map(|(holds, severity)| holds.then_some(severity))
     };
     let mut words = line.split(|character: char| !character.is_ascii_alphanumeric());
     words.find_map(level).unwrap_or_else(|| {
@@ -324,18 +282,12 @@ mod tests {
             "UTC [7] FATAL:  could not access file \"a\"\nTraceback (most recent call last):\n  File \"a.py\"\n    raise A()\nPatroniFatalException: 'Failed'",
             "could not access file \"a\"",
         ),
-        (
-            "nats-server: nats.conf:2:2: unknown field \"foo\"",
-            "unknown field \"foo\"",
-        ),
+        ("nats-server: nats.conf:2:2: unknown field \"foo\"", "unknown field \"foo\""),
         (
             r#"{"level":"fatal","ts":"1","caller":"a.go:1","msg":"discovery failed","error":"address already in use","stacktrace":"a\nb"}"#,
             "fatal: discovery failed: address already in use |",
         ),
-        (
-            "thread 'main' panicked at a.rs:1:1:\nthe term went back",
-            "a.rs:1:1: | the term went back",
-        ),
+        ("thread 'main' panicked at a.rs:1:1:\nthe term went back", "a.rs:1:1: | the term went back"),
         ("\u{1b}[31mERROR\u{1b}[0m no licence", "ERROR no licence"),
     ];
 
@@ -353,16 +305,10 @@ mod tests {
 
     #[test]
     fn the_level_of_a_json_line_counts_before_its_words() {
-        for (field, quiet, fatal) in [
-            ("s", "I", "F"),
-            ("@level", "info", "fatal"),
-            ("severity", "INFO", "fatal"),
-        ] {
-            let lines = [
-                (quiet, "no error so far"),
-                (fatal, "Invariant failure"),
-                (quiet, "panic is off"),
-            ];
+        for (field, quiet, fatal) in
+            [("s", "I", "F"), ("@level", "info", "fatal"), ("severity", "INFO", "fatal")]
+        {
+            let lines = [(quiet, "no error so far"), (fatal, "Invariant failure"), (quiet, "panic is off")];
             let lines = lines.map(|(level, message)| format!(r#"{{"{field}":"{level}","msg":"{message}"}}"#));
             assert_eq!(
                 Log::worst([("n1", Log::new(&lines.join("\n")))]).unwrap(),
@@ -379,26 +325,17 @@ mod tests {
     #[test]
     fn an_excerpt_has_no_secrets() {
         let log = Log::new("ERROR cannot reach redis://me:word@a:1 now\nERROR bad password=a word");
-        assert_eq!(
-            log.cause(),
-            "ERROR cannot reach redis://me:***@a:1 now | ERROR bad password=***"
-        );
+        assert_eq!(log.cause(), "ERROR cannot reach redis://me:***@a:1 now | ERROR bad password=***");
     }
 
     #[test]
     fn a_log_without_errors_is_shown_by_its_ends() {
         assert_eq!(Log::new("\n").cause(), "(empty)");
         assert_eq!(Log::new("1\n2\n\n3\n4\n5\n6\n").cause(), "1 | 2 | 3 | 4 | 5 | 6");
-        assert_eq!(
-            Log::new("1\n2\n3\n4\n5\n6\n7\n").cause(),
-            "1 | … | 3 | 4 | 5 | 6 | 7"
-        );
+        assert_eq!(Log::new("1\n2\n3\n4\n5\n6\n7\n").cause(), "1 | … | 3 | 4 | 5 | 6 | 7");
         let logs = |last| [("n1", Log::new("up")), ("n2", Log::new(last))];
         assert_eq!(Log::worst(logs("WARN slow")), None);
-        assert_eq!(
-            Log::worst(logs("ERROR full")).unwrap(),
-            "from the log of n2: ERROR full"
-        );
+        assert_eq!(Log::worst(logs("ERROR full")).unwrap(), "from the log of n2: ERROR full");
     }
 
     #[test]
@@ -407,9 +344,6 @@ mod tests {
         let (earlier, long) = ("FATAL earlier\n", "x".repeat(3 * PART_BYTES as usize));
         std::fs::write(&file, format!("{earlier}ERROR first\n{long}\nlast\n")).unwrap();
         let cause = Log::read(file.path(), earlier.len() as u64).cause();
-        assert!(
-            cause.starts_with("ERROR first") && cause.ends_with("last") && cause.len() < 700,
-            "{cause}"
-        );
+        assert!(cause.starts_with("ERROR first") && cause.ends_with("last") && cause.len() < 700, "{cause}");
     }
 }

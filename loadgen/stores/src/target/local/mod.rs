@@ -111,18 +111,9 @@ pub struct Description {
 
 impl fmt::Display for Description {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Description {
-            software,
-            nodes,
-            durability,
-            filesystem,
-            ..
-        } = self;
+        let Description { software, nodes, durability, filesystem, .. } = self;
         let nodes = record::format::count(nodes, "node");
-        write!(
-            f,
-            "{software}, {nodes} on this machine, {durability}; data on {filesystem}"
-        )?;
+        write!(f, "{software}, {nodes} on this machine, {durability}; data on {filesystem}")?;
         if self.in_memory {
             f.write_str(", which is in memory: nothing waits for a disk")?;
         }
@@ -198,22 +189,12 @@ impl LocalCluster {
         let view = ClusterView::of_plan(&plan, startup.as_deref(), installed.clone());
         let client = target.for_cluster(&view);
         let client = client.unwrap_or_else(|| Arc::clone(target));
-        let takes_clients = |node: usize| {
-            startup
-                .as_ref()
-                .is_none_or(|startup| startup.file().takes_clients(node))
-        };
-        let for_clients = view
-            .nodes
-            .iter()
-            .enumerate()
-            .filter(|(node, _)| takes_clients(*node));
+        let takes_clients =
+            |node: usize| startup.as_ref().is_none_or(|startup| startup.file().takes_clients(node));
+        let for_clients = view.nodes.iter().enumerate().filter(|(node, _)| takes_clients(*node));
         let for_clients = Vec::from_iter(for_clients.map(|(_, node)| node.clone()));
         let probe = ReadinessProbe::new(&client, launch, &plan, &for_clients);
-        let status = probe
-            .wait(&supervisor, startup.as_deref())
-            .await
-            .map_err(of_program)?;
+        let status = probe.wait(&supervisor, startup.as_deref()).await.map_err(of_program)?;
         let (filesystem, in_memory) = filesystem(&folder);
         Ok(LocalCluster {
             target: client,
@@ -255,10 +236,7 @@ impl LocalCluster {
 
     /// Name and process id of each node.
     pub fn pids(&self) -> Vec<(String, u32)> {
-        self.nodes
-            .iter()
-            .map(|node| (node.name.clone(), node.pid))
-            .collect()
+        self.nodes.iter().map(|node| (node.name.clone(), node.pid)).collect()
     }
 
     /// The description for reports.
@@ -299,11 +277,7 @@ fn count(launch: &dyn Launch, wanted: Option<usize>) -> Result<usize, LocalError
 fn nodes(cluster: &ClusterView, pids: &[u32]) -> Vec<LocalNode> {
     let nodes = cluster.nodes.iter().zip(pids);
     nodes
-        .map(|(node, pid)| LocalNode {
-            name: node.name.clone(),
-            address: node.endpoint.clone(),
-            pid: *pid,
-        })
+        .map(|(node, pid)| LocalNode { name: node.name.clone(), address: node.endpoint.clone(), pid: *pid })
         .collect()
 }
 
@@ -323,9 +297,6 @@ fn filesystem(folder: &Path) -> (String, bool) {
         (statfs::NFS_SUPER_MAGIC, "nfs"),
     ];
     let name = known.iter().find(|(magic, _)| *magic == kind);
-    let name = name.map_or_else(
-        || format!("file system {:#x}", kind.0),
-        |(_, name)| (*name).into(),
-    );
+    let name = name.map_or_else(|| format!("file system {:#x}", kind.0), |(_, name)| (*name).into());
     (name, kind == statfs::TMPFS_MAGIC)
 }

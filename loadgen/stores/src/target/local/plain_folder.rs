@@ -42,10 +42,7 @@ impl PlainFolder {
         let here = file.filter(has_own_files).map(StoreFile::here);
         let is_needed = !(has_plain_characters(folder) && has_plain_characters(&nodes));
         let is_useful = file.is_some_and(|file| {
-            let mut parents = [Some(nodes.as_path()), here]
-                .into_iter()
-                .flatten()
-                .filter_map(Path::parent);
+            let mut parents = [Some(nodes.as_path()), here].into_iter().flatten().filter_map(Path::parent);
             nodes.as_os_str().len() > PATH_BYTES_MAX
                 || here.is_some_and(|here| !has_plain_characters(here))
                 || (other_user(file).is_some() && !parents.all(is_open_to_all))
@@ -92,17 +89,13 @@ impl PlainFolder {
 /// The directory with the aliases, if the directory of a plan is one of them.
 pub(crate) fn aliases_of(nodes: &Path) -> Option<&Path> {
     let is_alias = nodes.ends_with(NODES) && nodes.is_symlink();
-    nodes
-        .parent()
-        .filter(|parent| is_alias && TemporaryFolder::is_at(parent))
+    nodes.parent().filter(|parent| is_alias && TemporaryFolder::is_at(parent))
 }
 
 /// `{here}` for the nodes in the directory of a plan.
 pub(crate) fn plain_here(file: &StoreFile, nodes: Option<&Path>) -> PathBuf {
     let alias = nodes.and_then(aliases_of).map(|aliases| aliases.join(HERE));
-    alias
-        .filter(|alias| alias.is_symlink())
-        .unwrap_or_else(|| file.here().to_owned())
+    alias.filter(|alias| alias.is_symlink()).unwrap_or_else(|| file.here().to_owned())
 }
 
 /// `node.user`, if this process can become that user.
@@ -162,27 +155,18 @@ mod tests {
     #[test]
     fn every_store_is_told_plain_paths_that_lead_to_the_real_directory() {
         let long = "long".repeat(30);
-        let names = [
-            "a b", "é", "'", "\"", "$a", "#", "[1]", "%d", "a:b", "a,b", "\\", "a\nb", "*", &long,
-        ];
+        let names = ["a b", "é", "'", "\"", "$a", "#", "[1]", "%d", "a:b", "a,b", "\\", "a\nb", "*", &long];
         let names = names.map(OsStr::new).into_iter();
         for name in names.chain([OsStr::from_bytes(b"\xff")]) {
             let root = tempfile::tempdir().unwrap();
             let real = root.path().join(name);
             let own = StoreFile::parse(&real.join("own.yaml"), builtin::text("etcd").unwrap()).unwrap();
-            for file in builtin::names()
-                .into_iter()
-                .filter_map(builtin::file)
-                .chain([own])
-            {
+            for file in builtin::names().into_iter().filter_map(builtin::file).chain([own]) {
                 let folder = PlainFolder::create(&real, Some(file)).unwrap();
                 let plan = folder.apply(Plan::new(&real, 1, &vec![1; file.ports.len()]));
                 let values = placeholders(file, &Settings::new(), &plan);
                 let [data, here] = ["{data}", "{here}"].map(|text| PathBuf::from(values.fill(0, text)));
-                assert!(
-                    has_plain_characters(&data) && has_plain_characters(&here),
-                    "{data:?} {here:?}"
-                );
+                assert!(has_plain_characters(&data) && has_plain_characters(&here), "{data:?} {here:?}");
                 assert!(data.as_os_str().len() < PATH_BYTES_MAX, "{data:?}");
                 fs::create_dir_all(&data).unwrap();
                 assert_eq!(here.canonicalize().unwrap(), file.here().canonicalize().unwrap());

@@ -27,9 +27,7 @@ impl Plan {
         Plan {
             token: format!("whitewater-{:016x}", hosts::random() as u64),
             folder: folder.to_owned(),
-            seats: nodes
-                .map(|(node, ports)| NodeSpec::new(folder, node_name(node), ports))
-                .collect(),
+            seats: nodes.map(|(node, ports)| NodeSpec::new(folder, node_name(node), ports)).collect(),
         }
     }
 

@@ -34,11 +34,8 @@ impl<'a> ReadinessProbe<'a> {
         plan: &'a Plan,
         nodes: &'a [NodeView],
     ) -> ReadinessProbe<'a> {
-        let options = Options {
-            connect_timeout: PROBE_TIMEOUT,
-            keep_alive: launch.ready_timeout(),
-            waiting_max: 1,
-        };
+        let options =
+            Options { connect_timeout: PROBE_TIMEOUT, keep_alive: launch.ready_timeout(), waiting_max: 1 };
         let connections = nodes
             .iter()
             .map(|node| NodeConnection::new(target, &node.endpoint, options.clone(), Security::default()));
@@ -82,10 +79,9 @@ impl<'a> ReadinessProbe<'a> {
 
     fn check_logs(&self, startup: &dyn Startup) -> Result<(), LocalError> {
         self.logs().try_for_each(|(node, log)| {
-            startup.check_log(&log).map_err(|what| LocalError::Spawn {
-                node: node.to_owned(),
-                source: io::Error::other(what),
-            })
+            startup
+                .check_log(&log)
+                .map_err(|what| LocalError::Spawn { node: node.to_owned(), source: io::Error::other(what) })
         })
     }
 
@@ -104,10 +100,7 @@ impl<'a> ReadinessProbe<'a> {
                 if let Some(first) = &first
                     && first.leader != status.leader
                 {
-                    return Err(format!(
-                        "{} and {} know different leaders",
-                        self.nodes[0].name, node.name
-                    ));
+                    return Err(format!("{} and {} know different leaders", self.nodes[0].name, node.name));
                 }
             }
             first.get_or_insert(status);
@@ -125,10 +118,7 @@ impl<'a> ReadinessProbe<'a> {
 
     /// Offers a write to each node, until one acknowledges it.
     async fn write(&self, key: &str) -> Result<(), String> {
-        let call = Call::Put {
-            key: key.into(),
-            value: "1".to_owned(),
-        };
+        let call = Call::Put { key: key.into(), value: "1".to_owned() };
         let mut refusals = Vec::new();
         for (node, connection) in self.nodes.iter().zip(&self.connections) {
             let refusal = match timeout(PROBE_TIMEOUT, connection.call(&call, false, PROBE_TIMEOUT)).await {

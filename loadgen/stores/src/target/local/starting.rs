@@ -55,9 +55,7 @@ impl Starting<'_> {
     fn process(&self, node: usize) -> Result<Command, LocalError> {
         match &self.startup {
             Some(startup) => startup.process(self.plan, node, true),
-            None => self
-                .installed
-                .command(&self.launch.command_with(self.plan, node, self.additional)),
+            None => self.installed.command(&self.launch.command_with(self.plan, node, self.additional)),
         }
     }
 
@@ -65,10 +63,7 @@ impl Starting<'_> {
     fn logged_process(&self, node: usize) -> Result<Command, LocalError> {
         let path = &self.plan.seats[node].log;
         let log = File::create(path).and_then(|log| Ok((log.try_clone()?, log)));
-        let (output, errors) = log.map_err(|source| LocalError::Folder {
-            path: path.clone(),
-            source,
-        })?;
+        let (output, errors) = log.map_err(|source| LocalError::Folder { path: path.clone(), source })?;
         let mut command = self.process(node)?;
         match self.startup {
             Some(_) => command.stdin(Stdio::null()).stdout(output),
@@ -95,10 +90,8 @@ impl StartingNodes for Starting<'_> {
 
     fn start(&mut self, node: usize) -> BoxFuture<'_, Result<(), StartFailure>> {
         Box::pin(async move {
-            let start = Start {
-                node_spec: self.plan.seats[node].clone(),
-                command: self.logged_process(node)?,
-            };
+            let start =
+                Start { node_spec: self.plan.seats[node].clone(), command: self.logged_process(node)? };
             let pid = self.supervisor.start(start).await?;
             self.pids.push(pid);
             Ok(())
@@ -125,11 +118,8 @@ impl StartingNodes for Starting<'_> {
                 };
                 if !attempts.pause().await {
                     let node_spec = &self.plan.seats[node];
-                    let missing = format!(
-                        "{}: {why}; from its log: {}",
-                        node_spec.name,
-                        node_spec.log_tail()
-                    );
+                    let missing =
+                        format!("{}: {why}; from its log: {}", node_spec.name, node_spec.log_tail());
                     return Err(LocalError::NotReady { waited, missing }.into());
                 }
             }

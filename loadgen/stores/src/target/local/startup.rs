@@ -102,13 +102,7 @@ pub trait StartingNodes: Send {
 impl StartOrder {
     /// The order for nodes that only have to be started.
     pub fn at_once(nodes: usize) -> StartOrder {
-        StartOrder {
-            nodes,
-            prepares: false,
-            groups: vec![nodes],
-            setup: Vec::new(),
-            limit: Duration::ZERO,
-        }
+        StartOrder { nodes, prepares: false, groups: vec![nodes], setup: Vec::new(), limit: Duration::ZERO }
     }
 
     /// Prepares, starts and sets up the nodes, whose files have been written.

@@ -96,21 +96,12 @@ impl Supervisor {
         plain: PlainFolder,
     ) -> Result<Supervisor, LocalError> {
         let (requests, received) = mpsc::channel();
-        SUPERVISORS
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(requests.clone());
+        SUPERVISORS.lock().unwrap_or_else(PoisonError::into_inner).push(requests.clone());
         let thread = std::thread::Builder::new()
             .name("local-cluster".into())
             .spawn(move || supervise(temporary, plain, &received))
-            .map_err(|source| LocalError::Spawn {
-                node: "all".into(),
-                source,
-            })?;
-        Ok(Supervisor {
-            requests,
-            thread: Some(thread),
-        })
+            .map_err(|source| LocalError::Spawn { node: "all".into(), source })?;
+        Ok(Supervisor { requests, thread: Some(thread) })
     }
 
     /// Starts a process, and returns its id.
@@ -178,9 +169,7 @@ impl Children {
     fn spawn(&mut self, Start { node_spec, command }: Start) -> io::Result<u32> {
         let runtime = match &self.runtime {
             Some(runtime) => runtime,
-            None => self
-                .runtime
-                .insert(Builder::new_current_thread().enable_all().build()?),
+            None => self.runtime.insert(Builder::new_current_thread().enable_all().build()?),
         };
         let _context = runtime.enter();
         let child = Child::spawn(&mut command.into(), true)?;
@@ -198,10 +187,7 @@ impl Children {
                     how: exit.to_string(),
                     tail: node_spec.log_tail(),
                 };
-                return Err(StartFailure {
-                    error,
-                    exit: Some(exit),
-                });
+                return Err(StartFailure { error, exit: Some(exit) });
             }
         }
         Ok(())

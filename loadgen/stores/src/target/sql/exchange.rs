@@ -42,19 +42,13 @@ impl fmt::Display for Report {
 
 impl Report {
     pub(crate) fn error(code: &str, text: impl Into<String>) -> Report {
-        Report {
-            severity: "ERROR".to_owned(),
-            code: code.to_owned(),
-            text: text.into(),
-        }
+        Report { severity: "ERROR".to_owned(), code: code.to_owned(), text: text.into() }
     }
 
     /// The error of a request, with severity and code as its metadata.
     pub(crate) fn to_status(&self) -> RpcStatus {
         let status = RpcStatus::of_store(self.to_string());
-        status
-            .with_field(SEVERITY, &self.severity)
-            .with_field(CODE, &self.code)
+        status.with_field(SEVERITY, &self.severity).with_field(CODE, &self.code)
     }
 
     /// Severity and code of an error from [`Report::to_status`]; empty for any other.
@@ -122,10 +116,7 @@ impl Exchange {
     /// The statement has ended. Returns the result, or `None` if another statement must follow: the one for the new step.
     pub(crate) fn ended(&mut self) -> Option<Received> {
         let Some(next) = self.next_step() else {
-            return Some(Received::Result {
-                number: self.number,
-                result: self.result(),
-            });
+            return Some(Received::Result { number: self.number, result: self.result() });
         };
         match self.step {
             Step::CreateTable => self.not_created = self.trouble.take(),
@@ -174,19 +165,12 @@ mod tests {
     use crate::call::Call;
 
     fn exchange(call: Call) -> Exchange {
-        let request = Request::Call {
-            call,
-            serializable: false,
-        };
+        let request = Request::Call { call, serializable: false };
         Exchange::new(7, request)
     }
 
     fn swap() -> Exchange {
-        exchange(Call::Cas {
-            key: "k".into(),
-            expected: Some("old".into()),
-            value: "new".into(),
-        })
+        exchange(Call::Cas { key: "k".into(), expected: Some("old".into()), value: "new".into() })
     }
 
     fn error(code: &str) -> Report {
@@ -244,22 +228,13 @@ mod tests {
             result(&mut exchange)
         };
         assert!(warned(Call::Get { key: "k".into() }).is_ok());
-        let write = Call::Put {
-            key: "k".into(),
-            value: "v".into(),
-        };
+        let write = Call::Put { key: "k".into(), value: "v".into() };
         assert_eq!(warned(write).unwrap_err(), "ERROR 01000: text");
     }
 
     #[test]
     fn severity_and_code_are_found_again() {
-        assert_eq!(
-            Report::severity_and_code(&error("42P01").to_status()),
-            ("ERROR", "42P01")
-        );
-        assert_eq!(
-            Report::severity_and_code(&RpcStatus::of_store("ERROR 1: a")),
-            ("", "")
-        );
+        assert_eq!(Report::severity_and_code(&error("42P01").to_status()), ("ERROR", "42P01"));
+        assert_eq!(Report::severity_and_code(&RpcStatus::of_store("ERROR 1: a")), ("", ""));
     }
 }

@@ -39,9 +39,7 @@ pub(crate) fn refusal(report: &Report, login_codes: &[&str], with_tls: bool) -> 
     } else {
         "--tls-ca if the server demands TLS, or `?sslmode=require`"
     };
-    CodecError::Settings(format!(
-        "{refused}; check user and password (--token-file), and pass {tls}"
-    ))
+    CodecError::Settings(format!("{refused}; check user and password (--token-file), and pass {tls}"))
 }
 
 /// Who logs in, and to which database.
@@ -71,19 +69,9 @@ impl Login {
             None => split_login(credential),
         };
         let user = user.map_or(default.user, str::to_owned);
-        let databases = [settings.get(DATABASE), Some(&default.database)]
-            .into_iter()
-            .flatten();
-        let database = databases
-            .chain([&user])
-            .find(|name| !name.is_empty())
-            .cloned()
-            .unwrap_or_default();
-        Login {
-            user,
-            password: password.to_owned(),
-            database,
-        }
+        let databases = [settings.get(DATABASE), Some(&default.database)].into_iter().flatten();
+        let database = databases.chain([&user]).find(|name| !name.is_empty()).cloned().unwrap_or_default();
+        Login { user, password: password.to_owned(), database }
     }
 }
 
@@ -145,27 +133,16 @@ pub(crate) fn answer<'a>(call: &Call, body: &[u8]) -> Result<Reply<'a>, Malforme
     let index = 0;
     let answer = match (call, Returned::of_body(body)?) {
         (Call::Put { .. }, Returned::Changed(true)) => Answer::Written { index },
-        (Call::Get { .. }, Returned::Value(value)) => Answer::Read {
-            value: value.map(value_text),
-            index,
-        },
+        (Call::Get { .. }, Returned::Value(value)) => Answer::Read { value: value.map(value_text), index },
         (Call::Delete { .. }, Returned::Changed(true)) => Answer::Deleted { index, existed: true },
-        (Call::Delete { .. }, Returned::Value(None)) => Answer::Deleted {
-            index,
-            existed: false,
-        },
+        (Call::Delete { .. }, Returned::Value(None)) => Answer::Deleted { index, existed: false },
         (Call::Cas { .. }, Returned::Changed(true)) => Answer::Swapped { index },
-        (Call::Cas { .. }, Returned::Value(value)) => Answer::Mismatch {
-            current: value.map(value_text),
-            index,
-        },
+        (Call::Cas { .. }, Returned::Value(value)) => {
+            Answer::Mismatch { current: value.map(value_text), index }
+        }
         (_, other) => return Err(Malformed(format!("unexpected result {other:?}"))),
     };
-    Ok(Reply {
-        answer,
-        node: "",
-        term: None,
-    })
+    Ok(Reply { answer, node: "", term: None })
 }
 
 /// A text in hexadecimal digits, so that no content can end a literal early.
@@ -200,11 +177,7 @@ mod tests {
 
     #[test]
     fn the_credential_names_the_user_unless_a_setting_does() {
-        let default = Login {
-            user: "root".into(),
-            password: String::new(),
-            database: "test".into(),
-        };
+        let default = Login { user: "root".into(), password: String::new(), database: "test".into() };
         let settings = BTreeMap::from([(USER, "me"), (DATABASE, "mine")].map(|(k, v)| (k.into(), v.into())));
         let of = |credential, settings: &BTreeMap<String, String>| {
             let login = Login::new(credential, settings, default.clone());
@@ -215,44 +188,25 @@ mod tests {
         assert_eq!(of(Some("sec:ret"), &settings), "me sec:ret mine");
         assert_eq!(of(Some("me:sec:ret"), &settings), "me sec:ret mine");
         assert_eq!(of(Some("you:sec:ret"), &BTreeMap::new()), "you sec:ret test");
-        let without_database = Login {
-            database: String::new(),
-            ..default.clone()
-        };
-        assert_eq!(
-            Login::new(Some("shop:"), &BTreeMap::new(), without_database).database,
-            "shop"
-        );
+        let without_database = Login { database: String::new(), ..default.clone() };
+        assert_eq!(Login::new(Some("shop:"), &BTreeMap::new(), without_database).database, "shop");
     }
 
     #[test]
     fn answers_are_decoded() {
         let index = 0;
         let value = |value: Option<&str>| Returned::Value(value.map(|value| value.as_bytes().to_vec()));
-        let cas = Call::Cas {
-            key: "k".into(),
-            expected: Some("old".into()),
-            value: "new".into(),
-        };
+        let cas = Call::Cas { key: "k".into(), expected: Some("old".into()), value: "new".into() };
         let get = Call::Get { key: "k".into() };
         let delete = Call::Delete { key: "k".into() };
         let of =
             |call: &Call, returned: Returned| answer(call, &returned.into_body()).map(|reply| reply.answer);
         for held in [None, Some(""), Some("0"), Some("="), Some("+")] {
-            let read = Answer::Read {
-                value: held.map(str::to_owned),
-                index,
-            };
+            let read = Answer::Read { value: held.map(str::to_owned), index };
             assert_eq!(of(&get, value(held)).unwrap(), read);
         }
-        assert_eq!(
-            of(&cas, Returned::Changed(true)).unwrap(),
-            Answer::Swapped { index }
-        );
-        let absent = Answer::Deleted {
-            index,
-            existed: false,
-        };
+        assert_eq!(of(&cas, Returned::Changed(true)).unwrap(), Answer::Swapped { index });
+        let absent = Answer::Deleted { index, existed: false };
         assert_eq!(of(&delete, value(None)).unwrap(), absent);
         assert!(of(&get, Returned::Changed(true)).is_err());
         assert!(of(&cas, Returned::Changed(false)).is_err());

@@ -30,12 +30,8 @@ pub(crate) enum Level {
 }
 
 impl Level {
-    const ALL: [Level; 4] = [
-        Level::ReadUncommitted,
-        Level::ReadCommitted,
-        Level::RepeatableRead,
-        Level::Serializable,
-    ];
+    const ALL: [Level; 4] =
+        [Level::ReadUncommitted, Level::ReadCommitted, Level::RepeatableRead, Level::Serializable];
 
     /// The level among these settings; serializable by default.
     pub(crate) fn of(settings: &BTreeMap<String, String>) -> Result<Level, String> {
@@ -115,10 +111,7 @@ impl<D: Dialect> TransactionClient for Transactions<D> {
         Box::pin(async move {
             // If this future is dropped, so is the connection, and the server rolls back.
             let mut open = match self.idle.take().filter(|_| !self.tenure.is_over()) {
-                Some(connection) => Open {
-                    dialect: &self.dialect,
-                    connection,
-                },
+                Some(connection) => Open { dialect: &self.dialect, connection },
                 None => {
                     self.tenure = Tenure::begin();
                     let open = Open::connect(&self.dialect, &self.address, &self.security).await;
@@ -238,9 +231,7 @@ impl<'a, D: Dialect> Open<'a, D> {
             Step::Read { .. } => None,
         })?;
         match self.list(&self.dialect.confirming_read(code, key)?).await {
-            Ok(list) => list
-                .contains(element)
-                .then(|| "the key had its element".to_owned()),
+            Ok(list) => list.contains(element).then(|| "the key had its element".to_owned()),
             Err(error) => Some(format!("a read got {error}")),
         }
     }
@@ -253,10 +244,7 @@ impl<'a, D: Dialect> Open<'a, D> {
     }
 
     async fn ask(&mut self, sql: &str) -> Result<Returned, DirectError> {
-        let body = self
-            .connection
-            .ask(|session, out| D::send(session, sql, out))
-            .await?;
+        let body = self.connection.ask(|session, out| D::send(session, sql, out)).await?;
         Returned::of_body(&body).map_err(|error| DirectError::Codec(error.into()))
     }
 }

@@ -71,13 +71,7 @@ impl<R> Core<R> {
         self.received_bytes += head.length as u32;
         if self.received_bytes >= WINDOW_UPDATE_BYTES {
             let received_bytes = std::mem::take(&mut self.received_bytes);
-            frame::write(
-                kind::WINDOW_UPDATE,
-                0,
-                0,
-                &received_bytes.to_be_bytes(),
-                &mut self.out,
-            );
+            frame::write(kind::WINDOW_UPDATE, 0, 0, &received_bytes.to_be_bytes(), &mut self.out);
         }
         let Some(Stream::Open(open)) = self.stream(head.stream) else {
             return Ok(());
@@ -264,9 +258,7 @@ fn frame_size(value: u32) -> Result<usize, String> {
     if (frame::PAYLOAD_MAX..1 << 24).contains(&size) {
         Ok(size)
     } else {
-        Err(format!(
-            "the server announced an invalid frame size of {size} bytes"
-        ))
+        Err(format!("the server announced an invalid frame size of {size} bytes"))
     }
 }
 

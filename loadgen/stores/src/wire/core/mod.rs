@@ -248,12 +248,7 @@ impl<R> Core<R> {
             let mut body = Vec::new();
             encode(&mut body);
             self.waiting += 1;
-            self.streams.push_back(Stream::Waiting {
-                method,
-                timeout,
-                body,
-                reply,
-            });
+            self.streams.push_back(Stream::Waiting { method, timeout, body, reply });
         } else {
             let open = self.open(id, method, timeout, encode, reply);
             self.streams.push_back(Stream::Open(open));
@@ -418,13 +413,7 @@ impl<R> Core<R> {
             }
             let last = sent + length == open.unsent.len();
             let flags = if last { flag::END_STREAM } else { 0 };
-            frame::write(
-                kind::DATA,
-                flags,
-                id,
-                &open.unsent[sent..sent + length],
-                &mut self.out,
-            );
+            frame::write(kind::DATA, flags, id, &open.unsent[sent..sent + length], &mut self.out);
             self.window -= length as i64;
             open.window -= length as i64;
             sent += length;
@@ -469,12 +458,7 @@ impl<R> Core<R> {
             return;
         };
         if let Stream::Waiting { .. } = stream
-            && let Stream::Waiting {
-                method,
-                timeout,
-                body,
-                reply,
-            } = std::mem::replace(stream, Stream::Ended)
+            && let Stream::Waiting { method, timeout, body, reply } = std::mem::replace(stream, Stream::Ended)
         {
             self.waiting -= 1;
             let id = self.first + 2 * position as u32;
@@ -510,11 +494,7 @@ fn set_length(out: &mut [u8], head_at: usize) {
 /// Formats a timeout for gRPC: at most eight digits and a unit.
 fn timeout_text(timeout: Duration) -> String {
     const VALUE_MAX: u128 = 99_999_999;
-    let units = [
-        (timeout.as_micros(), 'u'),
-        (timeout.as_millis(), 'm'),
-        (timeout.as_secs().into(), 'S'),
-    ];
+    let units = [(timeout.as_micros(), 'u'), (timeout.as_millis(), 'm'), (timeout.as_secs().into(), 'S')];
     let fits = units.iter().find(|(value, _)| *value <= VALUE_MAX);
     let (value, unit) = fits.copied().unwrap_or((VALUE_MAX, 'H'));
     format!("{value}{unit}")

@@ -42,10 +42,7 @@ const OTHERS: [(i32, &str); 11] = [
 
 /// The message for an error.
 pub(super) fn message(code: i32) -> String {
-    let mut names = NOT_EXECUTED
-        .into_iter()
-        .map(|(code, name, _)| (code, name))
-        .chain(OTHERS);
+    let mut names = NOT_EXECUTED.into_iter().map(|(code, name, _)| (code, name)).chain(OTHERS);
     let known = names.find(|(known, _)| *known == code);
     known.map_or_else(|| format!("error {code}"), |(_, name)| name.to_owned())
 }
@@ -53,10 +50,7 @@ pub(super) fn message(code: i32) -> String {
 /// Classifies an error by its message. An unknown one is ambiguous.
 pub(super) fn disposition(message: &str) -> Disposition {
     let known = NOT_EXECUTED.iter().find(|(_, name, _)| *name == message);
-    known.map_or(
-        Disposition::Ambiguous(OutcomeKind::Unlabelled),
-        |(.., disposition)| *disposition,
-    )
+    known.map_or(Disposition::Ambiguous(OutcomeKind::Unlabelled), |(.., disposition)| *disposition)
 }
 
 #[cfg(test)]

@@ -22,11 +22,7 @@ pub(super) enum Message<'a> {
     /// Reads a znode.
     Get { path: &'a str },
     /// Replaces the data of a znode with this version.
-    Set {
-        path: &'a str,
-        value: Option<&'a str>,
-        version: i32,
-    },
+    Set { path: &'a str, value: Option<&'a str>, version: i32 },
     /// Removes a znode of any version.
     Remove { path: &'a str },
     /// Creates a znode.
@@ -171,12 +167,7 @@ pub(super) struct Stat {
 impl<'a> Answer<'a> {
     pub(super) fn read(message: &'a [u8]) -> Result<Answer<'a>, Malformed> {
         let mut fields = Fields(message);
-        Ok(Answer {
-            xid: fields.int()?,
-            zxid: fields.long()?,
-            error: fields.int()?,
-            body: fields.0,
-        })
+        Ok(Answer { xid: fields.int()?, zxid: fields.long()?, error: fields.int()?, body: fields.0 })
     }
 
     /// The data of the znode that was read.
@@ -271,11 +262,7 @@ mod tests {
     #[test]
     fn requests_are_encoded_as_zookeeper_reads_them() {
         let mut out = Vec::new();
-        let set = Message::Set {
-            path: "/a",
-            value: None,
-            version: 2,
-        };
+        let set = Message::Set { path: "/a", value: None, version: 2 };
         set.write(7, &mut out);
         let expected = [
             &[0, 0, 0, 22, 0, 0, 0, 7, 0, 0, 0, 5, 0, 0, 0, 2][..],

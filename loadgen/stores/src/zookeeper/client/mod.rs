@@ -62,11 +62,7 @@ impl Target for Zookeeper {
         };
         Ok(Arc::new(Zookeeper {
             before_read,
-            chroot: settings
-                .get(CHROOT)
-                .map(|path| chroot(path))
-                .transpose()?
-                .unwrap_or_default(),
+            chroot: settings.get(CHROOT).map(|path| chroot(path)).transpose()?.unwrap_or_default(),
             settings: settings.clone(),
         }))
     }
@@ -79,11 +75,7 @@ impl Target for Zookeeper {
         Some(Box::new(
             Session::new(credential, self.before_read)
                 .below(&self.chroot)
-                .removing(
-                    self.settings
-                        .get(REMOVING.0)
-                        .is_some_and(|value| value == REMOVING.1),
-                ),
+                .removing(self.settings.get(REMOVING.0).is_some_and(|value| value == REMOVING.1)),
         ))
     }
 
@@ -93,31 +85,19 @@ impl Target for Zookeeper {
     }
 
     fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
-        let Response {
-            is_write,
-            value,
-            index,
-            term,
-        } = Response::parse(body)?;
+        let Response { is_write, value, index, term } = Response::parse(body)?;
         let value = value.map(value_text);
         let answer = match (call, is_write) {
             (Call::Put { .. }, true) => Answer::Written { index },
             (Call::Get { .. }, false) => Answer::Read { value, index },
             (Call::Cas { .. }, true) => Answer::Swapped { index },
-            (Call::Cas { .. }, false) => Answer::Mismatch {
-                current: value,
-                index,
-            },
+            (Call::Cas { .. }, false) => Answer::Mismatch { current: value, index },
             (Call::Delete { .. }, existed) => Answer::Deleted { index, existed },
             (Call::Put { .. }, false) | (Call::Get { .. }, true) | (Call::Scan { .. }, _) => {
                 return Err(Malformed("this is the answer to another operation".into()));
             }
         };
-        Ok(Reply {
-            answer,
-            node: "",
-            term: Some(term),
-        })
+        Ok(Reply { answer, node: "", term: Some(term) })
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
@@ -127,9 +107,7 @@ impl Target for Zookeeper {
     /// A node knows its own number. Whether it leads, and its version, are only in the answer to `srvr`, which may be
     /// missing. A follower does not say whom it follows.
     fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
-        let (server, text) = body
-            .split_first()
-            .ok_or_else(|| Malformed("the status is empty".into()))?;
+        let (server, text) = body.split_first().ok_or_else(|| Malformed("the status is empty".into()))?;
         let about = srvr::About::read(text);
         let node = server.to_string();
         Ok(NodeStatus {
@@ -158,9 +136,7 @@ fn chroot(given: &str) -> Result<String, String> {
     let path = given.strip_prefix('/').unwrap_or(given);
     match path.split('/').find(|name| ["", ".", ".."].contains(name)) {
         _ if path.is_empty() => Ok(String::new()),
-        Some(name) => Err(format!(
-            "`/{path}` is no path of ZooKeeper: a node cannot be named {name:?}"
-        )),
+        Some(name) => Err(format!("`/{path}` is no path of ZooKeeper: a node cannot be named {name:?}")),
         None => Ok(format!("/{path}")),
     }
 }

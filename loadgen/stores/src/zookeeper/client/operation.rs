@@ -57,21 +57,13 @@ impl Operation {
             // Refused before the run.
             Call::Scan { start, .. } => (start, Step::Read),
         };
-        Operation {
-            path: path(parent, key),
-            step,
-            is_current: false,
-            call: call.clone(),
-        }
+        Operation { path: path(parent, key), step, is_current: false, call: call.clone() }
     }
 
     /// Makes a deletion remove the znode. It then reads, and so reports that nothing was there.
     pub(super) fn removing(self, removes: bool) -> Operation {
         let removes = removes && matches!(self.call, Call::Delete { .. });
-        Operation {
-            step: if removes { Step::Remove } else { self.step },
-            ..self
-        }
+        Operation { step: if removes { Step::Remove } else { self.step }, ..self }
     }
 
     /// The next message.
@@ -86,10 +78,7 @@ impl Operation {
             Step::Remove => Message::Remove { path },
             Step::Change(version) => Message::Set { path, value, version },
             Step::Create => Message::Create { path, value },
-            Step::CreateParent(length) => Message::Create {
-                path: &path[..length],
-                value: None,
-            },
+            Step::CreateParent(length) => Message::Create { path: &path[..length], value: None },
         }
     }
 

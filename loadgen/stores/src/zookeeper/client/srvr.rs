@@ -85,10 +85,7 @@ mod tests {
         assert_eq!(codec.receive(&answer[..60], &mut out), Ok(None));
         let (length, received) = codec.receive(answer, &mut out).unwrap().unwrap();
         let result = Ok(answer.to_vec());
-        assert_eq!(
-            (length, received),
-            (answer.len(), Received::Result { number: 7, result })
-        );
+        assert_eq!((length, received), (answer.len(), Received::Result { number: 7, result }));
         assert!(codec.receive(b"", &mut out).is_err());
     }
 

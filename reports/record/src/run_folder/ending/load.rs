@@ -49,9 +49,7 @@ impl Circumstances {
         let verdict = validity(load).0.name();
         Circumstances {
             stop,
-            fails_on_verdict: lists
-                .flat_map(|pair| pair[1].split(','))
-                .any(|name| name == verdict),
+            fails_on_verdict: lists.flat_map(|pair| pair[1].split(',')).any(|name| name == verdict),
             is_strict: words.contains(&"--strict"),
             trouble: None,
         }
@@ -140,26 +138,19 @@ fn validity(load: &Load) -> (EndingKind, String) {
             };
             (EndingKind::Valid, format!("These measurements are valid: {why}."))
         }
-        LoadVerdict::Overloaded(why) => (
-            EndingKind::Overloaded,
-            format!("The store, not the load generator, was the limit: {why}"),
-        ),
-        LoadVerdict::GeneratorBound(why) => (
-            EndingKind::GeneratorBound,
-            format!("The load generator, not the store, was the limit: {why}"),
-        ),
-        LoadVerdict::Noisy(why) => (
-            EndingKind::Noisy,
-            format!("These results may not be reproducible: {why}"),
-        ),
-        LoadVerdict::Unsteady(why) => (
-            EndingKind::Unsteady,
-            format!("The load never reached a steady state: {why}"),
-        ),
-        LoadVerdict::TooThin(why) => (
-            EndingKind::TooThin,
-            format!("Too little data for a result: {why}"),
-        ),
+        LoadVerdict::Overloaded(why) => {
+            (EndingKind::Overloaded, format!("The store, not the load generator, was the limit: {why}"))
+        }
+        LoadVerdict::GeneratorBound(why) => {
+            (EndingKind::GeneratorBound, format!("The load generator, not the store, was the limit: {why}"))
+        }
+        LoadVerdict::Noisy(why) => {
+            (EndingKind::Noisy, format!("These results may not be reproducible: {why}"))
+        }
+        LoadVerdict::Unsteady(why) => {
+            (EndingKind::Unsteady, format!("The load never reached a steady state: {why}"))
+        }
+        LoadVerdict::TooThin(why) => (EndingKind::TooThin, format!("Too little data for a result: {why}")),
     }
 }
 
@@ -196,26 +187,16 @@ mod tests {
     use crate::ThresholdUnit;
 
     fn counts(ok: u64, failed: u64) -> Counts {
-        Counts {
-            ok,
-            failed,
-            ..Counts::default()
-        }
+        Counts { ok, failed, ..Counts::default() }
     }
 
     /// The headline of a valid load with 100,000 reads, and with writes that succeeded and failed.
     fn with_writes(ok: u64, failed: u64) -> Ending {
-        let of = |counts| OperationLoad {
-            counts,
-            ..OperationLoad::default()
-        };
+        let of = |counts| OperationLoad { counts, ..OperationLoad::default() };
         Ending::of_validity(&Load {
             counts: counts(100_000 + ok, failed),
-            operations: [
-                (Operation::Get, of(counts(100_000, 0))),
-                (Operation::Put, of(counts(ok, failed))),
-            ]
-            .into(),
+            operations: [(Operation::Get, of(counts(100_000, 0))), (Operation::Put, of(counts(ok, failed)))]
+                .into(),
             verdict: LoadVerdict::Valid,
             ..Load::default()
         })
@@ -233,11 +214,7 @@ mod tests {
             (0, 1, "Failures"),
             (0, 0, "Valid"),
         ] {
-            assert_eq!(
-                with_writes(ok, failed).kind.word(),
-                word,
-                "{ok} ok, {failed} failed"
-            );
+            assert_eq!(with_writes(ok, failed).kind.word(), word, "{ok} ok, {failed} failed");
         }
         assert_eq!(
             with_writes(0, 199).reason,
@@ -265,18 +242,11 @@ mod tests {
 
     #[test]
     fn the_worst_finding_decides_the_word_and_the_exit_code() {
-        let mut load = Load {
-            counts: counts(1_000, 0),
-            verdict: LoadVerdict::Valid,
-            ..Load::default()
-        };
+        let mut load = Load { counts: counts(1_000, 0), verdict: LoadVerdict::Valid, ..Load::default() };
         let mut around = Circumstances::default();
         let check = |load: &Load, around: &Circumstances, expected| {
             let ending = Ending::of_load(load, around);
-            assert_eq!(
-                (ending.kind.name(), ending.exit_code.unwrap_or(u8::MAX)),
-                expected
-            );
+            assert_eq!((ending.kind.name(), ending.exit_code.unwrap_or(u8::MAX)), expected);
         };
         check(&load, &around, ("valid", 0));
         load.verdict = LoadVerdict::TooThin("few".into());

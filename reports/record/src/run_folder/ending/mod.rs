@@ -105,11 +105,7 @@ impl Ending {
 
     /// An ending with a known exit code.
     pub fn new(kind: EndingKind, reason: impl Into<String>, exit_code: u8) -> Ending {
-        Ending {
-            kind,
-            reason: reason.into(),
-            exit_code: Some(exit_code),
-        }
+        Ending { kind, reason: reason.into(), exit_code: Some(exit_code) }
     }
 
     /// Whether nothing speaks against the run.

@@ -68,9 +68,7 @@ impl TryFrom<Unchecked> for Shard {
             return Err(format!("a hunt has 1 to {} shards", Shard::COUNT_MAX));
         }
         if index > count {
-            return Err(format!(
-                "there is no shard {index} of {count}; the index comes first"
-            ));
+            return Err(format!("there is no shard {index} of {count}; the index comes first"));
         }
         Ok(Shard { index, count })
     }
@@ -155,17 +153,7 @@ mod tests {
 
     #[test]
     fn a_shard_that_does_not_exist_is_refused_in_flags_and_in_records() {
-        for text in [
-            "",
-            "2",
-            "3/2",
-            "0/0",
-            "-1/2",
-            "1/1025",
-            "/4",
-            "1/2/3",
-            "$(INDEX)/4",
-        ] {
+        for text in ["", "2", "3/2", "0/0", "-1/2", "1/1025", "/4", "1/2/3", "$(INDEX)/4"] {
             assert!(text.parse::<Shard>().is_err(), "{text}");
         }
         assert!(serde_json::from_str::<Shard>(r#"{"index": 0, "count": 0}"#).is_err());

@@ -149,10 +149,7 @@ impl Script {
             ["add-learner", leader, learner] => {
                 let (leader, learner) = (self.node(leader)?, any_number(learner)?);
                 let member = super::super::cluster::member(learner, false);
-                let change = Change::AddLearner {
-                    name: member.name,
-                    address: member.address,
-                };
+                let change = Change::AddLearner { name: member.name, address: member.address };
                 self.cluster.change(leader, change).map_err(refused)?;
                 self.cluster.connect_all();
             }
@@ -179,9 +176,7 @@ impl Script {
         let (node, term) = (self.node(node)?, number(term)?);
         let mut entries = Vec::new();
         for (word, index) in log.iter().zip(1..) {
-            let (term, payload) = word
-                .split_once(':')
-                .ok_or_else(|| format!("`{word}` is not an entry"))?;
+            let (term, payload) = word.split_once(':').ok_or_else(|| format!("`{word}` is not an entry"))?;
             let payload = if payload == "-" { "" } else { payload };
             entries.push(Entry {
                 term: number(term)?,
@@ -229,13 +224,9 @@ impl Script {
             if round % 4 == 0 {
                 self.campaign(node)?;
             }
-            let (votes, rest): (Vec<Envelope>, Vec<Envelope>) = std::mem::take(&mut self.cluster.wire)
-                .into_iter()
-                .partition(|envelope| {
-                    matches!(
-                        envelope.message,
-                        Message::VoteRequest(_) | Message::VoteResponse(_)
-                    )
+            let (votes, rest): (Vec<Envelope>, Vec<Envelope>) =
+                std::mem::take(&mut self.cluster.wire).into_iter().partition(|envelope| {
+                    matches!(envelope.message, Message::VoteRequest(_) | Message::VoteResponse(_))
                 });
             self.cluster.wire = rest;
             for envelope in votes {
@@ -287,26 +278,17 @@ impl Script {
                 && kind.is_none_or(|kind| show::kind(&envelope.message) == *kind)
         };
         let found = self.cluster.wire.iter().enumerate();
-        let found: Vec<usize> = found
-            .filter(|(_, envelope)| fits(envelope))
-            .map(|(at, _)| at)
-            .take(limit)
-            .collect();
-        if found.is_empty() {
-            Err("no such message on the wire".to_owned())
-        } else {
-            Ok(found)
-        }
+        let found: Vec<usize> =
+            found.filter(|(_, envelope)| fits(envelope)).map(|(at, _)| at).take(limit).collect();
+        if found.is_empty() { Err("no such message on the wire".to_owned()) } else { Ok(found) }
     }
 
     /// Removes the matching messages from the wire.
     fn take(&mut self, choice: &[&str]) -> Outcome<Vec<Envelope>> {
         let mut places = self.choose(choice)?;
         places.reverse();
-        let mut envelopes: Vec<Envelope> = places
-            .into_iter()
-            .map(|at| self.cluster.wire.remove(at))
-            .collect();
+        let mut envelopes: Vec<Envelope> =
+            places.into_iter().map(|at| self.cluster.wire.remove(at)).collect();
         envelopes.reverse();
         Ok(envelopes)
     }
@@ -322,9 +304,7 @@ impl Script {
 
     /// Parses `1->2`, where `*` stands for any node.
     fn link(&self, word: &str) -> Outcome<(Option<NodeId>, Option<NodeId>)> {
-        let (from, to) = word
-            .split_once("->")
-            .ok_or_else(|| format!("`{word}` is not a link"))?;
+        let (from, to) = word.split_once("->").ok_or_else(|| format!("`{word}` is not a link"))?;
         let end = |word: &str| match word {
             "*" => Ok(None),
             word => self.id(word).map(Some),
@@ -334,11 +314,7 @@ impl Script {
 
     pub(super) fn node(&self, word: &str) -> Outcome<u64> {
         let node = number(word)?;
-        if self.nodes().contains(&node) {
-            Ok(node)
-        } else {
-            Err(format!("there is no node {node}"))
-        }
+        if self.nodes().contains(&node) { Ok(node) } else { Err(format!("there is no node {node}")) }
     }
 
     fn id(&self, word: &str) -> Outcome<NodeId> {
@@ -371,8 +347,6 @@ fn count_of(word: &str) -> Outcome<u64> {
 }
 
 fn count_of_times(word: &str) -> Outcome<u64> {
-    let digits = word
-        .strip_prefix('x')
-        .ok_or_else(|| format!("`{word}` is not a count such as x1"))?;
+    let digits = word.strip_prefix('x').ok_or_else(|| format!("`{word}` is not a count such as x1"))?;
     number(digits)
 }

@@ -120,9 +120,5 @@ impl Script {
 }
 
 fn same(found: &str, wanted: &str) -> Outcome {
-    if found == wanted {
-        Ok(())
-    } else {
-        Err(format!("got `{found}`, expected `{wanted}`"))
-    }
+    if found == wanted { Ok(()) } else { Err(format!("got `{found}`, expected `{wanted}`")) }
 }

@@ -184,14 +184,7 @@ scripts! {
 fn every_script_is_run() {
     let mut found: Vec<String> = fs::read_dir(folder())
         .unwrap()
-        .map(|item| {
-            item.unwrap()
-                .path()
-                .file_stem()
-                .unwrap()
-                .to_string_lossy()
-                .into_owned()
-        })
+        .map(|item| item.unwrap().path().file_stem().unwrap().to_string_lossy().into_owned())
         .collect();
     found.sort();
     let mut names = NAMES.to_vec();

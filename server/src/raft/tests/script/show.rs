@@ -16,12 +16,8 @@ impl Script {
                 Ok(self.state(node))
             }
             ["wire"] => {
-                let mut lines: Vec<String> = self
-                    .cluster
-                    .wire
-                    .iter()
-                    .map(|envelope| self.envelope(envelope))
-                    .collect();
+                let mut lines: Vec<String> =
+                    self.cluster.wire.iter().map(|envelope| self.envelope(envelope)).collect();
                 // Only the order of messages on the same link matters.
                 lines.sort_by(|one, other| one.split(' ').next().cmp(&other.split(' ').next()));
                 let snapshots_in_flight = self.cluster.snapshots_in_flight.iter().map(|snapshot| {
@@ -135,11 +131,7 @@ impl Script {
             Message::AppendResponse(response) => match response.result {
                 AppendResult::Matched(index) => format!("term {} matched {index}", response.term),
                 AppendResult::Rejected { rejected, hint } => {
-                    format!(
-                        "term {} rejected {rejected} hint {}",
-                        response.term,
-                        position(hint)
-                    )
+                    format!("term {} rejected {rejected} hint {}", response.term, position(hint))
                 }
             },
             Message::Heartbeat(heartbeat) => {

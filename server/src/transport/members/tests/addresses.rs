@@ -11,20 +11,11 @@ fn dialled_after_a_start(flags: &[&str], configuration: &Configuration) -> Vec<S
 
 #[test]
 fn a_node_that_replaced_another_one_is_dialled_even_if_the_flags_still_list_that() {
-    let mut known = configuration(&[
-        ("node1", "localhost:1"),
-        ("node2", "localhost:2"),
-        ("node4", "localhost:4"),
-    ]);
+    let mut known =
+        configuration(&[("node1", "localhost:1"), ("node2", "localhost:2"), ("node4", "localhost:4")]);
     known.removed.insert("node3".into());
-    for flags in [
-        ["localhost:2", "localhost:3"],
-        ["node2=localhost:2", "node3=localhost:3"],
-    ] {
-        assert_eq!(
-            dialled_after_a_start(&flags, &known),
-            ["localhost:2", "localhost:3", "localhost:4"]
-        );
+    for flags in [["localhost:2", "localhost:3"], ["node2=localhost:2", "node3=localhost:3"]] {
+        assert_eq!(dialled_after_a_start(&flags, &known), ["localhost:2", "localhost:3", "localhost:4"]);
     }
 }
 

@@ -10,10 +10,7 @@ use crate::faults::{Command, DiskFaults, Faults};
 
 fn open_on_faulty_disk(dir: &Path, peers: &[&str]) -> (Members, Faults) {
     let faults = Faults::new(Arc::new(OsDisk), dir.to_owned());
-    let home = DataDir {
-        disk: faults.machine().disk,
-        ..home(dir)
-    };
+    let home = DataDir { disk: faults.machine().disk, ..home(dir) };
     let peers: Vec<PeerAddress> = peers.iter().map(|peer| peer.parse().unwrap()).collect();
     let identity = identity(100, &[start(7)]);
     let members = Members::open("node1", identity, &peers, false, None, home).unwrap();
@@ -25,10 +22,7 @@ fn a_renewed_incarnation_is_on_disk_before_peers_learn_of_it() {
     let dir = tempfile::tempdir().unwrap();
     let (members, faults) = open_on_faulty_disk(&with_log(dir.path()), &[]);
     members.save().unwrap();
-    let stalled = DiskFaults {
-        stall: true,
-        ..DiskFaults::default()
-    };
+    let stalled = DiskFaults { stall: true, ..DiskFaults::default() };
     faults.obey(Command::Disk(stalled)).unwrap();
     let while_stalled = std::thread::scope(|scope| {
         let renewing = scope.spawn(|| members.renew_incarnation());
@@ -50,10 +44,7 @@ fn peers_do_not_learn_of_an_incarnation_that_a_full_disk_did_not_take() {
     let dir = tempfile::tempdir().unwrap();
     let (members, faults) = open_on_faulty_disk(dir.path(), &[]);
     members.save().unwrap();
-    let full = DiskFaults {
-        full: true,
-        ..DiskFaults::default()
-    };
+    let full = DiskFaults { full: true, ..DiskFaults::default() };
     for (trouble, known) in [(full, start(7)), (DiskFaults::default(), start(7) + 2)] {
         faults.obey(Command::Disk(trouble)).unwrap();
         members.renew_incarnation().unwrap();
@@ -68,10 +59,7 @@ async fn saving_names_to_a_hanging_disk_does_not_block_the_thread() {
     let (members, faults) = open_on_faulty_disk(dir.path(), &["node2=localhost:2"]);
     let members = Arc::new(members);
     let stall = |stall| {
-        let trouble = DiskFaults {
-            stall,
-            ..DiskFaults::default()
-        };
+        let trouble = DiskFaults { stall, ..DiskFaults::default() };
         faults.obey(Command::Disk(trouble)).unwrap();
     };
     stall(true);
@@ -98,10 +86,7 @@ async fn a_full_disk_keeps_out_only_peers_that_are_not_on_it_yet() {
     let members = Arc::new(members);
     let known = members.identify_at(0, process("node2", 5)).unwrap();
     members.save().unwrap();
-    let full = DiskFaults {
-        full: true,
-        ..DiskFaults::default()
-    };
+    let full = DiskFaults { full: true, ..DiskFaults::default() };
     faults.obey(Command::Disk(full)).unwrap();
     let new = members.identify_at(1, process("node3", 5)).unwrap();
     members.names_saved(known).await.unwrap();

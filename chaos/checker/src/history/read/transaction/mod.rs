@@ -101,11 +101,7 @@ impl TransactionReader {
             return Ok(true);
         }
         if self.content == Content::Unknown {
-            self.content = if has_steps {
-                Content::Transactions
-            } else {
-                Content::Operations
-            };
+            self.content = if has_steps { Content::Transactions } else { Content::Operations };
         }
         let mixed = |what: &str| {
             let problem = format!("this history mixes transactions with other operations: {what}");
@@ -190,9 +186,7 @@ impl TransactionReader {
             Syntax::Json if style.has_processes && !is_numbered => ClockSource::Either,
             Syntax::Json | Syntax::Edn => ClockSource::Order,
         };
-        event.time = self
-            .clock
-            .time(clock_source, event.process.into(), kind, fields)?;
+        event.time = self.clock.time(clock_source, event.process.into(), kind, fields)?;
         Ok(())
     }
 }
@@ -200,11 +194,8 @@ impl TransactionReader {
 /// Whether an event is certainly that of a transaction. Some tests name the function after the steps, such as `:read`.
 fn has_steps(fields: &Fields<'_>) -> bool {
     let is_txn = fields.f.is_some_and(|f| f.name().eq_ignore_ascii_case("txn"));
-    let is_bare = fields.f.is_none()
-        && fields
-            .value
-            .or(fields.steps)
-            .is_some_and(|steps| steps.source == "[]");
+    let is_bare =
+        fields.f.is_none() && fields.value.or(fields.steps).is_some_and(|steps| steps.source == "[]");
     is_txn || is_bare || fields.value.or(fields.steps).as_ref().is_some_and(is_transaction)
 }
 
@@ -241,10 +232,7 @@ fn steps(value: &Form<'_>, event: &mut Event, symbols: &mut Symbols) -> Result<(
         };
         let mut symbol = |form: Form<'_>| form.marked().map(|marked| symbols.of_marked(&marked));
         let key = symbol(key)?;
-        let given = match (
-            in_any_case(function.name(), Function::named),
-            operand.and_then(Form::present),
-        ) {
+        let given = match (in_any_case(function.name(), Function::named), operand.and_then(Form::present)) {
             (Some(Function::Append), Some(element)) => Given::Append(symbol(element)?),
             (Some(Function::Write), Some(value)) => Given::Write(symbol(value)?),
             (Some(Function::Read), None) => Given::Nil,

@@ -30,10 +30,7 @@ pub(super) fn split(
         }
         Syntax::Json => None,
         Syntax::Edn => {
-            let at = ["{", TAGGED]
-                .iter()
-                .find(|start| text.starts_with(**start))?
-                .len();
+            let at = ["{", TAGGED].iter().find(|start| text.starts_with(**start))?.len();
             Splitter::<false> { text, at }.transaction(is_ours, event, symbols)
         }
     }
@@ -76,11 +73,7 @@ impl<const IS_JSON: bool> Splitter<'_, IS_JSON> {
             }
         }
         self.skip_space();
-        let steps = if is_ours {
-            Field::Steps.bit() | Field::Schema.bit()
-        } else {
-            Field::Value.bit()
-        };
+        let steps = if is_ours { Field::Steps.bit() | Field::Schema.bit() } else { Field::Value.bit() };
         let required = Field::Process.bit() | Field::Kind.bit() | steps;
         (seen & required == required && self.at == self.text.len()).then_some(())
     }

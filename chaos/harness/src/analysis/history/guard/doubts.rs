@@ -58,9 +58,7 @@ pub(super) fn observed(recorded: &[Operation]) -> HashSet<(&str, &str)> {
 
 /// Whether an operation was to write one of these values.
 pub(super) fn is_among(write: &Operation, values: &HashSet<(&str, &str)>) -> bool {
-    write
-        .attempted()
-        .is_some_and(|value| values.contains(&(write.key(), value)))
+    write.attempted().is_some_and(|value| values.contains(&(write.key(), value)))
 }
 
 /// The rule that says that an operation has failed, and the store's error message.
@@ -79,10 +77,7 @@ pub(super) fn applied_refusals(recorded: &[Operation], adapter: &Adapter) -> Opt
     });
     Doubt::of(&applied, EventKind::Info, |first| {
         let (claim, mend) = match refusal(first) {
-            Some((rule, words)) => (
-                format!("`{words}`, which is `fail` by {rule}"),
-                "make it `unknown`",
-            ),
+            Some((rule, words)) => (format!("`{words}`, which is `fail` by {rule}"), "make it `unknown`"),
             None => (
                 format!("`mismatch` by {}", adapter.finds_mismatch),
                 "see whether the client repeats a request",
@@ -118,17 +113,13 @@ pub(super) fn refused_deletes(recorded: &[Operation]) -> Option<Doubt> {
 
 /// Compare-and-swaps that ended with `mismatch`.
 pub(super) fn mismatches(recorded: &[Operation], adapter: &Adapter) -> Option<Doubt> {
-    Doubt::of(
-        &those(recorded, |one| one.missed().is_some()),
-        EventKind::Fail,
-        |_| {
-            format!(
-                "a compare-and-swap got `mismatch` although its key held the expected value: that answer is by {}. Either it also covers \
+    Doubt::of(&those(recorded, |one| one.missed().is_some()), EventKind::Fail, |_| {
+        format!(
+            "a compare-and-swap got `mismatch` although its key held the expected value: that answer is by {}. Either it also covers \
              errors, such as a conflict (make them `unknown`), or the store is wrong. {TRUST}",
-                adapter.finds_mismatch
-            )
-        },
-    )
+            adapter.finds_mismatch
+        )
+    })
 }
 
 /// Reads of a text that does not even begin like a value of the load, such as an error page.
@@ -187,10 +178,7 @@ pub(super) fn truncated_writes(recorded: &[Operation], timeline: &Timeline<'_>) 
     let cut = those(recorded, |one| {
         one.outcome() == EventKind::Info && timeline.closed_by(one.node(), one.period()).is_some()
     });
-    let cut: HashSet<_> = cut
-        .iter()
-        .filter_map(|write| Some((write.key(), write.attempted()?)))
-        .collect();
+    let cut: HashSet<_> = cut.iter().filter_map(|write| Some((write.key(), write.attempted()?))).collect();
     let reads = those(recorded, |one| {
         let damaged = one.read().flatten().and_then(|text| text.split_once(':'));
         one.error() == Some(NO_LENGTH) && damaged.is_some_and(|(name, _)| cut.contains(&(one.key(), name)))
@@ -208,10 +196,8 @@ pub(super) fn truncated_writes(recorded: &[Operation], timeline: &Timeline<'_>) 
 /// Reads that found a key absent, if one of them was followed by a read of a value from before it. A lost value does not come back.
 pub(super) fn false_absences(recorded: &[Operation], adapter: &Adapter) -> Option<Doubt> {
     let writes = those(recorded, Operation::is_acknowledged_write);
-    let acknowledged: HashMap<_, _> = writes
-        .iter()
-        .map(|write| ((write.key(), write.written()), write.finish()))
-        .collect();
+    let acknowledged: HashMap<_, _> =
+        writes.iter().map(|write| ((write.key(), write.written()), write.finish())).collect();
     let absences = those(recorded, |one| one.read() == Some(None));
     let mut by_key: HashMap<&str, Vec<&Operation>> = HashMap::new();
     for absence in &absences {
@@ -219,10 +205,7 @@ pub(super) fn false_absences(recorded: &[Operation], adapter: &Adapter) -> Optio
     }
     let (absence, later) = recorded.iter().find_map(|read| {
         read.read()??;
-        let (written, absences) = (
-            acknowledged.get(&(read.key(), read.read()))?,
-            by_key.get(read.key())?,
-        );
+        let (written, absences) = (acknowledged.get(&(read.key(), read.read()))?, by_key.get(read.key())?);
         let absence = absences.get(absences.partition_point(|absence| absence.start() <= *written))?;
         (absence.finish() < read.start()).then_some((*absence, read))
     })?;
@@ -246,19 +229,14 @@ pub(super) fn acknowledged_while_down(
     timeline: &Timeline<'_>,
     adapter: &Adapter,
 ) -> Option<Doubt> {
-    let was_down = |write: &Operation| {
-        write
-            .node()
-            .is_some_and(|node| timeline.was_down(node, write.period()))
-    };
+    let was_down =
+        |write: &Operation| write.node().is_some_and(|node| timeline.was_down(node, write.period()));
     let seen = observed(recorded);
     let phantoms = those(recorded, |one| one.is_acknowledged_write() && was_down(one));
     if phantoms.len() < WRITES_WHILE_DOWN_MIN || phantoms.iter().any(|write| is_among(write, &seen)) {
         return None;
     }
-    let unseen = those(recorded, |one| {
-        one.is_acknowledged_write() && !is_among(one, &seen)
-    });
+    let unseen = those(recorded, |one| one.is_acknowledged_write() && !is_among(one, &seen));
     Doubt::of(&unseen, EventKind::Info, |_| {
         format!(
             "{} got `ok` from a node that was down or paused: none of them was ever read. Probably {} takes an error for `ok`: make that \
@@ -271,17 +249,13 @@ pub(super) fn acknowledged_while_down(
 
 /// All compare-and-swaps that may have taken effect: an adapter may read, compare and write in separate operations.
 pub(super) fn all_swaps(recorded: &[Operation], adapter: &Adapter) -> Option<Doubt> {
-    Doubt::of(
-        &those(recorded, |one| one.replaced().is_some()),
-        EventKind::Ok,
-        |_| {
-            format!(
-                "the violation is gone if each compare-and-swap is taken for a plain write. Make sure that the client ({}) does not read, \
+    Doubt::of(&those(recorded, |one| one.replaced().is_some()), EventKind::Ok, |_| {
+        format!(
+            "the violation is gone if each compare-and-swap is taken for a plain write. Make sure that the client ({}) does not read, \
              compare and write in separate operations; `chaos doctor` tries that",
-                adapter.acknowledges
-            )
-        },
-    )
+            adapter.acknowledges
+        )
+    })
 }
 
 /// Compare-and-swaps that overlap another write to their key while no fault is active. If two of these have replaced the same value,
@@ -300,9 +274,7 @@ pub(super) fn raced_swaps(
     for writes in by_key.values() {
         let mut busy_until = 0;
         for (place, &write) in writes.iter().enumerate() {
-            let meets_next = writes
-                .get(place + 1)
-                .is_some_and(|next| next.start() < write.finish());
+            let meets_next = writes.get(place + 1).is_some_and(|next| next.start() < write.finish());
             if write.replaced().is_some() && (write.start() < busy_until || meets_next) {
                 raced.push(write);
             }

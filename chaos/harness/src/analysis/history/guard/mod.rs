@@ -34,11 +34,7 @@ pub(crate) struct Guarded {
 /// The result for a built-in client.
 impl From<Judged> for Guarded {
     fn from(judged: Judged) -> Guarded {
-        Guarded {
-            judged,
-            foreign_values: 0,
-            notes: Vec::new(),
-        }
+        Guarded { judged, foreign_values: 0, notes: Vec::new() }
     }
 }
 
@@ -54,27 +50,18 @@ pub(crate) fn judge_guarded(
     let is_violated = |judged: &Judged| judged.checks.iter().any(is_violation);
     let mut judged = judge(history, options, context);
     let mut notes = Vec::from_iter(unexplained::errors(&recorded));
-    let (mismatches, foreign) = (
-        doubts::mismatches(&recorded, adapter),
-        doubts::foreign_values(&recorded, adapter),
-    );
+    let (mismatches, foreign) =
+        (doubts::mismatches(&recorded, adapter), doubts::foreign_values(&recorded, adapter));
     let truncated = doubts::truncated(&recorded, context.timeline);
     let truncated_writes = doubts::truncated_writes(&recorded, context.timeline);
-    let texts = foreign
-        .iter()
-        .chain(&truncated)
-        .chain(&truncated_writes)
-        .flat_map(|doubt| &doubt.operations);
+    let texts = foreign.iter().chain(&truncated).chain(&truncated_writes).flat_map(|doubt| &doubt.operations);
     let texts = texts.filter(|number| recorded[**number].read().flatten().is_some());
     let foreign_values = texts.collect::<HashSet<_>>().len() as u64;
 
     // Only mismatches without a value make the search necessary. A store is not penalized for omitting the value.
     let is_undecided =
         |check: &Check| check.name == CheckName::Linearizable && check.status == CheckStatus::Inconclusive;
-    if let Some(mismatches) = mismatches
-        .as_ref()
-        .filter(|_| judged.checks.iter().any(is_undecided))
-    {
+    if let Some(mismatches) = mismatches.as_ref().filter(|_| judged.checks.iter().any(is_undecided)) {
         judged = without(&[mismatches]);
         notes.push("the search gave up, so `linearizable` was checked without the compare-and-swaps that found another value".to_owned());
     }
@@ -121,18 +108,13 @@ pub(crate) fn judge_guarded(
     let check = match suspicion {
         Some(suspicion) => CheckName::Adapter.check(CheckStatus::Inconclusive, suspicion),
         None => {
-            let detail = ["no violation rests on a doubtful answer".to_owned()]
-                .into_iter()
-                .chain(notes.clone());
+            let detail =
+                ["no violation rests on a doubtful answer".to_owned()].into_iter().chain(notes.clone());
             CheckName::Adapter.check(CheckStatus::Pass, detail.collect::<Vec<_>>().join("; "))
         }
     };
     judged.checks.insert(0, check);
-    Guarded {
-        judged,
-        foreign_values,
-        notes,
-    }
+    Guarded { judged, foreign_values, notes }
 }
 
 /// The doubts about what the adapter makes of the store's errors. There are none if the user trusts that.
@@ -198,10 +180,7 @@ fn keep_cleared_findings(
         !cleared.iter().any(|finding| fails_in(&judged, finding))
     });
     let names = Vec::from_iter(cleared.iter().map(|finding| format!("`{}`", finding.name)));
-    Some(format!(
-        "doubtful answers leave {} inconclusive: {why}",
-        names.join(" and ")
-    ))
+    Some(format!("doubtful answers leave {} inconclusive: {why}", names.join(" and ")))
 }
 
 fn is_finding(check: &Check) -> bool {
@@ -248,9 +227,7 @@ fn doubted(recorded: &[Operation], doubts: &[&Doubt]) -> History {
             });
         }
     }
-    let events = operations
-        .into_iter()
-        .flat_map(|one| [one.invoke].into_iter().chain(one.end));
+    let events = operations.into_iter().flat_map(|one| [one.invoke].into_iter().chain(one.end));
     History::new(&events.collect::<Vec<_>>())
         .expect("the processes have the same operations as before, or one each")
 }

@@ -56,34 +56,18 @@ impl Script {
     }
 
     fn error(self, value: &str, claim: Claim<'_>, words: &str) -> Script {
-        let kind = if claim == Claim::NoRule {
-            EventKind::Info
-        } else {
-            EventKind::Fail
-        };
+        let kind = if claim == Claim::NoRule { EventKind::Info } else { EventKind::Fail };
         let error = format!("no answer, at 127.0.0.1:1: {}", claim.error(words).message);
         self.add(Function::Write, one(value), one(value), kind, Some(error))
     }
 
     fn read(self, value: Option<&str>) -> Script {
-        self.add(
-            Function::Read,
-            Value::Absent,
-            value.map_or(Value::Absent, one),
-            EventKind::Ok,
-            None,
-        )
+        self.add(Function::Read, Value::Absent, value.map_or(Value::Absent, one), EventKind::Ok, None)
     }
 
     fn mismatch(self, expected: &str, new: &str) -> Script {
         let asked = Value::Pair(Some(expected.to_owned()), Some(new.to_owned()));
-        self.add(
-            Function::Cas,
-            asked,
-            Value::Absent,
-            EventKind::Fail,
-            Some(MISMATCH.to_owned()),
-        )
+        self.add(Function::Cas, asked, Value::Absent, EventKind::Fail, Some(MISMATCH.to_owned()))
     }
 
     /// The status of `linearizable`, and the detail of `adapter`.
@@ -108,9 +92,7 @@ impl Script {
         let events = Events {
             faults: &self.faults,
             effects: &Vec::from_iter(
-                self.faults
-                    .iter()
-                    .map(record::effects::FaultEffect::of_earlier_release),
+                self.faults.iter().map(record::effects::FaultEffect::of_earlier_release),
             ),
             samples: &[],
             replicas: &[],
@@ -131,10 +113,7 @@ impl Script {
 
     fn is_withdrawn_for(&self, evidence: &str, if_trusted: CheckStatus) {
         let (status, detail) = self.judge(false);
-        assert!(
-            status == CheckStatus::Inconclusive && detail.contains(evidence),
-            "{status:?}: {detail}"
-        );
+        assert!(status == CheckStatus::Inconclusive && detail.contains(evidence), "{status:?}: {detail}");
         assert!(!detail.contains("Also"), "{detail}");
         assert_eq!(self.judge(true).0, if_trusted);
     }
@@ -144,24 +123,15 @@ const FAIL: Claim<'_> = Claim::Fail("a.yaml:9");
 
 #[test]
 fn a_refused_write_that_is_read_puts_its_rule_in_doubt() {
-    let script = Script::default()
-        .write("a")
-        .mismatch("x", "c")
-        .error("b", FAIL, "503 timed out")
-        .read(Some("b"));
-    script.is_withdrawn_for(
-        "`503 timed out`, which is `fail` by a.yaml:9",
-        CheckStatus::Violation,
-    );
+    let script =
+        Script::default().write("a").mismatch("x", "c").error("b", FAIL, "503 timed out").read(Some("b"));
+    script.is_withdrawn_for("`503 timed out`, which is `fail` by a.yaml:9", CheckStatus::Violation);
 }
 
 #[test]
 fn a_mismatch_is_checked_and_then_doubted() {
     let written = || Script::default().write("a");
-    assert_eq!(
-        written().mismatch("x", "b").read(Some("a")).judge(true).0,
-        CheckStatus::Pass
-    );
+    assert_eq!(written().mismatch("x", "b").read(Some("a")).judge(true).0, CheckStatus::Pass);
     written()
         .mismatch("a", "b")
         .read(Some("a"))
@@ -208,24 +178,14 @@ fn swaps_that_race_without_a_fault_are_doubted() {
 
 #[test]
 fn refusals_hide_no_other_violation() {
-    let script = Script::default()
-        .error("x", FAIL, "no")
-        .read(Some("x"))
-        .write("a")
-        .error("y", FAIL, "no")
-        .write("b");
-    assert_eq!(
-        script.mismatch("x", "c").read(Some("a")).judge(false).0,
-        CheckStatus::Violation
-    );
+    let script =
+        Script::default().error("x", FAIL, "no").read(Some("x")).write("a").error("y", FAIL, "no").write("b");
+    assert_eq!(script.mismatch("x", "c").read(Some("a")).judge(false).0, CheckStatus::Violation);
 }
 
 #[test]
 fn another_violation_hides_no_loss_that_is_in_doubt() {
-    let options = Options {
-        final_reads_from: Some(14),
-        ..Options::default()
-    };
+    let options = Options { final_reads_from: Some(14), ..Options::default() };
     let checks = |last, trusts_errors| {
         let comes_back = Script::default().write("a").read(None).read(Some("a"));
         let stale = comes_back.mismatch("x", "y").write("b").read(Some("a"));
@@ -235,18 +195,9 @@ fn another_violation_hides_no_loss_that_is_in_doubt() {
         (lost.unwrap().clone(), checks[0].detail.clone())
     };
     let ((doubted, why), (trusted, _)) = (checks(None, false), checks(None, true));
-    assert_eq!(
-        (doubted.status, trusted.status),
-        (CheckStatus::Inconclusive, CheckStatus::Violation)
-    );
-    assert_eq!(
-        doubted.detail,
-        format!("if the adapter is right, {}", trusted.detail)
-    );
-    assert!(
-        why.contains("`lost_writes` inconclusive: a key was absent") && !why.contains("Also"),
-        "{why}"
-    );
+    assert_eq!((doubted.status, trusted.status), (CheckStatus::Inconclusive, CheckStatus::Violation));
+    assert_eq!(doubted.detail, format!("if the adapter is right, {}", trusted.detail));
+    assert!(why.contains("`lost_writes` inconclusive: a key was absent") && !why.contains("Also"), "{why}");
 
     let (kept, why) = checks(Some("c"), false);
     assert_eq!(kept.status, CheckStatus::Pass);
@@ -264,26 +215,17 @@ fn an_error_page_is_doubted_and_a_damaged_value_is_not() {
 #[test]
 fn an_absence_is_doubted_only_if_the_value_comes_back() {
     let absent = || Script::default().write("a").read(None);
-    absent()
-        .read(Some("a"))
-        .is_withdrawn_for("`absent` by a.yaml:3", CheckStatus::Violation);
-    assert_eq!(
-        absent().write("b").read(Some("b")).judge(false).0,
-        CheckStatus::Violation
-    );
+    absent().read(Some("a")).is_withdrawn_for("`absent` by a.yaml:3", CheckStatus::Violation);
+    assert_eq!(absent().write("b").read(Some("b")).judge(false).0, CheckStatus::Violation);
 }
 
 #[test]
 fn a_node_that_is_down_acknowledges_nothing() {
-    let writes = (0..10).fold(Script::default().write("a"), |script, number| {
-        script.write(&number.to_string())
-    });
+    let writes =
+        (0..10).fold(Script::default().write("a"), |script, number| script.write(&number.to_string()));
     let mut script = writes.read(Some("a"));
     let (status, detail) = script.judge(false);
-    assert!(
-        status == CheckStatus::Violation && detail.contains("`ok` by a.yaml:1"),
-        "{detail}"
-    );
+    assert!(status == CheckStatus::Violation && detail.contains("`ok` by a.yaml:1"), "{detail}");
     script.faults.push(FaultWindow {
         kind: "kill".to_owned(),
         label: "kill n1".to_owned(),
@@ -296,10 +238,7 @@ fn a_node_that_is_down_acknowledges_nothing() {
         evidence: Vec::new(),
         recovery: Recovery::default(),
     });
-    script.is_withdrawn_for(
-        "10 writes got `ok` from a node that was down",
-        CheckStatus::Inconclusive,
-    );
+    script.is_withdrawn_for("10 writes got `ok` from a node that was down", CheckStatus::Inconclusive);
     // Without a known leader, the same fault may have caused a failover.
     script.allows.push(Allows::LossInOutage);
     assert_eq!(script.judge(false).0, CheckStatus::NotPromised);
@@ -307,28 +246,17 @@ fn a_node_that_is_down_acknowledges_nothing() {
 
 #[test]
 fn divergence_allows_no_invented_value() {
-    let allowing = |script: Script| {
-        Script {
-            allows: vec![Allows::Divergence],
-            ..script
-        }
-        .judge(true)
-        .0
-    };
+    let allowing = |script: Script| Script { allows: vec![Allows::Divergence], ..script }.judge(true).0;
     let written = || Script::default().write("a").write("b");
     assert_eq!(allowing(written().read(Some("a"))), CheckStatus::NotPromised);
-    assert_eq!(
-        allowing(written().read(Some("c")).write("c")),
-        CheckStatus::Violation
-    );
+    assert_eq!(allowing(written().read(Some("c")).write("c")), CheckStatus::Violation);
 }
 
 #[test]
 fn errors_without_a_rule_are_counted_by_their_text() {
     let errors = ["500 request 12345", "503 busy", "500 request 67890"].into_iter();
-    let script = errors.fold(Script::default().write("a"), |script, words| {
-        script.error(words, Claim::NoRule, words)
-    });
+    let script =
+        errors.fold(Script::default().write("a"), |script, words| script.error(words, Claim::NoRule, words));
     let (status, detail) = script.judge(false);
     assert_eq!(status, CheckStatus::Pass);
     assert!(
@@ -342,11 +270,7 @@ fn errors_without_a_rule_are_counted_by_their_text() {
 fn a_body_without_a_length_is_in_doubt_only_where_a_fault_can_have_cut_it() {
     // The second operation lasts from 2 to 3.
     let during = |mut script: Script, has_length: bool, (kind, node, from): (&str, &str, u64)| {
-        for end in script
-            .events
-            .iter_mut()
-            .filter(|end| end.kind == EventKind::Ok && !has_length)
-        {
+        for end in script.events.iter_mut().filter(|end| end.kind == EventKind::Ok && !has_length) {
             end.error = Some(record::NO_LENGTH.to_owned());
         }
         script.faults.push(FaultWindow {
@@ -375,10 +299,7 @@ fn a_body_without_a_length_is_in_doubt_only_where_a_fault_can_have_cut_it() {
     for script in scripts {
         for kind in ["limit-data", "kill"] {
             let (status, detail) = during(script(), false, (kind, "n1", 2));
-            assert!(
-                status == CheckStatus::Inconclusive && detail.contains("Content-Length"),
-                "{detail}"
-            );
+            assert!(status == CheckStatus::Inconclusive && detail.contains("Content-Length"), "{detail}");
         }
         for (has_length, fault) in [
             (true, ("limit-data", "n1", 2)),
@@ -386,44 +307,24 @@ fn a_body_without_a_length_is_in_doubt_only_where_a_fault_can_have_cut_it() {
             (false, ("limit-data", "n1", 6)),
             (false, ("latency", "n1", 2)),
         ] {
-            assert_eq!(
-                during(script(), has_length, fault).0,
-                CheckStatus::Violation,
-                "{fault:?}"
-            );
+            assert_eq!(during(script(), has_length, fault).0, CheckStatus::Violation, "{fault:?}");
         }
     }
     let stale = start().write("b").read(Some("a"));
-    assert_eq!(
-        during(stale, false, ("limit-data", "n1", 4)).0,
-        CheckStatus::Violation
-    );
+    assert_eq!(during(stale, false, ("limit-data", "n1", 4)).0, CheckStatus::Violation);
 }
 
 #[test]
 fn a_failed_write_that_took_effect_is_shown_with_its_error_and_is_no_loss() {
-    let options = Options {
-        final_reads_from: Some(6),
-        ..Options::default()
-    };
+    let options = Options { final_reads_from: Some(6), ..Options::default() };
     let failed = || Script::default().write("a").error("b", FAIL, "busy (10164)");
     let anomalies = |script: Script| script.read(Some("b")).judged(true, &options).anomalies;
     for allows in [vec![], vec![Allows::StaleReads]] {
-        let found = anomalies(Script {
-            allows,
-            ..failed().read(Some("b"))
-        })
-        .remove(0);
+        let found = anomalies(Script { allows, ..failed().read(Some("b")) }).remove(0);
         assert_eq!(found.headline(), "1 of 1 write reported as failed took effect");
         let proof = found.witness.unwrap();
-        assert!(
-            proof.sentence.contains("busy (10164)") && proof.operations.len() == 2,
-            "{proof:?}"
-        );
+        assert!(proof.sentence.contains("busy (10164)") && proof.operations.len() == 2, "{proof:?}");
     }
     assert_eq!(anomalies(failed().write("b")), []);
-    assert_eq!(
-        anomalies(failed().write("c"))[0].headline(),
-        "1 of 2 acknowledged writes lost"
-    );
+    assert_eq!(anomalies(failed().write("c"))[0].headline(), "1 of 2 acknowledged writes lost");
 }

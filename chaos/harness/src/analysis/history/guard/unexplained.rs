@@ -40,17 +40,12 @@ pub(super) fn errors(recorded: &[Operation]) -> Option<String> {
     counted.sort_by_key(|(times, _)| Reverse(*times));
     let total: u64 = counted.iter().map(|(times, _)| times).sum();
     let quoted = counted.iter().take(QUOTED_MAX);
-    let mut quoted: Vec<String> = quoted
-        .map(|(times, words)| format!("{} × `{words}`", grouped(*times)))
-        .collect();
+    let mut quoted: Vec<String> =
+        quoted.map(|(times, words)| format!("{} × `{words}`", grouped(*times))).collect();
     let others: u64 = counted.iter().skip(QUOTED_MAX).map(|(times, _)| times).sum();
     quoted.extend((others > 0).then(|| plural(others, "other")));
     (total > 0).then(|| {
-        format!(
-            "{} without a rule, taken as unknown: {}",
-            plural(total, "error"),
-            quoted.join(", ")
-        )
+        format!("{} without a rule, taken as unknown: {}", plural(total, "error"), quoted.join(", "))
     })
 }
 
@@ -61,20 +56,12 @@ pub(super) fn unseen_losses(
     adapter: &Adapter,
 ) -> Option<String> {
     let kinds = [AnomalyKind::LostWrites, AnomalyKind::StaleReads];
-    let violation = anomalies
-        .first()
-        .filter(|first| kinds.contains(&first.kind) && first.demand.is_none())?;
+    let violation =
+        anomalies.first().filter(|first| kinds.contains(&first.kind) && first.demand.is_none())?;
     let seen = observed(recorded);
-    let mut proof = violation
-        .witness
-        .iter()
-        .flat_map(|witness| witness.operations.clone());
+    let mut proof = violation.witness.iter().flat_map(|witness| witness.operations.clone());
     let is_unseen = proof.any(|(invoke, end)| {
-        let write = Operation {
-            number: 0,
-            invoke,
-            end,
-        };
+        let write = Operation { number: 0, invoke, end };
         write.is_acknowledged_write() && !is_among(&write, &seen)
     });
     is_unseen.then(|| {

@@ -125,11 +125,7 @@ impl Ledger {
         let has_failed = |find: &Find| {
             alone.is_some_and(|alone| alone.outcome == find.outcome && alone.checks.contains(&find.check))
         };
-        let confirmed = self
-            .hunt
-            .finds
-            .iter_mut()
-            .filter(|find| waits_for(find, number) && has_failed(find));
+        let confirmed = self.hunt.finds.iter_mut().filter(|find| waits_for(find, number) && has_failed(find));
         for fast in confirmed.filter_map(|find| find.fast_clock.as_mut()) {
             fast.on_real_clock = fast.on_real_clock.take().or(fast.beside_others.take());
         }
@@ -150,9 +146,7 @@ impl Ledger {
     /// The number of earlier finds with the check of this one. They are likely to have the same cause.
     fn rank_in_check(&self, find: usize) -> usize {
         let earlier = self.hunt.finds[..find].iter();
-        earlier
-            .filter(|other| have_same_check(other, self.find(find)))
-            .count()
+        earlier.filter(|other| have_same_check(other, self.find(find))).count()
     }
 
     /// Whether a find is to be tried on the real clock now: once, and again when it `is_shrunk`. The first find is worth one time even
@@ -189,8 +183,7 @@ impl Ledger {
 
     /// Whether a find has this failure: on the real clock, unless the failure `is_on_fast_clock` itself.
     pub(in crate::cli::hunt) fn knows(&self, symptom: &Symptom, is_on_fast_clock: bool) -> bool {
-        self.finds_with(symptom)
-            .any(|(_, find)| is_on_fast_clock || !find.needs_fast_clock())
+        self.finds_with(symptom).any(|(_, find)| is_on_fast_clock || !find.needs_fast_clock())
     }
 
     /// Takes the find of a run that was made to shrink or to confirm another. Like all those runs, it is not counted.
@@ -240,9 +233,7 @@ impl Ledger {
             }
             return None;
         }
-        find.reproduction = Reproduction::NotTried {
-            why: NotShrunk::Pending,
-        };
+        find.reproduction = Reproduction::NotTried { why: NotShrunk::Pending };
         let budget = share.min(left);
         self.time_for_shrinking -= budget;
         Some(budget)

@@ -204,8 +204,7 @@ impl Ledger {
 
     /// The index of the first find that accuses the store of this symptom.
     pub(super) fn find_like(&self, symptom: &Symptom) -> Option<usize> {
-        self.finds_with(symptom)
-            .find_map(|(index, find)| accuses(find).then_some(index))
+        self.finds_with(symptom).find_map(|(index, find)| accuses(find).then_some(index))
     }
 
     fn find_of(&self, run: &Ended<'_>) -> Option<Find> {
@@ -230,11 +229,7 @@ impl Ledger {
         is_example
             || has_new_proof
             || run.confirmation == Confirmation::Missing
-            || self
-                .find_of(run)
-                .into_iter()
-                .chain(run.finds_of_states())
-                .any(is_new)
+            || self.find_of(run).into_iter().chain(run.finds_of_states()).any(is_new)
     }
 
     pub(super) fn add(&mut self, run: &Ended<'_>) -> Entry {
@@ -258,13 +253,9 @@ impl Ledger {
             }
         }
         self.count_error(run, began);
-        self.doubted_checks
-            .extend(doubted_proofs(verdict).map(str::to_owned));
+        self.doubted_checks.extend(doubted_proofs(verdict).map(str::to_owned));
         let new_find = self.find_of(run).and_then(|find| self.add_find(find));
-        let new_states = run
-            .finds_of_states()
-            .into_iter()
-            .filter_map(|find| self.add_find(find));
+        let new_states = run.finds_of_states().into_iter().filter_map(|find| self.add_find(find));
         let new_find = new_states.fold(new_find, |first, new| first.or(Some(new)));
         match run.confirmation {
             Confirmation::Missing => {
@@ -282,18 +273,12 @@ impl Ledger {
             let (earlier, find) = (&self.hunt.finds[..index], &self.hunt.finds[index]);
             find.outcome != Outcome::Pass && !earlier.iter().any(|other| have_same_check(other, find))
         });
-        Entry {
-            is_kept,
-            keeps_data,
-            new_find,
-        }
+        Entry { is_kept, keeps_data, new_find }
     }
 
     /// Ends the hunt after too many errors in a row. Those of runs that overlap count as one, since one overload may have caused them.
     fn count_error(&mut self, run: &Ended<'_>, began: Option<Duration>) {
-        let overlaps = began
-            .zip(self.errors_in_a_row.last())
-            .is_some_and(|(began, last)| began < *last);
+        let overlaps = began.zip(self.errors_in_a_row.last()).is_some_and(|(began, last)| began < *last);
         if run.verdict.outcome != Outcome::Error {
             self.errors_in_a_row.clear();
         } else if !overlaps {
@@ -326,15 +311,8 @@ impl Ledger {
 
     /// `12 runs, 9 of 11 situations, 1 find`.
     pub(super) fn status(&self) -> String {
-        let (reached, missed) = (
-            self.hunt.counts.reached().count(),
-            self.hunt.counts.missed().count(),
-        );
-        let examining = if self.examined.is_empty() {
-            ""
-        } else {
-            ", reproducing"
-        };
+        let (reached, missed) = (self.hunt.counts.reached().count(), self.hunt.counts.missed().count());
+        let examining = if self.examined.is_empty() { "" } else { ", reproducing" };
         format!(
             "{}, {reached} of {} situations, {}{examining}",
             plural(self.hunt.counts.runs(), "run"),
@@ -350,11 +328,8 @@ impl Ledger {
         checkpoint.open_runs.sort_unstable();
         let oldest = self.under_way.values().min();
         checkpoint.lost += oldest.map_or(0, |start| to_nanos(elapsed.saturating_sub(*start)));
-        let mut hunt = Hunt {
-            duration: to_nanos(elapsed),
-            checkpoint: Some(checkpoint),
-            ..self.hunt.clone()
-        };
+        let mut hunt =
+            Hunt { duration: to_nanos(elapsed), checkpoint: Some(checkpoint), ..self.hunt.clone() };
         hunt.counts.crash_points = self.crash_points.counts();
         hunt.runs.sort_by_key(|run| run.number);
         judge_hunt(&mut hunt);
@@ -377,16 +352,9 @@ impl Ended<'_> {
         let generator = Generator::new(hunt.generator.into());
         let reached = hunt.counts.situations.iter().filter_map(|situation| {
             let count = *exploration.situations.get(situation.name.as_str())?;
-            Some(SituationCount {
-                count,
-                runs: count.min(1),
-                ..situation.clone()
-            })
+            Some(SituationCount { count, runs: count.min(1), ..situation.clone() })
         });
-        let no_states = exploration
-            .crash_states
-            .as_ref()
-            .filter(|states| states.tried == 0);
+        let no_states = exploration.crash_states.as_ref().filter(|states| states.tried == 0);
         let no_states = no_states.and_then(|states| Some(("crash states".to_owned(), states.shortcoming()?)));
         HuntCounts {
             outcomes: [(self.verdict.outcome, 1)].into(),
@@ -401,15 +369,9 @@ impl Ended<'_> {
             crash_states: exploration.crash_states.as_ref().map_or(0, |states| states.tried),
             episodes: exploration.episodes,
             acknowledged: exploration.acknowledged,
-            failover_times: exploration
-                .failover_time
-                .map(|time| (to_nanos(time), to_nanos(time))),
+            failover_times: exploration.failover_time.map(|time| (to_nanos(time), to_nanos(time))),
             situations: reached.filter(|_| self.has_verdict()).collect(),
-            cells: if self.has_verdict() {
-                exploration.cells.clone()
-            } else {
-                Cells::default()
-            },
+            cells: if self.has_verdict() { exploration.cells.clone() } else { Cells::default() },
             exclusions: BTreeMap::from_iter(generator.exclusions(self.scenario).into_iter().chain(no_states)),
             ..HuntCounts::default()
         }
@@ -437,28 +399,18 @@ impl Ended<'_> {
         let (Some(states), Some(first)) = (&self.exploration.crash_states, self.find()) else {
             return Vec::new();
         };
-        let undecisive = states
-            .worst()
-            .filter(|state| state.is_repeated && first.check != CheckName::CrashStates);
-        let finds = undecisive
-            .into_iter()
-            .chain(states.further_failures())
-            .map(|state| Find {
-                outcome: if state.is_loss() {
-                    Outcome::Violation
-                } else {
-                    Outcome::Liveness
-                },
-                check: CheckName::CrashStates.to_string(),
-                pattern: Some(state.origin.files.clone()),
-                reason: state.headline(),
-                reproduction: Reproduction::NotTried {
-                    why: NotShrunk::CrashState,
-                },
-                avoidable_wait: None,
-                fast_clock: None,
-                ..first.clone()
-            });
+        let undecisive =
+            states.worst().filter(|state| state.is_repeated && first.check != CheckName::CrashStates);
+        let finds = undecisive.into_iter().chain(states.further_failures()).map(|state| Find {
+            outcome: if state.is_loss() { Outcome::Violation } else { Outcome::Liveness },
+            check: CheckName::CrashStates.to_string(),
+            pattern: Some(state.origin.files.clone()),
+            reason: state.headline(),
+            reproduction: Reproduction::NotTried { why: NotShrunk::CrashState },
+            avoidable_wait: None,
+            fast_clock: None,
+            ..first.clone()
+        });
         finds.collect()
     }
 
@@ -467,10 +419,7 @@ impl Ended<'_> {
         let verdict = self.verdict;
         let symptom = Symptom::of(verdict);
         let (check, pattern) = if symptom.is_violation() {
-            let episode = self
-                .exploration
-                .suspect
-                .and_then(|index| self.scenario.episodes.get(index));
+            let episode = self.exploration.suspect.and_then(|index| self.scenario.episodes.get(index));
             (
                 symptom.checks.first()?,
                 match self
@@ -485,10 +434,7 @@ impl Ended<'_> {
                 },
             )
         } else {
-            let mut excused = verdict
-                .checks
-                .iter()
-                .filter(|check| check.status == CheckStatus::NotPromised);
+            let mut excused = verdict.checks.iter().filter(|check| check.status == CheckStatus::NotPromised);
             let check = excused.find(|check| check.name != CheckName::Online);
             (&check.filter(|_| verdict.is_allowed_anomaly())?.name, None)
         };
@@ -513,15 +459,9 @@ impl Ended<'_> {
             },
             avoidable_wait: self.exploration.long_wait.filter(|_| lacks_deadline),
             // No timing decides a crash state.
-            fast_clock: self
-                .scenario
-                .fast_clock()
-                .filter(|_| !symptom.is_of_crash_state())
-                .map(|rate| FastClockFind {
-                    rate,
-                    has_crash: self.exploration.has_crash,
-                    ..FastClockFind::default()
-                }),
+            fast_clock: self.scenario.fast_clock().filter(|_| !symptom.is_of_crash_state()).map(|rate| {
+                FastClockFind { rate, has_crash: self.exploration.has_crash, ..FastClockFind::default() }
+            }),
             shards: Vec::new(),
         })
     }

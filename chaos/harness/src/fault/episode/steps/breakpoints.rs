@@ -28,15 +28,8 @@ impl Steps {
             return;
         }
         // The same seed chooses the same nodes for the fault.
-        let mut choice = Choice {
-            picker: &mut TargetPicker::new(self.progress[index].seed),
-            source: None,
-        };
-        let nodes = match step
-            .sides()
-            .next()
-            .filter(|side| !side.0.contains(&NodeSelector::Source))
-        {
+        let mut choice = Choice { picker: &mut TargetPicker::new(self.progress[index].seed), source: None };
+        let nodes = match step.sides().next().filter(|side| !side.0.contains(&NodeSelector::Source)) {
             Some(side) => self.roles.find(&side.0, testbed, &mut choice).ok(),
             None => Some((0..testbed.running().len()).collect()),
         };
@@ -51,14 +44,12 @@ impl Steps {
             let is_needed = progress.state == State::Pending
                 || matches!(progress.state, State::Due(_)) && step.offset.is_none();
             let (next, order) = match &progress.breakpoint {
-                Breakpoint::Wanted(nodes) => (
-                    Breakpoint::Set,
-                    Order::SetBreakpoint(id, nodes.clone(), step.file_event()?.clone()),
-                ),
-                Breakpoint::Set if !is_needed => (
-                    Breakpoint::Unset,
-                    Order::ClearBreakpoint(id, progress.began.map(|_| progress.number)),
-                ),
+                Breakpoint::Wanted(nodes) => {
+                    (Breakpoint::Set, Order::SetBreakpoint(id, nodes.clone(), step.file_event()?.clone()))
+                }
+                Breakpoint::Set if !is_needed => {
+                    (Breakpoint::Unset, Order::ClearBreakpoint(id, progress.began.map(|_| progress.number)))
+                }
                 Breakpoint::Set | Breakpoint::Unset => return None,
             };
             progress.breakpoint = next;

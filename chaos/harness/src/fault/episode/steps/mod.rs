@@ -149,9 +149,7 @@ impl Steps {
     }
 
     pub(super) fn is_over(&self) -> bool {
-        self.progress
-            .iter()
-            .all(|step| matches!(step.state, State::Over | State::Skipped))
+        self.progress.iter().all(|step| matches!(step.state, State::Over | State::Skipped))
     }
 
     /// A disk or clock fault ends with its process. Marks such steps for reinjection if a node of theirs has restarted, and returns whether
@@ -169,9 +167,7 @@ impl Steps {
                 (progress.state, progress.is_renewed) = (State::Ending(false), true);
             }
         }
-        self.progress
-            .iter()
-            .any(|step| step.state == State::Ending(false))
+        self.progress.iter().any(|step| step.state == State::Ending(false))
     }
 
     /// The record of an episode that begins. `index` is the position of the episode in its scenario.
@@ -199,10 +195,7 @@ impl Steps {
 
     fn describe_roles(&mut self, testbed: &impl Testbed) -> BTreeMap<String, Vec<String>> {
         self.recorded_successor = self.roles.successor(testbed);
-        let mut choice = Choice {
-            picker: &mut self.picker,
-            source: None,
-        };
+        let mut choice = Choice { picker: &mut self.picker, source: None };
         self.roles.describe(testbed, &mut choice)
     }
 
@@ -211,13 +204,8 @@ impl Steps {
         let steps = self.episode.steps.iter().zip(&self.progress);
         let aimed = steps.filter(|(step, progress)| !step.is_open_ended() && !progress.nodes.is_empty());
         let last = aimed.max_by_key(|(_, progress)| progress.ended);
-        let last_target = last
-            .map(|(_, progress)| progress.nodes.clone())
-            .unwrap_or_default();
-        let mut choice = Choice {
-            picker: &mut self.picker,
-            source: None,
-        };
+        let last_target = last.map(|(_, progress)| progress.nodes.clone()).unwrap_or_default();
+        let mut choice = Choice { picker: &mut self.picker, source: None };
         self.roles.bequeath(last_target, testbed, &mut choice)
     }
 
@@ -239,9 +227,7 @@ impl Steps {
         }
         if !self.holds && are_done {
             // In reverse order, because faults can build on each other.
-            let last = indexes
-                .rev()
-                .find(|index| self.progress[*index].state == State::InForce(None));
+            let last = indexes.rev().find(|index| self.progress[*index].state == State::InForce(None));
             intents.extend(last.map(|index| (index, Intent::Heal)));
         }
         if let Some(order) = self.breakpoint_order() {
@@ -270,11 +256,7 @@ impl Steps {
         let is_outage = || step.kind.node_effects().is_outage();
         let is_strike = || is_outage() || step.kind.on_links().is_some();
         let heal = || {
-            if is_outage() {
-                Intent::Restore
-            } else {
-                Intent::Heal
-            }
+            if is_outage() { Intent::Restore } else { Intent::Heal }
         };
         loop {
             self.progress[index].state = match self.progress[index].state {
@@ -390,9 +372,7 @@ impl Steps {
     /// Until when a step waits that has begun to wait at `from`.
     fn deadline(&self, step: &Step, from: Nanos) -> Nanos {
         let own = from + to_nanos(step.wait_timeout(self.failover_time));
-        let enclosing = self
-            .enclosing(step)
-            .filter(|other| self.episode.steps[*other].length.is_some());
+        let enclosing = self.enclosing(step).filter(|other| self.episode.steps[*other].length.is_some());
         match enclosing {
             // The end of the enclosing step wakes the runner anyway.
             Some(other) => {
@@ -424,10 +404,7 @@ impl Steps {
             }
         };
         // A fixed seed makes every poll choose the same nodes.
-        let mut choice = Choice {
-            picker: &mut TargetPicker::new(self.progress[earlier].seed),
-            source: None,
-        };
+        let mut choice = Choice { picker: &mut TargetPicker::new(self.progress[earlier].seed), source: None };
         let Ok(nodes) = self.roles.find(who.as_slice(), testbed, &mut choice) else {
             wakeup.awaits_condition = true;
             wakeup.by(now + POLL_INTERVAL);
@@ -462,10 +439,7 @@ impl Steps {
         }
         let mut choice = Choice {
             picker: &mut TargetPicker::new(self.progress[index].seed),
-            source: self.progress[index]
-                .source
-                .map(|event| event.node)
-                .or(self.progress[index].held),
+            source: self.progress[index].source.map(|event| event.node).or(self.progress[index].held),
         };
         let (kind, mut sides) = (&step.kind, Sides::new());
         let via = step.kind.via().map(|via| (&via.value, true));
@@ -474,10 +448,7 @@ impl Steps {
                 NodeSelector::Target(target) => NodeSelector::Target(kind.effective_target(*target)),
                 other => other.clone(),
             });
-            match self
-                .roles
-                .find(&effective.collect::<Vec<_>>(), testbed, &mut choice)
-            {
+            match self.roles.find(&effective.collect::<Vec<_>>(), testbed, &mut choice) {
                 Ok(mut nodes) => {
                     // Two roles may have turned out to be the same node.
                     nodes.retain(|node| is_via || sides.iter().all(|side| !side.contains(node)));
@@ -488,11 +459,7 @@ impl Steps {
                 }
                 Err(Missing::Yet(_)) if now < self.deadline(step, at) => {
                     wakeup.by(now + POLL_INTERVAL);
-                    let election = Awaited {
-                        kind: Occurrence::Election,
-                        since: now + 1,
-                        nodes: Vec::new(),
-                    };
+                    let election = Awaited { kind: Occurrence::Election, since: now + 1, nodes: Vec::new() };
                     // A simulated history may be some nanoseconds ahead of the clock. Waiting for a recorded election would return at once.
                     let is_pending = testbed.happened(&election).is_none();
                     wakeup.awaited.extend(is_pending.then_some(election));

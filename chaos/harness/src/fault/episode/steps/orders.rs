@@ -50,12 +50,7 @@ impl Steps {
             nodes,
         };
         let between = if step.between.is_some() { names } else { Vec::new() };
-        self.ran.push(StepRun {
-            index,
-            fault: number,
-            is_skipped: false,
-            between,
-        });
+        self.ran.push(StepRun { index, fault: number, is_skipped: false, between });
         let progress = &mut self.progress[index];
         (progress.state, progress.number, progress.began) = (State::Injecting, number, Some(testbed.now()));
         progress.nodes.clone_from(&aim.nodes);
@@ -64,18 +59,9 @@ impl Steps {
 
     pub(super) fn skip(&mut self, index: usize, why: String, testbed: &impl Testbed, number: usize) -> Order {
         self.progress[index].state = State::Skipped;
-        self.ran.push(StepRun {
-            index,
-            fault: number,
-            is_skipped: true,
-            between: Vec::new(),
-        });
+        self.ran.push(StepRun { index, fault: number, is_skipped: true, between: Vec::new() });
         let label = self.label(&self.episode.steps[index], &[]);
-        Order::Skip(
-            self.planned(index, Target::Random, testbed.now()),
-            label,
-            format!("skipped: {why}"),
-        )
+        Order::Skip(self.planned(index, Target::Random, testbed.now()), label, format!("skipped: {why}"))
     }
 
     pub(super) fn heal(&mut self, index: usize, now: Nanos) -> Order {
@@ -128,9 +114,6 @@ impl Steps {
             (asked, Some(names)) if asked != names.join("+") => format!("{asked} {}", names.join(" ")),
             (asked, _) => asked,
         };
-        step.describe(
-            &step.sides().enumerate().map(side).collect::<Vec<_>>(),
-            self.failover_time,
-        )
+        step.describe(&step.sides().enumerate().map(side).collect::<Vec<_>>(), self.failover_time)
     }
 }

@@ -18,27 +18,14 @@ impl Steps {
                 || effects.fails_calls
                 || effects.removes_member
         });
-        let targets: Vec<NodeSelector> = ending
-            .flat_map(|step| step.sides())
-            .flat_map(|side| side.0.clone())
-            .collect();
+        let targets: Vec<NodeSelector> =
+            ending.flat_map(|step| step.sides()).flat_map(|side| side.0.clone()).collect();
         let is_bound = |who: &NodeSelector| {
-            matches!(
-                who,
-                NodeSelector::Role(_) | NodeSelector::Rest | NodeSelector::Target(Target::Node(_))
-            )
+            matches!(who, NodeSelector::Role(_) | NodeSelector::Rest | NodeSelector::Target(Target::Node(_)))
         };
         // Nothing is left to choose for those.
-        let mut choice = Choice {
-            picker: &mut TargetPicker::new(0),
-            source: None,
-        };
-        let bound = targets
-            .iter()
-            .all(is_bound)
-            .then(|| self.roles.find(&targets, testbed, &mut choice));
-        bound
-            .and_then(Result::ok)
-            .unwrap_or_else(|| (0..testbed.running().len()).collect())
+        let mut choice = Choice { picker: &mut TargetPicker::new(0), source: None };
+        let bound = targets.iter().all(is_bound).then(|| self.roles.find(&targets, testbed, &mut choice));
+        bound.and_then(Result::ok).unwrap_or_else(|| (0..testbed.running().len()).collect())
     }
 }

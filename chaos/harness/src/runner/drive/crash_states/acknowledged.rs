@@ -34,10 +34,7 @@ impl Writes {
     pub(super) fn of(events: &[Event], numbers: &HashMap<String, u64>) -> Writes {
         let (mut all, mut open) = (HashMap::<u64, Vec<Write>>::new(), HashMap::new());
         for event in events.iter().filter(|event| event.f != Function::Read) {
-            let Some(writes) = numbers
-                .get(&event.key)
-                .map(|number| all.entry(*number).or_default())
-            else {
+            let Some(writes) = numbers.get(&event.key).map(|number| all.entry(*number).or_default()) else {
                 continue;
             };
             if event.kind == EventKind::Invoke {
@@ -47,15 +44,8 @@ impl Writes {
                     Value::Absent | Value::List(_) => None,
                 };
                 open.insert(event.process, writes.len());
-                writes.push(Write {
-                    value,
-                    invoked: event.time,
-                    acknowledged: None,
-                });
-            } else if let Some(write) = open
-                .remove(&event.process)
-                .and_then(|index| writes.get_mut(index))
-            {
+                writes.push(Write { value, invoked: event.time, acknowledged: None });
+            } else if let Some(write) = open.remove(&event.process).and_then(|index| writes.get_mut(index)) {
                 write.acknowledged = (event.kind == EventKind::Ok).then_some(event.time);
             }
         }
@@ -66,43 +56,21 @@ impl Writes {
     pub(super) fn expected(&self, time: Nanos) -> Vec<Expected> {
         let acknowledged = |write: &&Write| write.acknowledged.is_some_and(|at| at < time);
         let last = |(number, writes): (&u64, &Vec<Write>)| {
-            Some((
-                writes
-                    .iter()
-                    .filter(acknowledged)
-                    .filter_map(|write| write.acknowledged)
-                    .max()?,
-                *number,
-            ))
+            Some((writes.iter().filter(acknowledged).filter_map(|write| write.acknowledged).max()?, *number))
         };
         let mut keys = Vec::from_iter(self.0.iter().filter_map(last));
         keys.sort_unstable_by(|one, other| other.cmp(one));
         let (latest, others) = keys.split_at(LATEST_KEYS.min(keys.len()));
-        let sample = latest.iter().chain(
-            others
-                .iter()
-                .rev()
-                .step_by(others.len().div_ceil(LATEST_KEYS).max(1)),
-        );
+        let sample =
+            latest.iter().chain(others.iter().rev().step_by(others.len().div_ceil(LATEST_KEYS).max(1)));
         let expected = sample.filter_map(|&(_, number)| {
             let writes = &self.0[&number];
-            let last = writes
-                .iter()
-                .filter(acknowledged)
-                .max_by_key(|write| write.invoked)?;
+            let last = writes.iter().filter(acknowledged).max_by_key(|write| write.invoked)?;
             let is_allowed = |write: &&Write| {
                 write.invoked < time + SLACK && write.acknowledged.is_none_or(|at| at >= last.invoked)
             };
-            let allowed = writes
-                .iter()
-                .filter(is_allowed)
-                .map(|write| write.value.clone())
-                .collect();
-            Some(Expected {
-                number,
-                acknowledged: last.value.clone(),
-                allowed,
-            })
+            let allowed = writes.iter().filter(is_allowed).map(|write| write.value.clone()).collect();
+            Some(Expected { number, acknowledged: last.value.clone(), allowed })
         });
         expected.collect()
     }
@@ -121,28 +89,21 @@ mod tests {
             ("d", 6, EventKind::Ok, 7),
             ("e", 20, EventKind::Ok, 21),
         ];
-        let events = (0..)
-            .zip(writes)
-            .flat_map(|(process, (value, invoked, kind, ended))| {
-                [(EventKind::Invoke, invoked), (kind, ended)].map(|(kind, time)| {
-                    Event::bare(
-                        process,
-                        kind,
-                        Function::Write,
-                        "k".into(),
-                        Value::One(value.into()),
-                        time * 10 * SLACK,
-                    )
-                })
-            });
+        let events = (0..).zip(writes).flat_map(|(process, (value, invoked, kind, ended))| {
+            [(EventKind::Invoke, invoked), (kind, ended)].map(|(kind, time)| {
+                Event::bare(
+                    process,
+                    kind,
+                    Function::Write,
+                    "k".into(),
+                    Value::One(value.into()),
+                    time * 10 * SLACK,
+                )
+            })
+        });
         let writes = Writes::of(&Vec::from_iter(events), &[("k".to_owned(), 0)].into());
         let allowed = |time: Nanos| -> String {
-            writes
-                .expected(time * 10 * SLACK)
-                .into_iter()
-                .flat_map(|key| key.allowed)
-                .flatten()
-                .collect()
+            writes.expected(time * 10 * SLACK).into_iter().flat_map(|key| key.allowed).flatten().collect()
         };
         assert_eq!([2, 3, 6, 9, 22].map(allowed), ["", "ab", "abcd", "bcd", "be"]);
     }

@@ -65,11 +65,7 @@ pub(crate) fn outcome_of_kept_state(directory: &Path) -> Option<Outcome> {
     let state: Option<KeptState> =
         serde_json::from_slice(&edges::input::read_document(&directory.join(CRASH_STATE_FILE)).ok()?).ok();
     // The run says what is wrong with a file that cannot be read.
-    Some(if state.is_some_and(|state| state.is_loss) {
-        Outcome::Violation
-    } else {
-        Outcome::Liveness
-    })
+    Some(if state.is_some_and(|state| state.is_loss) { Outcome::Violation } else { Outcome::Liveness })
 }
 
 /// The tries on one node.
@@ -89,10 +85,8 @@ impl Driver<'_> {
         record: &mut RunRecord,
     ) -> Result<(), Failure> {
         let scenario = self.run.scenario;
-        let Some(wanted) = scenario
-            .crash_states
-            .as_ref()
-            .filter(|_| record.halt.is_none() && !record.interrupted)
+        let Some(wanted) =
+            scenario.crash_states.as_ref().filter(|_| record.halt.is_none() && !record.interrupted)
         else {
             return Ok(());
         };
@@ -114,26 +108,14 @@ impl Driver<'_> {
             .into_iter()
             .map(|number| (input.workload.key(number).to_string(), number))
             .collect();
-        let writes = Writes::of(
-            if result.demand == Demand::Writes {
-                &record.events
-            } else {
-                &[]
-            },
-            &numbers,
-        );
+        let writes = Writes::of(if result.demand == Demand::Writes { &record.events } else { &[] }, &numbers);
         let harmed_at = first_harm(record);
         result.skipped.extend(
             (harmed_at < Nanos::MAX).then(|| "all after a fault that may take synced data".to_owned()),
         );
         for node in 0..nodes {
-            let mut trials = Trials {
-                driver: self,
-                testbed,
-                workload: &input.workload,
-                node,
-                result: &mut result,
-            };
+            let mut trials =
+                Trials { driver: self, testbed, workload: &input.workload, node, result: &mut result };
             let Some(states) = trials.list(harmed_at, &mut record.stalls).await? else {
                 continue;
             };
@@ -172,52 +154,26 @@ impl Driver<'_> {
             tokio::time::sleep(SURVIVAL).await;
             return Ok(Some(Vec::new()));
         }
-        let target = self
-            .strongest_target
-            .clone()
-            .unwrap_or_else(|| self.service.target.clone());
+        let target = self.strongest_target.clone().unwrap_or_else(|| self.service.target.clone());
         let client = connect_with(
             target,
             &self.service,
             client_options(self.run.scenario, &self.service, Reads::Linearizable),
         )?;
-        let reader = ReadBack::new(
-            client,
-            Arc::clone(workload),
-            self.keys.written(),
-            self.clock,
-            0,
-            self.read_pace(),
-        );
+        let reader =
+            ReadBack::new(client, Arc::clone(workload), self.keys.written(), self.clock, 0, self.read_pace());
         let (mut open, mut first_answer) = (Vec::from_iter(expected), None);
         loop {
             let numbers = Vec::from_iter(open.iter().map(|key| key.number));
             let Some(reads) = reader.keys(&numbers, Instant::now() + limit).await else {
                 return Ok(None);
             };
-            let found = reads.into_iter().map(|read| {
-                (
-                    read.key,
-                    if let Value::One(value) = read.value {
-                        Some(value)
-                    } else {
-                        None
-                    },
-                )
-            });
-            let lost = open
+            let found = reads
                 .into_iter()
-                .zip(found)
-                .filter(|(key, (_, found))| !key.allowed.contains(found));
+                .map(|read| (read.key, if let Value::One(value) = read.value { Some(value) } else { None }));
+            let lost = open.into_iter().zip(found).filter(|(key, (_, found))| !key.allowed.contains(found));
             let lost_pairs = lost.map(|(one, (key, found))| {
-                (
-                    one,
-                    LostKey {
-                        key,
-                        acknowledged: one.acknowledged.clone(),
-                        found,
-                    },
-                )
+                (one, LostKey { key, acknowledged: one.acknowledged.clone(), found })
             });
             let lost: Vec<LostKey>;
             (open, lost) = lost_pairs.unzip();
@@ -231,28 +187,16 @@ impl Driver<'_> {
 
 /// The start of the first fault after which a node may lack data for other reasons than a power cut.
 fn first_harm(record: &RunRecord) -> Nanos {
-    let harm = record
-        .windows
-        .iter()
-        .zip(&record.plan)
-        .filter(|(_, fault)| fault.kind.harms_data());
-    harm.map(|(window, _)| window.injecting)
-        .min()
-        .unwrap_or(Nanos::MAX)
+    let harm = record.windows.iter().zip(&record.plan).filter(|(_, fault)| fault.kind.harms_data());
+    harm.map(|(window, _)| window.injecting).min().unwrap_or(Nanos::MAX)
 }
 
 fn long_holds(
     ages: &[(Duration, Duration)],
     time_of: impl Fn(Duration) -> Nanos,
 ) -> impl Iterator<Item = Stall> {
-    let long = ages
-        .iter()
-        .filter(|(from, to)| from.saturating_sub(*to) > HARMLESS_HOLD);
-    long.map(move |(from, to)| Stall {
-        from: time_of(*from),
-        to: time_of(*to),
-    })
-    .filter(|stall| stall.to > 0)
+    let long = ages.iter().filter(|(from, to)| from.saturating_sub(*to) > HARMLESS_HOLD);
+    long.map(move |(from, to)| Stall { from: time_of(*from), to: time_of(*to) }).filter(|stall| stall.to > 0)
 }
 
 /// A state with its index in the tracer's list, and its time.
@@ -265,34 +209,20 @@ impl Trials<'_> {
         harmed_at: Nanos,
         stalls: &mut Vec<Stall>,
     ) -> Result<Option<Vec<Listed>>, Failure> {
-        let (asked, request) = (
-            self.driver.clock.now(),
-            Request::ListStates(self.driver.run.options.seed),
-        );
+        let (asked, request) = (self.driver.clock.now(), Request::ListStates(self.driver.run.options.seed));
         let listed = self.testbed.ask_tracer(self.node, request).await?.crash_states;
         // The ages are from the arrival of the request.
         let time_of = |age: Duration| asked.saturating_sub(to_nanos(age));
         stalls.extend(long_holds(&listed.holds, time_of));
         self.result.left_out += listed.left_out;
         let (name, unseen) = (self.testbed.name(self.node), listed.unseen.union(&listed.outside));
-        self.result
-            .unseen
-            .extend(unseen.map(|what| format!("{what} on {name}")));
+        self.result.unseen.extend(unseen.map(|what| format!("{what} on {name}")));
         // A node would find newer data outside of its directory.
         if self.result.is_store_down || !listed.outside.is_empty() {
             return Ok(None);
         }
-        let states = listed
-            .states
-            .into_iter()
-            .map(|state| (time_of(state.age), state))
-            .enumerate();
-        Ok(Some(
-            states
-                .skip(1)
-                .filter(|(_, (time, _))| *time < harmed_at)
-                .collect(),
-        ))
+        let states = listed.states.into_iter().map(|state| (time_of(state.age), state)).enumerate();
+        Ok(Some(states.skip(1).filter(|(_, (time, _))| *time < harmed_at).collect()))
     }
 
     /// Tries the states that are wanted, for about this `time`.
@@ -318,12 +248,8 @@ impl Trials<'_> {
         states: impl Iterator<Item = Listed>,
         tried: Option<&BTreeSet<String>>,
     ) -> Vec<Listed> {
-        let mut known: BTreeSet<String> = tried
-            .into_iter()
-            .flatten()
-            .chain(&self.result.classes)
-            .cloned()
-            .collect();
+        let mut known: BTreeSet<String> =
+            tried.into_iter().flatten().chain(&self.result.classes).cloned().collect();
         let mut states = Vec::from_iter(states);
         // The control of the first start stays first.
         states.sort_by_cached_key(|(_, (_, state))| state.image > 0 && !known.insert(self.class(state)));
@@ -345,22 +271,15 @@ impl Trials<'_> {
         Ok(
             match self
                 .testbed
-                .try_start(
-                    self.node,
-                    limit,
-                    self.driver.lost_keys(self.workload, expected, limit),
-                )
+                .try_start(self.node, limit, self.driver.lost_keys(self.workload, expected, limit))
                 .await?
             {
                 Err(how) => Some(StateSymptom::NoStart(how)),
                 Ok(lost) => match lost? {
-                    None => Some(StateSymptom::NoStart(format!(
-                        "it answered no read for {limit:.0?}"
-                    ))),
-                    Some(keys) => (!keys.is_empty()).then_some(StateSymptom::Lost {
-                        read: expected.len() as u64,
-                        keys,
-                    }),
+                    None => Some(StateSymptom::NoStart(format!("it answered no read for {limit:.0?}"))),
+                    Some(keys) => {
+                        (!keys.is_empty()).then_some(StateSymptom::Lost { read: expected.len() as u64, keys })
+                    }
                 },
             },
         )
@@ -382,22 +301,16 @@ impl Trials<'_> {
         }
         let again = self.try_one(data, &state.expected).await?;
         let is_repeated = again.as_ref().is_some_and(is_like);
-        Ok(Some(FailedState {
-            origin: state.origin.clone(),
-            symptom,
-            is_repeated,
-            directory: None,
-        }))
+        Ok(Some(FailedState { origin: state.origin.clone(), symptom, is_repeated, directory: None }))
     }
 
     /// Whether the node starts alone on data without any loss, and has these writes.
     async fn passes_control(&mut self, data: &Request, expected: &[Expected]) -> Result<bool, Failure> {
         let how = self.try_one(data, expected).await?.map(|symptom| match symptom {
             StateSymptom::NoStart(how) => how,
-            StateSymptom::Lost { keys, .. } => format!(
-                "it lacks {}",
-                record::format::count(keys.len(), "acknowledged write")
-            ),
+            StateSymptom::Lost { keys, .. } => {
+                format!("it lacks {}", record::format::count(keys.len(), "acknowledged write"))
+            }
         });
         let has_passed = how.is_none();
         self.result.failed_controls.extend(how);
@@ -413,18 +326,13 @@ impl Trials<'_> {
         let (run, name) = (self.driver.run, self.testbed.name(self.node));
         if states.is_empty()
             || self.is_over()
-            || !self
-                .passes_control(&Request::BuildState(0, None), &writes.expected(Nanos::MAX / 2))
-                .await?
+            || !self.passes_control(&Request::BuildState(0, None), &writes.expected(Nanos::MAX / 2)).await?
         {
             return Ok(());
         }
         self.result.offered += states.len() as u64;
         (run.on_event)(RunEvent::Host {
-            what: format!(
-                "starting {name} on up to {}",
-                record::format::count(states.len(), "crash state")
-            ),
+            what: format!("starting {name} on up to {}", record::format::count(states.len(), "crash state")),
         });
         let (mut images, mut tries_first_start) = (BTreeSet::new(), true);
         for (index, (time, state)) in states {
@@ -454,12 +362,8 @@ impl Trials<'_> {
                 model: state.model,
                 undone: state.undone.clone(),
             };
-            let mut state = KeptState {
-                format: FORMAT,
-                is_loss: false,
-                origin,
-                expected: writes.expected(*time),
-            };
+            let mut state =
+                KeptState { format: FORMAT, is_loss: false, origin, expected: writes.expected(*time) };
             if let Some(failure) = self.try_state(&data, &state).await? {
                 state.is_loss = failure.is_loss();
                 let directory = crate::verdict::folder::or_warn(self.keep(*index, &state).await);
@@ -480,10 +384,7 @@ impl Trials<'_> {
 
     /// Writes a state into the run folder, and returns its directory.
     async fn keep(&mut self, index: usize, state: &KeptState) -> Result<String, Failure> {
-        let (folder, name) = (
-            self.driver.run.folder,
-            format!("{KEPT}/{}", self.result.failures.len() + 1),
-        );
+        let (folder, name) = (self.driver.run.folder, format!("{KEPT}/{}", self.result.failures.len() + 1));
         let directory = folder.file(&name);
         let absolute = std::fs::create_dir_all(&directory).and_then(|()| std::path::absolute(&directory));
         let absolute = absolute
@@ -493,9 +394,7 @@ impl Trials<'_> {
             &serde_json::to_vec(state).expect("it is plain data"),
         )?;
         for (index, name) in [(index, "data"), (0, "control")] {
-            self.testbed
-                .ask_tracer(self.node, Request::BuildState(index, Some(absolute.join(name))))
-                .await?;
+            self.testbed.ask_tracer(self.node, Request::BuildState(index, Some(absolute.join(name)))).await?;
         }
         Ok(directory.display().to_string())
     }

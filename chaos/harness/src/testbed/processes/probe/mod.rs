@@ -88,10 +88,7 @@ impl Refusing {
         match TcpStream::connect(self.address).await {
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
                 let before = count(self.connections, "connection");
-                evidence_of(
-                    true,
-                    format!("{asked} was refused; it had carried {before} before the fault"),
-                )
+                evidence_of(true, format!("{asked} was refused; it had carried {before} before the fault"))
             }
             Err(error) => neutral_evidence(format!("{asked} failed, which proves nothing: {error}")),
             Ok(_) => evidence_of(false, format!("{asked} was accepted")),
@@ -127,11 +124,7 @@ pub(super) fn without_requests(cluster: &Cluster, symptom: Symptom, changes: &[C
         probes: Vec::new(),
         makes_requests: false,
         quiet: Vec::new(),
-        refusing: refusing(
-            cluster,
-            symptom,
-            cluster.links().iter().filter(is_changed).collect(),
-        ),
+        refusing: refusing(cluster, symptom, cluster.links().iter().filter(is_changed).collect()),
     }
 }
 
@@ -139,11 +132,7 @@ pub(super) fn without_requests(cluster: &Cluster, symptom: Symptom, changes: &[C
 fn refusing(cluster: &Cluster, symptom: Symptom, links: Vec<&Link>) -> Vec<Refusing> {
     let links = links.into_iter();
     let links = links.filter(|link| symptom == Symptom::Refused && !cluster.has_distant_proxy(link));
-    let refusing = |link: &Link| Refusing {
-        name: link.name.clone(),
-        address: link.address,
-        connections: 0,
-    };
+    let refusing = |link: &Link| Refusing { name: link.name.clone(), address: link.address, connections: 0 };
     links.map(refusing).collect()
 }
 
@@ -178,23 +167,15 @@ pub(super) async fn prepare(
     let mut quiet = Vec::new();
     if has_head_start(symptom) && cluster.proxy().has_counters() && !probes.is_empty() {
         // A response that is still due would meet the fault, so its link is not quiet.
-        let _ = tokio::time::timeout(
-            HEAD_START_MAX,
-            collect(&mut candidates, &mut probes, LINKS_TRIED_MAX),
-        )
-        .await;
+        let _ = tokio::time::timeout(HEAD_START_MAX, collect(&mut candidates, &mut probes, LINKS_TRIED_MAX))
+            .await;
         let has_responded = |link: &String| probes.iter().any(|probe| probe.link.name == *link);
         let is_quiet = |link: &String| !busy.contains(link) && (has_responded(link) || !tried.contains(link));
         quiet.extend(changes.iter().filter(|change| is_quiet(&change.link)).cloned());
         probes.truncate(LINKS_PROBED_MAX);
         wait_for_closes(distance).await;
     }
-    Probes {
-        probes,
-        makes_requests: !known.is_empty(),
-        refusing,
-        quiet,
-    }
+    Probes { probes, makes_requests: !known.is_empty(), refusing, quiet }
 }
 
 /// Waits until there are so many probes, or no candidate is left.
@@ -217,12 +198,7 @@ impl Proof {
         proxy: Arc<FaultProxy>,
         symptom: Symptom,
         changes: Vec<Change>,
-        Probes {
-            probes,
-            makes_requests,
-            refusing,
-            quiet,
-        }: Probes,
+        Probes { probes, makes_requests, refusing, quiet }: Probes,
         length: Duration,
     ) -> Proof {
         let timeout = probe_timeout(symptom, length);
@@ -367,14 +343,12 @@ fn compare_with_baseline(symptom: Symptom, probe: &Probe, seen: &ProbeResult, li
         (Symptom::Refused, ProbeResult::Failure(why)) => {
             evidence_of(true, format!("{asked} failed: {why}; it took {baseline}"))
         }
-        (Symptom::Dropped | Symptom::Held, ProbeResult::Timeout) => evidence_of(
-            true,
-            format!("{asked} got no response in {limit:.1?}; it took {baseline}"),
-        ),
-        (Symptom::Reset, ProbeResult::Reset(took)) => evidence_of(
-            true,
-            format!("a connection through {link} was reset after {took:.1?}"),
-        ),
+        (Symptom::Dropped | Symptom::Held, ProbeResult::Timeout) => {
+            evidence_of(true, format!("{asked} got no response in {limit:.1?}; it took {baseline}"))
+        }
+        (Symptom::Reset, ProbeResult::Reset(took)) => {
+            evidence_of(true, format!("a connection through {link} was reset after {took:.1?}"))
+        }
         (Symptom::CutOff { .. }, ProbeResult::Failure(_)) => {
             evidence_of(true, format!("{asked} was cut off; it took {baseline}"))
         }
@@ -391,10 +365,7 @@ fn compare_with_baseline(symptom: Symptom, probe: &Probe, seen: &ProbeResult, li
         (Symptom::Delayed { least, .. } | Symptom::ClosesLate(least), ProbeResult::Timeout)
             if is_slowed_down(limit, least, probe) =>
         {
-            evidence_of(
-                true,
-                format!("{asked} took more than {limit:.1?}, and {baseline}"),
-            )
+            evidence_of(true, format!("{asked} took more than {limit:.1?}, and {baseline}"))
         }
         (_, ProbeResult::Success(took)) => {
             evidence_of(false, format!("{asked} took {took:.1?}, and {baseline}"))
@@ -442,10 +413,9 @@ async fn confirm_in_force(proxy: &FaultProxy, changes: &[Change]) -> Evidence {
         }
     }
     match missing[..] {
-        [] => neutral_evidence(format!(
-            "confirmed by the proxies: {} in force",
-            count(changes.len(), "change")
-        )),
+        [] => {
+            neutral_evidence(format!("confirmed by the proxies: {} in force", count(changes.len(), "change")))
+        }
         _ => evidence_of(false, format!("not in force on {}", missing.join(", "))),
     }
 }
@@ -474,11 +444,7 @@ mod tests {
 
     /// A round trip that is delayed by this time.
     fn delayed(least: Duration) -> Symptom {
-        Symptom::Delayed {
-            bytes: 0,
-            least,
-            average: least / 2,
-        }
+        Symptom::Delayed { bytes: 0, least, average: least / 2 }
     }
 
     #[test]
@@ -496,16 +462,8 @@ mod tests {
             assert_eq!(seen(round_trip_ms, 100, 100), (false, true), "it was as slow");
         }
         assert_eq!(seen(None, 100, 105), (true, false));
-        assert_eq!(
-            seen(Some(50), 100, 105),
-            (false, true),
-            "the way may differ as much"
-        );
-        assert_eq!(
-            seen(Some(50), 100, 139),
-            (true, false),
-            "the baseline was a little slow"
-        );
+        assert_eq!(seen(Some(50), 100, 105), (false, true), "the way may differ as much");
+        assert_eq!(seen(Some(50), 100, 139), (true, false), "the baseline was a little slow");
     }
 
     #[test]

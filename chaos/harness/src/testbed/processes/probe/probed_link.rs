@@ -68,9 +68,7 @@ impl ProbedLink {
             security: stores::store::as_client(cluster.security()),
             round_trip: cluster.round_trip(link),
             is_forwarded: cluster.has_distant_proxy(link),
-            endpoints: endpoints
-                .map(|end| (end.clone(), end.get().map(|pid| pid.as_raw())))
-                .collect(),
+            endpoints: endpoints.map(|end| (end.clone(), end.get().map(|pid| pid.as_raw()))).collect(),
         })
     }
 
@@ -114,9 +112,7 @@ impl ProbedLink {
             connection.request(bytes).await?;
             Ok(start.elapsed())
         };
-        asked
-            .await
-            .map_or_else(ProbeResult::Failure, ProbeResult::Success)
+        asked.await.map_or_else(ProbeResult::Failure, ProbeResult::Success)
     }
 
     async fn connect(&self) -> ProbeResult {
@@ -187,14 +183,9 @@ mod tests {
 
         let (near, start) = (link(Duration::from_millis(1)), Instant::now());
         let (asked, _open) = tokio::join!(near.ask(ProbeKind::Connect, WAIT_LIMIT), accept());
-        let ProbeResult::Success(took) = asked else {
-            panic!("{asked:?}")
-        };
+        let ProbeResult::Success(took) = asked else { panic!("{asked:?}") };
         let waited = start.elapsed() - took;
-        assert!(
-            waited >= REFUSAL_TIMEOUT_MIN,
-            "the wait for a reset does not count"
-        );
+        assert!(waited >= REFUSAL_TIMEOUT_MIN, "the wait for a reset does not count");
 
         // The round trip is so long that even a busy machine is in time with the reset.
         let far = link(WAIT_LIMIT / ROUND_TRIPS_MAX);

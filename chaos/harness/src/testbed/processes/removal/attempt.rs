@@ -52,25 +52,16 @@ pub(super) fn request_removal(
     via: usize,
     node: usize,
 ) -> BoxFuture<'static, Evidence> {
-    let has_led = monitor
-        .log()
-        .last_sample(via)
-        .is_some_and(|sample| sample.role == Role::Leader);
+    let has_led = monitor.log().last_sample(via).is_some_and(|sample| sample.role == Role::Leader);
     let (asked, member) = (member(cluster, via), member(cluster, node));
     let Some(operator) = Operator::of(cluster, monitor) else {
         return Box::pin(async move { of_reference_store.remove_once(&asked, has_led, &member).await });
     };
     Box::pin(async move {
-        let answer = operator
-            .requests()
-            .ask(&operator.plan, Order::Remove, via, node)
-            .await;
+        let answer = operator.requests().ask(&operator.plan, Order::Remove, via, node).await;
         let answer = answer.err().unwrap_or_else(|| "it agreed".to_owned());
         let role = if has_led { ", which led," } else { "" };
-        neutral_evidence(format!(
-            "{}{role} was asked to remove {}: {answer}",
-            asked.name, member.name
-        ))
+        neutral_evidence(format!("{}{role} was asked to remove {}: {answer}", asked.name, member.name))
     })
 }
 
@@ -98,11 +89,7 @@ pub(super) fn attempt(
                 Goal::Member => Some(Change::Add(cluster.nodes()[node].node_spec().peer_address())),
                 Goal::Voter => Some(Change::Promote),
             };
-            Box::pin(by_admin_service(
-                of_reference_store,
-                cluster.own_name(node),
-                change,
-            ))
+            Box::pin(by_admin_service(of_reference_store, cluster.own_name(node), change))
         }
     }
 }
@@ -133,18 +120,11 @@ async fn by_admin_service(
     let is_member = match &change {
         Some(change) => {
             let made = operator.make(&name, change, ATTEMPT_TIMEOUT).await;
-            made.map(|_| *change != Change::Remove)
-                .map_err(|error| error.message().to_owned())?
+            made.map(|_| *change != Change::Remove).map_err(|error| error.message().to_owned())?
         }
-        None => operator
-            .is_member(&name, ATTEMPT_TIMEOUT)
-            .await
-            .ok_or(NO_LEADER)?,
+        None => operator.is_member(&name, ATTEMPT_TIMEOUT).await.ok_or(NO_LEADER)?,
     };
-    Ok(MembershipStatus {
-        is_member,
-        absent: Vec::new(),
-    })
+    Ok(MembershipStatus { is_member, absent: Vec::new() })
 }
 
 const NO_LEADER: &str = "there was no leader";

@@ -73,10 +73,7 @@ impl Processes {
         };
         let is_reference_store = self.cluster.kind().is_reference_store();
         // A removed node of another store may exit, and refuse to start.
-        self.cluster
-            .node_mut(node)
-            .excuse
-            .set((!is_reference_store).then_some(Cause::Removal));
+        self.cluster.node_mut(node).excuse.set((!is_reference_store).then_some(Cause::Removal));
         self.damaged.remove(&node);
         let mut removal = Removal {
             node,
@@ -92,13 +89,7 @@ impl Processes {
         };
         if let Some(via) = via {
             removal.stage = Stage::Asked;
-            removal.request.spawn(request_removal(
-                &self.cluster,
-                &self.monitor,
-                self.operator(),
-                via,
-                node,
-            ));
+            removal.request.spawn(request_removal(&self.cluster, &self.monitor, self.operator(), via, node));
         } else {
             self.insist_on_removal(&mut removal);
         }
@@ -164,9 +155,7 @@ impl Processes {
                 }
                 (Goal::Voter, Some(_)) => removal.enter(Stage::Joining, now),
                 (_, Some(seen)) if seen.is_member => {
-                    removal
-                        .evidence
-                        .push(neutral_evidence(format!("{name} stayed a member")));
+                    removal.evidence.push(neutral_evidence(format!("{name} stayed a member")));
                     removal.enter(Stage::Done, now);
                 }
                 (_, Some(_)) => self.note_removal(removal),
@@ -204,11 +193,8 @@ impl Processes {
                 }
             }
             Stage::Joining => {
-                let is_observed = self
-                    .cluster
-                    .kind()
-                    .operators()
-                    .is_none_or(|operators| operators.shows_leader());
+                let is_observed =
+                    self.cluster.kind().operators().is_none_or(|operators| operators.shows_leader());
                 if !is_observed || self.has_responded(node, removal.since) {
                     let member = self.cluster.own_name(node);
                     let what = format!(
@@ -230,13 +216,9 @@ impl Processes {
         match removal.attempt.try_join_next() {
             Some(Ok(Ok(seen))) => return Some(seen),
             Some(Ok(Err(why))) if now > removal.since + PATIENCE => {
-                let (name, waited) = (
-                    self.cluster.nodes()[removal.node].name(),
-                    Duration::from_nanos(PATIENCE),
-                );
-                removal.complain(format!(
-                    "a change of {name} was still not made after {waited:?}: {why}"
-                ));
+                let (name, waited) =
+                    (self.cluster.nodes()[removal.node].name(), Duration::from_nanos(PATIENCE));
+                removal.complain(format!("a change of {name} was still not made after {waited:?}: {why}"));
             }
             _ => {}
         }
@@ -244,14 +226,8 @@ impl Processes {
             && (removal.attempts == 0 || now >= removal.last_attempt + ATTEMPT_INTERVAL)
         {
             (removal.attempts, removal.last_attempt) = (removal.attempts + 1, now);
-            let next = attempt(
-                &self.cluster,
-                &self.monitor,
-                self.operator(),
-                removal.node,
-                goal,
-                removal.attempts,
-            );
+            let next =
+                attempt(&self.cluster, &self.monitor, self.operator(), removal.node, goal, removal.attempts);
             removal.attempt.spawn(next);
         }
         None
@@ -284,9 +260,6 @@ impl Processes {
     }
 
     fn has_responded(&self, node: usize, since: Nanos) -> bool {
-        self.monitor
-            .log()
-            .last_sample(node)
-            .is_some_and(|sample| sample.time > since)
+        self.monitor.log().last_sample(node).is_some_and(|sample| sample.time > since)
     }
 }

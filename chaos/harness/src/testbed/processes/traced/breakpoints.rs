@@ -33,21 +33,14 @@ impl Processes {
         nodes: &[usize],
         event: &FileEvent,
     ) -> Result {
-        self.traced.breakpoints.insert(
-            id,
-            Breakpoint {
-                nodes: nodes.to_vec(),
-                moment: event.moment,
-                reached: None,
-            },
-        );
+        self.traced
+            .breakpoints
+            .insert(id, Breakpoint { nodes: nodes.to_vec(), moment: event.moment, reached: None });
         let mut rule = event.breakpoint();
         if let Some(sight) = &mut rule.first_sight {
             sight.known.clone_from(&self.traced.cut_points.lock());
         }
-        self.ask_tracers(nodes, |_| Request::AddRule(RuleId::Breakpoint(id), rule.clone()))
-            .await
-            .map(drop)
+        self.ask_tracers(nodes, |_| Request::AddRule(RuleId::Breakpoint(id), rule.clone())).await.map(drop)
     }
 
     pub(crate) fn share_cut_points(&mut self, points: &crate::testbed::CutPoints) {
@@ -65,57 +58,29 @@ impl Processes {
         };
         // A node that is being killed must not get past it.
         self.await_kills().await;
-        self.ask_tracers(&nodes, |_| Request::RemoveRule(RuleId::Breakpoint(id)))
-            .await
-            .map(drop)
+        self.ask_tracers(&nodes, |_| Request::RemoveRule(RuleId::Breakpoint(id))).await.map(drop)
     }
 
     pub(in crate::testbed::processes) async fn poll_breakpoints(&mut self) {
-        let open = self
-            .traced
-            .breakpoints
-            .iter()
-            .filter(|(_, breakpoint)| breakpoint.reached.is_none());
-        let open: Vec<_> = open
-            .map(|(id, breakpoint)| (*id, breakpoint.nodes.clone(), breakpoint.moment))
-            .collect();
+        let open = self.traced.breakpoints.iter().filter(|(_, breakpoint)| breakpoint.reached.is_none());
+        let open: Vec<_> =
+            open.map(|(id, breakpoint)| (*id, breakpoint.nodes.clone(), breakpoint.moment)).collect();
         for (id, nodes, moment) in open {
             // A tracer that has failed has taken its node along, which is reported.
-            let reports = self
-                .ask_tracers(&nodes, |_| Request::Hits(RuleId::Breakpoint(id)))
-                .await
-                .unwrap_or_default();
+            let reports =
+                self.ask_tracers(&nodes, |_| Request::Hits(RuleId::Breakpoint(id))).await.unwrap_or_default();
             let hit = nodes
                 .iter()
                 .zip(reports)
                 .find_map(|(&node, report)| Some((node, report.hits.first?, report.hits.point)));
             let reached = hit.map(|(node, (operation, file), point)| {
-                self.traced
-                    .cut_points
-                    .lock()
-                    .extend(point.iter().map(|(point, _)| point.clone()));
+                self.traced.cut_points.lock().extend(point.iter().map(|(point, _)| point.clone()));
                 let moment = point.as_ref().map_or(moment, |(point, _)| point.moment);
-                self.traced
-                    .first_sights
-                    .extend(point.map(|(point, skip)| (id, point, skip)));
-                let what = format!(
-                    "{} was held just {moment} `{operation}` of {file}",
-                    self.name(node)
-                );
-                Reached {
-                    node,
-                    at: self.now(),
-                    what,
-                }
+                self.traced.first_sights.extend(point.map(|(point, skip)| (id, point, skip)));
+                let what = format!("{} was held just {moment} `{operation}` of {file}", self.name(node));
+                Reached { node, at: self.now(), what }
             });
-            self.traced.breakpoints.insert(
-                id,
-                Breakpoint {
-                    nodes,
-                    moment,
-                    reached,
-                },
-            );
+            self.traced.breakpoints.insert(id, Breakpoint { nodes, moment, reached });
         }
     }
 }

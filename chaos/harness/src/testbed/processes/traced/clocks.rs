@@ -13,17 +13,9 @@ impl Processes {
         drift: Drift,
         injection: &mut Injection<'_>,
     ) -> Result {
-        let (number, skew) = (
-            injection.number,
-            Skew {
-                jump_ms: jump.ms,
-                rate: 1.0 + drift.0 / 100.0,
-            },
-        );
+        let (number, skew) = (injection.number, Skew { jump_ms: jump.ms, rate: 1.0 + drift.0 / 100.0 });
         self.traced.skews.insert(number, skew);
-        self.ask_tracers(injection.nodes, |_| Request::AddSkew(number, skew))
-            .await
-            .map(drop)
+        self.ask_tracers(injection.nodes, |_| Request::AddSkew(number, skew)).await.map(drop)
     }
 
     pub(in crate::testbed::processes) async fn remove_skew(
@@ -34,9 +26,7 @@ impl Processes {
         let Some(skew) = self.traced.skews.remove(&number) else {
             return Ok(());
         };
-        let reports = self
-            .ask_tracers(injection.nodes, |_| Request::RemoveSkew(number))
-            .await?;
+        let reports = self.ask_tracers(injection.nodes, |_| Request::RemoveSkew(number)).await?;
         for (&node, report) in injection.nodes.iter().zip(reports) {
             let (name, readings) = (self.name(node), report.readings);
             let (mut readers, off) = (readings.wall, format!("{:+.3} s", readings.ahead_ns as f64 / 1e9));
@@ -46,11 +36,7 @@ impl Processes {
                 readers.extend(readings.monotonic);
                 format!("a clock of {name} while it drifted; its wall clock was off by {off} in the end")
             };
-            let who = if readers.is_empty() {
-                "no process".to_owned()
-            } else {
-                listed(&readers)
-            };
+            let who = if readers.is_empty() { "no process".to_owned() } else { listed(&readers) };
             // A correct store may well work by the monotonic clock alone.
             let is_ignored = skew.rate == 1.0 && self.cluster.nodes()[node].pid().is_some();
             injection.add_evidence(!readers.is_empty() || is_ignored, format!("{who} read {what}"));

@@ -34,11 +34,7 @@ fn fails_calls(rule: &Rule) -> bool {
 
 impl Processes {
     fn on_disk_error(&self) -> OnDiskError {
-        self.cluster
-            .kind()
-            .startup()
-            .map(|startup| startup.file().node.on_disk_error)
-            .unwrap_or_default()
+        self.cluster.kind().startup().map(|startup| startup.file().node.on_disk_error).unwrap_or_default()
     }
 
     pub(in crate::testbed::processes) async fn add_disk_rule(
@@ -51,18 +47,11 @@ impl Processes {
             *seed = injection.seed();
         }
         if fails_calls(&trouble.rule) && self.on_disk_error() != OnDiskError::Recovers {
-            nodes
-                .iter()
-                .for_each(|node| self.cluster.nodes()[*node].excuse.expect_disk_errors(true));
+            nodes.iter().for_each(|node| self.cluster.nodes()[*node].excuse.expect_disk_errors(true));
         }
-        let processes = nodes
-            .iter()
-            .map(|&node| (node, self.cluster.nodes()[node].pid()))
-            .collect();
+        let processes = nodes.iter().map(|&node| (node, self.cluster.nodes()[node].pid())).collect();
         let request = Request::AddRule(RuleId::Fault(number), trouble.rule.clone());
-        self.traced
-            .disks
-            .insert(number, TracedFault { trouble, processes });
+        self.traced.disks.insert(number, TracedFault { trouble, processes });
         self.ask_tracers(nodes, |_| request.clone()).await.map(drop)
     }
 
@@ -75,9 +64,8 @@ impl Processes {
         let Some(TracedFault { trouble, processes }) = self.traced.disks.remove(&number) else {
             return Ok(());
         };
-        let reports = self
-            .ask_tracers(injection.nodes, |_| Request::RemoveRule(RuleId::Fault(number)))
-            .await?;
+        let reports =
+            self.ask_tracers(injection.nodes, |_| Request::RemoveRule(RuleId::Fault(number))).await?;
         let (deadline, mut ended) = (Instant::now() + EXIT_WAIT, Vec::new());
         for ((node, pid), report) in processes.into_iter().zip(reports) {
             let (name, is_hit) = (self.name(node), report.hits.calls > 0);
@@ -86,9 +74,7 @@ impl Processes {
                 format!("the disk of {name}: {}", describe(&trouble.rule, &report.hits)),
             );
             if !is_hit || fails_calls(&trouble.rule) {
-                unseen(&name, &report)
-                    .into_iter()
-                    .for_each(|limits| injection.notes(limits));
+                unseen(&name, &report).into_iter().for_each(|limits| injection.notes(limits));
             }
             if !fails_calls(&trouble.rule) {
                 continue;
@@ -159,15 +145,9 @@ impl Processes {
     fn has_failing_disk(&self, node: usize) -> bool {
         let process = (node, self.cluster.nodes()[node].pid());
         let hits = |fault: &TracedFault| {
-            fault
-                .processes
-                .iter()
-                .any(|hit| *hit == process || process == (hit.0, None))
+            fault.processes.iter().any(|hit| *hit == process || process == (hit.0, None))
         };
-        self.traced
-            .disks
-            .values()
-            .any(|fault| fails_calls(&fault.trouble.rule) && hits(fault))
+        self.traced.disks.values().any(|fault| fails_calls(&fault.trouble.rule) && hits(fault))
     }
 
     async fn evict(&mut self, node: usize, injection: &mut Injection<'_>) -> Result {
@@ -189,10 +169,7 @@ impl Processes {
         let (process, bytes) = (&self.cluster.nodes()[node], count(report.bytes_inherited, "byte"));
         injection.deviates(
             Deviation::LostFailedSync,
-            format!(
-                "{} lost {bytes} that an earlier process had failed to sync",
-                process.name()
-            ),
+            format!("{} lost {bytes} that an earlier process had failed to sync", process.name()),
         );
         process.excuse.set(Some(Cause::FailedSync));
         self.errors.damage.begin(process.name(), self.clock.now());
@@ -214,8 +191,7 @@ impl Processes {
                 && let Err(error) =
                     process::restart(&mut self.cluster, &[node], &self.monitor, &mut Vec::new()).await
             {
-                self.errors
-                    .add(&error, "a node could not be restarted after a disk error");
+                self.errors.add(&error, "a node could not be restarted after a disk error");
             }
             // Each descriptor of a file gets the error of a failed sync when it is next synced.
             if self.now() >= until
@@ -251,10 +227,7 @@ fn describe(rule: &Rule, hits: &Hits) -> String {
         (None, None) => {}
     }
     if hits.bytes_dropped > 0 {
-        text += &format!(
-            "; the page cache takes {} for clean",
-            count(hits.bytes_dropped, "unwritten byte")
-        );
+        text += &format!("; the page cache takes {} for clean", count(hits.bytes_dropped, "unwritten byte"));
     }
     text
 }

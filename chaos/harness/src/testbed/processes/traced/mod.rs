@@ -41,24 +41,17 @@ impl Processes {
         nodes: &[usize],
         request: F,
     ) -> impl Future<Output = Result<Vec<Report>>> + Send + use<F> {
-        let asked = join_all(
-            nodes
-                .iter()
-                .map(|&node| self.cluster.nodes()[node].ask_tracer(request(node))),
-        );
+        let asked = join_all(nodes.iter().map(|&node| self.cluster.nodes()[node].ask_tracer(request(node))));
         async move { asked.await.into_iter().collect() }
     }
 
     fn traced_disks(&self) -> Vec<usize> {
-        (0..self.cluster.nodes().len())
-            .filter(|_| self.cluster.watch().disks)
-            .collect()
+        (0..self.cluster.nodes().len()).filter(|_| self.cluster.watch().disks).collect()
     }
 
     /// Makes durable what the nodes have written so far, as the system does after a while.
     pub(crate) async fn sync_disks(&mut self) -> Result {
-        self.ask_tracers(&self.traced_disks(), |_| Request::SyncAll)
-            .await?;
+        self.ask_tracers(&self.traced_disks(), |_| Request::SyncAll).await?;
         // No fault can hit the first start; only crash states can.
         self.take_file_operations().await.map(drop)
     }
@@ -66,16 +59,12 @@ impl Processes {
     /// After the run itself has changed a file of this node: no power cut may undo that.
     pub(super) async fn keep_files_of(&mut self, node: usize) -> Result {
         let node = self.cluster.watch().disks.then_some(node);
-        self.ask_tracers(node.as_slice(), |_| Request::SyncAll)
-            .await
-            .map(drop)
+        self.ask_tracers(node.as_slice(), |_| Request::SyncAll).await.map(drop)
     }
 
     /// The operations that the nodes have made on their files since the last call.
     pub(crate) async fn take_file_operations(&mut self) -> Result<Vec<SeenOperation>> {
-        let reports = self
-            .ask_tracers(&self.traced_disks(), |_| Request::TakeOperations)
-            .await?;
+        let reports = self.ask_tracers(&self.traced_disks(), |_| Request::TakeOperations).await?;
         Ok(reports.into_iter().flat_map(|report| report.operations).collect())
     }
 }

@@ -19,17 +19,11 @@ impl Processes {
         model: Model,
         injection: &mut Injection<'_>,
     ) -> Result {
-        let (nodes, rule, leader) = (
-            injection.nodes,
-            RuleId::Fault(injection.number),
-            self.monitor.leader(),
-        );
+        let (nodes, rule, leader) = (injection.nodes, RuleId::Fault(injection.number), self.monitor.leader());
         let (seed, is_aimed) = (torn.then(|| injection.seed()), self.traced.holds_any(nodes));
         // No node syncs from here on, so all lose their power at the same moment, however long the kills take.
-        self.ask_tracers(nodes, |_| {
-            Request::AddRule(rule, Rule::new(Action::Stall, &[Operation::Sync]))
-        })
-        .await?;
+        self.ask_tracers(nodes, |_| Request::AddRule(rule, Rule::new(Action::Stall, &[Operation::Sync])))
+            .await?;
         let (deadline, mut is_due) = (Instant::now() + SYNC_WAIT_MAX, is_aimed);
         while !is_due && Instant::now() < deadline {
             let reports = self.ask_tracers(nodes, |_| Request::Hits(rule)).await?;
@@ -37,24 +31,18 @@ impl Processes {
             // After the first sync too, since the other nodes are about to get the same write.
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        let pids: Vec<i32> = nodes
-            .iter()
-            .map(|node| self.cluster.nodes()[*node].pid().unwrap_or_default())
-            .collect();
+        let pids: Vec<i32> =
+            nodes.iter().map(|node| self.cluster.nodes()[*node].pid().unwrap_or_default()).collect();
         let (_, killed) = process::kill(&self.cluster, &self.monitor, nodes).await;
-        let cut = |node: usize| Request::CutPower {
-            model,
-            torn: seed.map(|seed| seed.wrapping_add(node as u64)),
-        };
+        let cut =
+            |node: usize| Request::CutPower { model, torn: seed.map(|seed| seed.wrapping_add(node as u64)) };
         let reports = self.ask_tracers(nodes, cut).await;
         self.ask_tracers(nodes, |_| Request::RemoveRule(rule)).await?;
 
         let (mut cut, mut blind) = (PowerCut::default(), None);
         for ((&node, pid), report) in nodes.iter().zip(pids).zip(reports?) {
             let who = process::describe(&self.cluster, node, pid, leader);
-            injection
-                .evidence
-                .push(cut.record_traced_loss(&who, &report.loss));
+            injection.evidence.push(cut.record_traced_loss(&who, &report.loss));
             let name = self.name(node);
             if let Some(unseen) = unseen(&name, &report) {
                 injection.deviations.push(Deviation::KeptUnseen);

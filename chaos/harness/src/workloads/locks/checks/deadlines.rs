@@ -27,29 +27,17 @@ impl<'a> Deadlines<'a> {
         grace: Nanos,
     ) -> Deadlines<'a> {
         let timeline = rules.context.timeline;
-        let mut disturbances = [
-            &elections(timeline.samples),
-            &timeline.interruptions(),
-            rules.pauses,
-        ]
-        .concat();
+        let mut disturbances =
+            [&elections(timeline.samples), &timeline.interruptions(), rules.pauses].concat();
         for disturbance in &mut disturbances {
-            disturbance.until = rules
-                .writes
-                .first_ack_from(disturbance.until)
-                .unwrap_or(Nanos::MAX);
+            disturbance.until = rules.writes.first_ack_from(disturbance.until).unwrap_or(Nanos::MAX);
         }
         disturbances.sort_by_key(|disturbance| disturbance.from);
         let granted = operations.iter().filter_map(|one| match one.outcome {
             LockOutcome::Granted { ttl, .. } => Some(ttl),
             _ => None,
         });
-        Deadlines {
-            ttl: granted.fold(ttl, Nanos::max),
-            grace,
-            rules,
-            disturbances,
-        }
+        Deadlines { ttl: granted.fold(ttl, Nanos::max), grace, rules, disturbances }
     }
 
     /// The deadline of a lock that has `life` left at `since`. After a disturbance, it gets that again and one TTL more: etcd adds an
@@ -83,10 +71,7 @@ fn elections(samples: &[NodeSample]) -> Vec<Period> {
         let before = latest.insert(&sample.node, sample)?;
         let is_new =
             sample.role == Role::Leader && (before.role != Role::Leader || before.term != sample.term);
-        is_new.then_some(Period {
-            from: before.time,
-            until: sample.time,
-        })
+        is_new.then_some(Period { from: before.time, until: sample.time })
     });
     elections.collect()
 }

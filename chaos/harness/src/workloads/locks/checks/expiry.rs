@@ -64,10 +64,8 @@ pub(super) fn late<'a>(lock: &Lock<'a>, deadlines: &Deadlines<'_>) -> Vec<Case<'
         let is_denied =
             |one: &&LockOperation| one.is_refusal() || matches!(one.outcome, LockOutcome::Fail { .. });
         let denied = named.filter(is_denied).filter(|_| trusts_errors);
-        let mut case = blamed.map_or_else(
-            || without_holder(denied, refusal),
-            |hold| hold.case(refusal, deadlines),
-        );
+        let mut case =
+            blamed.map_or_else(|| without_holder(denied, refusal), |hold| hold.case(refusal, deadlines));
         let unseen = match named {
             Some(_) => named.filter(|_| blamed.is_none() && denied.is_none()),
             None => unknown.first().copied(),
@@ -99,18 +97,11 @@ pub(super) fn late<'a>(lock: &Lock<'a>, deadlines: &Deadlines<'_>) -> Vec<Case<'
 /// A refusal of a lock that nobody got. It may name an owner to whom the lock was `denied`.
 fn without_holder<'a>(denied: Option<&'a LockOperation>, refusal: &'a LockOperation) -> Case<'a> {
     let why = denied.map_or(", before anyone had acquired it".to_owned(), |acquire| {
-        format!(
-            " because {} held it, although {} had denied it to that owner",
-            acquire.owner, acquire.node
-        )
+        format!(" because {} held it, although {} had denied it to that owner", acquire.owner, acquire.node)
     });
     Case {
         proof: denied.into_iter().chain([refusal]).collect(),
-        sentence: format!(
-            "{} refused the lock at {}{why}",
-            refusal.node,
-            seconds(refusal.completed)
-        ),
+        sentence: format!("{} refused the lock at {}{why}", refusal.node, seconds(refusal.completed)),
         standing: Standing::Unexcused,
     }
 }
@@ -141,8 +132,7 @@ impl<'a> Hold<'a> {
     }
 
     fn due(&self) -> Nanos {
-        self.release
-            .map_or(self.expires, |(_, due)| due.min(self.expires))
+        self.release.map_or(self.expires, |(_, due)| due.min(self.expires))
     }
 
     fn case(&self, refusal: &'a LockOperation, deadlines: &Deadlines<'_>) -> Case<'a> {

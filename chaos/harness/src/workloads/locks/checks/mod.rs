@@ -99,32 +99,20 @@ fn count(operations: &[LockOperation], is_counted: impl Fn(&LockOperation) -> bo
 pub(super) fn too_thin(ttl: Duration, operations: &[LockOperation]) -> Option<String> {
     let [grants, refusals] =
         [LockOperation::is_grant, LockOperation::is_refusal].map(|kind| count(operations, kind));
-    let timely = count(operations, |one| {
-        one.is_grant() && one.completed < one.invoked + nanos(ttl)
-    });
+    let timely = count(operations, |one| one.is_grant() && one.completed < one.invoked + nanos(ttl));
     if grants.min(refusals) < ANSWERS_MIN {
         let answers = format!("{} and {}", plural(grants, "grant"), plural(refusals, "refusal"));
-        return Some(format!(
-            "too little contention for locks: {answers}; {ANSWERS_MIN} of each are needed"
-        ));
+        return Some(format!("too little contention for locks: {answers}; {ANSWERS_MIN} of each are needed"));
     }
     if timely < ANSWERS_MIN {
-        return Some(format!(
-            "only {timely} of {grants} grants arrived within their TTL; raise `ttl`"
-        ));
+        return Some(format!("only {timely} of {grants} grants arrived within their TTL; raise `ttl`"));
     }
     let in_time = |lock: &Lock<'_>, grant: &LockOperation| {
         let renewals = lock.of(&grant.owner, Verb::Renew);
-        renewals
-            .filter(|one| one.invoked < grant.invoked + nanos(ttl))
-            .count() as u64
+        renewals.filter(|one| one.invoked < grant.invoked + nanos(ttl)).count() as u64
     };
     let of_lock = |lock: &Lock<'_>| {
-        lock.all
-            .iter()
-            .filter(|one| one.is_grant())
-            .map(|grant| in_time(lock, grant))
-            .sum::<u64>()
+        lock.all.iter().filter(|one| one.is_grant()).map(|grant| in_time(lock, grant)).sum::<u64>()
     };
     let tried: u64 = Lock::all(operations).iter().map(of_lock).sum();
     (tried >= ANSWERS_MIN && count(operations, LockOperation::is_lease) == grants)
@@ -138,36 +126,25 @@ pub(super) fn check(
     rules: Rules<'_>,
 ) -> Result<Check, Box<Found>> {
     let (locks, store) = (Lock::all(operations), declared(rules.plan));
-    let (ttl, grants) = (
-        nanos(workload.ttl(rules.plan)),
-        count(operations, LockOperation::is_grant),
-    );
+    let (ttl, grants) = (nanos(workload.ttl(rules.plan)), count(operations, LockOperation::is_grant));
     let none_of = |kind, cases: &dyn for<'a> Fn(&Lock<'a>) -> Vec<Case<'a>>| {
         gravest(kind, locks.iter().flat_map(cases).collect(), grants, rules).map_or(Ok(()), Err)
     };
     let (status, detail) = match name {
         CheckName::MutualExclusion => {
-            none_of(AnomalyKind::TwoHolders, &|lock| {
-                safety::two_holders(lock, ttl, rules)
-            })?;
+            none_of(AnomalyKind::TwoHolders, &|lock| safety::two_holders(lock, ttl, rules))?;
             let renewals = plural(count(operations, LockOperation::is_lease) - grants, "renewal");
             let refusals = plural(count(operations, LockOperation::is_refusal), "refusal");
             (
                 Pass,
-                format!(
-                    "no lock had two holders, in {}, {renewals} and {refusals}",
-                    plural(grants, "grant")
-                ),
+                format!("no lock had two holders, in {}, {renewals} and {refusals}", plural(grants, "grant")),
             )
         }
-        CheckName::FencingTokens if !store.tokens => (
-            Skipped,
-            "the locks of this store have no fencing tokens".to_owned(),
-        ),
+        CheckName::FencingTokens if !store.tokens => {
+            (Skipped, "the locks of this store have no fencing tokens".to_owned())
+        }
         CheckName::FencingTokens => {
-            none_of(AnomalyKind::StaleTokens, &|lock| {
-                safety::stale_tokens(lock, rules)
-            })?;
+            none_of(AnomalyKind::StaleTokens, &|lock| safety::stale_tokens(lock, rules))?;
             if count(operations, |one| one.token().is_some()) < grants {
                 (
                     Inconclusive,
@@ -193,10 +170,7 @@ fn without_late_expiry(workload: &Locks, locks: &[Lock<'_>], ttl: Nanos) -> (Che
         _ if workload.abandon.0 == 0 => (Skipped, "no client abandons a lock".to_owned()),
         _ if refused_for > REFUSED_TTLS_MAX * ttl => {
             let why = "but faults kept deferring its deadline; leave more time after them";
-            (
-                Inconclusive,
-                format!("a lock was refused for the last {}, {why}", seconds(refused_for)),
-            )
+            (Inconclusive, format!("a lock was refused for the last {}, {why}", seconds(refused_for)))
         }
         0 => (
             Inconclusive,
@@ -204,10 +178,7 @@ fn without_late_expiry(workload: &Locks, locks: &[Lock<'_>], ttl: Nanos) -> (Che
         ),
         expiries => {
             let expired = plural(expiries, "abandoned lock");
-            (
-                Pass,
-                format!("{expired} expired, and no lock was refused after its deadline"),
-            )
+            (Pass, format!("{expired} expired, and no lock was refused after its deadline"))
         }
     }
 }
@@ -217,40 +188,22 @@ fn gravest(kind: AnomalyKind, mut cases: Vec<Case<'_>>, grants: u64, rules: Rule
     let gravity = cases.iter().map(|case| case.standing.gravity()).max()?;
     cases.retain(|case| case.standing.gravity() == gravity);
     let counts = (cases.len() as u64, grants);
-    let Case {
-        proof,
-        mut sentence,
-        standing,
-    } = cases
-        .into_iter()
-        .min_by_key(|case| case.proof.last().map(|last| last.completed))?;
-    let (from, until, key) = (
-        proof.first()?.invoked,
-        proof.last()?.completed,
-        proof.last()?.name.clone(),
-    );
+    let Case { proof, mut sentence, standing } =
+        cases.into_iter().min_by_key(|case| case.proof.last().map(|last| last.completed))?;
+    let (from, until, key) = (proof.first()?.invoked, proof.last()?.completed, proof.last()?.name.clone());
     let mut anomaly = Anomaly::new(kind, counts, None);
     let mut detail = format!("{}; {key}: {sentence}", anomaly.headline());
-    if let (Standing::Unexcused, Some(fault)) = (
-        &standing,
-        rules.context.timeline.last_fault(Period { from, until }),
-    ) {
+    if let (Standing::Unexcused, Some(fault)) =
+        (&standing, rules.context.timeline.last_fault(Period { from, until }))
+    {
         let remark = format!("; last fault in between: {fault}");
         detail += &remark;
         // A missed deadline has no anomaly that could name its cause.
         sentence.extend((kind == AnomalyKind::LateExpiry).then_some(remark));
     }
     let operations = proof.iter().map(|one| one.events()).collect();
-    anomaly.witness = Some(Witness {
-        key,
-        sentence,
-        operations,
-    });
-    Some(Box::new(Found {
-        anomaly,
-        detail,
-        standing,
-    }))
+    anomaly.witness = Some(Witness { key, sentence, operations });
+    Some(Box::new(Found { anomaly, detail, standing }))
 }
 
 /// How far the manual lets the lease that `began` expire early or late until `later`, and its excuse.
@@ -268,14 +221,5 @@ fn clock_shift(
         [&began.node, &later.node],
     );
     let demand = rules.demand.map(str::to_owned);
-    shift.map(|(amount, cause, manual)| {
-        (
-            amount,
-            Excuse {
-                cause: Some(cause),
-                manual,
-                demand,
-            },
-        )
-    })
+    shift.map(|(amount, cause, manual)| (amount, Excuse { cause: Some(cause), manual, demand }))
 }

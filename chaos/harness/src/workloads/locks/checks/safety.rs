@@ -15,9 +15,7 @@ const COMPARED_MAX: usize = 64;
 pub(super) fn two_holders<'a>(lock: &Lock<'a>, ttl: Nanos, rules: Rules<'_>) -> Vec<Case<'a>> {
     let validity = (ttl - ttl / 100).saturating_sub(ROUNDING);
     let end = |lease: &LockOperation| {
-        let releases = lock
-            .of(&lease.owner, Verb::Release)
-            .map(|release| release.invoked);
+        let releases = lock.of(&lease.owner, Verb::Release).map(|release| release.invoked);
         releases.fold(lease.invoked + validity, Nanos::min)
     };
     // Why the store may have let `later` follow `earlier`.
@@ -52,11 +50,7 @@ pub(super) fn two_holders<'a>(lock: &Lock<'a>, ttl: Nanos, rules: Rules<'_>) -> 
                 seconds(first.completed),
                 seconds(ttl)
             );
-            Case {
-                proof: vec![first, second],
-                sentence,
-                standing: mildest,
-            }
+            Case { proof: vec![first, second], sentence, standing: mildest }
         });
         cases.extend(pairs.max_by_key(|case| case.standing.gravity()));
         holders.push(second);
@@ -74,10 +68,7 @@ pub(super) fn stale_tokens<'a>(lock: &Lock<'a>, rules: Rules<'_>) -> Vec<Case<'a
         let earlier = grants[from..number]
             .iter()
             .filter(|one| one.completed < later.invoked && token(one) >= token(later));
-        let compared = earlier
-            .clone()
-            .take(COMPARED_MAX)
-            .chain(earlier.rev().take(COMPARED_MAX));
+        let compared = earlier.clone().take(COMPARED_MAX).chain(earlier.rev().take(COMPARED_MAX));
         let judged = compared.map(|&earlier| (earlier, Standing::with(rules.losses_between(earlier, later))));
         if let Some((earlier, standing)) =
             judged.max_by_key(|(earlier, standing)| (standing.gravity(), earlier.completed))
@@ -93,11 +84,7 @@ pub(super) fn stale_tokens<'a>(lock: &Lock<'a>, rules: Rules<'_>) -> Vec<Case<'a
                 token(earlier),
                 seconds(earlier.completed)
             );
-            cases.push(Case {
-                proof: vec![earlier, later],
-                sentence,
-                standing,
-            });
+            cases.push(Case { proof: vec![earlier, later], sentence, standing });
         }
         highest.push(token(later).max(highest.last().copied().unwrap_or(0)));
     }

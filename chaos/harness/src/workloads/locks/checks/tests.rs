@@ -24,25 +24,11 @@ fn operation(text: &str) -> LockOperation {
     let (invoked, error) = (time(words[0].parse().unwrap()), String::new());
     let token = Some(option('#').map_or(invoked, |token| time(token.parse().unwrap())));
     let (f, outcome) = match words[1] {
-        "grant" => (
-            Verb::Acquire,
-            LockOutcome::Granted {
-                token,
-                ttl: time(2.0),
-            },
-        ),
-        "grant-8s" => (
-            Verb::Acquire,
-            LockOutcome::Granted {
-                token,
-                ttl: time(8.0),
-            },
-        ),
+        "grant" => (Verb::Acquire, LockOutcome::Granted { token, ttl: time(2.0) }),
+        "grant-8s" => (Verb::Acquire, LockOutcome::Granted { token, ttl: time(8.0) }),
         "held" => (
             Verb::Acquire,
-            LockOutcome::Refused {
-                holder: Some(words[2].to_owned()).filter(|holder| holder != "?"),
-            },
+            LockOutcome::Refused { holder: Some(words[2].to_owned()).filter(|holder| holder != "?") },
         ),
         "unknown" => (Verb::Acquire, LockOutcome::Unknown { error }),
         "fail" => (Verb::Acquire, LockOutcome::Fail { error }),
@@ -80,14 +66,9 @@ impl Run {
         let text =
             format!("name: a\nduration: 60s\ncluster: {{ target: {store} }}\nworkload: {{ locks: {{}} }}\n");
         let mut scenario = Scenario::parse("a.yaml", &text).unwrap();
-        scenario.faults = Scenario::parse("a.yaml", &format!("name: a\nduration: 60s\nfaults: [{fault}]"))
-            .unwrap()
-            .faults;
-        Run {
-            scenario,
-            failover: 100.0,
-            traffic_until: 60,
-        }
+        scenario.faults =
+            Scenario::parse("a.yaml", &format!("name: a\nduration: 60s\nfaults: [{fault}]")).unwrap().faults;
+        Run { scenario, failover: 100.0, traffic_until: 60 }
     }
 
     fn record(&self, history: &str) -> RunRecord {
@@ -99,10 +80,7 @@ impl Run {
         record.load.ended = time(60.0);
         record.histories.locks = history.split_terminator(';').map(operation).collect();
         for at in (0..self.traffic_until).step_by(3) {
-            let other = |text: String| LockOperation {
-                name: "other".to_owned(),
-                ..operation(&text)
-            };
+            let other = |text: String| LockOperation { name: "other".to_owned(), ..operation(&text) };
             record
                 .histories
                 .locks
@@ -110,24 +88,10 @@ impl Run {
         }
         record.histories.locks.sort_by_key(|one| one.invoked);
         for at in (0..600).map(|tenth| time(0.1) * tenth) {
-            let write = |kind| {
-                Event::bare(
-                    0,
-                    kind,
-                    Function::Write,
-                    "k".to_owned(),
-                    Value::One(at.to_string()),
-                    at,
-                )
-            };
-            record
-                .events
-                .extend([EventKind::Invoke, EventKind::Ok].map(write));
-            let (leader, follower) = if at < time(self.failover) {
-                ("n1", "n2")
-            } else {
-                ("n2", "n1")
-            };
+            let write =
+                |kind| Event::bare(0, kind, Function::Write, "k".to_owned(), Value::One(at.to_string()), at);
+            record.events.extend([EventKind::Invoke, EventKind::Ok].map(write));
+            let (leader, follower) = if at < time(self.failover) { ("n1", "n2") } else { ("n2", "n1") };
             record.samples.extend([
                 NodeSample::bare(follower, at, Role::Follower),
                 NodeSample::bare(leader, at, Role::Leader),
@@ -145,22 +109,15 @@ impl Run {
                 lacks_heal: false,
                 evidence: Vec::new(),
                 recovery: Recovery::default(),
-                targets: if target == "all" {
-                    record.nodes.clone()
-                } else {
-                    vec![target]
-                },
+                targets: if target == "all" { record.nodes.clone() } else { vec![target] },
             });
         }
         record
     }
 
     fn judge(&self, history: &str) -> (Vec<Check>, Vec<Anomaly>) {
-        let judged = crate::verdict::judge(
-            &self.scenario,
-            &mut self.record(history),
-            &CheckOptions::default(),
-        );
+        let judged =
+            crate::verdict::judge(&self.scenario, &mut self.record(history), &CheckOptions::default());
         let (mut checks, anomalies) = (judged.verdict.checks, judged.anomalies);
         checks.retain(|check| Locks::INFO.checks.iter().any(|(name, _)| check.name == *name));
         (checks, anomalies)
@@ -169,12 +126,7 @@ impl Run {
     #[track_caller]
     fn check(&self, name: CheckName, cases: &[(&str, CheckStatus)]) {
         for (history, expected) in cases {
-            let check = self
-                .judge(history)
-                .0
-                .into_iter()
-                .find(|check| check.name == name)
-                .unwrap();
+            let check = self.judge(history).0.into_iter().find(|check| check.name == name).unwrap();
             assert_eq!(check.status, *expected, "{history}: {}", check.detail);
         }
     }
@@ -223,10 +175,7 @@ fn a_renewal_gives_its_owner_another_ttl() {
             ("1 grant a; 2.5 renew? a; 9.5 held a", Liveness),
         ],
     );
-    let run = Run {
-        failover: 10.0,
-        ..Run::of("redis", "")
-    };
+    let run = Run { failover: 10.0, ..Run::of("redis", "") };
     run.check(
         CheckName::MutualExclusion,
         &[
@@ -277,21 +226,11 @@ fn a_refusal_needs_an_owner_that_may_still_hold_the_lock() {
 #[test]
 fn only_undisturbed_time_counts_towards_an_expiry() {
     let name = CheckName::LockExpiry;
-    Run::of("etcd", "pause: { target: all }").check(
-        name,
-        &[("9 grant a; 25 held a", Pass), ("9 grant a; 27 held a", Liveness)],
-    );
-    Run::of("etcd", "pause: { target: n3 }").check(
-        name,
-        &[
-            ("11 grant a; 18 held a @n3", Pass),
-            ("11 grant a; 18 held a", Liveness),
-        ],
-    );
-    let run = Run {
-        failover: 10.0,
-        ..Run::of("etcd", "")
-    };
+    Run::of("etcd", "pause: { target: all }")
+        .check(name, &[("9 grant a; 25 held a", Pass), ("9 grant a; 27 held a", Liveness)]);
+    Run::of("etcd", "pause: { target: n3 }")
+        .check(name, &[("11 grant a; 18 held a @n3", Pass), ("11 grant a; 18 held a", Liveness)]);
+    let run = Run { failover: 10.0, ..Run::of("etcd", "") };
     run.check(
         name,
         &[
@@ -309,27 +248,12 @@ fn a_clock_excuses_an_early_expiry_as_far_as_it_has_gained_time() {
         ("redis", "n1, jump: 500ms", TWO_HOLDERS, Violation),
         ("redis", "n3, jump: 60s", TWO_HOLDERS, Violation),
         ("redis", "n1, jump: -60s", TWO_HOLDERS, Violation),
-        (
-            "redis",
-            "n1, jump: -60s",
-            "19.5 grant a; 20.5 grant b",
-            NotPromised,
-        ),
+        ("redis", "n1, jump: -60s", "19.5 grant a; 20.5 grant b", NotPromised),
         ("redis", "n1, jump: 60s", "12 grant a; 13 grant b", Violation),
-        (
-            "redis",
-            "n2, jump: 60s",
-            "12 grant a; 13 grant b @n2",
-            NotPromised,
-        ),
+        ("redis", "n2, jump: 60s", "12 grant a; 13 grant b @n2", NotPromised),
         ("redis", "n2, jump: 60s", "22 grant a; 23 grant b @n2", Violation),
         ("etcd", "n1, jump: 60s", TWO_HOLDERS, Violation),
-        (
-            "etcd",
-            "n1, drift: 200%",
-            "12 grant a @n2; 12.7 grant b @n3",
-            NotPromised,
-        ),
+        ("etcd", "n1, drift: 200%", "12 grant a @n2; 12.7 grant b @n3", NotPromised),
         ("etcd", "n1, drift: 200%", "12 grant a; 12.5 grant b", Violation),
         ("etcd", "n1, drift: 200%", "22 grant a; 23 grant b", Violation),
     ] {
@@ -343,24 +267,9 @@ fn a_clock_excuses_a_late_expiry_as_far_as_it_has_lost_time() {
     for (store, clock, history, expected) in [
         ("redis", "jump: -5s", "9 grant a; 16 held a", NotPromised),
         ("redis", "jump: -5s", "9 grant a; 16 held a; 19 held a", Liveness),
-        (
-            "redis",
-            "jump: -5s",
-            "9 grant a; 9.1 release a; 16 held a",
-            Liveness,
-        ),
-        (
-            "redis",
-            "jump: -5s",
-            "9 grant a +0.2; 9.01 grant b; 9.07 release b; 16 held ?",
-            NotPromised,
-        ),
-        (
-            "redis",
-            "jump: -5s",
-            "9 grant a; 12 release a; 16 held a",
-            Liveness,
-        ),
+        ("redis", "jump: -5s", "9 grant a; 9.1 release a; 16 held a", Liveness),
+        ("redis", "jump: -5s", "9 grant a +0.2; 9.01 grant b; 9.07 release b; 16 held ?", NotPromised),
+        ("redis", "jump: -5s", "9 grant a; 12 release a; 16 held a", Liveness),
         ("redis", "jump: 60s", "9 grant a; 16 held a", Liveness),
         ("redis", "jump: 60s", "19 grant a; 50 held a", NotPromised),
         ("etcd", "jump: -10s", "9 grant a; 16 held a", Liveness),
@@ -374,10 +283,7 @@ fn a_clock_excuses_a_late_expiry_as_far_as_it_has_lost_time() {
 
 #[test]
 fn a_failover_excuses_only_the_locks_that_it_may_lose() {
-    let run = |store| Run {
-        failover: 10.0,
-        ..Run::of(store, "")
-    };
+    let run = |store| Run { failover: 10.0, ..Run::of(store, "") };
     let across = "9.5 grant a; 10.5 grant b @n2";
     run("etcd").check(CheckName::MutualExclusion, &[(across, Violation)]);
     run("redis").check(
@@ -407,10 +313,7 @@ fn an_allowed_anomaly_has_its_cause_and_a_demand_forbids_it() {
 #[test]
 fn too_little_traffic_is_no_pass_and_hides_no_violation() {
     for traffic_until in [0, 6, 30] {
-        let run = Run {
-            traffic_until,
-            ..Run::of("etcd", "")
-        };
+        let run = Run { traffic_until, ..Run::of("etcd", "") };
         let statuses: Vec<_> = run.judge("").0.iter().map(|check| check.status).collect();
         assert_eq!(statuses, [Inconclusive; 3]);
         run.check(CheckName::MutualExclusion, &[(TWO_HOLDERS, Violation)]);
@@ -420,15 +323,10 @@ fn too_little_traffic_is_no_pass_and_hides_no_violation() {
 #[test]
 fn grants_that_arrive_after_their_ttl_and_a_lock_that_is_never_free_again_prove_nothing() {
     let late = Vec::from_iter((50..56).map(|at| format!("{at} grant o{at} +3; {at}.5 held o{at}")));
-    let run = Run {
-        traffic_until: 0,
-        ..Run::of("etcd", "")
-    };
+    let run = Run { traffic_until: 0, ..Run::of("etcd", "") };
     run.check(CheckName::MutualExclusion, &[(&late.join(";"), Inconclusive)]);
-    Run::of("etcd", "").check(
-        CheckName::LockExpiry,
-        &[("1 grant a; 2 unknown b; 2.5 held a; 59 held b", Inconclusive)],
-    );
+    Run::of("etcd", "")
+        .check(CheckName::LockExpiry, &[("1 grant a; 2 unknown b; 2.5 held a; 59 held b", Inconclusive)]);
 }
 
 #[test]

@@ -11,12 +11,7 @@ use crate::analysis::timeline::{Excuse, Rollback, Standing};
 use crate::workloads::transactions::may_read_old_snapshots;
 
 pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Result<Check, Box<Found>> {
-    let (
-        Rules {
-            context, rollbacks, ..
-        },
-        losses,
-    ) = (transactions.rules, history.losses());
+    let (Rules { context, rollbacks, .. }, losses) = (transactions.rules, history.losses());
     let unread = losses.unread_keys.first().map(|first| {
         let keys = plural(losses.unread_keys.len() as u64, "key");
         format!("{keys} could not be read after the load, such as {first}")
@@ -58,9 +53,5 @@ pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Resul
     let mut anomaly = Anomaly::of_lost_appends(losses.lost.len() as u64, losses.acknowledged, proof);
     anomaly.guarantee = cited(context.guarantees.guarantee);
     anomaly.excused = losses.lost.len().saturating_sub(count) as u64;
-    Err(Box::new(Found {
-        detail: format!("{}: {sentence}", anomaly.headline()),
-        anomaly,
-        standing,
-    }))
+    Err(Box::new(Found { detail: format!("{}: {sentence}", anomaly.headline()), anomaly, standing }))
 }

@@ -15,13 +15,7 @@ use crate::analysis::timeline::{Excuse, Rollback, Standing};
 const OVERLAPS_MIN: u64 = 5;
 
 pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Result<Check, Box<Found>> {
-    let Rules {
-        plan,
-        context,
-        rollbacks,
-        demand,
-        ..
-    } = transactions.rules;
+    let Rules { plan, context, rollbacks, demand, .. } = transactions.rules;
     let asked = plan.isolation.unwrap_or(Isolation::StrictSerializable);
     let judged = judge_history(history, asked);
     if judged.check.status == CheckStatus::Pass && judged.counts.overlapping < OVERLAPS_MIN {
@@ -38,21 +32,13 @@ pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Resul
     let found = |judged: Judgement, standing| {
         let mut anomaly = judged.to_anomaly().expect("a violation has a proof");
         anomaly.guarantee = cited(promised.manual);
-        Err(Box::new(Found {
-            anomaly,
-            detail: judged.check.detail,
-            standing,
-        }))
+        Err(Box::new(Found { anomaly, detail: judged.check.detail, standing }))
     };
     let allowed = Standing::Excused(Excuse::of_manual(promised.manual, demand.map(str::to_owned)));
     let Some(model) = promised.model else {
         return found(judged, allowed);
     };
-    let broken = if model == asked {
-        judged.clone()
-    } else {
-        judge_history(history, model)
-    };
+    let broken = if model == asked { judged.clone() } else { judge_history(history, model) };
     match broken.check.status {
         CheckStatus::Pass => return found(judged, allowed),
         CheckStatus::Violation => {}
@@ -98,8 +84,5 @@ pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Resul
 /// Whether a rollback can make this anomaly. It drops whole transactions, and an old leader serves old states.
 fn may_follow_rollback(proof: &Proof) -> bool {
     proof.phenomenon.is_cycle()
-        || matches!(
-            proof.phenomenon,
-            Phenomenon::IncompatibleOrder | Phenomenon::LostUpdate
-        )
+        || matches!(proof.phenomenon, Phenomenon::IncompatibleOrder | Phenomenon::LostUpdate)
 }

@@ -26,10 +26,9 @@ pub(super) fn check(name: CheckName, all: &[Transaction], rules: Rules<'_>) -> R
     match (History::of_events(&events(all)), name) {
         (Ok(history), CheckName::Isolation) => isolation::judge(&history, &Transactions { rules, all }),
         (Ok(history), _) => appends::judge(&history, &Transactions { rules, all }),
-        (Err(error), _) => Ok(name.check(
-            CheckStatus::Inconclusive,
-            format!("invalid history of transactions: {error}"),
-        )),
+        (Err(error), _) => {
+            Ok(name.check(CheckStatus::Inconclusive, format!("invalid history of transactions: {error}")))
+        }
     }
 }
 

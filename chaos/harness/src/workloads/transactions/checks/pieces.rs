@@ -30,14 +30,11 @@ impl Transactions<'_> {
         check: impl Fn(History, &Piece<'_>) -> Option<T>,
     ) -> Option<T> {
         let all = self.all.iter();
-        let writers = all
-            .enumerate()
-            .flat_map(|(number, one)| appended(one).map(move |element| (element, number)));
+        let writers =
+            all.enumerate().flat_map(|(number, one)| appended(one).map(move |element| (element, number)));
         let writers: HashMap<Element<'_>, usize> = writers.collect();
         let pieces = Pieces::new(rollbacks, self.spans(&writers));
-        pieces
-            .iter()
-            .find_map(|mut piece| check(self.history(&mut piece, &writers), &piece))
+        pieces.iter().find_map(|mut piece| check(self.history(&mut piece, &writers), &piece))
     }
 
     fn spans(&self, writers: &HashMap<Element<'_>, usize>) -> Vec<Span<'_>> {
@@ -61,18 +58,10 @@ impl Transactions<'_> {
     fn history(&self, piece: &mut Piece<'_>, writers: &HashMap<Element<'_>, usize>) -> History {
         let own = Vec::from_iter((0..self.all.len()).filter(|number| piece.has(*number)));
         let own = || own.iter().map(|number| &self.all[*number]);
-        let keys: HashSet<&str> = own()
-            .flat_map(|one| &one.invocation.steps)
-            .map(Step::key)
-            .collect();
-        let seen = own()
-            .flat_map(returned)
-            .filter_map(|element| writers.get(&element).copied());
+        let keys: HashSet<&str> = own().flat_map(|one| &one.invocation.steps).map(Step::key).collect();
+        let seen = own().flat_map(returned).filter_map(|element| writers.get(&element).copied());
         let seen: HashSet<usize> = seen.collect();
-        for survivor in seen
-            .iter()
-            .filter(|number| self.all[**number].committed().is_some())
-        {
+        for survivor in seen.iter().filter(|number| self.all[**number].committed().is_some()) {
             piece.note_survivor(*survivor);
         }
         let transactions = self.all.iter().enumerate().filter_map(|(number, one)| {
@@ -83,9 +72,7 @@ impl Transactions<'_> {
                 Place::Uncertain => false,
             };
             let is_needed = |step: &Step| matches!(step, Step::Append { .. }) && keys.contains(step.key());
-            let mut other = Some(one)
-                .filter(|one| one.invocation.steps.iter().any(is_needed))?
-                .clone();
+            let mut other = Some(one).filter(|one| one.invocation.steps.iter().any(is_needed))?.clone();
             other.invocation.steps.retain(is_needed);
             if let Some(end) = &mut other.completion {
                 end.steps.retain(is_needed);
@@ -109,15 +96,10 @@ fn appended(transaction: &Transaction) -> impl Iterator<Item = Element<'_>> {
 
 /// The elements that the reads of a committed transaction have returned.
 fn returned(transaction: &Transaction) -> impl Iterator<Item = Element<'_>> {
-    let committed = transaction
-        .completion
-        .iter()
-        .filter(|end| end.kind == EventKind::Ok);
-    let lists = committed
-        .flat_map(|end| &end.steps)
-        .filter_map(|step| match step {
-            Step::Read { key, list } => Some((key, list.as_ref()?)),
-            Step::Append { .. } => None,
-        });
+    let committed = transaction.completion.iter().filter(|end| end.kind == EventKind::Ok);
+    let lists = committed.flat_map(|end| &end.steps).filter_map(|step| match step {
+        Step::Read { key, list } => Some((key, list.as_ref()?)),
+        Step::Append { .. } => None,
+    });
     lists.flat_map(|(key, list)| list.iter().map(move |element| (key.as_str(), element.as_str())))
 }

@@ -26,16 +26,9 @@ fn transaction(process: usize, text: &str) -> Transaction {
         let (key, rest) = word.split_once(['+', '='])?;
         let (key, element) = (key.to_owned(), rest.to_owned());
         let list = Some(rest.split_terminator(',').map(str::to_owned).collect());
-        Some(if word.contains('+') {
-            Step::Append { key, element }
-        } else {
-            Step::Read { key, list }
-        })
+        Some(if word.contains('+') { Step::Append { key, element } } else { Step::Read { key, list } })
     });
-    let node = words
-        .iter()
-        .find_map(|word| word.strip_prefix('@'))
-        .unwrap_or("n1");
+    let node = words.iter().find_map(|word| word.strip_prefix('@')).unwrap_or("n1");
     let invocation = TransactionEvent {
         is_final: words[0] == "99",
         node: Some(node.to_owned()),
@@ -55,10 +48,7 @@ fn transaction(process: usize, text: &str) -> Transaction {
         time: invocation.time + time(0.1),
         ..invocation.clone()
     });
-    Transaction {
-        invocation,
-        completion,
-    }
+    Transaction { invocation, completion }
 }
 
 struct Run {
@@ -89,27 +79,17 @@ impl Run {
     }
 
     fn with_failover(self) -> Run {
-        Run {
-            failover: 10.0,
-            ..self
-        }
+        Run { failover: 10.0, ..self }
     }
 
     fn judge(&self, history: &str) -> (Vec<Check>, Vec<Anomaly>) {
         let others = (0..self.traffic_until).flat_map(|at| {
             let [node, last] = [at, 99].map(|at| if f64::from(at) < self.failover { "n1" } else { "n2" });
-            [
-                format!("{at} @{node} o{at}+1"),
-                format!("{at} @{node} o{at}=1"),
-                format!("99 @{last} o{at}=1"),
-            ]
+            [format!("{at} @{node} o{at}+1"), format!("{at} @{node} o{at}=1"), format!("99 @{last} o{at}=1")]
         });
         let texts = history.split_terminator(';').map(str::to_owned).chain(others);
-        let mut transactions = Vec::from_iter(
-            texts
-                .enumerate()
-                .map(|(process, text)| transaction(process, &text)),
-        );
+        let mut transactions =
+            Vec::from_iter(texts.enumerate().map(|(process, text)| transaction(process, &text)));
         transactions.sort_by_key(|one| one.invocation.time);
         let samples = (0..600).map(|tenth| time(0.1) * tenth).flat_map(|at| {
             let n1_leads = at < time(self.failover + self.overlap);
@@ -135,11 +115,7 @@ impl Run {
     #[track_caller]
     fn check(&self, history: &str, expected: [CheckStatus; 2]) {
         let checks = self.judge(history).0;
-        assert_eq!(
-            Vec::from_iter(checks.iter().map(|check| check.status)),
-            expected,
-            "{checks:#?}"
-        );
+        assert_eq!(Vec::from_iter(checks.iter().map(|check| check.status)), expected, "{checks:#?}");
     }
 }
 
@@ -150,27 +126,11 @@ fn an_anomaly_is_allowed_as_far_as_the_settings_promise_no_more() {
         ("etcd", Violation, Violation),
         ("redis", Violation, Violation),
         ("postgres", Violation, Violation),
-        (
-            "postgres, with: { isolation: repeatable-read }",
-            Violation,
-            NotPromised,
-        ),
-        (
-            "postgres, with: { isolation: read-committed }",
-            NotPromised,
-            NotPromised,
-        ),
+        ("postgres, with: { isolation: repeatable-read }", Violation, NotPromised),
+        ("postgres, with: { isolation: read-committed }", NotPromised, NotPromised),
         ("galera, nodes: 1", Violation, Violation),
-        (
-            &format!("galera, nodes: 1, with: {{ {isolated} }}"),
-            Violation,
-            NotPromised,
-        ),
-        (
-            "galera, nodes: 1, with: { isolation: repeatable-read }",
-            NotPromised,
-            NotPromised,
-        ),
+        (&format!("galera, nodes: 1, with: {{ {isolated} }}"), Violation, NotPromised),
+        ("galera, nodes: 1, with: { isolation: repeatable-read }", NotPromised, NotPromised),
         ("galera", NotPromised, NotPromised),
     ] {
         let run = Run::of(cluster, "");
@@ -186,16 +146,10 @@ fn an_anomaly_is_allowed_as_far_as_the_settings_promise_no_more() {
 #[test]
 fn a_demand_replaces_the_promised_model() {
     Run::of("postgres", "isolation: snapshot-isolation").check(WRITE_SKEW, [Pass, Pass]);
-    let mut run = Run::of(
-        "postgres, with: { isolation: read-committed }",
-        "isolation: snapshot-isolation",
-    );
+    let mut run = Run::of("postgres, with: { isolation: read-committed }", "isolation: snapshot-isolation");
     run.check(READ_SKEW, [Pass, Violation]);
     let anomaly = run.judge(READ_SKEW).1.remove(0);
-    assert_eq!(
-        anomaly.demand.unwrap(),
-        "`isolation: snapshot-isolation` in the scenario"
-    );
+    assert_eq!(anomaly.demand.unwrap(), "`isolation: snapshot-isolation` in the scenario");
     run.scenario.demands = run.scenario.demands.clone().or_strict(true);
     run.check(WRITE_SKEW, [Pass, Violation]);
     run.options.isolation = Some(Isolation::ReadCommitted);
@@ -204,23 +158,13 @@ fn a_demand_replaces_the_promised_model() {
 
 #[test]
 fn a_failover_excuses_only_what_it_may_lose() {
-    Run::of("etcd", "")
-        .with_failover()
-        .check(LOST_IN_FAILOVER, [Violation, Violation]);
+    Run::of("etcd", "").with_failover().check(LOST_IN_FAILOVER, [Violation, Violation]);
     Run::of("redis", "").check(LOST_IN_FAILOVER, [Violation, Violation]);
     let run = Run::of("redis", "").with_failover();
     run.check(LOST_IN_FAILOVER, [NotPromised, NotPromised]);
-    assert!(
-        run.judge(LOST_IN_FAILOVER)
-            .1
-            .iter()
-            .all(|anomaly| anomaly.cause.is_some())
-    );
+    assert!(run.judge(LOST_IN_FAILOVER).1.iter().all(|anomaly| anomaly.cause.is_some()));
     run.check("2 x+1; 99 @n2 x=", [Violation, Violation]);
-    run.check(
-        &format!("{LOST_IN_FAILOVER}; 9.5 a= b+1; 9.5 b= a+1; 99 a=1 b=1"),
-        [NotPromised, Violation],
-    );
+    run.check(&format!("{LOST_IN_FAILOVER}; 9.5 a= b+1; 9.5 b= a+1; 99 a=1 b=1"), [NotPromised, Violation]);
     // A part of the transaction has survived.
     run.check("9.5 x+1 y+1; 99 @n2 x= y=1", [Violation, Violation]);
 }
@@ -235,21 +179,13 @@ fn a_deposed_leader_may_serve_an_old_state_but_no_impossible_one() {
     run.check("9.5 x+1 fail; 9.8 x=1; 99 @n2 x=", [Pass, Violation]);
     run.check("9.5 x+1; 9.8 x=1,7; 99 @n2 x=", [NotPromised, Violation]);
     let anomaly = run.judge("9.5 x+1 y+1; 9.8 x=1 y=; 99 @n2 x=1 y=1").1.remove(0);
-    assert!(
-        anomaly.proofs[0]
-            .transactions
-            .iter()
-            .all(|one| one.start > Some(time(9.0)))
-    );
+    assert!(anomaly.proofs[0].transactions.iter().all(|one| one.start > Some(time(9.0))));
 }
 
 #[test]
 fn a_synchronous_primary_may_show_an_unacknowledged_append_that_a_failover_loses() {
     let run = Run::of("postgres, with: { synchronous_mode: true }", "").with_failover();
-    run.check(
-        &LOST_IN_FAILOVER.replacen("x+1", "x+1 unknown", 1),
-        [Pass, NotPromised],
-    );
+    run.check(&LOST_IN_FAILOVER.replacen("x+1", "x+1 unknown", 1), [Pass, NotPromised]);
     // Each piece is serializable by itself.
     run.check(LOST_IN_FAILOVER, [Violation, NotPromised]);
 }
@@ -257,10 +193,7 @@ fn a_synchronous_primary_may_show_an_unacknowledged_append_that_a_failover_loses
 #[test]
 fn an_allowed_loss_does_not_hide_keys_that_were_not_read() {
     let run = Run::of("redis", "").with_failover();
-    run.check(
-        &format!("{LOST_IN_FAILOVER}; 20 y+1"),
-        [Inconclusive, NotPromised],
-    );
+    run.check(&format!("{LOST_IN_FAILOVER}; 20 y+1"), [Inconclusive, NotPromised]);
 }
 
 #[test]
@@ -280,10 +213,7 @@ fn without_final_reads_a_failover_still_excuses_its_period() {
 
 #[test]
 fn too_little_traffic_is_no_pass_and_hides_no_violation() {
-    let run = |traffic_until| Run {
-        traffic_until,
-        ..Run::of("etcd", "")
-    };
+    let run = |traffic_until| Run { traffic_until, ..Run::of("etcd", "") };
     run(5).check("", [Inconclusive; 2]);
     run(20).check("59 x+1 fail", [Inconclusive; 2]);
     run(5).check(WRITE_SKEW, [Inconclusive, Violation]);

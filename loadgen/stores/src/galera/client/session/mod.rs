@@ -83,10 +83,7 @@ impl Session {
 
     /// A session for [`Session::query`], with the settings of the server. It needs one round trip less, which counts on a slow link.
     pub(super) fn for_queries(login: Login) -> Session {
-        Session {
-            prepares: false,
-            ..Session::new(login, Galera::DEFAULT.options)
-        }
+        Session { prepares: false, ..Session::new(login, Galera::DEFAULT.options) }
     }
 
     /// Sends any statement. Its result is handled like a status request's: nothing follows it, not even if the table is missing.
@@ -155,11 +152,7 @@ impl Session {
     fn read_answer(&mut self, packet: &Packet<'_>) -> Result<Option<Result<Returned, Report>>, CodecError> {
         if let Some(error) = packet.error() {
             self.row = None;
-            return Ok(Some(if error.code == DUPLICATE {
-                Ok(Returned::Changed(false))
-            } else {
-                Err(error)
-            }));
+            return Ok(Some(if error.code == DUPLICATE { Ok(Returned::Changed(false)) } else { Err(error) }));
         }
         match self.stage {
             Stage::Columns if packet.is_end() => self.stage = Stage::Rows,
@@ -202,10 +195,7 @@ impl Session {
                 return Ok(Received::Nothing);
             }
             (self.transaction, self.creates_database) = (None, false);
-            result = Err(Report::error(
-                READ_ONLY,
-                "the server has `read_only`, so it is a replica",
-            ));
+            result = Err(Report::error(READ_ONLY, "the server has `read_only`, so it is a replica"));
         }
         let unconfirmed = self.deadlock.take();
         let may_confirm = unconfirmed.is_none() && self.has_wsrep;
@@ -261,21 +251,12 @@ impl Session {
             None if self.creates_database => statement::create_database(database),
             None => self.sql(&exchange),
         };
-        self.send(
-            &sql,
-            self.creates_database || (exchange.commits && exchange.step == Step::Operation),
-            out,
-        );
+        self.send(&sql, self.creates_database || (exchange.commits && exchange.step == Step::Operation), out);
         self.running = Some(exchange);
     }
 
     fn sql(&self, exchange: &Exchange) -> String {
-        statement::sql(
-            exchange.step,
-            &exchange.request,
-            &self.login.database,
-            self.has_wsrep,
-        )
+        statement::sql(exchange.step, &exchange.request, &self.login.database, self.has_wsrep)
     }
 }
 
@@ -293,10 +274,7 @@ impl Codec for Session {
             return Ok(false);
         };
         if let Some(error) = greeting.error() {
-            return Err(CodecError::Closed(format!(
-                "{REFUSED_BEFORE_TLS} (error {})",
-                error.code
-            )));
+            return Err(CodecError::Closed(format!("{REFUSED_BEFORE_TLS} (error {})", error.code)));
         }
         if greeting.greeting().is_none() {
             return Err(CodecError::protocol(OTHER_PROTOCOL));

@@ -8,10 +8,7 @@ use crate::call::Call;
 const OK: &[u8] = b"\0\x01\0\x02\0\0\0";
 const NOTHING_CHANGED: &[u8] = b"\0\0\0\x02\0\0\0";
 const END: &[u8] = b"\xfe\0\0\x02\0";
-const OPTIONS: SessionOptions = SessionOptions {
-    sync_wait: 1,
-    swaps_in_transactions: true,
-};
+const OPTIONS: SessionOptions = SessionOptions { sync_wait: 1, swaps_in_transactions: true };
 
 /// The result after these packets, and what was sent meanwhile.
 fn receive(session: &mut Session, packets: &[&[u8]]) -> (Option<Result<Vec<u8>, String>>, String) {
@@ -29,19 +26,12 @@ fn receive(session: &mut Session, packets: &[&[u8]]) -> (Option<Result<Vec<u8>, 
 }
 
 fn login() -> Login {
-    Login {
-        user: "me".into(),
-        password: "secret".into(),
-        database: "mine".into(),
-    }
+    Login { user: "me".into(), password: "secret".into(), database: "mine".into() }
 }
 
 /// A connection to a node of Galera that has sent this request.
 fn sent(request: &Request) -> Session {
-    let mut session = Session {
-        asks_before_writes: false,
-        ..open()
-    };
+    let mut session = Session { asks_before_writes: false, ..open() };
     session.request(0, request, &mut Vec::new());
     session
 }
@@ -50,10 +40,7 @@ fn open() -> Session {
     let mut session = Session::new(login(), OPTIONS);
     let greeting = [&b"\x0a10.11\0"[..], &[1; 60]].concat();
     let (_, out) = receive(&mut session, &[&greeting, OK, OK]);
-    assert!(
-        out.contains("me\0") && out.contains("wsrep_sync_wait = 1"),
-        "{out}"
-    );
+    assert!(out.contains("me\0") && out.contains("wsrep_sync_wait = 1"), "{out}");
     session
 }
 
@@ -70,19 +57,12 @@ fn a_replica_gets_no_write_whatever_the_user_may_do() {
         let mut out = Vec::new();
         session.request(0, &delete(), &mut out);
         let mut sent = String::from_utf8_lossy(&out).into_owned();
-        assert_eq!(
-            (sent.contains("@@read_only"), sent.contains("DELETE")),
-            (asks, !asks),
-            "{sent}"
-        );
+        assert_eq!((sent.contains("@@read_only"), sent.contains("DELETE")), (asks, !asks), "{sent}");
         if asks {
             let row = [&[answer.len() as u8], answer.as_bytes()].concat();
             let result;
             (result, sent) = receive(&mut session, &[b"\x01", b"\x03def", END, &row, END]);
-            assert_eq!(
-                result.is_some_and(|result| result.unwrap_err().starts_with("ERROR 1290")),
-                !writes
-            );
+            assert_eq!(result.is_some_and(|result| result.unwrap_err().starts_with("ERROR 1290")), !writes);
         }
         assert_eq!(sent.contains("DELETE"), writes, "{answer}");
         if writes {
@@ -92,10 +72,7 @@ fn a_replica_gets_no_write_whatever_the_user_may_do() {
 }
 
 fn delete() -> Request {
-    Request::Call {
-        call: Call::Delete { key: "k".into() },
-        serializable: false,
-    }
+    Request::Call { call: Call::Delete { key: "k".into() }, serializable: false }
 }
 
 #[test]
@@ -111,28 +88,14 @@ fn a_delete_that_finds_nothing_is_confirmed_by_a_read() {
 
 #[test]
 fn a_swap_in_a_transaction_is_acknowledged_with_its_commit() {
-    let call = Call::Cas {
-        key: "k".into(),
-        expected: Some("old".into()),
-        value: "new".into(),
-    };
-    let mut session = sent(&Request::Call {
-        call,
-        serializable: false,
-    });
+    let call = Call::Cas { key: "k".into(), expected: Some("old".into()), value: "new".into() };
+    let mut session = sent(&Request::Call { call, serializable: false });
     let row: [&[u8]; 5] = [b"\x01", b"\x03def", END, b"\x03old", END];
-    for (answer, next) in [
-        (&[NOTHING_CHANGED][..], "SELECT"),
-        (&row, "UPDATE"),
-        (&[OK], "COMMIT"),
-    ] {
+    for (answer, next) in [(&[NOTHING_CHANGED][..], "SELECT"), (&row, "UPDATE"), (&[OK], "COMMIT")] {
         let (result, sql) = receive(&mut session, answer);
         assert!(result.is_none() && sql.contains(next), "{sql}");
     }
-    assert_eq!(
-        receive(&mut session, &[NOTHING_CHANGED]).0,
-        Some(Ok(b"+".to_vec()))
-    );
+    assert_eq!(receive(&mut session, &[NOTHING_CHANGED]).0, Some(Ok(b"+".to_vec())));
     session.request(1, &delete(), &mut Vec::new());
     assert_eq!(receive(&mut session, &[OK]).0, Some(Ok(b"+".to_vec())));
 }
@@ -141,12 +104,8 @@ fn a_swap_in_a_transaction_is_acknowledged_with_its_commit() {
 fn a_deadlock_is_certain_only_if_the_node_is_in_its_cluster_without_the_write() {
     const DEADLOCK: &[u8] = b"\xff\xbd\x04Deadlock";
     let row = |value: &'static [u8]| vec![&b"\x01"[..], b"\x03def", END, value, END];
-    let in_transaction = [
-        vec![NOTHING_CHANGED],
-        row(b"\x03old"),
-        vec![OK, DEADLOCK, NOTHING_CHANGED],
-    ]
-    .concat();
+    let in_transaction =
+        [vec![NOTHING_CHANGED], row(b"\x03old"), vec![OK, DEADLOCK, NOTHING_CHANGED]].concat();
     for (expected, answers) in [(None, vec![DEADLOCK]), (Some("old"), in_transaction)] {
         for (read, error) in [
             (row(b"\x05other"), "ERROR 1213"),
@@ -154,15 +113,9 @@ fn a_deadlock_is_certain_only_if_the_node_is_in_its_cluster_without_the_write() 
             (vec![&b"\xff\x17\x04not prepared"[..]], "UNCONFIRMED ERROR 1213"),
             (vec![DEADLOCK], "UNCONFIRMED ERROR 1213"),
         ] {
-            let call = Call::Cas {
-                key: "k".into(),
-                expected: expected.map(str::to_owned),
-                value: "new".into(),
-            };
-            let mut session = sent(&Request::Call {
-                call,
-                serializable: false,
-            });
+            let call =
+                Call::Cas { key: "k".into(), expected: expected.map(str::to_owned), value: "new".into() };
+            let mut session = sent(&Request::Call { call, serializable: false });
             let (result, sql) = receive(&mut session, &answers);
             assert!(result.is_none() && sql.contains("wsrep_sync_wait = 1"), "{sql}");
             let found = receive(&mut session, &read).0.unwrap().unwrap_err();
@@ -178,10 +131,7 @@ fn the_query_of_an_observer_creates_no_table() {
     assert!(!receive(&mut session, &[&greeting, OK]).1.contains("SET"));
     session.query("SELECT v FROM test.whitewater", false, &mut Vec::new());
     let (result, sql) = receive(&mut session, &[b"\xff\x7a\x04no such table"]);
-    assert_eq!(
-        (result, &*sql),
-        (Some(Err("ERROR 1146: no such table".to_owned())), "")
-    );
+    assert_eq!((result, &*sql), (Some(Err("ERROR 1146: no such table".to_owned())), ""));
 }
 
 #[test]
@@ -230,10 +180,7 @@ fn a_server_without_galera_is_not_asked_for_it_again() {
     let mut status = Vec::new();
     session.request(0, &Request::Status, &mut status);
     let sent = settings + &String::from_utf8_lossy(&status);
-    assert!(
-        sent.contains("autocommit") && sent.contains("version()") && !sent.contains("wsrep"),
-        "{sent}"
-    );
+    assert!(sent.contains("autocommit") && sent.contains("version()") && !sent.contains("wsrep"), "{sent}");
 }
 
 #[test]

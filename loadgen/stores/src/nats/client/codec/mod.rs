@@ -196,11 +196,7 @@ impl Codec for Nats {
             }
             Message::Pong => Received::Ready,
             Message::Error(reason) => self.forbidden(reason).ok_or_else(|| refusal(reason))?,
-            Message::Delivery {
-                subject,
-                headers,
-                payload,
-            } => self.deliver(subject, headers, payload, out),
+            Message::Delivery { subject, headers, payload } => self.deliver(subject, headers, payload, out),
         };
         Ok(Some((length, meaning)))
     }
@@ -240,9 +236,7 @@ impl Nats {
     fn greet(&mut self, about: &str, out: &mut Vec<u8>) -> Result<(), CodecError> {
         self.server = Server::read(about, self.tls)?;
         self.inbox = format!("_INBOX.{}.{}", self.server.server_id, self.server.client_id);
-        let connect = self
-            .server
-            .connect(self.credential.as_ref().map(Secret::expose))?;
+        let connect = self.server.connect(self.credential.as_ref().map(Secret::expose))?;
         out.extend_from_slice(format!("{connect}SUB {}.* 1\r\nPING\r\n", self.inbox).as_bytes());
         Ok(())
     }
@@ -281,14 +275,7 @@ impl Nats {
         let reply = format!("{}.{number}-{serial}", self.inbox);
         publish(subject, &reply, headers, payload, out);
         let subject = subject.to_owned();
-        self.awaited.insert(
-            number,
-            Awaited {
-                serial,
-                step,
-                subject,
-            },
-        );
+        self.awaited.insert(number, Awaited { serial, step, subject });
     }
 
     fn step(&self, number: u64) -> Option<&Step> {
@@ -299,9 +286,7 @@ impl Nats {
     fn take_awaited(&mut self, reply: &str) -> Option<(u64, Step)> {
         let (number, serial) = reply.rsplit('.').next()?.split_once('-')?;
         let number = number.parse().ok()?;
-        self.awaited
-            .get(&number)
-            .filter(|last| serial.parse() == Ok(last.serial))?;
+        self.awaited.get(&number).filter(|last| serial.parse() == Ok(last.serial))?;
         Some((number, self.awaited.remove(&number)?.step))
     }
 
@@ -360,19 +345,11 @@ impl Nats {
             (step @ (Step::Write | Step::Replace(..)), Reply::Stored(sequence)) => {
                 self.refused = 0;
                 let existed = matches!(step, Step::Replace(_, true));
-                Some(Ok(Entry {
-                    written: true,
-                    sequence,
-                    value: existed.then(Vec::new),
-                }
-                .encode()))
+                Some(Ok(Entry { written: true, sequence, value: existed.then(Vec::new) }.encode()))
             }
-            (Step::Purge, Reply::Purged(messages)) => Some(Ok(Entry {
-                written: true,
-                sequence: 0,
-                value: (messages > 0).then(Vec::new),
+            (Step::Purge, Reply::Purged(messages)) => {
+                Some(Ok(Entry { written: true, sequence: 0, value: (messages > 0).then(Vec::new) }.encode()))
             }
-            .encode())),
             (Step::Replace(call, _), Reply::Refused { code, .. }) if code == WRONG_LAST_SEQUENCE => {
                 let key = call.key().to_owned();
                 self.read(number, Step::Compare(call), &key, out);
@@ -401,10 +378,7 @@ impl Nats {
             Call::Delete { .. } => (String::new(), "KV-Operation: DEL\r\n"),
             _ => return Some(Ok(found.encode())),
         };
-        let headers = format!(
-            "Nats-Expected-Last-Subject-Sequence: {}\r\n{marker}",
-            found.sequence
-        );
+        let headers = format!("Nats-Expected-Last-Subject-Sequence: {}\r\n{marker}", found.sequence);
         let subject = subject(call.key());
         let step = Step::Replace(call, found.value.is_some());
         self.send(number, step, &subject, &headers, value.as_bytes(), out);
@@ -413,34 +387,19 @@ impl Nats {
 
     /// The status of the node, once the bucket exists: its name, the leader and the version, a line each.
     fn bucket(&mut self, number: u64, reply: Reply, out: &mut Vec<u8>) -> Option<Result<Vec<u8>, RpcStatus>> {
-        let Server {
-            server_name, version, ..
-        } = &self.server;
+        let Server { server_name, version, .. } = &self.server;
         let leader = match reply {
             Reply::Bucket { leader } => leader.unwrap_or_else(|| server_name.clone()),
-            Reply::Refused {
-                code: NO_RESPONDERS, ..
-            } if !self.server.jetstream => {
-                return Some(Err(no_bucket(
-                    NO_RESPONDERS,
-                    "JetStream not enabled: no responders",
-                )));
+            Reply::Refused { code: NO_RESPONDERS, .. } if !self.server.jetstream => {
+                return Some(Err(no_bucket(NO_RESPONDERS, "JetStream not enabled: no responders")));
             }
-            Reply::Refused {
-                code: NO_RESPONDERS | UNAVAILABLE,
-                ..
-            } => String::new(),
-            Reply::Refused {
-                code: STREAM_NOT_FOUND,
-                ..
-            } => {
+            Reply::Refused { code: NO_RESPONDERS | UNAVAILABLE, .. } => String::new(),
+            Reply::Refused { code: STREAM_NOT_FOUND, .. } => {
                 self.create_bucket(number, self.replicas.unwrap_or(REPLICAS), out);
                 return None;
             }
             // No other refusal is a reason for fewer replicas: the nodes may still be starting.
-            Reply::Refused {
-                code: NOT_CLUSTERED, ..
-            } if self.replicas.is_none() => {
+            Reply::Refused { code: NOT_CLUSTERED, .. } if self.replicas.is_none() => {
                 self.create_bucket(number, 1, out);
                 return None;
             }
@@ -467,10 +426,7 @@ impl Nats {
                 UNDELIVERED,
                 "no responders: the bucket has no leader, or JetStream is not enabled".to_owned(),
             ),
-            WRITE_IN_PROGRESS => (
-                BUSY,
-                format!("{reason}: another write to the same key is in progress"),
-            ),
+            WRITE_IN_PROGRESS => (BUSY, format!("{reason}: another write to the same key is in progress")),
             _ if is_written => return RpcStatus::of_store(format!("{reason} ({code})")),
             _ => (UNDELIVERED, format!("not executed: {reason}")),
         };
@@ -487,9 +443,7 @@ fn no_bucket(code: u32, reason: &str) -> RpcStatus {
     } else {
         "create it as the account demands, with `nats kv add whitewater`"
     };
-    RpcStatus::of_store(format!(
-        "cannot create the bucket `whitewater`: {reason} ({code}); {advice}"
-    ))
+    RpcStatus::of_store(format!("cannot create the bucket `whitewater`: {reason} ({code}); {advice}"))
 }
 
 #[cfg(test)]

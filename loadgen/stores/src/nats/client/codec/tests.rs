@@ -41,11 +41,7 @@ impl Peer {
 
     /// The reply subject of the last message of a request.
     fn reply(&self, number: u64) -> String {
-        let serial = self
-            .codec
-            .awaited
-            .get(&number)
-            .map_or(self.codec.sent, |last| last.serial);
+        let serial = self.codec.awaited.get(&number).map_or(self.codec.sent, |last| last.serial);
         format!("_INBOX.ID.5.{number}-{serial}")
     }
 
@@ -67,20 +63,11 @@ impl Peer {
 
 fn entry(written: bool, sequence: u64, value: Option<&str>) -> Option<Result<Vec<u8>, RpcStatus>> {
     let value = value.map(|value| value.as_bytes().to_vec());
-    Some(Ok(Entry {
-        written,
-        sequence,
-        value,
-    }
-    .encode()))
+    Some(Ok(Entry { written, sequence, value }.encode()))
 }
 
 fn cas(expected: &str) -> Call {
-    Call::Cas {
-        key: "k".into(),
-        expected: Some(expected.into()),
-        value: "new".into(),
-    }
+    Call::Cas { key: "k".into(), expected: Some(expected.into()), value: "new".into() }
 }
 
 #[test]
@@ -90,10 +77,7 @@ fn a_swap_that_is_abandoned_before_its_write_is_never_written() {
     assert!(peer.codec.abandon(1));
     assert_eq!(peer.answer(1, "{}"), None);
     assert_eq!(peer.sent(), "");
-    let put = Call::Put {
-        key: "k".into(),
-        value: "v".into(),
-    };
+    let put = Call::Put { key: "k".into(), value: "v".into() };
     peer.request(2, put);
     assert!(!peer.codec.abandon(2));
     peer.request(3, Call::Get { key: "k".into() });
@@ -107,20 +91,11 @@ fn a_connection_begins_with_an_introduction() {
     assert!(codec.open(&mut out) && out.is_empty());
     codec.receive(INFO.as_bytes(), &mut out).unwrap();
     let text = String::from_utf8(out).unwrap();
-    assert!(
-        text.starts_with("CONNECT {") && text.contains("\"pass\":\"secret\""),
-        "{text}"
-    );
+    assert!(text.starts_with("CONNECT {") && text.contains("\"pass\":\"secret\""), "{text}");
     assert!(text.ends_with("}\r\nSUB _INBOX.ID.5.* 1\r\nPING\r\n"), "{text}");
     let mut out = Vec::new();
-    assert_eq!(
-        codec.receive(b"PONG\r\n", &mut out),
-        Ok(Some((6, Received::Ready)))
-    );
-    assert_eq!(
-        codec.receive(b"PING\r\n", &mut out),
-        Ok(Some((6, Received::Nothing)))
-    );
+    assert_eq!(codec.receive(b"PONG\r\n", &mut out), Ok(Some((6, Received::Ready))));
+    assert_eq!(codec.receive(b"PING\r\n", &mut out), Ok(Some((6, Received::Nothing))));
     assert_eq!(out, b"PONG\r\n");
     let refused = codec.receive(b"-ERR 'Authorization Violation'\r\n", &mut out);
     assert!(refused.unwrap_err().contains("Authorization Violation"));
@@ -147,18 +122,12 @@ fn no_password_is_sent_if_only_one_side_wants_tls() {
 #[test]
 fn a_forbidden_write_is_not_executed_if_it_is_the_only_one_of_its_key() {
     const DENIED: &str = "-ERR 'Permissions Violation for Publish to \"$KV.whitewater.k\"'\r\n";
-    let put = || Call::Put {
-        key: "k".into(),
-        value: "v".into(),
-    };
+    let put = || Call::Put { key: "k".into(), value: "v".into() };
     let mut peer = Peer::new(None);
     peer.request(0, put());
     let error = peer.receive(DENIED).unwrap().unwrap_err();
     assert_eq!(error.field(NOT_EXECUTED), Some(FORBIDDEN));
-    assert_eq!(
-        error.message,
-        "Permissions Violation for Publish to \"$KV.whitewater.>\""
-    );
+    assert_eq!(error.message, "Permissions Violation for Publish to \"$KV.whitewater.>\"");
     peer.request(1, put());
     peer.request(2, put());
     assert!(peer.codec.receive(DENIED.as_bytes(), &mut Vec::new()).is_err());
@@ -170,16 +139,10 @@ fn only_a_server_with_jetstream_may_be_waiting_for_a_leader() {
         let mut peer = Peer::new(None);
         peer.codec.server.jetstream = jetstream;
         peer.codec.request(0, &Request::Status, &mut peer.out);
-        peer.receive("HMSG _INBOX.ID.5.0-1 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n")
-            .unwrap()
+        peer.receive("HMSG _INBOX.ID.5.0-1 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n").unwrap()
     };
     assert_eq!(status(true), Ok(b"n1\n\n2.9.10".to_vec()));
-    assert!(
-        status(false)
-            .unwrap_err()
-            .message
-            .contains("JetStream not enabled")
-    );
+    assert!(status(false).unwrap_err().message.contains("JetStream not enabled"));
 }
 
 #[test]
@@ -191,14 +154,8 @@ fn a_swap_reads_compares_and_writes_until_nothing_interferes() {
         let current = format!(r#"{{"message":{{"seq":{sequence},"data":"b2xk"}}}}"#);
         assert_eq!(peer.answer(7, &current), None);
         let write = peer.sent();
-        assert!(
-            write.starts_with("HPUB $KV.whitewater.k _INBOX.ID.5.7-"),
-            "{write}"
-        );
-        assert!(
-            write.contains(&format!("Last-Subject-Sequence: {sequence}\r\n")),
-            "{write}"
-        );
+        assert!(write.starts_with("HPUB $KV.whitewater.k _INBOX.ID.5.7-"), "{write}");
+        assert!(write.contains(&format!("Last-Subject-Sequence: {sequence}\r\n")), "{write}");
         assert!(write.ends_with("\r\n\r\nnew\r\n"), "{write}");
         if sequence == 3 {
             assert_eq!(peer.answer(7, r#"{"error":{"err_code":10071},"seq":0}"#), None);
@@ -233,10 +190,9 @@ fn the_answer_of_a_second_leader_does_not_count_for_a_later_message() {
 #[test]
 fn a_deletion_writes_a_marker_and_tells_whether_the_key_existed() {
     let mut peer = Peer::new(None);
-    for (found, existed) in [
-        (r#"{"message":{"seq":3,"data":"b2xk"}}"#, Some("")),
-        (r#"{"error":{"err_code":10037}}"#, None),
-    ] {
+    for (found, existed) in
+        [(r#"{"message":{"seq":3,"data":"b2xk"}}"#, Some("")), (r#"{"error":{"err_code":10037}}"#, None)]
+    {
         peer.request(1, Call::Delete { key: "a b".into() });
         assert_eq!(peer.answer(1, found), None);
         let write = peer.sent();
@@ -249,10 +205,7 @@ fn a_deletion_writes_a_marker_and_tells_whether_the_key_existed() {
 #[test]
 fn only_a_write_that_nobody_received_is_certainly_not_executed() {
     let mut peer = Peer::new(None);
-    let put = Call::Put {
-        key: "k".into(),
-        value: "v".into(),
-    };
+    let put = Call::Put { key: "k".into(), value: "v".into() };
     let is_certain = |result: Option<Result<Vec<u8>, RpcStatus>>| {
         result.unwrap().unwrap_err().field(NOT_EXECUTED) == Some(UNDELIVERED)
     };
@@ -310,10 +263,7 @@ fn the_status_creates_a_missing_bucket() {
     let mut peer = Peer::new(Some(2));
     assert!(ask(&mut peer).contains("\"num_replicas\":2"));
     let refused = peer.answer(0, ALONE).unwrap().unwrap_err().message;
-    assert!(
-        refused.contains("non-clustered") && refused.contains("`replicas`"),
-        "{refused}"
-    );
+    assert!(refused.contains("non-clustered") && refused.contains("`replicas`"), "{refused}");
 }
 
 proptest! {

@@ -77,29 +77,20 @@ impl Server {
             kind::HEADERS => {
                 assert!(head.has(flag::END_HEADERS) && !head.has(flag::END_STREAM));
                 let highest = self.requests.keys().next_back().copied().unwrap_or(0);
-                assert!(
-                    head.stream % 2 == 1 && head.stream > highest,
-                    "stream identifiers must increase"
-                );
+                assert!(head.stream % 2 == 1 && head.stream > highest, "stream identifiers must increase");
                 let fields = self.table.read(payload);
                 let request = self.requests.entry(head.stream).or_default();
                 request.fields = fields;
             }
             kind::DATA => {
-                let request = self
-                    .requests
-                    .get_mut(&head.stream)
-                    .expect("DATA on an idle stream");
+                let request = self.requests.get_mut(&head.stream).expect("DATA on an idle stream");
                 assert!(!request.ended && request.reset.is_none());
                 request.body.extend_from_slice(payload);
                 request.ended = head.has(flag::END_STREAM);
                 self.data_max = self.data_max.max(payload.len());
             }
             kind::RST_STREAM => {
-                let request = self
-                    .requests
-                    .get_mut(&head.stream)
-                    .expect("an idle stream was reset");
+                let request = self.requests.get_mut(&head.stream).expect("an idle stream was reset");
                 assert_eq!(request.reset, None, "it was reset twice");
                 request.reset = Some(number(payload));
             }

@@ -96,10 +96,8 @@ fn message(number: u64, length: usize) -> Vec<u8> {
 
 impl Simulation {
     fn new(streams_max: u32, window: u32, cut: usize) -> Simulation {
-        let settings = [
-            (setting::MAX_CONCURRENT_STREAMS, streams_max),
-            (setting::INITIAL_WINDOW_SIZE, window),
-        ];
+        let settings =
+            [(setting::MAX_CONCURRENT_STREAMS, streams_max), (setting::INITIAL_WINDOW_SIZE, window)];
         Simulation {
             core: established(&settings),
             server: Server::default(),
@@ -172,11 +170,7 @@ impl Simulation {
             Step::Reset { which, refuse } => {
                 if let Some(stream) = self.pick(which) {
                     self.done.insert(stream);
-                    let code = if refuse {
-                        code::REFUSED_STREAM
-                    } else {
-                        code::CANCEL
-                    };
+                    let code = if refuse { code::REFUSED_STREAM } else { code::CANCEL };
                     if refuse {
                         self.refused.insert(stream);
                     }
@@ -184,11 +178,7 @@ impl Simulation {
                 }
             }
             Step::Window { which, increment } => {
-                let stream = if which.is_multiple_of(2) {
-                    Some(0)
-                } else {
-                    self.pick(which / 2)
-                };
+                let stream = if which.is_multiple_of(2) { Some(0) } else { self.pick(which / 2) };
                 if let Some(stream) = stream {
                     self.grant(stream, increment);
                 }
@@ -232,22 +222,11 @@ impl Simulation {
 
     /// Checks the invariants that the server can observe at any time.
     fn check(&self) {
-        let all: usize = self
-            .server
-            .requests
-            .values()
-            .map(|request| request.body.len())
-            .sum();
-        assert!(
-            all as i64 <= self.granted[&0],
-            "the connection's window is exceeded"
-        );
+        let all: usize = self.server.requests.values().map(|request| request.body.len()).sum();
+        assert!(all as i64 <= self.granted[&0], "the connection's window is exceeded");
         for (stream, request) in &self.server.requests {
             let granted = self.granted.get(stream).copied().unwrap_or(self.window);
-            assert!(
-                request.body.len() as i64 <= granted,
-                "the window of stream {stream} is exceeded"
-            );
+            assert!(request.body.len() as i64 <= granted, "the window of stream {stream} is exceeded");
             let owner = owner_of(&request.fields);
             let whole = &self.requests[owner as usize];
             assert!(whole.starts_with(&request.body), "request of call {owner}");
@@ -260,10 +239,7 @@ impl Simulation {
     fn finish(mut self) {
         let partly_received = self.partly_received();
         for (owner, result) in close(&mut self.core) {
-            assert!(
-                self.ends.insert(owner, result).is_none(),
-                "call {owner} ended twice"
-            );
+            assert!(self.ends.insert(owner, result).is_none(), "call {owner} ended twice");
         }
         for owner in 0..self.keys.len() as u64 {
             let stream = partly_received.get(&owner).copied();

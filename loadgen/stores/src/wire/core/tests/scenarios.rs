@@ -23,10 +23,7 @@ fn a_call_and_its_answer() {
     assert_eq!(fields[3], (":authority", "peer:1"));
     assert_eq!(fields.last(), Some(&("grpc-timeout", "2000000u")));
     assert_eq!(server.settings_acks, 1);
-    assert_eq!(
-        bodies(receive(&mut core, &answer(1, b"yes"))),
-        [(7, b"yes".to_vec())]
-    );
+    assert_eq!(bodies(receive(&mut core, &answer(1, b"yes"))), [(7, b"yes".to_vec())]);
     assert_eq!((core.is_idle(), close(&mut core)), (true, vec![]));
 }
 
@@ -53,11 +50,7 @@ fn calls_to_an_unreachable_server_are_not_sent() {
     }
     assert!(core.is_full(), "the last call is queued");
     let ends = close(&mut core);
-    assert!(
-        ends.iter()
-            .map(|(owner, _)| *owner)
-            .eq(0..=STREAMS_DEFAULT as u64)
-    );
+    assert!(ends.iter().map(|(owner, _)| *owner).eq(0..=STREAMS_DEFAULT as u64));
     assert!(ends.iter().all(|(_, result)| is_not_sent(result)));
     assert!(core.is_spent());
 }
@@ -73,14 +66,7 @@ fn a_call_is_sent_once_its_first_byte_is_written() {
         core.handed_over(length + more);
         let ends = close(&mut core);
         assert!(is_lost(&ends[0].1), "{ends:?}");
-        assert!(
-            if more == 0 {
-                is_not_sent(&ends[1].1)
-            } else {
-                is_lost(&ends[1].1)
-            },
-            "{ends:?}"
-        );
+        assert!(if more == 0 { is_not_sent(&ends[1].1) } else { is_lost(&ends[1].1) }, "{ends:?}");
     }
 }
 
@@ -90,11 +76,7 @@ fn cancelling_removes_unsent_calls_unless_later_headers_depend_on_them() {
     let mut server = Server::default();
     server.take_all(&mut core);
     let [first, a, b, c] = [0, 1, 2, 3].map(|owner| submit(&mut core, owner, &[owner as u8; 100]));
-    assert_eq!(
-        core.cancel(first),
-        Cancelled::MaybeSent,
-        "later headers depend on it"
-    );
+    assert_eq!(core.cancel(first), Cancelled::MaybeSent, "later headers depend on it");
     assert_eq!(core.cancel(b), Cancelled::NotSent);
     server.take(&mut core, 1);
     // One byte of the first call was written, but none of `a`.
@@ -106,10 +88,7 @@ fn cancelling_removes_unsent_calls_unless_later_headers_depend_on_them() {
     assert_eq!(server.requests[&7].body, framed(&[3; 100]));
     // Answers to cancelled calls are ignored.
     assert_eq!(receive(&mut core, &answer(1, b"late")), []);
-    assert_eq!(
-        bodies(receive(&mut core, &answer(7, b"three"))),
-        [(3, b"three".to_vec())]
-    );
+    assert_eq!(bodies(receive(&mut core, &answer(7, b"three"))), [(3, b"three".to_vec())]);
     assert_eq!(core.cancel(c), Cancelled::AlreadyDone);
     // The cancelled calls no longer count against the window.
     assert_eq!(core.window, WINDOW_DEFAULT - 2 * 105);
@@ -144,10 +123,7 @@ fn the_servers_stream_limit_is_respected() {
     server.take_all(&mut core);
     assert_eq!(server.requests.len(), 2);
     let third = keys[2];
-    assert_eq!(
-        bodies(receive(&mut core, &answer(third, b"3"))),
-        [(3, b"3".to_vec())]
-    );
+    assert_eq!(bodies(receive(&mut core, &answer(third, b"3"))), [(3, b"3".to_vec())]);
     server.take_all(&mut core);
     let ends = close(&mut core);
     assert!(ends.len() == 1 && ends[0].0 == 4 && is_lost(&ends[0].1));
@@ -155,10 +131,7 @@ fn the_servers_stream_limit_is_respected() {
 
 #[test]
 fn requests_respect_flow_control_and_use_the_largest_frames() {
-    let mut core = established(&[
-        (setting::INITIAL_WINDOW_SIZE, 0),
-        (setting::MAX_FRAME_SIZE, 20_000),
-    ]);
+    let mut core = established(&[(setting::INITIAL_WINDOW_SIZE, 0), (setting::MAX_FRAME_SIZE, 20_000)]);
     let mut server = Server::default();
     submit(&mut core, 1, &[9; 50_000]);
     server.take_all(&mut core);
@@ -167,15 +140,9 @@ fn requests_respect_flow_control_and_use_the_largest_frames() {
     server.take_all(&mut core);
     assert_eq!(server.requests[&1].body.len(), 1);
     // The window is lowered below what is used, and so negative, and then raised.
-    receive(
-        &mut core,
-        &settings_frame(&[(setting::INITIAL_WINDOW_SIZE, 49_000)]),
-    );
+    receive(&mut core, &settings_frame(&[(setting::INITIAL_WINDOW_SIZE, 49_000)]));
     server.take_all(&mut core);
-    assert_eq!(
-        (server.requests[&1].body.len(), server.data_max),
-        (49_001, 20_000)
-    );
+    assert_eq!((server.requests[&1].body.len(), server.data_max), (49_001, 20_000));
     receive(&mut core, &settings_frame(&[(setting::INITIAL_WINDOW_SIZE, 10)]));
     receive(&mut core, &window_update(1, 48_990));
     server.take_all(&mut core);
@@ -220,25 +187,13 @@ fn goaway_separates_unsent_calls_from_lost_ones() {
     }
     Server::default().take_all(&mut core);
     let ends = receive(&mut core, &goaway(0x7fff_ffff, 0, b""));
-    assert!(
-        ends.len() == 1 && ends[0].0 == 4 && is_not_sent(&ends[0].1),
-        "it was queued"
-    );
+    assert!(ends.len() == 1 && ends[0].0 == 4 && is_not_sent(&ends[0].1), "it was queued");
     assert!(core.is_spent());
     let ends = receive(&mut core, &goaway(3, 11, b"too_many\n"));
-    assert!(
-        ends.len() == 1 && ends[0].0 == 3 && is_not_sent(&ends[0].1),
-        "{ends:?}"
-    );
-    assert_eq!(
-        bodies(receive(&mut core, &answer(1, b"one"))),
-        [(1, b"one".to_vec())]
-    );
+    assert!(ends.len() == 1 && ends[0].0 == 3 && is_not_sent(&ends[0].1), "{ends:?}");
+    assert_eq!(bodies(receive(&mut core, &answer(1, b"one"))), [(1, b"one".to_vec())]);
     let ends = close(&mut core);
-    assert!(
-        ends.len() == 1 && ends[0].0 == 2 && is_lost(&ends[0].1),
-        "{ends:?}"
-    );
+    assert!(ends.len() == 1 && ends[0].0 == 2 && is_lost(&ends[0].1), "{ends:?}");
     let message = ends[0].1.as_ref().unwrap_err().to_string();
     assert_eq!(message, r"gone, after GOAWAY with ENHANCE_YOUR_CALM (too_many\n)");
 }
@@ -264,15 +219,8 @@ fn errors_have_metadata_and_are_never_cached_as_success() {
         submit(&mut core, owner, b"x");
     }
     let begin = [(":status", "200"), ("content-type", "application/grpc+proto")];
-    let end = [
-        ("grpc-status", "9"),
-        ("grpc-message", "not%20now"),
-        ("leader", "n2"),
-    ];
-    let ends = receive(
-        &mut core,
-        &[headers(1, false, &begin), headers(1, true, &end)].concat(),
-    );
+    let end = [("grpc-status", "9"), ("grpc-message", "not%20now"), ("leader", "n2")];
+    let ends = receive(&mut core, &[headers(1, false, &begin), headers(1, true, &end)].concat());
     assert_eq!(status(&ends[0].1), (9, "not now"));
     let Err(CallError::Status(error)) = &ends[0].1 else {
         panic!("{ends:?}");
@@ -280,10 +228,7 @@ fn errors_have_metadata_and_are_never_cached_as_success() {
     assert_eq!(error.field("leader"), Some("n2"));
     // Trailers without headers, twice the same.
     let alone = [&begin[..], &end[..]].concat();
-    let ends = receive(
-        &mut core,
-        &[headers(3, true, &alone), headers(5, true, &alone)].concat(),
-    );
+    let ends = receive(&mut core, &[headers(3, true, &alone), headers(5, true, &alone)].concat());
     assert_eq!(ends.len(), 2);
     assert!(ends.iter().all(|(_, result)| status(result) == (9, "not now")));
 }
@@ -294,26 +239,10 @@ fn invalid_answers_do_not_affect_other_calls() {
     let ok = [(":status", "200"), ("grpc-status", "0")];
     let cases: [(&str, Vec<Vec<u8>>); 8] = [
         ("data before", vec![data(&framed(b"x"), 0)]),
-        (
-            "compressed",
-            vec![leading(1), data(&[1, 0, 0, 0, 0], 0), trailers(1)],
-        ),
-        (
-            "exactly one",
-            vec![
-                leading(1),
-                data(&[framed(b"a"), framed(b"b")].concat(), 0),
-                trailers(1),
-            ],
-        ),
-        (
-            "without a status",
-            vec![leading(1), data(&framed(b"x"), flag::END_STREAM)],
-        ),
-        (
-            "exactly one",
-            vec![leading(1), data(&framed(b"xyz")[..6], 0), trailers(1)],
-        ),
+        ("compressed", vec![leading(1), data(&[1, 0, 0, 0, 0], 0), trailers(1)]),
+        ("exactly one", vec![leading(1), data(&[framed(b"a"), framed(b"b")].concat(), 0), trailers(1)]),
+        ("without a status", vec![leading(1), data(&framed(b"x"), flag::END_STREAM)]),
+        ("exactly one", vec![leading(1), data(&framed(b"xyz")[..6], 0), trailers(1)]),
         ("no message", vec![headers(1, true, &ok)]),
         ("without a status", vec![leading(1), leading(1)]),
         ("empty", vec![raw(kind::HEADERS, flag::END_HEADERS, 1, &[0xbe])]),
@@ -392,10 +321,7 @@ fn padding_priority_continuation_and_informational_headers_are_handled() {
         raw(kind::DATA, 0, 1, &[]),
         trailers(1),
     ];
-    assert_eq!(
-        bodies(receive(&mut core, &bytes.concat())),
-        [(1, b"abc".to_vec())]
-    );
+    assert_eq!(bodies(receive(&mut core, &bytes.concat())), [(1, b"abc".to_vec())]);
 }
 
 #[test]
@@ -422,18 +348,10 @@ fn pings_are_answered_and_the_window_is_updated() {
 fn frames_of_unknown_streams_are_ignored() {
     let mut core = established(&[]);
     submit(&mut core, 1, b"x");
-    let strange = [
-        answer(2, b"even"),
-        answer(0, b"none"),
-        answer(99, b"idle"),
-        reset(2, 0),
-        window_update(2, 5),
-    ];
+    let strange =
+        [answer(2, b"even"), answer(0, b"none"), answer(99, b"idle"), reset(2, 0), window_update(2, 5)];
     assert_eq!(receive(&mut core, &strange.concat()), []);
-    assert_eq!(
-        bodies(receive(&mut core, &answer(1, b"ours"))),
-        [(1, b"ours".to_vec())]
-    );
+    assert_eq!(bodies(receive(&mut core, &answer(1, b"ours"))), [(1, b"ours".to_vec())]);
 }
 
 #[test]
@@ -443,25 +361,13 @@ fn protocol_violations_end_the_connection() {
         ("padding", raw(kind::DATA, flag::PADDED, 1, &[9])),
         ("padding", raw(kind::HEADERS, flag::PRIORITY, 1, &[0; 3])),
         ("without a header block", raw(kind::CONTINUATION, 0, 1, b"x")),
-        (
-            "interrupted",
-            [raw(kind::HEADERS, 0, 1, &[]), raw(kind::PING, 0, 0, &[0; 8])].concat(),
-        ),
-        (
-            "another stream",
-            [raw(kind::HEADERS, 0, 1, &[]), raw(kind::CONTINUATION, 0, 3, &[])].concat(),
-        ),
+        ("interrupted", [raw(kind::HEADERS, 0, 1, &[]), raw(kind::PING, 0, 0, &[0; 8])].concat()),
+        ("another stream", [raw(kind::HEADERS, 0, 1, &[]), raw(kind::CONTINUATION, 0, 3, &[])].concat()),
         ("push is disabled", raw(kind::PUSH_PROMISE, 0, 1, &[0; 8])),
         ("PING", raw(kind::PING, 0, 0, &[0; 7])),
         ("SETTINGS", raw(kind::SETTINGS, 0, 0, &[0; 5])),
-        (
-            "frame size of 1 bytes",
-            settings_frame(&[(setting::MAX_FRAME_SIZE, 1)]),
-        ),
-        (
-            "window",
-            settings_frame(&[(setting::INITIAL_WINDOW_SIZE, 1 << 31)]),
-        ),
+        ("frame size of 1 bytes", settings_frame(&[(setting::MAX_FRAME_SIZE, 1)])),
+        ("window", settings_frame(&[(setting::INITIAL_WINDOW_SIZE, 1 << 31)])),
         ("overflow", window_update(0, 0x7fff_ffff)),
         ("GOAWAY", raw(kind::GOAWAY, 0, 0, &[0; 7])),
         ("RST_STREAM", raw(kind::RST_STREAM, 0, 1, &[0; 3])),

@@ -19,11 +19,7 @@ pub(super) struct Table {
 
 impl Default for Table {
     fn default() -> Table {
-        Table {
-            entries: VecDeque::new(),
-            size_max: 4096,
-            announced: None,
-        }
+        Table { entries: VecDeque::new(), size_max: 4096, announced: None }
     }
 }
 
@@ -51,11 +47,7 @@ impl Table {
             } else {
                 let kept = first & 0x40 != 0;
                 let index = integer(&mut rest, if kept { 6 } else { 4 });
-                let name = if index == 0 {
-                    text(&mut rest)
-                } else {
-                    self.entry(index).0
-                };
+                let name = if index == 0 { text(&mut rest) } else { self.entry(index).0 };
                 let field = (name, text(&mut rest));
                 if kept {
                     self.evict(size_of(&field));
@@ -73,8 +65,7 @@ impl Table {
             return ((*name).to_owned(), (*value).to_owned());
         }
         let kept = self.entries.get(index - 1 - STATIC.len());
-        kept.unwrap_or_else(|| panic!("the table has no entry {index}"))
-            .clone()
+        kept.unwrap_or_else(|| panic!("the table has no entry {index}")).clone()
     }
 
     /// Makes room for `more` bytes. (The client never needs this.)

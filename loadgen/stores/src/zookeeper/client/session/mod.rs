@@ -101,18 +101,11 @@ impl Session {
         self.last = self.last.checked_add(1).unwrap_or(1);
         let message = match &purpose {
             Purpose::Status(_) | Purpose::Sync => Message::Sync,
-            Purpose::RefusedWrite => Message::Set {
-                path: &self.parent,
-                value: None,
-                version: NO_VERSION,
-            },
+            Purpose::RefusedWrite => Message::Set { path: &self.parent, value: None, version: NO_VERSION },
             Purpose::Operation(_, operation) => operation.message(),
         };
         message.write(self.last, out);
-        self.pending.push_back(Pending {
-            xid: self.last,
-            purpose,
-        });
+        self.pending.push_back(Pending { xid: self.last, purpose });
     }
 
     fn connected(&mut self, message: &[u8], out: &mut Vec<u8>) -> Result<Received, Malformed> {
@@ -139,10 +132,7 @@ impl Session {
 
     fn answered(&mut self, message: &[u8], out: &mut Vec<u8>) -> Result<Received, Malformed> {
         let answer = Answer::read(message)?;
-        let pending = self
-            .pending
-            .pop_front()
-            .filter(|pending| pending.xid == answer.xid);
+        let pending = self.pending.pop_front().filter(|pending| pending.xid == answer.xid);
         let pending =
             pending.ok_or_else(|| Malformed("the server sent an answer without a request".into()))?;
         let failed = |error: i32| RpcStatus::of_store(errors::message(error));
@@ -247,9 +237,8 @@ impl<'a> Response<'a> {
     }
 
     pub(super) fn parse(body: &'a [u8]) -> Result<Response<'a>, Malformed> {
-        let (is_write, message) = body
-            .split_first()
-            .ok_or_else(|| Malformed("the answer is empty".into()))?;
+        let (is_write, message) =
+            body.split_first().ok_or_else(|| Malformed("the answer is empty".into()))?;
         let (is_write, answer) = (*is_write != 0, Answer::read(message)?);
         let value = match answer.error {
             OK if !is_write => answer.value()?,
@@ -258,11 +247,7 @@ impl<'a> Response<'a> {
         };
         Ok(Response {
             is_write,
-            index: if is_write || value.is_some() {
-                answer.stat()?.changed
-            } else {
-                answer.zxid
-            },
+            index: if is_write || value.is_some() { answer.stat()?.changed } else { answer.zxid },
             value,
             term: answer.zxid >> 32,
         })

@@ -29,23 +29,13 @@ fn answer(xid: i32, error: i32, body: &[u8]) -> Vec<u8> {
 }
 
 fn stat(version: i32) -> Vec<u8> {
-    let fields = [
-        &[0; 8][..],
-        &CHANGED.to_be_bytes(),
-        &[0; 16],
-        &version.to_be_bytes(),
-    ];
+    let fields = [&[0; 8][..], &CHANGED.to_be_bytes(), &[0; 16], &version.to_be_bytes()];
     [&fields.concat()[..], &[0; 32]].concat()
 }
 
 fn node(value: Option<&str>, version: i32) -> Vec<u8> {
     let length = value.map_or(-1, |value| value.len() as i32);
-    [
-        &length.to_be_bytes(),
-        value.unwrap_or_default().as_bytes(),
-        &stat(version),
-    ]
-    .concat()
+    [&length.to_be_bytes(), value.unwrap_or_default().as_bytes(), &stat(version)].concat()
 }
 
 fn open(before_read: BeforeRead) -> Session {
@@ -57,10 +47,7 @@ fn open(before_read: BeforeRead) -> Session {
 }
 
 fn request(call: &Call, serializable: bool) -> Request {
-    Request::Call {
-        call: call.clone(),
-        serializable,
-    }
+    Request::Call { call: call.clone(), serializable }
 }
 
 /// Takes the messages out of `out`, as text: the operation and the expected version.
@@ -91,11 +78,7 @@ fn check(call: &Call, steps: &[(&str, i32, Vec<u8>)], expected: Outcome) {
         let answer = answer(xid, *error, body);
         let (length, received) = session.receive(&answer, &mut out).unwrap().unwrap();
         assert_eq!(length, answer.len());
-        if let Received::Result {
-            number: 0,
-            result: ended,
-        } = received
-        {
+        if let Received::Result { number: 0, result: ended } = received {
             result = Some(ended.unwrap());
         }
     }
@@ -108,10 +91,7 @@ fn check(call: &Call, steps: &[(&str, i32, Vec<u8>)], expected: Outcome) {
 
 #[test]
 fn a_put_creates_what_is_missing() {
-    let put = Call::Put {
-        key: "k".into(),
-        value: "v".into(),
-    };
+    let put = Call::Put { key: "k".into(), value: "v".into() };
     let steps = [
         ("set -1", NO_NODE, vec![]),
         ("create", NO_NODE, vec![]),
@@ -124,11 +104,7 @@ fn a_put_creates_what_is_missing() {
 }
 
 fn cas(expected: Option<&str>) -> Call {
-    Call::Cas {
-        key: "k".into(),
-        expected: expected.map(str::to_owned),
-        value: "new".into(),
-    }
+    Call::Cas { key: "k".into(), expected: expected.map(str::to_owned), value: "new".into() }
 }
 
 #[test]
@@ -149,22 +125,12 @@ fn a_compare_and_swap_writes_only_on_the_version_that_it_has_read() {
 
 #[test]
 fn what_changes_nothing_is_read_after_a_refused_write() {
-    let steps = [
-        ("get", OK, node(Some("old"), 1)),
-        ("set -2", BAD_VERSION, vec![]),
-        ("get", OK, node(Some("b"), 2)),
-    ];
-    let mismatch = Outcome::Mismatch {
-        current: Some("b".into()),
-        index: CHANGED,
-    };
+    let steps =
+        [("get", OK, node(Some("old"), 1)), ("set -2", BAD_VERSION, vec![]), ("get", OK, node(Some("b"), 2))];
+    let mismatch = Outcome::Mismatch { current: Some("b".into()), index: CHANGED };
     check(&cas(Some("a")), &steps, mismatch);
     let delete = Call::Delete { key: "k".into() };
-    let steps = [
-        ("get", NO_NODE, vec![]),
-        ("set -2", NO_NODE, vec![]),
-        ("get", OK, node(None, 2)),
-    ];
+    let steps = [("get", NO_NODE, vec![]), ("set -2", NO_NODE, vec![]), ("get", OK, node(None, 2))];
     let (index, existed) = (ZXID, false);
     check(&delete, &steps, Outcome::Deleted { index, existed });
     let steps = [("get", OK, node(Some(""), 2)), ("set 2", OK, stat(3))];
@@ -188,10 +154,7 @@ fn only_the_first_read_of_a_write_leaves_no_doubt() {
         has_only_read.push(session.has_only_read(0));
     }
     assert_eq!(has_only_read, [true, false, false, false]);
-    let put = Call::Put {
-        key: "k".into(),
-        value: "v".into(),
-    };
+    let put = Call::Put { key: "k".into(), value: "v".into() };
     session.request(1, &request(&put, false), &mut out);
     assert!(!session.has_only_read(1));
 }
@@ -199,12 +162,7 @@ fn only_the_first_read_of_a_write_leaves_no_doubt() {
 #[test]
 fn a_read_counts_only_if_the_write_before_it_was_refused_by_a_majority() {
     const NO_AUTH: i32 = -102;
-    for (refusal, counts) in [
-        (BAD_VERSION, true),
-        (NO_NODE, true),
-        (NO_AUTH, false),
-        (OK, false),
-    ] {
+    for (refusal, counts) in [(BAD_VERSION, true), (NO_NODE, true), (NO_AUTH, false), (OK, false)] {
         let (mut session, mut out) = (open(BeforeRead::RefusedWrite), Vec::new());
         session.request(0, &request(&Call::Get { key: "k".into() }, false), &mut out);
         assert_eq!(sent(&mut out), ["set -2", "get"]);
@@ -233,10 +191,7 @@ fn a_read_fails_with_its_sync() {
             results.push((number, result.map_err(|status| status.message).err()));
         }
     }
-    assert_eq!(
-        results,
-        [(0, Some("CONNECTIONLOSS".into())), (1, None), (2, None)]
-    );
+    assert_eq!(results, [(0, Some("CONNECTIONLOSS".into())), (1, None), (2, None)]);
 }
 
 #[test]

@@ -10,12 +10,7 @@ fn next(ledger: &mut Ledger) -> Option<FollowUp> {
 
 fn search(budget: Duration, took: Duration, is_interrupted: bool) -> Search {
     let reproduction = Reproduction::NotReproduced { runs: 1 };
-    Search {
-        reproduction,
-        budget,
-        took,
-        is_interrupted,
-    }
+    Search { reproduction, budget, took, is_interrupted }
 }
 
 #[test]
@@ -29,14 +24,8 @@ fn only_a_search_that_was_cut_short_is_repeated() {
     let mut after = resumed(&before, 30 * SECOND);
     assert_eq!(next(&mut after), Some(Examine(1)));
     assert_eq!(next(&mut after), None);
-    assert_eq!(
-        after.begin_shrinking(1, 100 * SECOND, ZERO, true),
-        Some(30 * SECOND)
-    );
-    assert!(
-        next(&mut resumed(&after, 31 * SECOND)).is_some(),
-        "killed during the search"
-    );
+    assert_eq!(after.begin_shrinking(1, 100 * SECOND, ZERO, true), Some(30 * SECOND));
+    assert!(next(&mut resumed(&after, 31 * SECOND)).is_some(), "killed during the search");
 }
 
 #[test]
@@ -44,24 +33,11 @@ fn runs_and_shrinking_keep_to_the_time() {
     let mut ledger = ledger();
     add(&mut ledger, VIOLATION, 0, true);
     assert_eq!(ledger.time_for_load(30 * SECOND), Some(25 * SECOND));
-    assert_eq!(
-        ledger.time_for_load(12 * SECOND),
-        None,
-        "too short for its episodes"
-    );
-    assert_eq!(
-        ledger.begin_shrinking(0, 100 * SECOND, ZERO, false),
-        Some(20 * SECOND)
-    );
+    assert_eq!(ledger.time_for_load(12 * SECOND), None, "too short for its episodes");
+    assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, ZERO, false), Some(20 * SECOND));
     ledger.end_shrinking(0, search(20 * SECOND, 16 * SECOND, false));
-    assert_eq!(
-        ledger.begin_shrinking(0, 100 * SECOND, ZERO, false),
-        Some(12 * SECOND)
-    );
-    assert_eq!(
-        ledger.begin_shrinking(0, 5 * SECOND, ZERO, true),
-        Some(5 * SECOND)
-    );
+    assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, ZERO, false), Some(12 * SECOND));
+    assert_eq!(ledger.begin_shrinking(0, 5 * SECOND, ZERO, true), Some(5 * SECOND));
     assert_eq!(ledger.begin_shrinking(0, ZERO, 60 * SECOND, true), Some(ZERO));
     assert_eq!(ledger.begin_shrinking(0, ZERO, ZERO, true), None);
     let why = NotShrunk::HuntOver;
@@ -77,11 +53,7 @@ fn a_missed_deadline_outlasts_a_stop_during_its_repetition_and_is_decided_by_tha
         assert_eq!([(); 2].map(|()| next(&mut before)), [Some(Repeat(1)), None]);
         let mut after = resumed(&before, SECOND);
         assert!(after.record(SECOND).paths().any(|path| path == "runs/1"));
-        assert_eq!(
-            after.next_follow_up(ZERO, false),
-            Some(Repeat(1)),
-            "the first failure gets overtime"
-        );
+        assert_eq!(after.next_follow_up(ZERO, false), Some(Repeat(1)), "the first failure gets overtime");
         add_run(&mut after, alone, 0, true, Made::Alone(1));
         after.end_repetition(SECOND);
         let hunt = after.record(SECOND);
@@ -105,10 +77,7 @@ fn with_finds_from_a_fast_clock() -> Ledger {
 fn a_missed_deadline_from_a_fast_clock_waits_for_no_safety_violation() {
     let mut ledger = with_finds_from_a_fast_clock();
     let take_three = |ledger: &mut Ledger| [(); 3].map(|()| next(ledger));
-    assert_eq!(
-        take_three(&mut ledger),
-        [Some(Examine(0)), Some(Examine(2)), None]
-    );
+    assert_eq!(take_three(&mut ledger), [Some(Examine(0)), Some(Examine(2)), None]);
     ledger.end_follow_up(2);
     assert_eq!(take_three(&mut ledger), [Some(Examine(3)), None, None]);
 }
@@ -143,10 +112,7 @@ fn a_try_that_has_missed_its_deadline_beside_others_is_decided_by_its_repetition
         assert_eq!(after.next_follow_up(ZERO, false), Some(Repeat(2)));
         add_run(&mut after, alone, 1, true, Made::Alone(2));
         let find = after.find(0);
-        assert_eq!(
-            (accuses(find), find.beside_others().is_none()),
-            (accuses_store, accuses_store)
-        );
+        assert_eq!((accuses(find), find.beside_others().is_none()), (accuses_store, accuses_store));
         assert_eq!(after.next_run(SECOND), Some((3, 103)));
     }
 }
@@ -189,10 +155,7 @@ fn only_the_first_find_that_accuses_the_store_is_shrunk_after_the_end() {
     add_run(&mut ledger, LIVENESS, 0, true, Made::OnFastClock);
     add(&mut ledger, VIOLATION, 0, true);
     add(&mut ledger, VIOLATION, 1, true);
-    assert_eq!(
-        [0, 1, 2].map(|find| ledger.is_first_to_shrink(find)),
-        [false, true, false]
-    );
+    assert_eq!([0, 1, 2].map(|find| ledger.is_first_to_shrink(find)), [false, true, false]);
 }
 
 #[test]

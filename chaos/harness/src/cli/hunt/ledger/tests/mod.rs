@@ -60,16 +60,8 @@ fn add_run(
     made: Made,
 ) -> Entry {
     let episode = |name: &str| format!("- {{ name: {name}, steps: [kill: {{ target: n1, for: 1s }}] }}\n");
-    let text = format!(
-        "name: a\nduration: 9s\nepisodes:\n{}{}",
-        episode("one"),
-        episode("two")
-    );
-    let began = if let Made::At(second) = made {
-        second * SECOND
-    } else {
-        ZERO
-    };
+    let text = format!("name: a\nduration: 9s\nepisodes:\n{}{}", episode("one"), episode("two"));
+    let began = if let Made::At(second) = made { second * SECOND } else { ZERO };
     let (number, seed) = match made {
         Made::Alone(number) => (number, 0),
         Made::AsTryOf(_) => (ledger.new_number(), 0),
@@ -87,11 +79,7 @@ fn add_run(
         number,
         seed,
         scenario: &scenario,
-        verdict: &Verdict {
-            outcome,
-            reason: format!("{}\ndetail", outcome.name()),
-            checks: vec![check],
-        },
+        verdict: &Verdict { outcome, reason: format!("{}\ndetail", outcome.name()), checks: vec![check] },
         exploration: &Exploration {
             situations: reaches.then_some(("possible", 2)).into_iter().collect(),
             suspect: Some(suspect),
@@ -142,27 +130,11 @@ fn only_a_hunt_that_reached_all_it_can_is_a_pass() {
         (&[(SAFETY_ONLY, true)], Time, Outcome::Inconclusive),
         (&[], Time, Outcome::Inconclusive),
         (&[(PASS, false)], Time, Outcome::Inconclusive),
-        (
-            &[(PASS, false), (INCONCLUSIVE, true)],
-            Time,
-            Outcome::Inconclusive,
-        ),
-        (
-            &[(PASS, true), (INCONCLUSIVE, true), (ERROR, false)],
-            Time,
-            Outcome::Inconclusive,
-        ),
+        (&[(PASS, false), (INCONCLUSIVE, true)], Time, Outcome::Inconclusive),
+        (&[(PASS, true), (INCONCLUSIVE, true), (ERROR, false)], Time, Outcome::Inconclusive),
         (&[(ERROR, false)], Time, Outcome::Error),
-        (
-            &[(PASS, true), (ERROR, false), (ERROR, false), (ERROR, false)],
-            Time,
-            Outcome::Error,
-        ),
-        (
-            &[(PASS, true), ((Outcome::Interrupted, CheckStatus::Pass), false)],
-            Time,
-            Outcome::Inconclusive,
-        ),
+        (&[(PASS, true), (ERROR, false), (ERROR, false), (ERROR, false)], Time, Outcome::Error),
+        (&[(PASS, true), ((Outcome::Interrupted, CheckStatus::Pass), false)], Time, Outcome::Inconclusive),
         (&[(PASS, true)], Interrupted, Outcome::Interrupted),
         (&[(PASS, true)], Unfinished, Outcome::Interrupted),
         (&[(VIOLATION, false)], Interrupted, Outcome::Violation),
@@ -179,14 +151,7 @@ fn only_a_hunt_that_reached_all_it_can_is_a_pass() {
 #[test]
 fn finds_are_grouped_by_check_and_pattern_and_keep_their_first_run() {
     let mut ledger = ledger();
-    let runs = [
-        (PASS, 0),
-        (ALLOWED, 0),
-        (ALLOWED, 1),
-        (VIOLATION, 0),
-        (VIOLATION, 0),
-        (VIOLATION, 1),
-    ];
+    let runs = [(PASS, 0), (ALLOWED, 0), (ALLOWED, 1), (VIOLATION, 0), (VIOLATION, 0), (VIOLATION, 1)];
     let entries = runs.map(|(run, suspect)| add(&mut ledger, run, suspect, true));
     let with_data = entries.each_ref().map(|entry| entry.keeps_data);
     assert_eq!(with_data, [false, false, false, true, false, false]);
@@ -194,22 +159,10 @@ fn finds_are_grouped_by_check_and_pattern_and_keep_their_first_run() {
     assert_eq!(kept, [false, true, false, true, false, true]);
     let hunt = ledger.record(SECOND);
     let finds = hunt.finds.iter();
-    let finds: Vec<_> = finds
-        .map(|find| (find.pattern.as_deref(), find.runs, find.folder.as_str()))
-        .collect();
-    assert_eq!(
-        finds,
-        [
-            (Some("one"), 2, "runs/4"),
-            (Some("two"), 1, "runs/6"),
-            (None, 2, "runs/2")
-        ]
-    );
-    assert!(
-        hunt.reason.starts_with("violation\n2 finds: 3 of 6 runs failed"),
-        "{}",
-        hunt.reason
-    );
+    let finds: Vec<_> =
+        finds.map(|find| (find.pattern.as_deref(), find.runs, find.folder.as_str())).collect();
+    assert_eq!(finds, [(Some("one"), 2, "runs/4"), (Some("two"), 1, "runs/6"), (None, 2, "runs/2")]);
+    assert!(hunt.reason.starts_with("violation\n2 finds: 3 of 6 runs failed"), "{}", hunt.reason);
     let undecided = [(); 5].map(|()| add(&mut ledger, INCONCLUSIVE, 0, true).is_kept);
     assert_eq!(undecided, [true, true, true, false, false]);
 }
@@ -236,23 +189,10 @@ fn runs_under_way_are_repeated_first_with_their_time_and_counted_once() {
         assert!(!add(&mut after, run, 0, true).is_kept);
     }
     let hunt = after.record(20 * SECOND);
-    assert_eq!(
-        Vec::from_iter(hunt.runs.iter().map(|run| run.seed)),
-        [101, 102, 103, 104, 105]
-    );
-    assert_eq!(
-        (
-            hunt.counts.runs(),
-            hunt.counts.situations[0].count,
-            hunt.finds[0].runs
-        ),
-        (5, 10, 2)
-    );
+    assert_eq!(Vec::from_iter(hunt.runs.iter().map(|run| run.seed)), [101, 102, 103, 104, 105]);
+    assert_eq!((hunt.counts.runs(), hunt.counts.situations[0].count, hunt.finds[0].runs), (5, 10, 2));
     let checkpoint = hunt.checkpoint.unwrap();
-    assert_eq!(
-        (checkpoint.open_runs, checkpoint.lost),
-        (vec![], to_nanos(8 * SECOND))
-    );
+    assert_eq!((checkpoint.open_runs, checkpoint.lost), (vec![], to_nanos(8 * SECOND)));
 }
 
 #[test]
@@ -261,23 +201,14 @@ fn a_resumed_hunt_refuses_another_version_of_its_store() {
     ledger.name_store("etcd 3.4.23".to_owned()).unwrap();
     ledger.hunt.counts.resumed = 1;
     ledger.name_store("etcd".to_owned()).unwrap();
-    assert!(
-        ledger
-            .name_store("etcd 3.5.0".to_owned())
-            .unwrap_err()
-            .contains("began in etcd 3.4.23")
-    );
+    assert!(ledger.name_store("etcd 3.5.0".to_owned()).unwrap_err().contains("began in etcd 3.4.23"));
 }
 
 #[test]
 fn record_and_page_do_not_grow_with_the_runs() {
     let mut ledger = ledger();
     let mut sizes_after = |rounds| {
-        for (run, round) in [PASS, VIOLATION, ALLOWED, INCONCLUSIVE]
-            .into_iter()
-            .cycle()
-            .zip(0..rounds)
-        {
+        for (run, round) in [PASS, VIOLATION, ALLOWED, INCONCLUSIVE].into_iter().cycle().zip(0..rounds) {
             add(&mut ledger, run, round % 3, true);
         }
         let hunt = ledger.record(SECOND);
@@ -289,10 +220,7 @@ fn record_and_page_do_not_grow_with_the_runs() {
     };
     let (early, late) = (sizes_after(250), sizes_after(750));
     // Only numbers get longer.
-    assert!(
-        early.iter().zip(late).all(|(early, late)| late < early + 50),
-        "{early:?}, {late:?}"
-    );
+    assert!(early.iter().zip(late).all(|(early, late)| late < early + 50), "{early:?}, {late:?}");
 }
 
 #[test]
@@ -305,16 +233,9 @@ fn a_deadline_that_was_missed_only_beside_others_is_kept_and_is_neither_a_find_n
     ledger.end(HuntEnd::Time);
     let hunt = ledger.record(60 * SECOND);
     assert!(hunt.finds.is_empty() && hunt.outcome == Outcome::Inconclusive);
-    assert!(
-        hunt.reason.starts_with("5 runs missed a deadline"),
-        "{}",
-        hunt.reason
-    );
+    assert!(hunt.reason.starts_with("5 runs missed a deadline"), "{}", hunt.reason);
     let summary = reports::hunt_summary(&hunt, "".as_ref(), loadgen::screen::ColorMode::Never);
-    assert!(
-        summary.contains("35 proven, 2,100 an hour") && summary.contains("starting 100 %"),
-        "{summary}"
-    );
+    assert!(summary.contains("35 proven, 2,100 an hour") && summary.contains("starting 100 %"), "{summary}");
 }
 
 #[test]
@@ -343,10 +264,7 @@ fn a_deadline_that_was_missed_on_a_fast_clock_accuses_only_with_the_real_one() {
         expect(&ledger, on_fast_clock, "no run alone has confirmed it");
         expect(&ledger, on_fast_clock, "runs/9/report.html");
         assert!(ledger.record(SECOND).paths().any(|path| path == "runs/9"));
-        assert_eq!(
-            [(); 2].map(|()| add(&mut ledger, run, 0, true).is_kept),
-            [true, false]
-        );
+        assert_eq!([(); 2].map(|()| add(&mut ledger, run, 0, true).is_kept), [true, false]);
         expect(&ledger, run.0, "shows on the real clock too");
     }
 }
@@ -366,18 +284,9 @@ fn the_first_inconclusive_proof_of_a_check_is_kept_after_any_number_of_inconclus
 fn errors_end_a_hunt_only_if_their_runs_came_one_after_the_other() {
     for (runs, end) in [
         (&[(ERROR, 0), (ERROR, 1), (ERROR, 2)][..], HuntEnd::Error),
-        (
-            &[(ERROR, 0), (ERROR, 0), (ERROR, 0), (ERROR, 1)],
-            HuntEnd::Unfinished,
-        ),
-        (
-            &[(ERROR, 0), (ERROR, 0), (ERROR, 1), (ERROR, 1), (ERROR, 2)],
-            HuntEnd::Error,
-        ),
-        (
-            &[(ERROR, 0), (ERROR, 1), (PASS, 2), (ERROR, 3)],
-            HuntEnd::Unfinished,
-        ),
+        (&[(ERROR, 0), (ERROR, 0), (ERROR, 0), (ERROR, 1)], HuntEnd::Unfinished),
+        (&[(ERROR, 0), (ERROR, 0), (ERROR, 1), (ERROR, 1), (ERROR, 2)], HuntEnd::Error),
+        (&[(ERROR, 0), (ERROR, 1), (PASS, 2), (ERROR, 3)], HuntEnd::Unfinished),
     ] {
         let mut ledger = ledger();
         for (run, second) in runs {
