@@ -106,7 +106,7 @@ run_step() {
     set +m
     trap - INT TERM HUP
     failures=0
-    packages git pkg-config libssl-dev python3
+    packages git python3
     "step_${1//-/_}"
     [ "$failures" -eq 0 ]
 }

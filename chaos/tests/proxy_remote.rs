@@ -88,7 +88,6 @@ async fn a_server_that_exits_causes_an_error_and_no_panic() {
     proxy.shutdown().await;
 }
 
-#[cfg(feature = "toxiproxy")]
 #[tokio::test]
 async fn a_panic_in_the_client_is_caught_and_the_next_call_works() {
     // The server answers all calls until a toxic is added, and then closes the connection. The client crate panics
@@ -103,7 +102,6 @@ async fn a_panic_in_the_client_is_caught_and_the_next_call_works() {
     proxy.shutdown().await;
 }
 
-#[cfg(feature = "toxiproxy")]
 async fn server_that_hangs_up_on_toxics() -> (SocketAddr, JoinSet<()>) {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     let proxy = r#"{"name":"p","listen":"127.0.0.1:1","upstream":"127.0.0.1:9","enabled":true,"toxics":[]}"#;
@@ -205,7 +203,6 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
     host.shutdown().await;
 }
 
-#[cfg(feature = "toxiproxy")]
 #[tokio::test]
 async fn toxiproxy_rust_makes_every_call_that_it_can() {
     let host = harness::proxy::Embedded::new(1);

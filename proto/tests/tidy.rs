@@ -47,6 +47,7 @@ fn the_top_level_holds_nothing_else() {
         ".ci",
         ".config",
         ".git",
+        ".git-blame-ignore-revs",
         ".github",
         ".gitignore",
         ".rustfmt.toml",
@@ -323,21 +324,33 @@ fn programs_print_through_edges() {
     }
 }
 
-/// It is the one library for strangers, who build all that it needs.
-#[test]
-fn the_checker_builds_at_most_26_crates() {
+/// The crates that Cargo builds with these options, each with its version and its features.
+fn crates(options: &[&str]) -> BTreeSet<String> {
     let tree = Command::new(env!("CARGO"))
-        .args(["tree", "--offline", "--locked", "--package=checker"])
-        .args(["--edges=normal,build", "--prefix=none"])
-        // It is to be counted with its own features.
-        .env_remove("CARGO_RESOLVER_FEATURE_UNIFICATION")
+        .args(["tree", "--offline", "--locked", "--prefix=none", "--format={p} {f}"])
+        .args(options)
         .current_dir(root())
         .output()
         .unwrap();
     assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
     let tree = String::from_utf8(tree.stdout).unwrap();
-    let crates: BTreeSet<&str> = tree.lines().filter_map(|line| line.split(" (").next()).collect();
+    tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+}
+
+/// It is the one library for strangers, who build all that it needs.
+#[test]
+fn the_checker_builds_at_most_26_crates() {
+    let crates = crates(&["--package=checker", "--edges=normal,build"]);
     assert!((2..=26).contains(&crates.len()), "{} crates: {crates:?}", crates.len());
+}
+
+/// A crate that gets further features from the tests is compiled again, and with it everything above it.
+#[test]
+fn tests_compile_no_library_again() {
+    let of_tests = crates(&["--edges=normal,build,dev"]);
+    let mut again = crates(&["--edges=normal,build"]);
+    again.retain(|name| !of_tests.contains(name) && !name.starts_with("testkit "));
+    assert!(again.is_empty(), "{again:?}: turn on in chaos/Cargo.toml what the tests turn on");
 }
 
 /// A source file without comments and without the tests at its end.

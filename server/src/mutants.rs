@@ -11,7 +11,7 @@
 //! `--mutant` does not know them. `WHITEWATER_MUTANT` does.
 
 /// Whether one of these bugs is planted.
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 macro_rules! mutant {
     ($($id:ident),+) => {
         ($($crate::mutants::is_planted($crate::mutants::Mutant::$id))||+)
@@ -19,7 +19,7 @@ macro_rules! mutant {
 }
 
 /// Whether one of these bugs is planted: never, in this build.
-#[cfg(not(feature = "mutants"))]
+#[cfg(not(any(debug_assertions, feature = "mutants")))]
 macro_rules! mutant {
     ($($id:ident),+) => {
         false
@@ -27,7 +27,7 @@ macro_rules! mutant {
 }
 
 /// Whether this held-out bug is planted.
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 macro_rules! held_out {
     ($id:ident) => {
         $crate::mutants::bug::HeldOut::$id.is_planted()
@@ -35,7 +35,7 @@ macro_rules! held_out {
 }
 
 /// Whether this held-out bug is planted: never, in this build.
-#[cfg(not(feature = "mutants"))]
+#[cfg(not(any(debug_assertions, feature = "mutants")))]
 macro_rules! held_out {
     ($id:ident) => {
         false
@@ -44,9 +44,9 @@ macro_rules! held_out {
 
 /// Whether any bug is planted for the current thread.
 pub(crate) fn is_any_planted() -> bool {
-    #[cfg(feature = "mutants")]
+    #[cfg(any(debug_assertions, feature = "mutants"))]
     return bug::Bug::all().any(bug::Bug::is_planted);
-    #[cfg(not(feature = "mutants"))]
+    #[cfg(not(any(debug_assertions, feature = "mutants")))]
     false
 }
 
@@ -61,14 +61,14 @@ impl bug::Bug {
     }
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 pub use planted::*;
 
-#[cfg(not(feature = "mutants"))]
+#[cfg(not(any(debug_assertions, feature = "mutants")))]
 pub use none::*;
 
 /// A build without planted bugs.
-#[cfg(not(feature = "mutants"))]
+#[cfg(not(any(debug_assertions, feature = "mutants")))]
 mod none {
     /// This build has no planted bugs.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,7 +108,7 @@ mod none {
     pub fn plant_here(_: &[Mutant]) {}
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 mod planted {
     use std::cell::Cell;
     use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -344,7 +344,7 @@ mod planted {
 }
 
 /// All bugs of a build without any.
-#[cfg(not(feature = "mutants"))]
+#[cfg(not(any(debug_assertions, feature = "mutants")))]
 pub(crate) mod bug {
     /// This build has no planted bugs.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -384,7 +384,7 @@ pub(crate) mod bug {
 }
 
 /// All bugs: the released ones and the held-out ones.
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 pub(crate) mod bug {
     use clap::ValueEnum;
     use clap::builder::PossibleValue;

@@ -60,7 +60,7 @@ fn a_disk_that_is_full_before_the_first_frame_of_a_segment_leaves_the_last_frame
 }
 
 /// If the last frame is removed as well, term and vote are lost with it.
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 #[test]
 fn a_log_without_its_last_frame_is_not_believed_to_be_whole() {
     use server::mutants::{Mutant, plant_here};

@@ -50,7 +50,6 @@ pub(crate) fn watch_process() {
 }
 
 /// Exempts this thread, which calls a library that reports errors by panicking.
-#[cfg(feature = "toxiproxy")]
 pub(crate) fn ignore_this_thread() {
     IS_IGNORED.set(true);
 }

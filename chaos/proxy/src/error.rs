@@ -85,17 +85,6 @@ pub enum ProxyError {
         /// The client library's error.
         why: String,
     },
-    /// The environment would send the calls to an HTTP proxy.
-    #[error(
-        "{variable} would redirect calls to the toxiproxy server at {ip}; add {ip} to NO_PROXY \
-         (as an address: host names and `*` have no effect here) or unset {variable}"
-    )]
-    EnvironmentProxy {
-        /// The variable that sets the HTTP proxy.
-        variable: String,
-        /// The address that `NO_PROXY` must contain.
-        ip: String,
-    },
     /// The remote server rejected the call.
     #[error("toxiproxy at {server} refused to {action}: HTTP status {status}: {body}")]
     Refused {

@@ -143,7 +143,7 @@ pub async fn run(
     mut listening: impl FnMut(String),
     stop: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
-    #[cfg(feature = "mutants")]
+    #[cfg(any(debug_assertions, feature = "mutants"))]
     plant_bugs(&args)?;
     args.check().map_err(NodeError::Usage)?;
     let token = args.admin_token_file.as_deref().map(Token::read).transpose();
@@ -216,7 +216,7 @@ pub async fn run(
 }
 
 /// Plants the bugs that the arguments and the environment name.
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 fn plant_bugs(args: &Args) -> Result<(), NodeError> {
     use crate::mutants::bug::Bug;
     let mut bugs = Bug::try_of_environment().map_err(|name| {

@@ -147,7 +147,7 @@ fn serve(
     queue: &Receiver<Command>,
     mut acknowledge: impl FnMut(IoSeq),
 ) -> Result<(), WalError> {
-    #[cfg(feature = "mutants")]
+    #[cfg(any(debug_assertions, feature = "mutants"))]
     if mutant!(M30) {
         return planted::serve_acknowledging_early(wal, queue, acknowledge);
     }
@@ -230,7 +230,7 @@ fn commit_when_space_is_available(
 }
 
 /// A planted bug that proves that the test suite detects lost writes.
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 mod planted {
     use std::sync::mpsc::RecvTimeoutError;
     use std::time::{Duration, Instant};

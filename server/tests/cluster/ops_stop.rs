@@ -172,7 +172,7 @@ async fn a_node_that_is_held_up_before_it_serves_can_be_stopped() {
     assert!(said.contains("shutdown took longer than"), "{said}");
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 #[tokio::test]
 async fn a_node_that_waits_for_its_disk_without_a_limit_outlives_one_that_was_told_later() {
     let dir = tempfile::tempdir().unwrap();

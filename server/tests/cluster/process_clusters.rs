@@ -72,7 +72,7 @@ async fn a_node_that_ran_alone_is_not_made_a_member_by_its_flags() {
 }
 
 /// The harm that the refusal above prevents: acknowledged writes are gone, or exist on only one node.
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 #[tokio::test]
 async fn a_node_that_is_not_refused_takes_entries_of_another_cluster() {
     let dir = tempdir().unwrap();

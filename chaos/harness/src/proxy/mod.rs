@@ -14,7 +14,6 @@
 
 mod api;
 mod by_hand;
-#[cfg(feature = "toxiproxy")]
 mod client_crate;
 mod cut;
 mod embedded;

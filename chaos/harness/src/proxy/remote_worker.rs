@@ -1,7 +1,7 @@
 //! The blocking half of the remote proxy: makes each call and reads back its effect.
 //!
-//! With the feature `toxiproxy`, `toxiproxy_rust` makes every call that it has a method for. It hides the HTTP status and the server's
-//! message, so a call that has failed there is repeated directly, to learn why. A change succeeds only if reading back confirms it.
+//! `toxiproxy_rust` makes every call that it has a method for. It hides the HTTP status and the server's message, so a call that has
+//! failed there is repeated directly, to learn why. A change succeeds only if reading back confirms it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,7 +11,6 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-#[cfg(feature = "toxiproxy")]
 use super::client_crate::ClientCrate;
 use super::remote_call::Call;
 use super::{ProxyError, ProxyInfo, Stream, Toxic, ToxicKind};
@@ -47,7 +46,6 @@ struct ToxicResponse {
 
 pub(super) struct Worker {
     server: SocketAddr,
-    #[cfg(feature = "toxiproxy")]
     client: ClientCrate,
     http: ureq::Agent,
     token: Option<String>,
@@ -72,7 +70,6 @@ impl Worker {
             .new_agent();
         Self {
             server,
-            #[cfg(feature = "toxiproxy")]
             client: ClientCrate::new(server, timeout, token.is_some()),
             http,
             token,
@@ -247,7 +244,6 @@ impl Worker {
 
     /// Makes a call that changes nothing, and parses the response.
     fn read<T: DeserializeOwned>(&self, call: Call<'_>) -> Result<T, ProxyError> {
-        #[cfg(feature = "toxiproxy")]
         if let Some(body) = self.client.make(call, &self.action)?
             && let Ok(response) = serde_json::from_str(&body)
         {
@@ -263,7 +259,6 @@ impl Worker {
         call: Call<'_>,
         read_back: impl Fn(&Self) -> Result<T, ProxyError>,
     ) -> Result<T, ProxyError> {
-        #[cfg(feature = "toxiproxy")]
         if self.client.make(call, &self.action)?.is_some() {
             match read_back(self) {
                 Err(ProxyError::NotInForce { .. }) => {}

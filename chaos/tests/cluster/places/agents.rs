@@ -72,8 +72,7 @@ fn a_library_that_an_image_lacks_is_named() {
     // The image has the C library, as Debian's does.
     let (lab, scratch) = (Lab::with_image_of(&["sh"]), Scratch::new());
     let printed = printed(&lab.run(ALL, &scratch, &["leader-kill"]).output().unwrap(), 5);
-    let library = if cfg!(feature = "toxiproxy") { "libssl" } else { "lib" };
-    assert!(printed.contains(&format!("needs the library {library}")), "{printed}");
+    assert!(printed.contains("needs the library lib"), "{printed}");
     lab.wait_until_clean();
 }
 

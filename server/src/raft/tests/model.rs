@@ -298,7 +298,7 @@ fn long_proof_no_state_of_a_small_cluster_violates_safety() {
     assert!(reached.len() == 3 || std::env::var_os("WHITEWATER_MODEL").is_some());
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 #[test]
 fn a_leader_that_commits_alone_violates_safety() {
     let checked = check(SmallCluster {

@@ -242,7 +242,7 @@ fn a_delayed_handshake_of_a_dead_process_does_not_lock_out_the_current_one() {
     members.identify(third).unwrap();
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(any(debug_assertions, feature = "mutants"))]
 #[test]
 fn accepting_a_delayed_handshake_locks_out_the_current_process() {
     crate::mutants::plant_here(&[crate::mutants::Mutant::M51]);
