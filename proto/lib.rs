@@ -6,7 +6,7 @@
 //! (`host.proto`).
 //! The `.proto` files are the documentation: read those.
 //!
-//! Compatibility: every service, field and public Rust item of a release stays; `.github/CHANGELOG.md` lists the exceptions.
+//! Compatibility: every service and field of a release stays; `.github/CHANGELOG.md` lists the exceptions.
 
 // Generated code is exempt from the lints of this workspace.
 #![allow(missing_docs, unreachable_pub, clippy::all)]

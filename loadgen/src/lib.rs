@@ -23,9 +23,6 @@
 //!
 //! This crate knows nothing of faults. They belong to `chaos`, which calls [`run()`] in-process on a shared
 //! [`RunClock`].
-//!
-//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 mod affinity;
 pub mod agents;

@@ -11,9 +11,6 @@
 //!
 //! This crate has no network access and no async code. Rendering is a pure function of records: no clock, no disk, no
 //! randomness. A page is complete without its script, and the script contains no text from a record.
-//!
-//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 mod archive;
 pub mod cli;

@@ -153,7 +153,7 @@ pub struct Args {
     #[arg(long, hide_short_help = true)]
     pub exit_with_stdin: bool,
 
-    /// Plant bugs, in builds with the feature `mutants`.
+    /// Plant bugs, in debug builds and those with the feature `mutants`.
     #[cfg(any(debug_assertions, feature = "mutants"))]
     #[arg(long, value_name = "BUG", value_enum, value_delimiter = ',', hide_short_help = true)]
     pub mutant: Vec<crate::mutants::Mutant>,

@@ -23,14 +23,11 @@
 //! * `restore`: makes a new cluster from a backup, or from the data directories of a lost cluster.
 //! * [`clock`]: the clock of the protocol. `faults`: a disk and a clock that fail on command, for test suites; the
 //!   `server` program has no way to use them.
-//! * [`mutants`]: planted bugs that measure what a test suite can find; absent without the feature of that name.
+//! * [`mutants`]: planted bugs that measure what a test suite can find; an optimised build has them only with the feature of that name.
 //!
 //! What a node guarantees: an acknowledged write is on the disks of a majority. Every response is linearizable unless
 //! the request allows less, and then it says so. An error says whether the operation was executed. Damage on a node's
 //! disk is never taken for the end of its log, and never changes the cluster's responses.
-//!
-//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 #[macro_use]
 pub mod mutants;

@@ -2,7 +2,7 @@
 //!
 //! Each is a condition in the affected code, `if mutant!(M07) { … }`, and off by default. The flag `--mutant` or the
 //! variable `WHITEWATER_MUTANT` enables it for a whole process, [`plant_here`] for one thread, such as one that
-//! simulates a cluster. Without the feature `mutants` the condition is the constant `false`.
+//! simulates a cluster. In an optimised build without the feature `mutants`, the condition is the constant `false`.
 //!
 //! `M` are bugs that real systems have had, `P` are performance bugs, and `E` are equivalent mutants: reporting one is
 //! a false positive. What each needs to show, and its source, is in `chaos/mutants/cards.yaml`.

@@ -15,9 +15,6 @@
 //!
 //! Every check is a pure function of events and samples: it uses no clock, network or randomness, and its result does not depend on
 //! the number of processors. A check that cannot decide is inconclusive, never a pass.
-//!
-//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 mod budget;
 mod convergence;

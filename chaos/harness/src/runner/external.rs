@@ -153,7 +153,7 @@ async fn try_operations(
     };
     for (number, (_, name, client, call)) in calls.iter().filter(|(is_used, ..)| *is_used).enumerate() {
         if let Err(why) = patiently(client, call).await {
-            let why = format!("it accepts no {name}: {why}\n{advice}");
+            let why = format!("the cluster accepts no {name}: {why}\n{advice}");
             return Err(if number == 0 { Failure::Untouched(why) } else { Failure::Unfit(why) });
         }
     }
@@ -163,7 +163,7 @@ async fn try_operations(
         let tried = kind.rehearse(rehearsal).await;
         tried.map_err(|why| {
             Failure::Unfit(format!(
-                "its {} do not work: {why}\ncheck the rights of the user, or leave them out",
+                "the cluster's {} do not work: {why}\ncheck the rights of the user, or leave them out",
                 kind.name()
             ))
         })?;

@@ -41,7 +41,7 @@ pub(crate) enum Failure {
         "the cluster accepted a write before the run, but none within {0:?} before the load\n{1}\nsee the logs of its nodes"
     )]
     Unresponsive(Duration, String),
-    #[error("no fault was injected, since the cluster cannot be tested: {0}")]
+    #[error("{0}\nso the cluster cannot be tested, and no fault was injected")]
     Unfit(String),
     #[error(
         "cannot serve the proxies' HTTP API on {0}: {1}; choose another --proxy-api, or port 0 for any free port"
@@ -56,7 +56,7 @@ pub(crate) enum Failure {
         "cannot measure the failover time T: {0}; write it into the scenario, for example `failover_time: 1s`"
     )]
     FailoverTime(String),
-    #[error("nothing was done to the cluster: {0}")]
+    #[error("{0}\nnothing was done to the cluster")]
     Untouched(String),
     #[error(transparent)]
     Panicked(#[from] Panic),

@@ -49,13 +49,8 @@ pub(super) fn failed(host: &str, output: &Output, advice: &str) -> PlaceError {
 /// What to do if a host cannot run this program.
 fn incompatibility_advice(code: Option<i32>, stderr: &str) -> Option<String> {
     if let Some(library) = missing_library(stderr) {
-        let package = if library.starts_with("libssl.") || library.starts_with("libcrypto.") {
-            " (OpenSSL; Debian: libssl3)"
-        } else {
-            ""
-        };
         return Some(format!(
-            "this program needs the library {library}{package}, which is missing there: install it, or build a program \
+            "this program needs the library {library}, which is missing there: install it, or build a program \
              that needs no library with `.ci/build-static`"
         ));
     }
@@ -141,16 +136,9 @@ mod tests {
 
     #[test]
     fn a_missing_library_is_named() {
-        for (library, expected) in [
-            ("libssl.so.3", "library libssl.so.3 (OpenSSL; Debian: libssl3), which"),
-            ("libgcc_s.so.1", "library libgcc_s.so.1, which"),
-        ] {
-            let stderr = format!(
-                "/chaos: error while loading shared libraries: {library}: cannot open shared object file: No such file \
-                 or directory"
-            );
-            let advice = incompatibility_advice(Some(127), &stderr).unwrap_or_default();
-            assert!(advice.contains(expected) && !advice.contains("C library"), "{advice}");
-        }
+        let stderr = "/chaos: error while loading shared libraries: libgcc_s.so.1: cannot open shared object file: No such \
+                      file or directory";
+        let advice = incompatibility_advice(Some(127), stderr).unwrap_or_default();
+        assert!(advice.contains("library libgcc_s.so.1, which") && !advice.contains("C library"), "{advice}");
     }
 }
