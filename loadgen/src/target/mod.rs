@@ -19,9 +19,6 @@
 //! # Ok::<(), loadgen::target::InvalidEndpoints>(())
 //! ```
 
-#[doc(hidden)]
-pub mod example;
-
 pub use stores::echo::Echo;
 pub use stores::endpoints::{ENDPOINTS_MAX, Endpoints, InvalidEndpoints};
 pub use stores::etcd::client::Etcd;

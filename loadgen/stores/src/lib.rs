@@ -1,5 +1,4 @@
-//! Internal: the stores that `loadgen` and `chaos` know. Other programs use the paths that these two re-export; everything else here may
-//! change with any release.
+//! Internal: the stores that `loadgen` and `chaos` know.
 //!
 //! A store is a store file, and [`declared`] starts its nodes, whoever wrote it. The built-in stores are such files, compiled in;
 //! [`builtin`] lists them. Each has a directory, with the parts in Rust that its file selects by name, as any other file can:
@@ -27,8 +26,8 @@
 //!
 //! # Writing a client
 //!
-//! A store needs a client in Rust only to be measured at full speed; `chaos/docs/extending.md` has the steps. [`example`] has the smallest
-//! one. For gRPC, begin with [`echo`]; `target/protobuf.rs` encodes and decodes fields. For SQL, begin with [`galera`]; `target/sql` has
+//! A store needs a client in Rust only to be measured at full speed; `chaos/docs/extending.md` has the steps.
+//! For gRPC, begin with [`echo`]; `target/protobuf.rs` encodes and decodes fields. For SQL, begin with [`galera`]; `target/sql` has
 //! what all databases share. [`redis`] has a login and settings, and [`etcd`] has terms and TLS.
 //!
 //! Implement [`Target`]: `answer` for responses (the hot path, which should allocate only for a value that was read), and `probed` for the
@@ -43,7 +42,6 @@ pub mod declared;
 pub mod echo;
 pub mod endpoints;
 pub mod etcd;
-pub mod example;
 pub mod galera;
 pub mod nats;
 pub mod null;

@@ -80,9 +80,6 @@ fn lines_of(run: &Path, healed: &Healed) -> Vec<String> {
         let pids: Vec<String> = healed.processes.iter().map(i32::to_string).collect();
         parts.push(format!("killed {} ({})", count(pids.len(), "process"), pids.join(", ")));
     }
-    if !healed.disks.is_empty() {
-        parts.push(format!("unmounted {} ({})", count(healed.disks.len(), "disk"), healed.disks.join(", ")));
-    }
     if !healed.proxies.is_empty() {
         parts.push(format!(
             "deleted {} ({})",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use loadgen::target::{LocalError, Ports};
 
 use super::hosts::THIS_MACHINE;
-use super::{DiskError, Exit};
+use super::Exit;
 use crate::agent::AgentError;
 use crate::node::{LateStart, NodeError, failed_start};
 use crate::proxy::ProxyError;
@@ -109,9 +109,6 @@ pub enum ClusterError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// A disk whose power can be cut could not be created or used.
-    #[error(transparent)]
-    Disk(#[from] DiskError),
     /// The data of the nodes could not be prepared for their first start.
     #[error("cannot prepare the data of the nodes: {0}")]
     Data(String),

@@ -15,7 +15,6 @@
 pub(crate) mod damage;
 mod data_copy;
 mod deployment;
-pub(crate) mod earlier_disks;
 mod encryption;
 mod error;
 mod external;
@@ -61,7 +60,6 @@ pub use crate::node::Freezer;
 pub(crate) use crate::node::{SharedPid, free_bytes, remove};
 pub(crate) use ::hosts::process::ProcessGroups;
 pub use data_copy::DataCopy;
-pub use earlier_disks::DiskError;
 pub use error::ClusterError;
 pub(crate) use hosts::PeerRoundTrip;
 pub use hosts::{HostTiming, Hosts};

@@ -14,7 +14,7 @@ use hosts::proc::ProcessStat;
 use reports::record::{MANIFEST_FILE, RecordError, RunFolder};
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::{ClusterConfig, DiskError, ProcessGroups, earlier_disks, link_names};
+use crate::cluster::{ClusterConfig, ProcessGroups, link_names};
 use crate::proxy::{FaultProxy, ProxyError};
 use crate::testbed::{CommandLog, Unhealed};
 
@@ -52,8 +52,6 @@ pub(super) struct OwnKeys {
 pub struct Healed {
     /// Process ids.
     pub processes: Vec<i32>,
-    /// Nodes whose disks were removed.
-    pub disks: Vec<String>,
     /// Names of proxies.
     pub proxies: Vec<String>,
     /// What only the user can undo, a sentence for each. These have whole commands, so they are for the terminal alone.
@@ -82,9 +80,6 @@ pub enum HealError {
     /// A process did not exit.
     #[error("process {0} is still there after SIGKILL")]
     Process(i32),
-    /// The disk of a node could not be removed.
-    #[error(transparent)]
-    Disk(#[from] DiskError),
     /// The toxiproxy-server refused a request or is unreachable.
     #[error(transparent)]
     Proxy(#[from] ProxyError),
@@ -171,7 +166,6 @@ impl Leftovers {
     async fn remove(self, run: &Path) -> Result<Healed, HealError> {
         let mut healed = Healed {
             processes: kill_processes(run).await?,
-            disks: earlier_disks::unmount_all(&run.join(super::NODES))?,
             proxies: Vec::new(),
             left: self.left(),
         };

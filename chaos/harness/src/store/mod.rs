@@ -1,8 +1,6 @@
 //! The store that a scenario names. The package `stores` starts and observes it.
 
 mod access;
-#[cfg(test)]
-mod example;
 mod file;
 mod network;
 mod referenced_files;
@@ -39,9 +37,6 @@ pub enum Store {
     File(&'static StoreFile),
     /// A store file that is not read yet.
     Unread(file::Reference),
-    /// The example of a store that is written in Rust.
-    #[cfg(test)]
-    Lines,
 }
 
 /// Whether a store offers this capability if, and only if, its data directory is known.
@@ -51,23 +46,14 @@ pub(crate) fn needs_data(capability: Capability) -> bool {
 }
 
 impl Store {
-    /// The stores that have a name, but no store file.
-    const WITHOUT_FILE: &[Store] = &[
-        Store::Raft,
-        #[cfg(test)]
-        Store::Lines,
-    ];
-
     /// The names with which scenarios select a store. Every start of this program asks for them, so no store file is parsed for that.
     pub(crate) fn names() -> Vec<&'static str> {
-        let without_file = Store::WITHOUT_FILE.iter().map(|store| store.info().name);
-        without_file.chain(stores::builtin::names()).collect()
+        [stores::raft::INFO.name].into_iter().chain(stores::builtin::names()).collect()
     }
 
     /// The store with one of the [names](Store::names).
     pub(crate) fn built_in(name: &str) -> Option<Store> {
-        let without_file = Store::WITHOUT_FILE.iter().find(|store| store.info().name == name);
-        without_file.cloned().or_else(|| stores::builtin::file(name).map(Store::File))
+        if name == stores::raft::INFO.name { Some(Store::Raft) } else { stores::builtin::file(name).map(Store::File) }
     }
 
     /// What is known of the store before anything is started.
@@ -76,8 +62,6 @@ impl Store {
             Store::Raft => &stores::raft::INFO,
             Store::File(file) => stores::declared::info(file),
             Store::Command(_) | Store::Unread(_) => &stores::command::INFO,
-            #[cfg(test)]
-            Store::Lines => &stores::example::INFO,
         }
     }
 
