@@ -5,9 +5,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use crate::runs::{Scratch, chaos, printed, text};
-use reports::record::RunFolder;
+use record::RunFolder;
 use serde_json::Value;
+
+use crate::runs::{Scratch, chaos, printed, text};
 
 fn chaos_in(scratch: &Scratch, arguments: &[&str]) -> Output {
     let mut command = chaos(arguments);

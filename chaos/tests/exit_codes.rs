@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 
+use record::{Outcome, Verdict};
+
 use crate::runs::{Scratch, chaos, text};
-use reports::record::{Outcome, Verdict};
 
 #[test]
 fn a_scenario_error_shows_its_location() {

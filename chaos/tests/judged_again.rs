@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use reports::record::{CheckStatus, Verdict};
+use record::{CheckStatus, Verdict};
 
 use crate::runs::{Scratch, chaos, printed};
 

@@ -5,7 +5,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use reports::record::{Event, Function, RunFolder};
+use record::{Event, Function, RunFolder};
 
 use crate::runs::{Scratch, chaos, printed};
 

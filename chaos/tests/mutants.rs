@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use reports::record::{Aim, MutantScore};
+use record::{Aim, MutantScore};
 
 fn mutants(out: &Path, arguments: &[&str]) -> Output {
     let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");

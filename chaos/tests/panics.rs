@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use reports::record::Outcome;
+use record::Outcome;
 
 use crate::runs::{Scratch, assert_judged_alike, chaos, printed};
 

@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
-use reports::record::{MANIFEST_FILE, SCHEMA_VERSION};
+use record::{MANIFEST_FILE, SCHEMA_VERSION};
 use serde_json::{Value, json};
 
 use crate::runs::{Scratch, chaos, printed};

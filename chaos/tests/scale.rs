@@ -3,7 +3,7 @@
 use std::fs;
 
 use harness::scenario::{Pace, Scenario};
-use reports::record::RunFolder;
+use record::RunFolder;
 
 use crate::runs::{Scratch, chaos, printed};
 

@@ -1,6 +1,6 @@
 //! The one run of `cargo test` on real processes. It asserts nothing that depends on the speed of the machine.
 
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use crate::runs::{Scratch, faults, printed, without_deadlines};
 

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use reports::record::Outcome;
+use record::Outcome;
 use testkit::{Terminal, eventually};
 
 use crate::runs::{Scratch, printed, signal};

@@ -6,8 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use loadgen::target::Null;
-use loadgen::{Arrivals, Client, ClientOptions, HistoryTarget, LoadConfig, Outputs, RunClock, run};
+use engine::client::{Client, ClientOptions};
+use engine::clock::RunClock;
+use engine::run::{LoadConfig, run};
+use engine::schedule::Arrivals;
+use engine::writer::{HistoryTarget, Outputs};
+use stores::null::Null;
 use tokio::runtime::Builder;
 
 /// Length of one measurement. Runs have a fixed duration, so the time per operation is derived from the count.

@@ -8,8 +8,8 @@
 
 use std::time::{Duration, Instant};
 
-use loadgen::pacer::Pacer;
-use loadgen::{Arrivals, Rate, Schedule};
+use engine::pacer::Pacer;
+use engine::schedule::{Arrivals, Rate, Schedule};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 

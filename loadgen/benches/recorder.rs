@@ -3,8 +3,8 @@
 use std::hint::black_box;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use loadgen::recorder::{Class, Ended, Recorder};
-use reports::record::{Operation, OutcomeKind};
+use engine::recorder::{Class, Ended, Recorder};
+use record::{Operation, OutcomeKind};
 
 const MS: u64 = 1_000_000;
 const INTERVAL_NS: u64 = 1000 * MS;

@@ -4,8 +4,8 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use loadgen::schedule::{Spacing, parse_stages};
-use loadgen::{Arrivals, Rate, Schedule, Workload, WorkloadConfig};
+use engine::schedule::{Arrivals, Rate, Schedule, Spacing, parse_stages};
+use engine::workload::{Workload, WorkloadConfig};
 
 fn plans(criterion: &mut Criterion) {
     let rate = Rate::per_second(5000);
@@ -55,7 +55,7 @@ fn replay() -> Arrivals {
     let file = folder.path().join("plan.txt");
     let text: String = (0..1_000_000_u64).map(|number| format!("{}\n", number * 200)).collect();
     std::fs::write(&file, text).expect("there is room for a file of seven megabytes");
-    Arrivals::Replay(loadgen::schedule::Replay::read(&file).expect("this is a plan"))
+    Arrivals::Replay(engine::schedule::Replay::read(&file).expect("this is a plan"))
 }
 
 fn operations(criterion: &mut Criterion) {

@@ -5,10 +5,10 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use loadgen::Progress;
+use engine::run::Progress;
 use loadgen::screen::{Display, DisplayMode};
 use ratatui::backend::TestBackend;
-use reports::record::Counts;
+use record::Counts;
 
 fn progress(number: u64) -> Progress {
     Progress {

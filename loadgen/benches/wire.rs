@@ -5,7 +5,7 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use loadgen::wire::{Answer, CallError, Core, Method};
+use stores::wire::{Answer, CallError, Core, Method};
 
 const METHOD: Method = Method::new("/raft.KeyValueService/Put");
 const TIMEOUT: Option<Duration> = Some(Duration::from_secs(2));

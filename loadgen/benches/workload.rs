@@ -3,7 +3,7 @@
 use std::hint::black_box;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use loadgen::{KeyChoice, ValueSize, Workload, WorkloadConfig};
+use engine::workload::{KeyChoice, ValueSize, Workload, WorkloadConfig};
 
 fn operations(criterion: &mut Criterion) {
     for text in [

@@ -3,13 +3,12 @@
 
 use engine::preflight::{Refusal, preflight};
 use engine::run::{LoadConfig, LoadError};
-use record::format::plural;
+use engine::workload::{Workload, WorkloadConfig};
+use record::format::{plural, printable};
 use record::{Operation, OutcomeKind};
-use reports::printable;
+use stores::target::Target;
 
 use crate::session::{Session, SessionError, SessionOptions};
-use crate::target::Target;
-use crate::workload::{Workload, WorkloadConfig};
 
 /// What a command will send.
 pub(crate) struct Work<'a> {

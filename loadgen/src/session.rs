@@ -8,17 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::ProbeError;
+use engine::client::{Client, ClientOptions};
+use engine::sampling::Watched;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use reports::with_causes;
-use stores::target::{ClusterView, NodeConnection};
+use record::with_causes;
+use stores::endpoints::Endpoints;
+use stores::target::{
+    ClusterView, Installed, LocalCluster, LocalOptions, NodeConnection, NodeStatus, Target,
+};
 use stores::wire::{CallError, ConnectRefusal, Options, Security, speaks_tls};
 use thiserror::Error;
 use tokio::net::lookup_host;
 
 use crate::affinity::Cores;
-use crate::client::{Client, ClientOptions};
-use crate::sampling::Watched;
-use crate::target::{Endpoints, Installed, LocalCluster, LocalOptions, NodeStatus, Target};
 
 /// Time limit for a node to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);

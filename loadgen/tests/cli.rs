@@ -6,15 +6,16 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use crate::common::*;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use reports::record::{LATENCY_FILE, REPORT_FILE, RunFolder, RunKind};
+use record::{LATENCY_FILE, REPORT_FILE, RunFolder, RunKind};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio::time::timeout;
+
+use crate::common::*;
 
 async fn output(arguments: &[&str]) -> Output {
     timeout(TEST_TIMEOUT, loadgen(arguments).output()).await.unwrap().unwrap()

@@ -3,9 +3,11 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use engine::client::{Client, ClientOptions, Reads, Route};
+use record::OutcomeKind;
+use stores::outcome::{Answer, OperationResult, Outcome};
+
 use crate::common::*;
-use loadgen::{Answer, Client, ClientOptions, OperationResult, Outcome, Reads, Route};
-use reports::record::OutcomeKind;
 
 const NO_LEADER: usize = 100;
 

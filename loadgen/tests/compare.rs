@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use reports::record::{
+use record::{
     Check, CheckStatus, Counts, Load, LoadPhase, LoadVerdict, LoopKind, Machine, Manifest, NodeInfo,
     OperationLoad, Outcome, Percentiles, ProcessRole, ProcessUse, Resources, RunFolder, RunKind,
     SCHEMA_VERSION, Verdict,

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use reports::record::{
+use record::{
     Load, LoadVerdict, LoopKind, OperationLoad, OutcomeKind, OutcomeLoad, Percentiles, RunFolder,
     ThresholdResult, ThresholdUnit, ThresholdVerdict,
 };
@@ -88,7 +88,7 @@ fn a_build_whose_reads_miss_values_fails() {
             (load.kind, reads.counts.ok) = (kind, 1000);
             let outcome = OutcomeLoad { count: missed + number as u64, latency: Percentiles::default() };
             reads.outcomes.insert(OutcomeKind::NotFound, outcome);
-            load.operations.insert(reports::record::Operation::Get, reads);
+            load.operations.insert(record::Operation::Get, reads);
         })
     };
     let sound = reading("sound", 100, LoopKind::Poisson);

@@ -4,20 +4,21 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::common::records::{HOSTILE, latency_log, load, manifest, values};
-use crate::common::runs::*;
-use crate::common::*;
+use engine::writer::{HistoryTarget, Outputs};
 use loadgen::export::prometheus::{self, Labels, Series};
 use loadgen::export::schema::{Document, schema};
 use loadgen::export::{bmf, csv, ndjson};
-use loadgen::{HistoryTarget, Outputs};
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
+use record::hlog::IntervalLog;
+use record::statistic::{self, Output};
+use record::{Load, LoadVerdict, Measure, Percentiles};
 use reports::hgrm;
-use reports::hlog::IntervalLog;
-use reports::record::{Load, LoadVerdict, Measure, Percentiles};
-use reports::statistic::{self, Output};
 use serde_json::{Value, json};
+
+use crate::common::records::{HOSTILE, latency_log, load, manifest, values};
+use crate::common::runs::*;
+use crate::common::*;
 
 fn log() -> IntervalLog {
     IntervalLog::read(latency_log().as_slice()).unwrap()
@@ -32,7 +33,7 @@ fn stream(load: &Load) -> String {
     for (number, interval) in load.intervals.iter().enumerate() {
         text += &ndjson::line(interval, number as u64, Measure::Response);
     }
-    text + &ndjson::end(load, &reports::record::Ending::of_validity(load))
+    text + &ndjson::end(load, &record::Ending::of_validity(load))
 }
 
 #[test]
@@ -292,7 +293,7 @@ fn every_format_supports_an_empty_run() {
     }));
     assert!(samples.iter().all(|(_, _, value)| *value == 0.0), "{text}");
     let nothing_recorded = Load {
-        intervals: vec![reports::record::Interval {
+        intervals: vec![record::Interval {
             start: 0,
             end: 1,
             planned: 0,

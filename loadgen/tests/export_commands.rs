@@ -4,15 +4,16 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use crate::common::records::{self, HOSTILE};
-use reports::hgrm;
-use reports::hlog::IntervalLog;
-use reports::record::{
+use record::hlog::IntervalLog;
+use record::{
     Bottleneck, BottleneckKind, LATENCY_FILE, LOAD_FILE, Load, MANIFEST_FILE, ProcessRole, ProcessUse,
     Resources, RunFolder, ThresholdResult, ThresholdUnit, ThresholdVerdict,
 };
+use reports::hgrm;
 use serde_json::Value;
 use tempfile::TempDir;
+
+use crate::common::records::{self, HOSTILE};
 
 fn output(here: &Path, arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_loadgen"))

@@ -1,12 +1,14 @@
 //! An address that moves to a new primary, while the old one keeps its connections and refuses writes on them.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::{Duration, Instant};
 
-use loadgen::target::Redis;
-use loadgen::target::redis::resp::Value;
-use loadgen::{Answer, Client, ClientOptions, Outcome};
+use engine::client::{Client, ClientOptions};
+use stores::outcome::{Answer, Outcome};
+use stores::redis::client::Redis;
+use stores::redis::client::resp::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;

@@ -2,11 +2,12 @@
 
 use std::process::{Output, Stdio};
 
-use crate::common::*;
-use reports::record::RunFolder;
+use record::RunFolder;
 use tempfile::TempDir;
 use tokio::process::Command;
 use tokio::time::timeout;
+
+use crate::common::*;
 
 /// The output of the program after these commands of a shell.
 async fn after(limits: &str, arguments: &[&str]) -> Output {

@@ -1,6 +1,6 @@
 //! `--operations`: a number of operations instead of a duration.
 
-use reports::record::{Load, RunFolder};
+use record::{Load, RunFolder};
 use tokio::time::timeout;
 
 use crate::common::*;

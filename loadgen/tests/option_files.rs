@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use reports::record::RunFolder;
+use record::RunFolder;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::timeout;

@@ -4,12 +4,12 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::common::runs::poisson;
-use loadgen::schedule::{Arrival, Replay, Spacing, parse_arrival, parse_stages};
-use loadgen::{Arrivals, Rate, Schedule};
+use engine::schedule::{Arrival, Arrivals, Rate, Replay, Schedule, Spacing, parse_arrival, parse_stages};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use testkit::seed_or;
+
+use crate::common::runs::poisson;
 
 const DAY: Duration = Duration::from_secs(86_400);
 

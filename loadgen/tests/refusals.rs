@@ -2,7 +2,8 @@
 
 use std::time::Instant;
 
-use loadgen::{Outcome, RunClock};
+use engine::clock::RunClock;
+use stores::outcome::Outcome;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
@@ -139,8 +140,8 @@ async fn records_that_cannot_be_read_are_not_missing() {
 async fn a_node_that_is_down_does_not_hide_the_reason_of_another() {
     let ((_socket, down), stub) = (refusing_address(), Stub::start(1).await);
     stub.set(Fault::RefusesAfter(0, Code::Unavailable));
-    let options = loadgen::ClientOptions { retries: Some(1), ..loadgen::ClientOptions::default() };
-    let client = loadgen::Client::connect(&[&stub.endpoints()[0], &down], options).unwrap();
+    let options = engine::client::ClientOptions { retries: Some(1), ..loadgen::ClientOptions::default() };
+    let client = engine::client::Client::connect(&[&stub.endpoints()[0], &down], options).unwrap();
     let result = client.put("k", "v", Instant::now() + TEST_TIMEOUT).await;
     assert!(
         matches!(&result.outcome, Outcome::Failed(failure) if failure.label().ends_with("is read-only")),

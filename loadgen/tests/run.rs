@@ -5,12 +5,17 @@ use std::future::pending;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use engine::client::{Client, ClientOptions};
+use engine::clock::RunClock;
+use engine::run::{LoadConfig, Progress};
+use engine::run_data::RunData;
+use engine::schedule::Arrivals;
+use engine::workload::Mix;
+use engine::writer::{HistoryTarget, Outputs};
+use record::{Event, EventKind, Function, LoadVerdict, LoopKind, Operation, Value};
+
 use crate::common::runs::*;
 use crate::common::*;
-use loadgen::{
-    Arrivals, Client, ClientOptions, HistoryTarget, LoadConfig, Mix, Outputs, Progress, RunClock, RunData,
-};
-use reports::record::{Event, EventKind, Function, LoadVerdict, LoopKind, Operation, Value};
 
 /// The length of a load that [`run_until`] stops.
 const LOAD_MS_MAX: u64 = 60_000;
@@ -28,7 +33,7 @@ async fn run_until(
         }
     };
     let (clock, outputs) = (RunClock::start(), Outputs::in_memory());
-    loadgen::run(config, client, clock, outputs, on_progress, enough.notified()).await.unwrap()
+    engine::run::run(config, client, clock, outputs, on_progress, enough.notified()).await.unwrap()
 }
 
 #[tokio::test]
@@ -124,9 +129,10 @@ async fn response_time_shows_a_stall_that_service_time_hides() {
         stub.freeze(false);
         pending::<()>().await;
     };
-    let outcome = loadgen::run(config, stub.client(), RunClock::start(), Outputs::in_memory(), |_| {}, stall)
-        .await
-        .unwrap();
+    let outcome =
+        engine::run::run(config, stub.client(), RunClock::start(), Outputs::in_memory(), |_| {}, stall)
+            .await
+            .unwrap();
     check_totals(&outcome);
     assert_eq!(outcome.load.counts.ok, 900);
     assert!(outcome.queued >= 200, "{}", outcome.queued);
@@ -222,9 +228,10 @@ async fn a_stopped_run_is_drained_and_complete() {
     let stub = Stub::start(1).await;
     let stop = async { until(|| stub.executed() >= 50).await };
     let long = config(poisson(300), 3_600_000);
-    let outcome = loadgen::run(long, stub.client(), RunClock::start(), Outputs::in_memory(), |_| {}, stop)
-        .await
-        .unwrap();
+    let outcome =
+        engine::run::run(long, stub.client(), RunClock::start(), Outputs::in_memory(), |_| {}, stop)
+            .await
+            .unwrap();
     check_totals(&outcome);
     assert!(outcome.stopped);
     assert!(outcome.load.counts.ok >= 50);
@@ -353,7 +360,7 @@ async fn compare_and_swap_expects_the_last_seen_value() {
 /// Runs a load on a target that responds immediately, and stops it at this report of its progress.
 async fn run_without_store(arrivals: Arrivals, last_report: u32) -> RunData {
     let none: [&str; 0] = [];
-    let target = std::sync::Arc::new(loadgen::target::Null);
+    let target = std::sync::Arc::new(stores::null::Null);
     let client = Client::of(target, &none, ClientOptions::default()).unwrap();
     let mut config = config(arrivals, 3_600_000);
     config.workload.mix = Mix::new([(Operation::Put, 1)]).unwrap();
@@ -369,16 +376,16 @@ async fn run_without_store(arrivals: Arrivals, last_report: u32) -> RunData {
     let stopping = async {
         let _ = stopped.await;
     };
-    loadgen::run(config, client, RunClock::start(), outputs, on_progress, stopping).await.unwrap()
+    engine::run::run(config, client, RunClock::start(), outputs, on_progress, stopping).await.unwrap()
 }
 
 #[tokio::test]
 async fn a_closed_loop_starts_nothing_after_its_end() {
     let none: [&str; 0] = [];
-    let target = std::sync::Arc::new(loadgen::target::Null);
+    let target = std::sync::Arc::new(stores::null::Null);
     let client = Client::of(target, &none, ClientOptions::default()).unwrap();
     let (config, clock) = (config(Arrivals::Closed { clients: 1 }, 5), RunClock::start());
-    let outcome = loadgen::run(config, client, clock, Outputs::in_memory(), |_| {}, pending()).await;
+    let outcome = engine::run::run(config, client, clock, Outputs::in_memory(), |_| {}, pending()).await;
     let outcome = outcome.unwrap();
     let end = outcome.plan_start + 5 * MS;
     let begun = outcome.history.iter().filter(|event| event.kind == EventKind::Invoke);

@@ -7,18 +7,22 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::common::runs::*;
-use crate::common::*;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use engine::client::{Client, ClientOptions};
+use engine::clock::RunClock;
+use engine::history::final_reads;
+use engine::run::{LoadConfig, LoadError};
+use engine::schedule::Arrivals;
+use engine::workload::WorkloadConfig;
+use engine::writer::{HistoryTarget, Outputs};
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::Deserializer;
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
-use loadgen::{
-    Arrivals, Client, ClientOptions, HistoryTarget, LoadConfig, LoadError, Outputs, RunClock, WorkloadConfig,
-    final_reads,
-};
-use reports::record::{EventKind, Function, Operation, Value};
+use record::{EventKind, Function, Operation, Value};
+
+use crate::common::runs::*;
+use crate::common::*;
 
 #[tokio::test]
 async fn the_histogram_log_has_every_ok_operation_once_per_measure() {
@@ -94,7 +98,7 @@ async fn final_reads_wait_for_the_store_to_recover() {
     let stub = Stub::start(1).await;
     let (clock, outputs) = (RunClock::start(), Outputs::in_memory());
     let config = config(constant(200), 500);
-    let outcome = loadgen::run(config, stub.client(), clock, outputs, |_| {}, pending()).await.unwrap();
+    let outcome = engine::run::run(config, stub.client(), clock, outputs, |_| {}, pending()).await.unwrap();
     stub.lead(100);
     let refused = stub.cluster.refused.load(Ordering::SeqCst);
     let recover = async {
@@ -128,7 +132,7 @@ async fn final_reads_list_unread_keys() {
     let (_socket, refusing) = refusing_address();
     let client = Client::connect(&[refusing], ClientOptions::default()).unwrap();
     let workload =
-        loadgen::Workload::new(WorkloadConfig { keys: 20, ..WorkloadConfig::default() }, 0).unwrap();
+        engine::workload::Workload::new(WorkloadConfig { keys: 20, ..WorkloadConfig::default() }, 0).unwrap();
     let deadline = Instant::now() + Duration::from_millis(200);
     let reads = final_reads(&client, &Arc::new(workload), RunClock::start(), 5, deadline).await;
     assert_eq!(reads.unread.len(), 20);

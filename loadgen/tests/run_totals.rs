@@ -3,10 +3,15 @@
 use std::future::ready;
 use std::time::Duration;
 
+use engine::clock::RunClock;
+use engine::run::LoadError;
+use engine::schedule::Arrivals;
+use engine::workload::Mix;
+use engine::writer::Outputs;
+use record::{Load, Operation};
+
 use crate::common::runs::*;
 use crate::common::*;
-use loadgen::{Arrivals, LoadError, Mix, Outputs, RunClock};
-use reports::record::{Load, Operation};
 
 fn endpoint_totals(load: &Load) -> (u64, u64, u64) {
     load.endpoints.iter().fold((0, 0, 0), |(attempts, redirects, retries), endpoint| {
@@ -70,8 +75,8 @@ async fn a_run_can_be_stopped_during_the_preload() {
     let mut config = config(constant(100), 100);
     config.preload = true;
     let (clock, outputs) = (RunClock::start(), Outputs::in_memory());
-    let never = |_: &loadgen::Progress| panic!("progress without a load");
-    let stopped = loadgen::run(config, client, clock, outputs, never, ready(())).await;
+    let never = |_: &engine::run::Progress| panic!("progress without a load");
+    let stopped = engine::run::run(config, client, clock, outputs, never, ready(())).await;
     assert!(matches!(stopped, Err(LoadError::StoppedEarly)), "{stopped:?}");
 }
 
@@ -79,12 +84,12 @@ async fn a_run_can_be_stopped_during_the_preload() {
 async fn excessive_durations_are_rejected() {
     let stub = Stub::start(1).await;
     let age = Duration::from_secs(400 * 24 * 3600);
-    let with = |change: fn(&mut loadgen::LoadConfig, Duration)| {
+    let with = |change: fn(&mut engine::run::LoadConfig, Duration)| {
         let mut config = config(constant(100), 100);
         change(&mut config, age);
         run_with(&stub, config, Outputs::in_memory(), |_| {})
     };
-    let lengths: [fn(&mut loadgen::LoadConfig, Duration); 5] = [
+    let lengths: [fn(&mut engine::run::LoadConfig, Duration); 5] = [
         |config, age| config.duration = age,
         |config, age| config.warmup = age,
         |config, age| config.drain = age,

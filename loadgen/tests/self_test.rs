@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use loadgen::recorder::{Class, Ended, Recorder};
-use loadgen::{Arrivals, Rate};
+use engine::recorder::{Class, Ended, Recorder};
+use engine::schedule::{Arrivals, Rate};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use rand_distr::{Distribution, Exp1};
-use reports::record::{Operation, OutcomeKind, Percentiles};
+use record::{Operation, OutcomeKind, Percentiles};
 use testkit::seed_or;
 
 const MS: u64 = 1_000_000;

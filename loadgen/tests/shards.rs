@@ -4,9 +4,11 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 
-use loadgen::target::redis::resp::Value;
-use loadgen::target::{Redis, Target};
-use loadgen::{Answer, Client, ClientOptions, OperationResult, Outcome};
+use engine::client::{Client, ClientOptions};
+use stores::outcome::{Answer, OperationResult, Outcome};
+use stores::redis::client::Redis;
+use stores::redis::client::resp::Value;
+use stores::target::Target;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;

@@ -1,19 +1,19 @@
 //! TLS with PostgreSQL, MariaDB and NATS, which begin in plain text: against mock servers that send the same messages as the real ones.
 
-use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
-use std::thread;
 use std::time::Instant;
+use std::{fs, thread};
 
-use crate::common::{TEST_TIMEOUT, loadgen};
-use loadgen::client::{Security, SecurityFiles};
-use loadgen::target::Endpoints;
-use loadgen::{Answer, Call, Client, ClientOptions, Outcome};
+use engine::client::{Call, Client, ClientOptions, Security, SecurityFiles};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use stores::endpoints::Endpoints;
+use stores::outcome::{Answer, Outcome};
 use tokio::time::timeout;
+
+use crate::common::{TEST_TIMEOUT, loadgen};
 
 type Encrypted = StreamOwned<ServerConnection, TcpStream>;
 

@@ -6,20 +6,21 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::common::{Proxy, Stub, TEST_TIMEOUT, refusing_address, silent_address, until};
-use loadgen::wire::{
-    Answer, CallError, CallId, Cancelled, Completion, Completions, Connection, Method, Options,
-};
 use prost::Message;
 use proto::metadata;
 use proto::raft::key_value_service_server::KeyValueServiceServer;
 use proto::raft::{GetRequest, GetResponse, PutRequest, PutResponse};
+use stores::wire::{
+    Answer, CallError, CallId, Cancelled, Completion, Completions, Connection, Method, Options,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::Code;
+
+use crate::common::{Proxy, Stub, TEST_TIMEOUT, refusing_address, silent_address, until};
 
 const PUT: Method = Method::new("/raft.KeyValueService/Put");
 const GET: Method = Method::new("/raft.KeyValueService/Get");

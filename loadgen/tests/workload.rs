@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use loadgen::workload::Inspected;
-use loadgen::{Inserts, Mix, Preset, ValueSize, Workload, WorkloadConfig};
-use reports::record::Operation;
+use engine::workload::{Inserts, Inspected, Mix, Preset, ValueSize, Workload, WorkloadConfig};
+use record::Operation;
 use testkit::seed;
 
 fn everything() -> WorkloadConfig {

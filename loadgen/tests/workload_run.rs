@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
+use engine::client::Call;
+use engine::schedule::Arrivals;
+use engine::workload::{KeyChoice, Mix, Preset, Workload};
+use record::{EventKind, Function, Operation, Value};
+
 use crate::common::runs::*;
 use crate::common::*;
-use loadgen::{Arrivals, Call, KeyChoice, Mix, Preset, Workload};
-use reports::record::{EventKind, Function, Operation, Value};
 
 #[tokio::test]
 async fn inserted_keys_are_read_only_after_their_acknowledgement() {

@@ -1,11 +1,7 @@
-//! The record of a run, and everything that is a function of it.
+//! Everything that is a function of the [`record`] of a run.
 //!
-//! [`record`] defines the run folder: versioned files that older and newer tools can read. Next to it are the formats and
-//! numbers that all programs share: interval logs ([`hlog`], [`hgrm`]), [`percentiles`], [`statistics`], and the
-//! comparison of two sets of runs ([`compare`]). [`text_file`] decodes what users write themselves.
-//!
-//! The rest renders records: the page of a run ([`render`], with [`detail`] computed from the large files), of a
-//! comparison ([`render_comparison`]) and of a directory of runs ([`index`]), summaries for the terminal ([`summary`],
+//! It renders the page of a run ([`render`], with [`detail`] computed from the large files), of a [comparison](compare)
+//! ([`render_comparison`]) and of a directory of runs ([`index`]), summaries for the terminal ([`summary`],
 //! [`full_summary`], [`brief_summary`]) and for review comments ([`run_markdown`]), a [`trace`] for Perfetto, and the
 //! results of a [`suite`].
 //!
@@ -24,7 +20,6 @@ pub mod index;
 mod lanes;
 mod manual;
 mod periods;
-pub mod record;
 mod side_by_side;
 #[cfg(test)]
 mod tests;
@@ -32,43 +27,34 @@ mod view;
 
 use std::path::PathBuf;
 
-pub use ::record::format::{
-    command as shell_command, command_line, count, count_all, duration, grouped, printable, quantity,
-};
-pub use ::record::{OutputFile, hlog, percentiles, statistic, statistics, text_file, with_causes};
+pub use archive::{is_archive, open_run, private_directory, write_archive};
+pub use cli::compare::page_of_comparison;
+pub use cli::findings::{Finding, FindingKind, findings_between, findings_in};
+pub use cli::results::{ResultArgs, Results, append_markdown, open_output};
+pub use cli::sides::{columns_of, deciding_checks_of, for_people, read_columns, wants_columns};
 pub use colour::ColorMode;
+pub use formats::comparison::comparison_markdown;
 pub use formats::{
-    LINES_MAX, SUMMARY_VERSION, brief_summary, full_summary, hgrm, run_markdown, suite, summary,
-    summary_json, trace,
+    LINES_MAX, SUMMARY_VERSION, brief_summary, full_summary, hgrm, hunt_summary, run_markdown, suite,
+    summary, summary_json, trace,
 };
-pub use html::{ComparedRuns, ComparisonHeadline, render, render_comparison, render_gallery, render_index};
+pub use html::{
+    ComparedRuns, ComparisonHeadline, GalleryJudgement, render, render_check, render_comparison,
+    render_gallery, render_hunt, render_hunt_in, render_index, render_judged_gallery,
+};
+pub use hunt::verdict::judge as judge_hunt;
+pub use hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
 pub use manual::Manual;
-pub use view::JudgedRun;
-#[doc(hidden)]
-pub use {formats::hunt_summary, html::render_hunt};
+pub use periods::{FILE as PERIODS_FILE, FindingPeriods, PeriodKind};
+pub use record::{self, statistic};
+pub use side_by_side::{BENCH_FILE, Bench, BenchColumn, RESULTS_PAGE, SideBySide};
+pub use view::cost::with_costs;
+pub use view::logs::write_timed_logs;
+pub use view::transactions::proof_lines;
+pub use view::{ExplainCommand, JudgedRun, with_evidence, with_periods};
 
-/// For the other packages of Whitewater; it may change with any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::archive::{is_archive, open_run, private_directory, write_archive};
-    pub use crate::cli::compare::page_of_comparison;
-    pub use crate::cli::findings::{Finding, FindingKind, findings_between, findings_in};
-    pub use crate::cli::results::{ResultArgs, Results, append_markdown, open_output};
-    pub use crate::cli::sides::{columns_of, deciding_checks_of, for_people, read_columns, wants_columns};
-    pub use crate::formats::comparison::comparison_markdown;
-    pub use crate::html::{GalleryJudgement, render_check, render_hunt_in, render_judged_gallery};
-    pub use crate::hunt::verdict::judge as judge_hunt;
-    pub use crate::hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
-    pub use crate::periods::{FILE as PERIODS_FILE, FindingPeriods, PeriodKind};
-    pub use crate::side_by_side::{BENCH_FILE, Bench, BenchColumn, RESULTS_PAGE, SideBySide};
-    pub use crate::view::cost::with_costs;
-    pub use crate::view::logs::write_timed_logs;
-    pub use crate::view::transactions::proof_lines;
-    pub use crate::view::{ExplainCommand, with_evidence, with_periods};
-}
-
-use ::record::{REPORT_FILE, RecordError, Run, RunFolder};
 use detail::Detail;
+use record::{REPORT_FILE, RecordError, Run, RunFolder};
 
 /// Reads a run folder and writes its `report.html`; returns its path.
 pub fn render_folder(folder: &RunFolder) -> Result<PathBuf, RecordError> {

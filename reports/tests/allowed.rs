@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use reports::record::{
+use record::{
     Anomaly, AnomalyKind, CheckStatus, Citation, Finding, Outcome, RunFolder, ScenarioRuns, Suite, SuiteRun,
 };
 use serde_json::Value;

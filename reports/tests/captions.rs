@@ -1,7 +1,7 @@
 //! A number or a mark is what its caption says.
 
+use record::*;
 use reports::detail::Detail;
-use reports::record::*;
 
 use crate::common::*;
 

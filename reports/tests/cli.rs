@@ -3,9 +3,10 @@
 use std::fs;
 use std::process::{Command, Output};
 
+use record::{FaultRuns, Outcome, Recoveries, ScenarioRuns, Suite};
+
 use crate::common::*;
 use crate::several::copied;
-use reports::record::{FaultRuns, Outcome, Recoveries, ScenarioRuns, Suite};
 
 fn reports(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_reports")).args(arguments).output().unwrap()

@@ -6,8 +6,8 @@ use std::time::UNIX_EPOCH;
 
 use quick_junit::{NonSuccessKind, Report, TestCaseStatus};
 use record::hlog::{IntervalLog, LogWriter};
+use record::{Ending, EndingKind as Kind, LATENCY_FILE, Run, RunFolder};
 use reports::formats::{FORMATS, FinishedRun, Format, FormatError, Selection, named};
-use reports::record::{Ending, EndingKind as Kind, LATENCY_FILE, Run, RunFolder};
 use serde_json::{Value, json};
 
 use crate::several::{changed, copied};

@@ -1,9 +1,8 @@
 //! The top of a report: the store, the verdict, and the marks of the findings on the timeline.
 
-use reports::JudgedRun;
+use record::*;
 use reports::detail::Detail;
-use reports::internal::{FindingPeriods, PeriodKind, with_evidence};
-use reports::record::*;
+use reports::{FindingPeriods, JudgedRun, PeriodKind, with_evidence};
 use serde_json::json;
 
 use crate::common::*;

@@ -7,13 +7,14 @@ mod own_format;
 use std::fs;
 use std::path::Path;
 
+use record::RunFolder;
+use reports::formats::prometheus::{self, Labels};
+use reports::formats::{FORMATS, FinishedRun, Format, Selection};
+use serde_json::{Value, json};
+
 use crate::common::fixture;
 use crate::several::{changed, copied, reports_in};
 use own_format::Gnuplot;
-use reports::formats::prometheus::{self, Labels};
-use reports::formats::{FORMATS, FinishedRun, Format, Selection};
-use reports::record::RunFolder;
-use serde_json::{Value, json};
 
 #[test]
 fn a_custom_format_writes_a_recorded_run() {

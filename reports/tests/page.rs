@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::*;
+use record::*;
 use reports::detail::Detail;
-use reports::record::*;
+
+use crate::common::*;
 
 const FIXTURES: [&str; 4] = ["chaos-pass", "chaos-violation", "load", "partial"];
 

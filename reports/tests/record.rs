@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write as _;
 
-use reports::record::*;
+use record::*;
 
 fn folder() -> (tempfile::TempDir, RunFolder) {
     let dir = tempfile::tempdir().unwrap();

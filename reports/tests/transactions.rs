@@ -4,9 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use record::transaction::Proof;
-use reports::JudgedRun;
-use reports::internal::{proof_lines, render_check};
-use reports::record::{Anomaly, AnomalyKind, Check, CheckStatus, Outcome, Run, RunFolder, Verdict};
+use record::{Anomaly, AnomalyKind, Check, CheckStatus, Outcome, Run, RunFolder, Verdict};
+use reports::{JudgedRun, proof_lines, render_check};
 use serde_json::{Value, json};
 
 use crate::common::fixture;

@@ -5,10 +5,10 @@ use std::fs;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
+use record::hlog::LogWriter;
+use record::percentiles::Latencies;
+use record::{LATENCY_FILE, Load, Manifest, Suite, Timeline, Verdict};
 use reports::formats::{FORMATS, csv};
-use reports::hlog::LogWriter;
-use reports::percentiles::Latencies;
-use reports::record::{LATENCY_FILE, Load, Manifest, Suite, Timeline, Verdict};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

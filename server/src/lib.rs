@@ -37,13 +37,11 @@ pub mod clock;
 pub mod config;
 mod counters;
 mod ctl_support;
-#[doc(hidden)]
 pub mod damage_report;
 pub mod disk;
 mod evidence;
 #[cfg(feature = "faults")]
 pub mod faults;
-#[doc(hidden)]
 pub mod fuzz;
 mod grpc;
 pub mod identity;
@@ -58,7 +56,6 @@ mod restore;
 pub mod run;
 mod seed;
 mod signals;
-#[doc(hidden)]
 pub mod simulation;
 pub mod snapshot;
 pub mod tls;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use record::statistics::median;
 use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome, Verdict};
-use reports::internal::GalleryJudgement;
+use reports::GalleryJudgement;
 
 use crate::controls::{Pattern, Signature, Versions};
 use crate::scenario::{Included, OF_WORKLOADS, ON_REQUEST, Scenario, ScenarioError};

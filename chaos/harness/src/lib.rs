@@ -16,7 +16,7 @@
 //!   a [`proxy`] on every link (embedded, or on a running toxiproxy-server); [`monitor`] samples the state of the
 //!   nodes.
 //! * `node`: the trait `Node`, with all operations on one node: a child process, an external one, or either behind an agent.
-//! * `agent`: the program that runs the nodes on other machines and in containers, which [`loadgen::place`] prepares,
+//! * `agent`: the program that runs the nodes on other machines and in containers, which [`hosts::place`] prepares,
 //!   with its protocol and its client. `stalls` detects stalls of a machine.
 //! * [`store`]: the supported stores and their features, and how each of them is started and observed.
 //! * [`clients`]: watches, scans and sessions that run beside the load; `workloads`: locks and transactions, each with its clients,

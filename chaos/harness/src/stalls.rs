@@ -16,8 +16,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use loadgen::RunClock;
-use reports::record::Nanos;
+use engine::clock::RunClock;
+use record::Nanos;
 use serde::{Deserialize, Serialize};
 
 /// Time between two writes to the disk, or two pings of a host.

@@ -111,7 +111,6 @@ impl ToxicKind {
     }
 
     /// The type with that name, with all attributes zero, which are Toxiproxy's defaults.
-    #[doc(hidden)]
     pub fn with_zero_attributes(type_name: &str) -> Option<Self> {
         Some(match type_name {
             "latency" => Self::Latency { latency_ms: 0, jitter_ms: 0 },
@@ -132,7 +131,6 @@ impl ToxicKind {
     }
 
     /// The table of wire names, used for parsing, serializing and comparing.
-    #[doc(hidden)]
     pub fn attributes_mut(&mut self) -> Vec<(&'static str, &mut u64)> {
         match self {
             Self::Latency { latency_ms, jitter_ms } => vec![("latency", latency_ms), ("jitter", jitter_ms)],
@@ -188,7 +186,6 @@ impl Toxic {
     }
 
     /// Rejects values that neither implementation supports.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(), ProxyError> {
         check_name("toxic", &self.name)?;
         if (0.0..=1.0).contains(&self.toxicity) {

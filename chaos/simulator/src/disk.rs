@@ -18,7 +18,7 @@ use rand_chacha::ChaCha8Rng;
 use record::Nanos;
 use server::disk::{Disk, DiskFile, DiskLock, LockError};
 use server::faults::{DamageKind, Damaged, DiskFaults, Loss, Names, Survival, Unsynced, whole_sectors};
-use server::simulation::internal::{COMMITTED_FILE, CommitRecord, Volume};
+use server::simulation::{COMMITTED_FILE, CommitRecord, Volume};
 
 /// The size of a disk.
 const CAPACITY_BYTES: u64 = 16 << 30;

@@ -14,7 +14,7 @@ use record::sample_log::SampleLog;
 use record::{EventKind, Nanos};
 use server::disk::Disk as _;
 use server::faults::SECTOR_BYTES;
-use server::simulation::internal::Volume as _;
+use server::simulation::Volume as _;
 use server::wal::frame::FrameHeader;
 
 use crate::disk::{Image, SimDisk};

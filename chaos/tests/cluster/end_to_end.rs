@@ -9,11 +9,12 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use crate::runs::{Scratch, block_on, built_in, chaos, signal, text, wait_for_line, without_deadlines};
 use harness::proxy::Embedded;
 use nix::sys::signal::Signal;
-use reports::record::{CheckStatus, NodeSample, Outcome, RunFolder, Timeline, Verdict};
+use record::{CheckStatus, NodeSample, Outcome, RunFolder, Timeline, Verdict};
 use server::damage_report::DamageReport;
+
+use crate::runs::{Scratch, block_on, built_in, chaos, signal, text, wait_for_line, without_deadlines};
 
 #[test]
 #[ignore = "needs time"]

@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use reports::record::RunFolder;
+use record::RunFolder;
 
 use crate::runs::{Scratch, faults, printed, without_deadlines};
 

@@ -8,9 +8,10 @@
 
 use std::process::Stdio;
 
-use crate::runs::{Scratch, chaos, signal, text, wait_for_line, without_deadlines};
 use nix::sys::signal::Signal;
-use reports::record::{CheckStatus, RunFolder};
+use record::{CheckStatus, RunFolder};
+
+use crate::runs::{Scratch, chaos, signal, text, wait_for_line, without_deadlines};
 
 /// Writes a scenario that names no store, like the included ones.
 fn scenario(scratch: &Scratch, rest: &str) -> String {

@@ -6,8 +6,9 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::PathBuf;
 
-use loadgen::target::{Endpoints, LocalCluster, LocalOptions};
 use serde_json::json;
+use stores::endpoints::Endpoints;
+use stores::target::{LocalCluster, LocalOptions};
 
 use crate::runs::{Scratch, block_on, chaos, printed, without_deadlines};
 

@@ -7,11 +7,12 @@ mod one_file_store;
 use std::fs;
 use std::process::Stdio;
 
-use crate::runs::{Scratch, chaos, signal, text, wait_for_line, without_deadlines};
 use nix::sys::signal::Signal;
-use reports::record::{CheckStatus, Outcome};
+use record::{CheckStatus, Outcome};
 use serde_json::json;
 use testkit::Program;
+
+use crate::runs::{Scratch, chaos, signal, text, wait_for_line, without_deadlines};
 
 /// The shell command that starts the store from `examples/one_file_store.rs`. A test calls this first: see [`Program::new`].
 fn one_file_store() -> String {

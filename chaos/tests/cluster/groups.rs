@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use reports::record::{CheckStatus, EventKind, Function, RunFolder};
+use record::{CheckStatus, EventKind, Function, RunFolder};
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::Stdio;
 
-use reports::record::{EventKind, RunFolder};
+use record::{EventKind, RunFolder};
 
 use crate::own_store::Variant;
 use crate::runs::{Scratch, assert_judged_alike, chaos, faults};

@@ -4,8 +4,9 @@
 //! * Neither does one that acknowledges writes that are only in its own memory.
 //! * The correct store survives all faults, and each fault has evidence of its effect.
 
+use record::Outcome;
+
 use crate::runs::{Scratch, faults, text, without_deadlines};
-use reports::record::Outcome;
 
 fn scenario(duration: &str, faults: &str) -> String {
     format!(

@@ -5,8 +5,9 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
+use record::CheckStatus;
+
 use crate::runs::{Scratch, from_gallery, printed};
-use reports::record::CheckStatus;
 
 /// Runs a scenario of the gallery, which must end with 0, and returns whether its history was linearizable.
 fn run(name: &str) -> CheckStatus {

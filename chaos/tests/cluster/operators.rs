@@ -9,13 +9,14 @@ use std::fs;
 use std::net::TcpStream;
 use std::process::Stdio;
 
-use crate::runs::{
-    Scratch, block_on, built_in, chaos, faults, signal, text, wait_for_line, without_deadlines,
-};
 use harness::mutants::cards;
 use harness::symptom::Symptom;
 use nix::sys::signal::Signal;
-use reports::record::{FaultWindow, Outcome};
+use record::{FaultWindow, Outcome};
+
+use crate::runs::{
+    Scratch, block_on, built_in, chaos, faults, signal, text, wait_for_line, without_deadlines,
+};
 
 /// Writes a scenario with these faults.
 fn scenario(scratch: &Scratch, duration: &str, rest: &str) -> String {

@@ -4,7 +4,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use reports::record::RunFolder;
+use record::RunFolder;
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 

@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use record::CheckStatus;
+
 use crate::runs::{Scratch, text};
-use reports::record::CheckStatus;
 
 #[test]
 #[ignore = "needs PostgreSQL, Patroni and etcd (Debian: postgresql patroni etcd-server python3-etcd)"]

@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use reports::record::{Event, EventKind, RunFolder};
+use record::{Event, EventKind, RunFolder};
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 

@@ -4,10 +4,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use crate::runs::{Scratch, chaos, text};
 use harness::scenario::Scenario;
-use reports::record::{Outcome, RunFolder, Suite};
+use record::{Outcome, RunFolder, Suite};
 use serde_json::Value;
+
+use crate::runs::{Scratch, chaos, text};
 
 fn all_output(output: &Output) -> String {
     text(&output.stdout) + &text(&output.stderr)

@@ -1,6 +1,6 @@
 //! A run whose links lead through a real toxiproxy-server.
 
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use crate::runs::toxiproxy::Server;
 use crate::runs::{Scratch, faults};

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 

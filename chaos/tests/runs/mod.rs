@@ -15,8 +15,7 @@ use harness::proxy::FaultProxy;
 use harness::scenario::Store;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use record::{Hunt, HuntCounts};
-use reports::record::{CheckStatus, FaultWindow, RunFolder, Verdict};
+use record::{CheckStatus, FaultWindow, Hunt, HuntCounts, RunFolder, Verdict};
 
 pub(crate) fn chaos(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));

@@ -47,7 +47,6 @@ impl KnownKeys {
     }
 
     /// The number of keys that inserts may have added to the records.
-    #[doc(hidden)]
     pub fn inserted(&self) -> u64 {
         self.inserts.started()
     }

@@ -1,5 +1,17 @@
-//! Internal: what `loadgen` does for each operation and each interval of a run. Other programs use the paths that `loadgen`
-//! re-exports; everything else here may change with any release.
+//! One load: [`run()`] executes a plan through a [`client`]. The result is one value in memory, [`RunData`]; only [`verdict`] judges it.
+//!
+//! Guarantees:
+//! - No coordinated omission: response time is measured from the *planned* start of an operation ([`schedule`]), so a
+//!   stalled store cannot hide the requests that arrived meanwhile. Service time, the latency of single attempts and
+//!   the lateness of the generator itself are recorded as well.
+//! - Every planned operation is accounted for ([`recorder`]): in one of four counts and one of seventeen outcomes, each
+//!   with its latency. No sample is dropped, and a failed operation counts as infinitely slow.
+//! - An operation is retried only if it certainly was not executed ([`stores::outcome`], [`client`]). The history ([`history`])
+//!   says *unknown* wherever that is the truth, so that a checker can rely on it.
+//! - Every value read is verified against its checksum ([`workload`]).
+//! - The verdict says if the generator was the bottleneck, or if a repetition would give other numbers ([`verdict`]).
+//!   Samples of generator and servers show what limited the run ([`sampling`]).
+//! - The same seed gives the same plan and the same operations, also when several agents share them.
 
 pub mod auxiliary;
 pub mod cleanup;

@@ -97,7 +97,6 @@ pub async fn verify(client: &Client, workload: &Arc<Workload>) -> Verified {
 type Unread = Vec<(String, Failure)>;
 
 /// Like [`verify`], but a key that could not be read is not missing: it is listed separately.
-#[doc(hidden)]
 pub async fn read_back(client: &Client, workload: &Arc<Workload>) -> (Verified, Unread) {
     let mut workers = JoinSet::new();
     let count = CONCURRENCY_MAX.min(workload.key_count());

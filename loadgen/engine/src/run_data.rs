@@ -48,10 +48,8 @@ pub struct RunData {
     /// The lowest process identifier that the history does not use.
     pub next_process: u64,
     /// The histograms from which the latencies in `load` were computed.
-    #[doc(hidden)]
     pub latency_totals: LatencyTotals,
     /// Input of the verdict.
-    #[doc(hidden)]
     pub diagnostics: Diagnostics,
 }
 
@@ -130,7 +128,6 @@ pub enum ArrivalPace {
 
 impl RunData {
     /// A result made from a recorder's totals alone, for tests.
-    #[doc(hidden)]
     pub fn bare(load: Load, latencies: IntervalLog, latency_totals: LatencyTotals) -> RunData {
         let workload =
             Workload::new(crate::workload::WorkloadConfig::default(), 0).expect("the default makes sense");

@@ -1,14 +1,14 @@
 //! The run that several agents share. Agents receive its settings rather than its arguments, so only the coordinator
 //! parses them.
 
+use engine::client::{Client, ClientOptions};
 use engine::run::{self, IN_FLIGHT_MAX, LoadConfig, Share};
+use engine::schedule::Arrivals;
 use serde::{Deserialize, Serialize};
+use stores::endpoints::Endpoints;
 
-use crate::client::{Client, ClientOptions};
 use crate::preflight::{self, Work};
-use crate::schedule::Arrivals;
 use crate::session::SessionOptions;
-use crate::target::Endpoints;
 
 /// A run of several agents. The same settings always give the same run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -52,7 +52,7 @@ impl SharedRun {
             return Err("agents take no store file: use `loadgen run`".to_owned());
         }
         let endpoints: Endpoints =
-            self.target.parse().map_err(|error: crate::target::InvalidEndpoints| error.to_string())?;
+            self.target.parse().map_err(|error: stores::endpoints::InvalidEndpoints| error.to_string())?;
         if endpoints.wants_local_cluster() {
             return Err(format!("agents share one store: name its nodes, as in {endpoints}HOST:PORT"));
         }
@@ -80,11 +80,11 @@ mod tests {
 
     use std::time::Duration;
 
-    use reports::record::Operation;
+    use engine::schedule::{Rate, parse_stages};
+    use engine::workload::{KeyChoice, Mix, WorkloadConfig};
+    use record::Operation;
 
     use super::*;
-    use crate::schedule::{Rate, parse_stages};
-    use crate::workload::{KeyChoice, Mix, WorkloadConfig};
 
     fn shared(load: LoadConfig) -> SharedRun {
         SharedRun {
@@ -108,10 +108,10 @@ mod tests {
             Arrivals::Poisson { rate: Rate::per_1000_seconds(2500) },
             Arrivals::Stages {
                 stages: parse_stages("1500ms@1k,10s->8k").unwrap(),
-                spacing: crate::schedule::Spacing::Constant,
+                spacing: engine::schedule::Spacing::Constant,
             },
             Arrivals::Burst { size: 7, every: Duration::from_nanos(1_000_000_001) },
-            Arrivals::Replay(crate::schedule::Replay::read(plan.path()).unwrap()),
+            Arrivals::Replay(engine::schedule::Replay::read(plan.path()).unwrap()),
             Arrivals::Closed { clients: 3 },
         ];
         for arrivals in arrivals {
@@ -132,7 +132,7 @@ mod tests {
             assert_eq!(format!("{:?}", sent(&run)), format!("{run:?}"));
         }
         std::fs::write(plan.path(), "0\n5\n").unwrap();
-        let replay = Arrivals::Replay(crate::schedule::Replay::read(plan.path()).unwrap());
+        let replay = Arrivals::Replay(engine::schedule::Replay::read(plan.path()).unwrap());
         let text = serde_json::to_string(&replay).unwrap();
         std::fs::write(plan.path(), "0\n").unwrap();
         let error = serde_json::from_str::<Arrivals>(&text).unwrap_err().to_string();

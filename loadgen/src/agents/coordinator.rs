@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use engine::clock::{RunClock, nanos};
 use engine::run_data::RunData;
+use engine::workload::Workload;
 use proto::agent::agent_service_client::AgentServiceClient;
 use proto::agent::{ClockRequest, Order, Prepare, Report, Start, Stop, order, report};
-use reports::record::Nanos;
-use reports::with_causes;
+use record::{Nanos, with_causes};
 use thiserror::Error;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -25,7 +25,6 @@ use tonic::{Code, Status, Streaming};
 
 use super::transfer::PartialResult;
 use super::{AGENTS_MAX, ClockOffset, Exchange, SharedRun};
-use crate::workload::Workload;
 
 /// Timeout for connecting to an agent.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -5,7 +5,7 @@
 //! shortest round trip counts, as in NTP's clock filter (section 10). Drift is not corrected: runs are short, but a clock that is off by 50
 //! ppm drifts by 3 ms per minute, which the error does not include.
 
-use reports::record::Nanos;
+use record::Nanos;
 use serde::Serialize;
 
 /// One clock exchange; all times in nanoseconds.

@@ -6,20 +6,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::client::Client;
 use engine::clock::RunClock;
+use engine::history::HistoryLog;
 use engine::preload::preload;
 use engine::run::{LoadConfig, Share, run, stop_signal};
 use engine::run_data::RunData;
+use engine::workload::Workload;
 use engine::writer::{HistoryTarget, Outputs};
 use proto::agent::{Order, Prepare, Ready, Report, order, report};
-use reports::record::{Event, Nanos};
+use record::{Event, Nanos};
 use tokio::sync::{OwnedMutexGuard, mpsc, oneshot};
 use tonic::{Status, Streaming};
 
 use super::{AGENTS_MAX, SharedRun, transfer};
-use crate::client::Client;
-use crate::history::HistoryLog;
-use crate::workload::Workload;
 
 /// First process number of the preload in the history; the run's process numbers start at zero.
 const PRELOAD_PROCESSES: u64 = 1 << 31;

@@ -8,15 +8,14 @@ use std::sync::Arc;
 
 use engine::LatencyTotals;
 use engine::run_data::{Diagnostics, RunData};
+use engine::workload::Workload;
 use proto::agent::{Chunk, Finished, Report, Series, chunk, report};
-use reports::record::{Counts, Load, Nanos};
+use record::hlog::{IntervalLog, pack, unpack};
+use record::percentiles::Latencies;
+use record::statistics::EssRatio;
+use record::{Counts, Load, Nanos};
 use tokio::sync::mpsc;
 use tonic::Status;
-
-use crate::workload::Workload;
-use reports::hlog::{IntervalLog, pack, unpack};
-use reports::percentiles::Latencies;
-use reports::statistics::EssRatio;
 
 /// Maximum size of an agent's result in bytes. A larger one is rejected, and the agent counts as lost.
 pub const RESULT_BYTES_MAX: usize = 1 << 30;

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use hosts::place::{AgentProgram, HostPipe, Inventory, without_severity};
-use reports::count;
+use record::format::count;
 
 use super::CommandError;
 use crate::agents::{AGENTS_MAX, SharedRun};

@@ -8,8 +8,9 @@ use clap::Args;
 use engine::cleanup::{Cleaned, Extent, Written, clean_up};
 use engine::run::LoadConfig;
 use engine::run_data::RunData;
-use reports::record::{Load, Operation, RunFolder, RunKind};
-use reports::{count, grouped};
+use engine::workload::{Workload, WorkloadConfig};
+use record::format::{count, grouped};
+use record::{Load, Operation, RunFolder, RunKind};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -17,7 +18,6 @@ use super::args::{LOADED_PREFIX, RunArgs, TargetArgs};
 use super::interrupt::until_interrupted;
 use super::probing::block_on;
 use super::{CommandError, session, units};
-use crate::workload::{Workload, WorkloadConfig};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -129,7 +129,7 @@ pub(super) async fn after_run(
     let command = ["loadgen", "cleanup", &folder.display().to_string()].map(str::to_owned);
     Some(format!(
         "the cleanup has failed: {failure}; finish it with `{}` and the --target of the run",
-        reports::shell_command(&command)
+        record::format::command(&command)
     ))
 }
 

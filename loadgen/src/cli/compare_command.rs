@@ -10,7 +10,7 @@ use reports::cli::{ComparisonArgs, RUNS_MAX, RecordedRun, Sides};
 use reports::compare::{
     Comparison, ComparisonVerdict, Difference, NOISE, compare, format_differences, refusal, text,
 };
-use reports::internal::{
+use reports::{
     Finding, SideBySide, append_markdown, columns_of, comparison_markdown, findings_between, for_people,
     open_output, page_of_comparison, read_columns, wants_columns,
 };

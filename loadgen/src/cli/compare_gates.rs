@@ -1,8 +1,8 @@
 //! The options of `loadgen run` that fail a comparison, and the exit codes of its findings.
 
+use record::Load;
 use reports::cli::Sides;
-use reports::internal::{Finding, FindingKind, findings_in};
-use reports::record::Load;
+use reports::{Finding, FindingKind, findings_in};
 
 use super::args::FailOn;
 use super::{CORRUPTION, INVALID, THRESHOLD};

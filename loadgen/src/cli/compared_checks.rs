@@ -1,8 +1,8 @@
 //! What the checks of recorded `chaos` runs found on the new side of a comparison. A violation matters more than any number.
 
+use record::format::printable;
 use reports::cli::Sides;
 use reports::compare::{CheckComparison, checks, found_in_new};
-use reports::printable;
 
 /// The results of all checks, and descriptions of the checks that did not pass on the new side (empty if all passed).
 pub(super) struct ComparedChecks {
@@ -16,7 +16,7 @@ impl ComparedChecks {
         let (base, new) = (sides.base.iter(), sides.new.iter());
         let all = checks(base.map(|run| &run.run), new.map(|run| &run.run));
         ComparedChecks {
-            violations: found_in_new(&reports::internal::deciding_checks_of(sides), |tally| tally.broken),
+            violations: found_in_new(&reports::deciding_checks_of(sides), |tally| tally.broken),
             inconclusive: found_in_new(&all, |tally| tally.undecided),
             all,
         }

@@ -13,9 +13,9 @@ use engine::run::{LoadConfig, stop_signal};
 use engine::run_data::RunData;
 use engine::writer::INTERVALS_KEPT_MAX;
 use hosts::security::client::Sources;
+use record::format::duration;
+use record::{EndpointLoad, NodeInfo, RunFolder, drawn_seed, unix_time_ms};
 use reports::detail::OperationCollector;
-use reports::duration;
-use reports::record::{EndpointLoad, NodeInfo, RunFolder, drawn_seed, unix_time_ms};
 use serde_json::{Value, json};
 
 use super::CommandError;
@@ -323,7 +323,10 @@ fn agent_lines(coordinated: &Coordinated) -> String {
         let cpu = cores.map_or_else(String::new, |cores| format!(", {:.0} % of a core", cores * 100.0));
         let late = result.load.lag.as_ref().and_then(|lag| lag.pacer.p99);
         let late = late.map_or_else(String::new, |p99| format!(", scheduler delay p99 {}", duration(p99)));
-        format!("agent {agent}: {clock}; {}{cpu}{late}\n", reports::count(result.load.planned, "operation"))
+        format!(
+            "agent {agent}: {clock}; {}{cpu}{late}\n",
+            record::format::count(result.load.planned, "operation")
+        )
     };
     coordinated.agents.iter().map(line).collect()
 }

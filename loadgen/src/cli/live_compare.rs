@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use clap::{CommandFactory, FromArgMatches};
-use reports::record::{DEFAULT_RUNS_ROOT, default_run_path, drawn_seed, unix_time_ms};
+use record::{DEFAULT_RUNS_ROOT, default_run_path, drawn_seed, unix_time_ms};
+use reports::SideBySide;
+use reports::compare::Trial;
 use serde_json::Value;
 
 use super::CommandError;
@@ -22,8 +24,6 @@ use super::run_command::{config, measure};
 use super::tally::Tally;
 use crate::compare::{Side, SideName, interleave};
 use crate::screen::{ColorMode, ScreenMode};
-use reports::compare::Trial;
-use reports::internal::SideBySide;
 
 /// The recorded runs of both sides.
 pub(super) type Folders = (Vec<PathBuf>, Vec<PathBuf>);

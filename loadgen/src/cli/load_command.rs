@@ -4,20 +4,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use engine::client::Reads;
 use engine::clock::RunClock;
+use engine::history::HistoryLog;
 use engine::preload::{Verified, preload, read_back};
-use reports::record::{Operation, drawn_seed};
+use engine::workload::Workload;
+use record::{Operation, drawn_seed};
 use serde_json::json;
 
 use super::args::{LOADED_PREFIX, TargetArgs, WorkArgs};
 use super::interrupt::until_interrupted;
 use super::probing::block_on;
 use super::{CORRUPTION, CommandError, session, units};
-use crate::client::Reads;
-use crate::history::HistoryLog;
 use crate::preflight::Work;
 use crate::session::Session;
-use crate::workload::Workload;
 
 const AFTER_HELP: &str = "\
 To use the records in a run, pass --no-preload and the same --key-prefix (if any), --key-space, --key-size and --preset. \
@@ -95,8 +95,9 @@ async fn fill(session: &Session, workload: &Arc<Workload>) -> Result<(Duration, 
     let Some((key, failure)) = unread.first() else {
         return Ok((took, verified));
     };
-    let text =
-        reports::printable(&format!("all records were written, but `{key}` cannot be read: {failure}"));
+    let text = record::format::printable(&format!(
+        "all records were written, but `{key}` cannot be read: {failure}"
+    ));
     if is_whole(&verified) {
         return Err(CommandError::environment(text));
     }
@@ -110,7 +111,7 @@ fn is_whole(verified: &Verified) -> bool {
 }
 
 fn result_text(workload: &Workload, verified: &Verified, took: Duration) -> String {
-    let records = reports::count(workload.key_count(), "record");
+    let records = record::format::count(workload.key_count(), "record");
     let mut text = format!(
         "{records} written in {:.1} s, {} verified; keys begin with `{}`, and a run uses them with --no-preload\n",
         took.as_secs_f64(),

@@ -39,10 +39,10 @@ use std::process::ExitCode;
 
 use clap::CommandFactory;
 use edges::say;
-use record::Ending;
-use reports::with_causes;
+use record::{Ending, with_causes};
 
 use args::{Cli, Command};
+
 pub use hosts::process::{ExecArgs, GroupArgs, exec as node_exec, group as node_group};
 pub use node_command::{EchoArgs, echo as node_echo};
 

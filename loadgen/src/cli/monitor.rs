@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use engine::clock::nanos;
+use engine::recorder::IntervalHistograms;
 use engine::run::{LoadConfig, Progress, stop_signal};
 use engine::writer::IntervalSink;
 use tokio::net::TcpListener;
@@ -13,7 +14,6 @@ use tokio::task::JoinHandle;
 use super::CommandError;
 use super::args::RunArgs;
 use crate::export::prometheus::{Labels, render_progress, serve};
-use crate::recorder::IntervalHistograms;
 use crate::threshold::{LiveEvidence, Threshold, TimeWindow};
 
 pub(super) struct Monitor {

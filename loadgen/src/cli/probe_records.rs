@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine::run::{LoadConfig, LoadError};
 use engine::run_data::RunData;
-use reports::record::{Manifest, RunFolder, rfc3339, unix_time_ms};
+use record::{Manifest, RunFolder, rfc3339, unix_time_ms};
 use serde_json::json;
 
 use super::ENVIRONMENT;

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use clap::Args;
 use engine::run::{self, LoadConfig, LoadError};
-use reports::record::{RunFolder, ThresholdUnit, drawn_seed, unix_time_ms};
+use engine::workload::Workload;
+use record::{RunFolder, ThresholdUnit, drawn_seed, unix_time_ms};
 use serde_json::json;
 use tokio::runtime::Builder;
 
@@ -20,7 +21,6 @@ use crate::preflight::Work;
 use crate::search::{Limits, LoadProber, ProbeRecord, ProbeVerdict, Purpose, SLICE, Step};
 use crate::session::Session;
 use crate::threshold::{Metric, PlanCheck, Threshold, quantity};
-use crate::workload::Workload;
 
 #[derive(Debug, Args)]
 pub(super) struct ProbeArgs {

@@ -7,8 +7,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use record::format::printable;
 use reports::compare::{Doubt, Trial};
-use reports::printable;
 use serde_json::{Value, json};
 
 use super::compare_command::{Percent, percent};

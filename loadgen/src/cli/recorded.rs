@@ -1,7 +1,7 @@
 //! Converts errors of records and of [`reports::cli`] to the exit codes of this program.
 
+use record::RecordError;
 use reports::cli::CommandError as ReportsError;
-use reports::record::RecordError;
 
 use super::CommandError;
 

@@ -4,22 +4,23 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
+use engine::client::{Client, Reads};
 use engine::run::LoadConfig;
 use engine::run_data::RunData;
 use engine::writer::{HistoryTarget, IntervalSink, Outputs};
 use hosts::security::client::Sources;
-use reports::detail::{OperationCollector, Operations};
-use reports::record::{
+use record::format::command_line;
+use record::{
     DEFAULT_RUNS_ROOT, Event, HISTORY_FILE, HistoryWriter, LATENCY_FILE, Machine, Manifest, NodeInfo,
     RecordError, RunFolder, RunKind, SCHEMA_VERSION, binary_sha256, default_run_path, git_commit, rfc3339,
+    with_causes,
 };
-use reports::{command_line, with_causes};
+use reports::detail::{OperationCollector, Operations};
 use serde_json::{Value, json};
 
 use super::CommandError;
 use super::args::{OutputArgs, TargetArgs};
 use super::write_errors::{BestEffortFile, WriteErrors, free_disk_space};
-use crate::client::{Client, Reads};
 
 pub(super) fn create_folder(args: &OutputArgs, now_ms: u64) -> Result<RunFolder, CommandError> {
     let path = match &args.out {

@@ -8,12 +8,15 @@ use edges::secrets::mask_known;
 use engine::clock::{RunClock, nanos};
 use engine::run::{self, LoadConfig, LoadError, Progress};
 use engine::run_data::RunData;
+use engine::sampling::Sampler;
+use engine::verdict;
+use engine::workload::Workload;
 use engine::writer::Outputs;
-use record::{Circumstances, Stop};
-use reports::detail::{Detail, Operations};
-use reports::record::{
-    Ending, EndingKind, LoopKind, Machine, Measure, REPORT_FILE, RunFolder, drawn_seed, unix_time_ms,
+use record::{
+    Circumstances, Ending, EndingKind, LoopKind, Machine, Measure, REPORT_FILE, RunFolder, Stop, drawn_seed,
+    unix_time_ms,
 };
+use reports::detail::{Detail, Operations};
 use tokio::sync::oneshot;
 
 use super::args::{FailOn, OutputArgs, RunArgs};
@@ -25,14 +28,12 @@ use super::recording::{configuration, create_folder, manifest, nodes, outputs, w
 use super::tally::Tally;
 use super::write_errors::WriteErrors;
 use super::{CommandError, ENVIRONMENT, INTERRUPTED, INVALID, USAGE, cleanup_command, session, summary};
+use crate::bottleneck::bottleneck_of;
 use crate::export::ndjson;
 use crate::preflight::Work;
-use crate::sampling::{Sampler, bottleneck_of};
 use crate::screen::{Display, DisplayMode, DisplayPreferences, TerminalEnvironment};
 use crate::session::Session;
 use crate::threshold::{self, PlanCheck, Threshold};
-use crate::verdict;
-use crate::workload::Workload;
 
 pub(super) fn run(args: &RunArgs) -> Result<u8, CommandError> {
     let now_ms = unix_time_ms();
@@ -429,8 +430,9 @@ mod tests {
 
     use std::time::Duration;
 
+    use engine::schedule::{Arrivals, Spacing, parse_stages};
+
     use super::*;
-    use crate::schedule::{Arrivals, Spacing, parse_stages};
 
     #[test]
     fn a_window_may_have_all_operations_although_it_is_shorter_than_the_run() {

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use clap::Args;
 use engine::run::stop_signal;
+use engine::schedule::Rate;
 use serde_json::json;
 
 use super::interrupt::first_interrupt;
 use super::probing::{ProbeArgs, block_on, fraction, objective, probe_line};
 use super::{CommandError, INTERRUPTED, INVALID, units};
-use crate::schedule::Rate;
 use crate::search::{Capacity, ProbeRecord, Purpose, SearchConfig, SearchResult, Unknown, search_until};
 use crate::threshold::Threshold;
 
@@ -142,10 +142,10 @@ fn probe_count(probes: &[ProbeRecord], probes_max: u64) -> String {
     let (recovery_checks, last) = (count(Purpose::Recovery), count(Purpose::Sustained));
     let mut text = format!(
         "{} (of at most {probes_max})",
-        reports::count(probes.len() - recovery_checks - last, "probe")
+        record::format::count(probes.len() - recovery_checks - last, "probe")
     );
     if recovery_checks > 0 {
-        text += &format!(", {}", reports::count(recovery_checks, "recovery check"));
+        text += &format!(", {}", record::format::count(recovery_checks, "recovery check"));
     }
     if last > 0 {
         text += ", and one at 90 % of the result";

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use engine::client::{Reads, Route};
+
 use super::CommandError;
 use super::args::TargetArgs;
-use crate::client::{Reads, Route};
 use crate::preflight::{self, Work};
 use crate::session::{Session, SessionError, SessionOptions};
 

@@ -3,12 +3,13 @@
 use std::path::Path;
 
 use engine::run_data::RunData;
-use reports::record::{
+use record::format::{count, duration};
+use record::statistic::{self, Output};
+use record::{
     EndpointLoad, HISTORY_FILE, Lag, Load, Nanos, Percentiles, ProcessRole, Resources, Run, ThresholdResult,
     ThresholdVerdict,
 };
-use reports::statistic::{self, Output};
-use reports::{ColorMode, JudgedRun, count, duration};
+use reports::{ColorMode, JudgedRun};
 use serde_json::{Value, json};
 
 /// From this length on, a brief summary mentions the longest time without an acknowledged write.
@@ -286,11 +287,11 @@ mod tests {
 
     use std::time::UNIX_EPOCH;
 
-    use reports::hlog::IntervalLog;
-    use reports::record::{Bottleneck, BottleneckKind, ThresholdUnit};
+    use engine::LatencyTotals;
+    use record::hlog::IntervalLog;
+    use record::{Bottleneck, BottleneckKind, ThresholdUnit};
 
     use super::*;
-    use engine::LatencyTotals;
 
     fn data(load: Load) -> RunData {
         let latency_totals = LatencyTotals::rebuild(&load, 1.0.into(), &[]).unwrap();

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use engine::run::stop_signal;
-use reports::OutputFile;
-use reports::internal::{RESULTS_PAGE, SideBySide};
-use reports::statistic::{self, Output};
+use record::OutputFile;
+use record::statistic::{self, Output};
+use reports::{RESULTS_PAGE, SideBySide};
 use serde_json::{Value, json};
 
 use super::interrupt::first_interrupt;
@@ -102,7 +102,7 @@ fn write_page(record: &Path) -> Option<String> {
         OutputFile::write(&page, sweep.page(Some(&page)).as_bytes()).map_err(record::io_error("write", &page))
     });
     let written = written
-        .inspect_err(|error| edges::say!("warning: the sweep has no page: {}", reports::with_causes(error)));
+        .inspect_err(|error| edges::say!("warning: the sweep has no page: {}", record::with_causes(error)));
     written.ok().map(|()| format!("page: {}\n", page.display()))
 }
 
@@ -148,7 +148,7 @@ fn text(sweep: &Sweep, seed: u64, without_objective: bool, is_ascending: bool) -
     let suffix = if sweep.interrupted { ", interrupted before the end" } else { "" };
     lines.push(format!(
         "{} in {} order, seed {seed}{suffix}",
-        reports::count(sweep.probes.len(), "probe"),
+        record::format::count(sweep.probes.len(), "probe"),
         if is_ascending { "ascending" } else { "shuffled" }
     ));
     lines.join("\n") + "\n"

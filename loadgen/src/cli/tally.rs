@@ -1,7 +1,6 @@
 //! The successes and errors of all loads of a command. Without one success, a command has measured nothing, and does not exit with 0.
 
-use record::ErrorCounts;
-use reports::record::Load;
+use record::{ErrorCounts, Load};
 
 use super::INVALID;
 
@@ -34,7 +33,7 @@ impl Tally {
     pub(super) fn failure(&self, subject: &str) -> Option<String> {
         (self.ok == 0).then(|| match self.errors.most_frequent() {
             Some((error, _)) => {
-                reports::printable(&format!("no operation of {subject} has succeeded: {error}"))
+                record::format::printable(&format!("no operation of {subject} has succeeded: {error}"))
             }
             None => format!("{subject} has sent no operation: use a longer duration, or a higher rate"),
         })

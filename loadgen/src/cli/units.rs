@@ -5,10 +5,9 @@
 use std::time::Duration;
 
 use engine::clock::LENGTH_MAX;
-use reports::record::Operation;
-
-use crate::schedule::{PlanError, Rate};
-use crate::workload::Mix;
+use engine::schedule::{PlanError, Rate};
+use engine::workload::Mix;
+use record::Operation;
 
 pub(super) use edges::units::{count, size as bytes};
 

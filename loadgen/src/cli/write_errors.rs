@@ -7,7 +7,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use reports::with_causes;
+use record::with_causes;
 
 use super::CommandError;
 

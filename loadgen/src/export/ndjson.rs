@@ -3,7 +3,7 @@
 //! The first line is `start`, then comes one `interval` per interval, in order, and the last line is `end`. Each has a
 //! `type` and the `schema` version of the record, whose types it uses. Readers must ignore unknown types and fields.
 
-use reports::record::{
+use record::{
     Counts, Ending, Interval, Load, LoadVerdict, Manifest, Measure, Nanos, RunKind, SCHEMA_VERSION,
 };
 use schemars::JsonSchema;

@@ -148,7 +148,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use ratatui::backend::TestBackend;
-    use reports::record::Counts;
+    use record::Counts;
 
     use super::*;
 

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use reports::record::Nanos;
+use record::Nanos;
 
 use super::snapshot::Snapshot;
 

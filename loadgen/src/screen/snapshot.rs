@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use engine::run::Progress;
-use reports::record::{Counts, Nanos, Percentiles};
+use record::{Counts, Nanos, Percentiles};
 
 /// The state of a run at one moment.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -1,10 +1,10 @@
 //! Formats numbers and names for the screen.
 
-use reports::record::Nanos;
-use reports::{duration, printable};
+use record::Nanos;
+use record::format::{duration, printable};
 
 /// Formats an integer with thousands separators.
-pub use reports::grouped as count;
+pub use record::format::grouped as count;
 
 /// Maximum length of a displayed name.
 const NAME_CHARS_MAX: usize = 60;

@@ -401,7 +401,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
         } else if 2 * (passed + CONFIRMATIONS - verdicts.len()) <= CONFIRMATIONS {
             self.notes.push(format!(
                 "{rate}/s passed once, but then only {passed} of {}",
-                reports::count(verdicts.len(), "time")
+                record::format::count(verdicts.len(), "time")
             ));
             self.passed.pop();
             let others = [ProbeVerdict::GeneratorBound, ProbeVerdict::TooThin];

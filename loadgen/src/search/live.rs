@@ -5,15 +5,15 @@
 
 use std::time::Duration;
 
+use engine::client::Client;
 use engine::clock::RunClock;
 use engine::run::{LoadConfig, LoadError, Progress, run};
 use engine::run_data::RunData;
+use engine::schedule::{Arrivals, Rate};
 use engine::writer::{HistoryTarget, Outputs};
-use reports::record::LoadVerdict;
+use record::LoadVerdict;
 
 use super::probe::{Probe, Prober};
-use crate::client::Client;
-use crate::schedule::{Arrivals, Rate};
 use crate::threshold::{Threshold, evidence_with_windows};
 
 /// Length of the intervals of a probe.
@@ -137,11 +137,11 @@ fn probe(data: &RunData, objectives: &[Threshold], length: Duration, backlog: Ve
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::hlog::{Entry, IntervalLog};
-    use reports::record::{Load, LoadPhase, LoopKind, Nanos, Operation, OutcomeKind, ThresholdVerdict};
+    use engine::recorder::{Class, Ended, Recorder};
+    use record::hlog::{Entry, IntervalLog};
+    use record::{Load, LoadPhase, LoopKind, Nanos, Operation, OutcomeKind, ThresholdVerdict};
 
     use super::*;
-    use crate::recorder::{Class, Ended, Recorder};
     use crate::threshold::evaluate;
 
     const MS: Nanos = 1_000_000;

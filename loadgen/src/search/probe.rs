@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use engine::window_medians;
-use reports::record::{Percentiles, ThresholdResult, ThresholdVerdict};
+use record::statistics::theil_sen;
+use record::{Percentiles, ThresholdResult, ThresholdVerdict};
 use serde::{Serialize, Serializer};
 
 use crate::threshold::{Aggregation, Evidence, MetricKind, Query, Sample, Threshold, evaluate};
-use reports::statistics::theil_sen;
 
 /// Minimum share of the planned operations that must complete within the measured time.
 pub const ACHIEVED_SHARE_MIN: f64 = 0.98;

@@ -6,11 +6,11 @@ use std::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use rand_distr::{Distribution, Exp1};
+use record::percentiles::Latencies;
+use record::statistics::EffectiveSize;
 
 use super::probe::{Probe, Prober};
 use crate::threshold::{Measurements, Metric, Series, TimeWindow};
-use reports::percentiles::Latencies;
-use reports::statistics::EffectiveSize;
 
 /// A simulated server and its quirks.
 pub(super) struct Server {

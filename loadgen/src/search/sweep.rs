@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
+use record::statistic::Point;
+use record::statistics::median;
 use serde::Serialize;
 
 use super::algorithm::Step;
 use super::probe::{Limits, ProbeRecord, ProbeVerdict, Prober, Purpose};
-use reports::statistic::Point;
-use reports::statistics::median;
 
 /// Maximum number of rates in a sweep.
 pub const RATES_MAX: usize = 1000;

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use engine::GAP_MIN;
 use engine::clock::nanos;
-use reports::quantity;
-use reports::record::{ThresholdResult, ThresholdUnit, ThresholdVerdict};
+use record::format::quantity;
+use record::statistics::{BEYOND_MIN, Interval, mean_interval, percentile_interval_among, share_interval};
+use record::{ThresholdResult, ThresholdUnit, ThresholdVerdict};
 
 use super::evidence::{Evidence, Missing, Outages, Query, Sample, Tally, TimeWindow};
 use super::expression::{Aggregation, Metric, MetricKind, Percentile, Threshold};
-use reports::statistics::{BEYOND_MIN, Interval, mean_interval, percentile_interval_among, share_interval};
 
 /// Maximum number of windows that `over` may create.
 pub const WINDOWS_MAX: u64 = 10_000;

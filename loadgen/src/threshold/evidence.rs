@@ -5,8 +5,8 @@
 use std::fmt;
 
 use hdrhistogram::Histogram;
-use reports::record::{Nanos, Operation, OutcomeKind};
-use reports::statistics::EssRatio;
+use record::statistics::EssRatio;
+use record::{Nanos, Operation, OutcomeKind};
 
 use super::expression::{Metric, Selector};
 

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use reports::record::{Operation, OutcomeKind, ThresholdUnit};
-use reports::statistics::{BEYOND_MIN, percentile_rank};
+use record::statistics::{BEYOND_MIN, percentile_rank};
+use record::{Operation, OutcomeKind, ThresholdUnit};
 
 /// One condition on a run. [`str::parse`] reads it, and its text parses to the same threshold.
 #[derive(Debug, Clone, PartialEq)]

@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hdrhistogram::Histogram;
-use reports::record::{Nanos, Operation, OutcomeKind};
+use record::percentiles::growing;
+use record::statistics::{EssRatio, share_ess_ratio};
+use record::{Nanos, Operation, OutcomeKind};
 
 use super::evidence::{Evidence, Missing, Outages, Query, Sample, Tally, TimeWindow};
 use super::expression::{Metric, Tag};
-use reports::percentiles::growing;
-use reports::statistics::{EssRatio, share_ess_ratio};
 
 /// How far an interval may begin before the window that it belongs to.
 const SLACK_MAX: Nanos = 10_000_000;

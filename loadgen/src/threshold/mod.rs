@@ -50,7 +50,7 @@ pub use expression::{
 pub(crate) use live::LiveEvidence;
 pub use measurements::{Measurements, Series, Slice, Tallies};
 pub use plan_check::PlanCheck;
+pub use record::format::quantity;
+pub use record::statistics::BEYOND_MIN;
 pub use recorded::{evidence, evidence_for};
 pub(crate) use recorded::{evidence_with_windows, results};
-pub use reports::quantity;
-pub use reports::statistics::BEYOND_MIN;

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::str::FromStr;
 use std::time::Duration;
 
-use reports::record::{Operation, OutcomeKind};
+use record::{Operation, OutcomeKind};
 
 use super::error::ThresholdError;
 use super::expression::{

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use engine::workload::Mix;
+
 use super::evaluate::unknown_phase_error;
 use super::expression::{Aggregation, Metric, MetricKind, Threshold};
-use crate::workload::Mix;
 
 /// The plan of a run, as far as thresholds need it.
 #[derive(Debug, Clone)]
@@ -134,7 +135,7 @@ fn unrecorded(threshold: &Threshold) -> Option<String> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::record::Operation;
+    use record::Operation;
 
     use super::*;
 

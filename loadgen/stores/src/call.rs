@@ -54,7 +54,6 @@ impl Call {
     }
 
     /// The key of the operation, or the first key of a scan.
-    #[doc(hidden)]
     #[inline]
     pub fn key(&self) -> &str {
         match self {
@@ -64,7 +63,6 @@ impl Call {
     }
 
     /// The outcome when no definite answer arrives: unknown for a write, failed for a read, which has no effect.
-    #[doc(hidden)]
     #[inline]
     pub fn without_answer(&self, failure: Failure) -> Outcome {
         if self.is_write() { Outcome::Unknown(failure) } else { Outcome::Failed(failure) }

@@ -60,20 +60,17 @@ pub(crate) const UNFRAMED: u64 = u64::MAX - 1;
 
 impl Answer {
     /// Whether the answer came from a body that ended with its connection, so that a fault may have cut it short.
-    #[doc(hidden)]
     #[inline]
     pub fn may_be_truncated(&self) -> bool {
         self.index_or_mark() == UNFRAMED
     }
 
     /// A compare-and-swap did not find the expected value, and that is all that the store says.
-    #[doc(hidden)]
     pub fn bare_mismatch() -> Answer {
         Answer::Mismatch { current: None, index: NOTHING_REPORTED }
     }
 
     /// Whether this is [`Answer::bare_mismatch`], whose fields mean nothing.
-    #[doc(hidden)]
     #[inline]
     pub fn is_bare_mismatch(&self) -> bool {
         matches!(self, Answer::Mismatch { index: NOTHING_REPORTED, .. })
@@ -153,7 +150,6 @@ pub struct OperationResult {
 
 impl OperationResult {
     /// A result without any attempt, ended at `at`.
-    #[doc(hidden)]
     #[inline]
     pub fn without_answer(outcome: Outcome, at: Instant) -> OperationResult {
         OperationResult {
@@ -222,13 +218,11 @@ pub fn words(kind: OutcomeKind) -> &'static str {
 const LABEL_CHARS_MAX: usize = 400;
 
 impl Failure {
-    #[doc(hidden)]
     pub fn new(kind: OutcomeKind, detail: impl Into<String>) -> Failure {
         Failure { kind, place: String::new(), detail: detail.into() }
     }
 
     /// The same failure, attributed to an endpoint.
-    #[doc(hidden)]
     pub fn at(self, place: &str) -> Failure {
         Failure { place: place.to_owned(), ..self }
     }
@@ -247,7 +241,6 @@ impl Failure {
 
     /// What to report of an operation that was repeated. The last repetition is often cut short by the deadline, or finds the connection
     /// closed, and then says less than an earlier one.
-    #[doc(hidden)]
     pub fn or_earlier(self, earlier: Option<Failure>) -> Failure {
         let is_silent = match self.kind {
             OutcomeKind::TimeoutClient | OutcomeKind::Transport | OutcomeKind::Refused => true,
@@ -305,7 +298,6 @@ impl Disposition {
 }
 
 /// Why a node has not executed an operation that may succeed there a moment later: see [`Disposition::Again`].
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Obstacle {
     /// The node is overloaded.

@@ -5,10 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use loadgen::client::{Client, ClientOptions, SecurityFiles};
-use loadgen::target::{Etcd, Installed, Launch, Plan, Ports};
-use loadgen::wire::{CallError, Connection, Method, Options, Security};
+use engine::client::{Client, ClientOptions, SecurityFiles};
 use prost::Message;
+use stores::etcd::client::Etcd;
+use stores::target::{Installed, Launch, Plan, Ports};
+use stores::wire::{CallError, Connection, Method, Options, Security};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};

@@ -6,14 +6,14 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use crate::common::*;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use reports::record::RunFolder;
-use reports::statistic;
+use record::{RunFolder, statistic};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
+
+use crate::common::*;
 
 /// Enough for a busy machine, on which most probes are repeated and followed by recovery checks.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(600);

@@ -8,10 +8,11 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 
-use loadgen::Answer;
-use loadgen::target::{Endpoints, LocalCluster, LocalError, LocalOptions};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use stores::endpoints::Endpoints;
+use stores::outcome::Answer;
+use stores::target::{LocalCluster, LocalError, LocalOptions};
 
 use crate::local_clusters::{
     EXECUTABLE, TEST_TIMEOUT, Traces, client, execute, get, is_running, options, put, start,

@@ -4,12 +4,13 @@ use std::fs;
 use std::process::Command;
 use std::time::Instant;
 
+use engine::client::{Call, Client, ClientOptions, Reads, Security, SecurityFiles};
+use record::OutcomeKind;
+use stores::endpoints::Endpoints;
+use stores::outcome::{Answer, Outcome};
+
 use crate::local_clusters::{TEST_TIMEOUT, cas, check_answers, delete, execute, get, put, read};
 use crate::sql_servers::{Data, Server};
-use loadgen::client::{Security, SecurityFiles};
-use loadgen::target::Endpoints;
-use loadgen::{Answer, Call, Client, ClientOptions, Outcome, Reads};
-use reports::record::OutcomeKind;
 
 fn client(url: &str, options: ClientOptions) -> Client {
     let endpoints: Endpoints = url.parse().unwrap();

@@ -2,7 +2,8 @@
 
 use std::time::Instant;
 
-use loadgen::{Answer, Call, Client, ClientOptions};
+use engine::client::{Call, Client, ClientOptions};
+use stores::outcome::Answer;
 
 use crate::local_clusters::{
     TEST_TIMEOUT, Traces, cas, check_answers, check_store, client, delete, execute, get, options, put, read,
@@ -73,14 +74,14 @@ async fn a_cluster_of_redis_works_and_leaves_no_traces() {
     // The other nodes are replicas: they refuse writes, also those that would change nothing, and linearizable reads.
     for call in [put("k", "four"), cas("k", Some("one"), "four"), get("k")] {
         let options = ClientOptions {
-            route: loadgen::Route::Endpoint(1),
+            route: engine::client::Route::Endpoint(1),
             retries: Some(0),
             ..ClientOptions::default()
         };
         let endpoints = cluster.endpoints();
         let replica = Client::of(cluster.target().clone(), &endpoints, options).unwrap();
         let result = replica.execute(&call, Instant::now() + TEST_TIMEOUT).await;
-        let loadgen::Outcome::Failed(failure) = result.outcome else {
+        let stores::outcome::Outcome::Failed(failure) = result.outcome else {
             panic!("{call:?}: {:?}", result.outcome);
         };
         assert!(failure.detail.contains("READONLY"), "{failure}");
@@ -100,7 +101,7 @@ async fn a_cluster_of_nats_works_and_leaves_no_traces() {
     assert!(about.software.starts_with("NATS 2."), "{about:?}");
     check_store(&cluster).await;
     // Any replica answers a serializable read, perhaps with an older state.
-    let options = ClientOptions { reads: loadgen::Reads::Serializable, ..ClientOptions::default() };
+    let options = ClientOptions { reads: engine::client::Reads::Serializable, ..ClientOptions::default() };
     let any = Client::of(cluster.target().clone(), &cluster.endpoints(), options).unwrap();
     let Answer::Read { value: None, .. } = execute(&any, get("never written")).await else {
         panic!("the key is absent");
@@ -166,7 +167,7 @@ async fn a_cluster_of_zookeeper_works_and_leaves_no_traces() {
     let nodes: Vec<_> = nodes.into_iter().map(Result::unwrap).collect();
     let names: Vec<_> = nodes.iter().map(|presence| presence.node.as_str()).collect();
     assert_eq!(names, ["1", "2", "3"]);
-    let leads = |presence: &&loadgen::target::NodeStatus| presence.leader == presence.node;
+    let leads = |presence: &&stores::target::NodeStatus| presence.leader == presence.node;
     assert_eq!(nodes.iter().filter(leads).count(), 1, "{nodes:?}");
 
     let mut last = 0;

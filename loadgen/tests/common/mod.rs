@@ -19,11 +19,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use loadgen::{Client, ClientOptions};
+use engine::client::{Client, ClientOptions};
 use proto::metadata;
 use proto::raft::key_value_service_server::{KeyValueService, KeyValueServiceServer};
 use proto::raft::*;
-use reports::record::{Event, EventKind, Function, Value};
+use record::{Event, EventKind, Function, Value};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::process::Command;
 use tokio::sync::watch;

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use hdrhistogram::Histogram;
-use reports::hlog::LogWriter;
-use reports::record::*;
+use record::hlog::LogWriter;
+use record::*;
 use serde_json::json;
 
 /// A name with special characters of every output format.

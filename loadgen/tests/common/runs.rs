@@ -4,10 +4,14 @@ use std::collections::BTreeSet;
 use std::future::pending;
 use std::io::{self, Write};
 
+use engine::clock::RunClock;
+use engine::run::{LoadConfig, LoadError, Progress};
+use engine::run_data::RunData;
+use engine::schedule::{Arrivals, Rate};
+use engine::workload::{Mix, WorkloadConfig};
+use engine::writer::Outputs;
+
 use super::*;
-use loadgen::{
-    Arrivals, LoadConfig, LoadError, Mix, Outputs, Progress, Rate, RunClock, RunData, WorkloadConfig,
-};
 
 /// One millisecond in nanoseconds.
 pub const MS: u64 = 1_000_000;
@@ -54,7 +58,7 @@ pub async fn run_with(
     on_progress: impl FnMut(&Progress) + Send,
 ) -> Result<RunData, LoadError> {
     let clock = RunClock::start();
-    loadgen::run(config, stub.client(), clock, outputs, on_progress, pending()).await
+    engine::run::run(config, stub.client(), clock, outputs, on_progress, pending()).await
 }
 
 /// A file in memory. Clones share it.

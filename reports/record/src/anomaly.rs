@@ -32,7 +32,6 @@ pub struct Anomaly {
     /// The check of the scenario, or the flag, that forbids what the manual allows.
     pub demand: Option<String>,
     /// For transactions, one proof for each kind of anomaly. `witness` stands for the first one.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "known_proofs")]
     pub proofs: Vec<Proof>,
 }
@@ -67,22 +66,16 @@ pub enum AnomalyKind {
     /// Nodes keep different data after the load. The count is of the nodes that differ from most others.
     Divergence = 9,
     /// Writes that were reported as failed took effect: their values were seen.
-    #[doc(hidden)]
     FailedWritesApplied = 10,
     /// Locks were granted while another client held them.
-    #[doc(hidden)]
     TwoHolders = 11,
     /// Locks were granted with a fencing token that is not above that of an earlier grant.
-    #[doc(hidden)]
     StaleTokens = 12,
     /// Locks were still held long after their TTL or their release.
-    #[doc(hidden)]
     LateExpiry = 13,
     /// Transactions do not satisfy a model of isolation. The count is of the cases of the first proof, among the committed transactions.
-    #[doc(hidden)]
     Isolation = 14,
     /// The final reads lack acknowledged appends of transactions.
-    #[doc(hidden)]
     LostAppends = 15,
     /// No order of the operations explains their responses. Also stands for kinds of later versions.
     #[serde(other)]
@@ -125,7 +118,6 @@ impl Anomaly {
     }
 
     /// The anomaly of the check `isolation`, which nothing excuses; `None` without proofs.
-    #[doc(hidden)]
     pub fn of_isolation(proofs: Vec<Proof>, committed: u64) -> Option<Anomaly> {
         let first = proofs.first()?;
         let anomaly = Anomaly::new(AnomalyKind::Isolation, (first.cases, committed), Some(first.witness()));
@@ -133,7 +125,6 @@ impl Anomaly {
     }
 
     /// The anomaly of the check `lost_appends`, which nothing excuses, with the proof of one case.
-    #[doc(hidden)]
     pub fn of_lost_appends(lost: u64, acknowledged: u64, proof: Proof) -> Anomaly {
         let anomaly = Anomaly::new(AnomalyKind::LostAppends, (lost, acknowledged), Some(proof.witness()));
         Anomaly {

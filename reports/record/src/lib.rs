@@ -1,7 +1,28 @@
-//! Internal: what all packages of Whitewater share. Its items may change in any version; `reports` re-exports the supported ones.
+//! The run folder: the files that every load or chaos run writes.
 //!
-//! The types at the top are the record of a run: [`Event`]s of a history, [`Observation`]s, the [`Timeline`], the [`Verdict`], and the
-//! other files of a [`RunFolder`]. Beside them are interval logs ([`hlog`]), [`percentiles`] and [`statistics`], and helpers for text:
+//! | file | type | content |
+//! |---|---|---|
+//! | `manifest.json` | [`Manifest`] | command, machine, seed and configuration; the [`Ending`] of a load |
+//! | `history.jsonl` | [`Event`] a line | every operation: invocation and completion, in Jepsen's model |
+//! | `observations.jsonl` | [`Observation`] a line | scans, watches, and responses to resent writes |
+//! | `answers.jsonl` | | further responses to watches, scans and sessions, and those to an operator |
+//! | `transactions.jsonl` | | every transaction over several keys, if the run had any |
+//! | `latency.hlog` | HdrHistogram interval log | latencies in nanoseconds, with a tag per operation, outcome and measure |
+//! | `load.json` | [`Load`] | counts and percentiles, in total and per interval |
+//! | `resources.json` | [`Resources`] | CPU, memory and disk usage of client and servers, and the bottleneck |
+//! | `timeline.json` | [`Timeline`] | faults with their measured effect, and their episodes; role and term of each node |
+//! | `messages.json` | [`Messages`] | the last messages between nodes, for simulated runs |
+//! | `verdict.json` | [`Verdict`] | the outcome, check by check, and each [`Anomaly`] |
+//! | `report.html` | | the page |
+//! | `nodes/<id>/` | | data and log of each node; after a [`Halt`] also `state.json`, the last [`NodeSample`] with a response |
+//!
+//! The runs of a suite share a directory with its index `suite.json` ([`Suite`]). `mutants.json` ([`MutantScore`]) lists
+//! which planted bugs a suite caught.
+//!
+//! All times are nanoseconds since the start of the run, from one monotonic clock ([`Nanos`]). Readers ignore unknown
+//! fields and refuse a `schema` above their own [`SCHEMA_VERSION`].
+//!
+//! Beside the files are interval logs ([`hlog`]), [`percentiles`] and [`statistics`], and helpers for text:
 //! [`mod@format`] for numbers, [`text_file`] for what users write, [`OutputFile`] for what commands write.
 //! A [`sample_log`] collects the samples of nodes during a run. [`transaction`] has the events and proofs of transactions.
 //!

@@ -83,7 +83,6 @@ impl Latencies {
     }
 
     /// The value with this rank, counted from 1.
-    #[doc(hidden)]
     pub fn at_rank(&self, rank: u64) -> Nanos {
         // The middle between two ranks, so that rounding cannot reach the next one.
         let quantile = (rank as f64 - 0.5) / self.count() as f64;

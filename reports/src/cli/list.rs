@@ -9,14 +9,16 @@ use std::{fs, io};
 
 use clap::Args;
 use edges::text::{Colours, for_terminal};
+use record::format::{self, printable};
 use record::statistic::{self, Output};
 use record::{
-    DEFAULT_RUNS_ROOT, Hunt, HuntEnd, Load, Manifest, Nanos, Percentiles, RecordError, Run, RunFolder, format,
+    DEFAULT_RUNS_ROOT, Hunt, HuntEnd, Load, Manifest, Nanos, Percentiles, RecordError, Run, RunFolder,
+    with_causes,
 };
 use serde::Serialize;
 
 use super::{CommandError, note, print};
-use crate::{printable, view, with_causes};
+use crate::view;
 
 /// Maximum number of directories; further ones are reported on standard error.
 const FOLDERS_MAX: usize = 10_000;

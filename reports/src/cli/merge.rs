@@ -14,14 +14,14 @@ use edges::streams::print_coloured;
 use record::latest::LATEST;
 use record::{
     DEFAULT_RUNS_ROOT, HUNT_FILE, HUNT_PAGE, Hunt, Outcome, Reproduction, RunFolder, default_run_path,
-    io_error, rfc3339, unix_time_ms,
+    io_error, rfc3339, unix_time_ms, with_causes,
 };
 
 use super::results::{ResultArgs, Results};
 use super::{CommandError, note, recorded};
 use crate::html::render_hunt_in;
 use crate::hunt::merge::{Merged, Source, merge};
-use crate::{ColorMode, hunt_summary, with_causes};
+use crate::{ColorMode, hunt_summary};
 
 /// How far below a given directory the shards may be, as in `artifacts/shard-1/target/runs/hunt-…`.
 const DEPTH_MAX: usize = 5;

@@ -22,7 +22,8 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use edges::output::Destination;
 use edges::say;
-use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, REPORT_FILE, Run, io_error};
+use record::format::printable;
+use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, OutputFile, REPORT_FILE, Run, io_error, with_causes};
 
 use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
@@ -30,7 +31,7 @@ use crate::html::{Links, hunt_page, index_page};
 use crate::index::{Index, benchmarks};
 use crate::side_by_side::{RESULTS_PAGE, SideBySide};
 use crate::view::logs::way_from;
-use crate::{JudgedRun, Manual, OutputFile, printable, with_causes, write_report};
+use crate::{JudgedRun, Manual, write_report};
 
 pub use error::CommandError;
 pub use export::ExportArgs;

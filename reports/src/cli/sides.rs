@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use record::format::printable;
 use record::latest::LATEST;
 use record::{RecordError, Run, RunFolder};
 
@@ -14,7 +15,6 @@ use crate::compare::{
     Change, CheckComparison, Comparison, Difference, Metric, Recovered, Trial, all_differences,
     deciding_checks,
 };
-use crate::printable;
 use crate::side_by_side::SideBySide;
 
 /// Maximum number of runs per side, because a comparison keeps all pairs in memory.

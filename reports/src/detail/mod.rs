@@ -39,7 +39,6 @@ impl Detail {
     }
 
     /// Like [`Detail::read`], from the latencies and the whole history in memory.
-    #[doc(hidden)]
     pub fn of_history(run: &Run, latencies: Option<&IntervalLog>, events: &[Event]) -> Detail {
         let mut operations = OperationCollector::default();
         let mut contexts = witness_context::Collector::of(run.verdict.as_ref());

@@ -8,7 +8,7 @@
 //! `tests/endings.rs` tries each format with each ending.
 //!
 //! The output depends only on the record, not on a clock or the network. Text from a record goes through
-//! [`printable`](crate::printable), except in JSON, and is then escaped as the format requires. Missing values stay empty or are omitted.
+//! [`printable`](record::format::printable), except in JSON, and is then escaped as the format requires. Missing values stay empty or are omitted.
 
 pub mod bmf;
 pub(crate) mod comparison;
@@ -41,7 +41,6 @@ use crate::view::JudgedRun;
 pub use markdown::run_markdown;
 pub(crate) use selection::with_histograms;
 pub use selection::{Selection, SelectionError};
-#[doc(hidden)]
 pub use text::hunt_summary;
 pub use text::{LINES_MAX, SUMMARY_VERSION, brief_summary, full_summary, summary, summary_json};
 
@@ -152,7 +151,8 @@ impl FinishedRun {
     fn ending_comment(&self) -> Option<String> {
         let ending = self.run.ending();
         let code = ending.exit_code.map(|code| format!(" (exit code {code})"));
-        (!ending.is_good()).then(|| crate::printable(&format!(" {ending}{}", code.unwrap_or_default())))
+        (!ending.is_good())
+            .then(|| record::format::printable(&format!(" {ending}{}", code.unwrap_or_default())))
     }
 
     fn missing(&self, why: &str) -> FormatError {

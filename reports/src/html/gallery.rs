@@ -11,7 +11,6 @@ use super::chart::{
 use super::{shell, tables};
 
 /// How the whole verdicts of a cell compare with the expected ones.
-#[doc(hidden)]
 #[derive(Debug, Default, Serialize)]
 pub struct GalleryJudgement {
     /// Whether the verdicts are as expected; `None` without runs.
@@ -32,7 +31,6 @@ pub fn render_gallery(gallery: &Gallery) -> String {
 }
 
 /// Like [`render_gallery`], with a judgement for each cell.
-#[doc(hidden)]
 pub fn render_judged_gallery(gallery: &Gallery, judgements: &[GalleryJudgement]) -> String {
     let cells = || gallery.cells.iter().zip(judgements);
     let body = html! {

@@ -79,7 +79,6 @@ impl<'a> JudgedRun<'a> {
     }
 
     /// Adds the episodes that ran.
-    #[doc(hidden)]
     pub fn with_episodes(self, episodes: Episodes) -> JudgedRun<'a> {
         JudgedRun { episodes, ..self }
     }

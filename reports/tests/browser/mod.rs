@@ -6,13 +6,14 @@ mod layout;
 use std::fs;
 use std::path::PathBuf;
 
+use record::*;
+use reports::detail::Detail;
+use serde_json::json;
+use tempfile::TempDir;
+
 use crate::common::*;
 use crate::several;
 use chromium::Browser;
-use reports::detail::Detail;
-use reports::record::*;
-use serde_json::json;
-use tempfile::TempDir;
 
 /// Renders a fixture.
 fn rendered_fixture(name: &str) -> (TempDir, PathBuf) {

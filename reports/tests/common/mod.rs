@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use hdrhistogram::Histogram;
-use reports::hlog::LogWriter;
-use reports::record::*;
+use record::hlog::LogWriter;
+use record::*;
 
 pub(crate) const SECOND: Nanos = 1_000_000_000;
 

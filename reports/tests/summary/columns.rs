@@ -1,6 +1,6 @@
 //! Keeps the expected tables of the brief summary valid when a statistic is added.
 
-use reports::statistic::{self, Output};
+use record::statistic::{self, Output};
 
 /// The statistics in the expected tables.
 const KNOWN: [&str; 4] = ["p50", "p99", "p99.9", "max"];

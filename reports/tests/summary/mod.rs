@@ -4,13 +4,14 @@ mod columns;
 
 use std::collections::BTreeMap;
 
-use crate::common::{event, fixture, ten_minutes};
-use reports::record::{
+use record::{
     Check, CheckStatus, Confidence, Counts, EventKind, Function, LoadPhase, LoadVerdict, LoopKind, Operation,
     Outcome, OutcomeKind, OutcomeLoad, Percentiles, Run, RunKind, Value,
 };
 use reports::{LINES_MAX, brief_summary, full_summary, summary, summary_json};
 use serde_json::json;
+
+use crate::common::{event, fixture, ten_minutes};
 
 const S: u64 = 1_000_000_000;
 
@@ -116,7 +117,7 @@ fn infinite_and_uncertain_percentiles_are_marked() {
 #[test]
 fn verdicts_name_the_limit_and_closed_loops_have_no_plan() {
     let mut run = load();
-    run.manifest.as_mut().unwrap().kind = reports::record::RunKind::Load;
+    run.manifest.as_mut().unwrap().kind = record::RunKind::Load;
     assert!(summary(&run).starts_with("VALID") && summary(&run).contains("kept to its schedule"));
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::Overloaded("many waited".into());

@@ -30,7 +30,6 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
 use opening::{Opened, open_members, open_state};
-#[doc(hidden)]
 pub use opening::{core_config, min_election_timeout_ms, snapshot_limits};
 use serving::Serving;
 

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use reports::with_causes;
+use record::with_causes;
 use serde::{Deserialize, Serialize};
 
 use super::upload::Piece;

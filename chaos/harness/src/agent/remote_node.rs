@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use loadgen::target::Exit;
 use nix::unistd::Pid;
+use stores::target::Exit;
 use tokio::task::JoinSet;
 
 use super::Agent;

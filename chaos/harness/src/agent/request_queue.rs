@@ -5,7 +5,7 @@ use std::panic::resume_unwind;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use loadgen::target::Exit;
+use stores::target::Exit;
 use tokio::time::sleep;
 
 use super::{Agent, NodeReport, Request};

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use edges::terminal::is_foreground;
 use indicatif::ProgressBar;
-use loadgen::internal::{LastLine, rounded_rate};
 use loadgen::screen::{ColorMode, DisplayMode, DisplayPreferences, Live, ScreenMode, TerminalEnvironment};
+use loadgen::{LastLine, rounded_rate};
 
 use super::{print_stderr, progress_bar};
 use crate::runner::RunEvent;

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use clap::Args;
 use record::format::{count, printable};
-use reports::record::{Outcome, default_run_path, unix_time_ms};
+use record::{Outcome, default_run_path, unix_time_ms};
 
 use super::outputs::new_folder_error;
 use super::store_args::parse_setting;
@@ -107,7 +107,7 @@ async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Res
     let ended = examine(&spec, interrupt, &tell).await;
     cluster::mask_files(&folder);
     if ended.is_ok() {
-        for node in (0..spec.nodes).map(loadgen::target::node_name) {
+        for node in (0..spec.nodes).map(stores::target::node_name) {
             // The logs stay.
             cluster::remove(&folder.join(node).join("data"))?;
         }
@@ -208,5 +208,5 @@ fn next_command(arguments: &DoctorArgs) -> String {
     for (name, value) in &arguments.with {
         words.extend(["--with".to_owned(), edges::secrets::mask_option(&format!("{name}={value}"))]);
     }
-    reports::shell_command(&words)
+    record::format::command(&words)
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use clap::Args;
 use hosts::security::client::SecurityFiles;
-use reports::internal::ResultArgs;
-use reports::record::MANIFEST_FILE;
+use record::MANIFEST_FILE;
+use reports::ResultArgs;
 use serde_json::{Value, json};
 
 use super::display::DisplayArgs;
@@ -186,5 +186,5 @@ pub(super) fn obstacle(arguments: &RunArgs, selected: &SelectedScenario) -> Opti
     } else {
         scenario.cluster.access()?.err()?
     };
-    Some(format!("error: {source}: {}", reports::printable(&why)))
+    Some(format!("error: {source}: {}", record::format::printable(&why)))
 }

@@ -120,7 +120,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use record::{CheckName, Outcome};
-    use reports::internal::ExplainCommand;
+    use reports::ExplainCommand;
 
     use super::*;
 

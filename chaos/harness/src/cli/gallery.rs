@@ -3,8 +3,8 @@
 use std::error::Error;
 use std::path::Path;
 
-use reports::internal::{GalleryJudgement, render_judged_gallery};
-use reports::record::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell, Outcome, RunFolder};
+use record::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell, Outcome, RunFolder};
+use reports::{GalleryJudgement, render_judged_gallery};
 use serde::Serialize;
 
 use super::run::{RunArgs, planned_runs};
@@ -181,7 +181,7 @@ fn print(arguments: &RunArgs, cells: &[JudgedCell<'_>], folder: &Path) -> std::i
             (Some(as_expected), None) => {
                 let expected = if as_expected { "as expected" } else { "NOT AS EXPECTED" };
                 let runs = match judgement.retries {
-                    0 => reports::count(cell.runs, "run"),
+                    0 => record::format::count(cell.runs, "run"),
                     retries => format!("{} tries", retries + 1),
                 };
                 let word = cell.verdict().map_or_else(|| "found".to_owned(), str::to_uppercase);

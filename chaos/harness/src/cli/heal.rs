@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use edges::say;
+use record::DEFAULT_RUNS_ROOT;
 use record::format::count;
-use reports::record::DEFAULT_RUNS_ROOT;
 
 use super::{EXIT_FAILED, print_stdout, usage_error};
 use crate::runner::{HealError, Healed, heal, heal_and_forget, unhealed};
@@ -93,7 +93,7 @@ fn lines_of(run: &Path, healed: &Healed) -> Vec<String> {
         lines.push("nothing to remove".to_owned());
     } else if !healed.left.is_empty() {
         let words = [&super::program(), "heal", "--forget", &run.display().to_string()].map(str::to_owned);
-        lines.push(format!("when that is done: {}", reports::shell_command(&words)));
+        lines.push(format!("when that is done: {}", record::format::command(&words)));
     }
     lines
 }

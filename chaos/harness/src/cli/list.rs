@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use reports::count;
+use record::format::count;
 
 use super::selection::{ScenarioSource, checkout_folder, scenario_files};
 use super::{print_stdout, usage_error};

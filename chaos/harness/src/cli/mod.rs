@@ -48,8 +48,7 @@ use edges::say;
 use edges::signals::{Copies, watch_for_stop};
 use edges::streams::{self, print_wrapped as print_stdout};
 use indicatif::{ProgressBar, ProgressStyle};
-use reports::record::Outcome;
-use reports::with_causes;
+use record::{Outcome, with_causes};
 
 use crate::panics;
 use crate::scenario::Scenario;
@@ -333,7 +332,7 @@ fn usage_error(error: impl Display) -> ExitCode {
 
 /// The program name from the command line.
 fn program() -> String {
-    reports::command_line().into_iter().next().unwrap_or_else(|| "chaos".to_owned())
+    record::format::command_line().into_iter().next().unwrap_or_else(|| "chaos".to_owned())
 }
 
 fn print_stderr(line: &str) {
@@ -346,7 +345,7 @@ const BAR_HZ: u8 = 20;
 /// A progress bar, which is only drawn in the foreground of a terminal.
 fn progress_bar(length: u64) -> ProgressBar {
     let style = ProgressStyle::with_template("{bar:30} {msg}").expect("the template is a constant");
-    loadgen::internal::progress_bar(Some(length), BAR_HZ).with_style(style)
+    loadgen::progress_bar(Some(length), BAR_HZ).with_style(style)
 }
 
 /// Prints a line above a progress bar, after the time that has passed.

@@ -1,7 +1,7 @@
 //! Suggestions after a failed run.
 
 use edges::secrets::{mask_options, mask_setting};
-use reports::record::Outcome;
+use record::Outcome;
 
 use super::run::RunArgs;
 use crate::runner::Finished;
@@ -43,7 +43,7 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
         let program = super::program();
         let words = [&[program.as_str()], words, &flags].concat();
         let words = words.into_iter().map(str::to_owned).collect();
-        reports::shell_command(&super::planted::with_variable(words))
+        record::format::command(&super::planted::with_variable(words))
     };
     let is_external = finished.manifest().is_external();
     let is_paused = !is_external && finished.halt().is_some();

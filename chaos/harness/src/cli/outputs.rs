@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use edges::output::check_directory;
-pub(super) use reports::internal::open_output;
+
+pub(super) use reports::open_output;
 
 /// Why nothing can be written to this directory.
 pub(super) fn folder_error(folder: &Path) -> Option<String> {

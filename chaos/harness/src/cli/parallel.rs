@@ -94,9 +94,9 @@ impl<'a> Progress<'a> {
         let ParallelRuns { count, unit, label, .. } = self.runs;
         let rate = self.done as f64 / self.started.elapsed().as_secs_f64();
         let digits = usize::from(rate < 10.0);
-        let all = reports::count(count, unit);
+        let all = record::format::count(count, unit);
         let message = format!("{} of {all}, {rate:.digits$}/s", self.done);
-        if !loadgen::internal::is_drawn(&self.bar) && self.last_status.elapsed() > STATUS_INTERVAL {
+        if !loadgen::is_drawn(&self.bar) && self.last_status.elapsed() > STATUS_INTERVAL {
             self.last_status = Instant::now();
             print_stderr(&format!("{label}: {message}"));
         }

@@ -1,9 +1,8 @@
 //! The bugs that the environment plants are part of a recorded command, which would not repeat its run without them.
 
 use hosts::yaml::nearest;
-use reports::printable;
-use server::simulation::Bug;
-use server::simulation::internal::bugs_of_environment;
+use record::format::printable;
+use server::simulation::{Bug, bugs_of_environment};
 
 const VARIABLE: &str = "WHITEWATER_MUTANT";
 

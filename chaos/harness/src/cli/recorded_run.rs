@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use clap::Parser;
 use edges::secrets::{MASK, mask_options, mask_setting};
 use hosts::place::Inventory;
+use record::format::printable;
+use record::{Manifest, OBSERVATIONS_FILE, RunFolder, RunKind, SUITE_FILE, Verdict, own_sha256};
 use reports::cli::run_path;
-use reports::printable;
-use reports::record::{Manifest, OBSERVATIONS_FILE, RunFolder, RunKind, SUITE_FILE, Verdict, own_sha256};
 
 use super::evidence::EvidenceArgs;
 use super::place::load_place;
@@ -85,7 +85,7 @@ impl Secrets<'_> {
         if mask_options(self.node_arguments) == recorded {
             Ok(self.node_arguments.to_vec())
         } else if !self.node_arguments.is_empty() {
-            let recorded = reports::shell_command(recorded);
+            let recorded = record::format::command(recorded);
             Err(printable(&format!("its nodes had other arguments than --node-arg gives: [{recorded}]")))
         } else if recorded.iter().any(|argument| argument.contains(MASK)) {
             Err("a password or token in --node-arg was not recorded; give each --node-arg of the run again"
@@ -108,7 +108,7 @@ impl RecordedRun {
     /// before. `secrets` has what the record leaves out. Returns an error message if the run cannot be repeated.
     pub(super) fn read(path: &Path, on: Option<&Path>, secrets: Secrets<'_>) -> Result<RecordedRun, String> {
         let path = &run_of_find(lasting_path(path));
-        if reports::internal::is_archive(path) {
+        if reports::is_archive(path) {
             let message = "is a packed run, from which nothing is started; judge it with `chaos check`";
             return Err(format!("error: {} {message}", path.display()));
         }
@@ -270,15 +270,15 @@ fn check_store_files(manifest: &Manifest, scenario: &Scenario, folder: &RunFolde
     for path in changes.changed {
         note(format!("{} has changed since the run, and is used as it is now", path.display()));
     }
-    if file.path.is_file() && reports::text_file::read(&file.path).is_ok_and(|text| text != file.text) {
+    if file.path.is_file() && record::text_file::read(&file.path).is_ok_and(|text| text != file.text) {
         let words =
             [recorded.as_path(), Path::new("--target"), &file.path].map(|word| word.display().to_string());
         note(format!(
             "{} differs from its copy {}, which is used; to use the file as it is now: {} run {}",
             file.path.display(),
             folder.file(STORE_FILE).display(),
-            reports::shell_command(&[super::program()]),
-            reports::shell_command(&words)
+            record::format::command(&[super::program()]),
+            record::format::command(&words)
         ));
     }
     Ok(())
@@ -303,7 +303,7 @@ mod tests {
 
     use std::os::unix::fs::symlink;
 
-    use reports::record::{MANIFEST_FILE, SCHEMA_VERSION};
+    use record::{MANIFEST_FILE, SCHEMA_VERSION};
     use serde_json::json;
 
     use super::*;

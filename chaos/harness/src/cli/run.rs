@@ -5,12 +5,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use reports::internal::ResultArgs;
-use reports::record::drawn_seed;
+use record::drawn_seed;
+use reports::ResultArgs;
 
 use super::display::DisplayArgs;
 use super::evidence::EvidenceArgs;
-use super::gallery;
 use super::outputs::new_folder_error;
 use super::place::load_place;
 use super::scale_args::ScaleArgs;
@@ -18,7 +17,7 @@ use super::scheduler::Jobs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios, suite_name};
 use super::session::{self, PlannedRuns};
 use super::store_args::{DrillAccessArgs, StoreArgs, UpgradeArgs};
-use super::{drill, sweep, usage_error};
+use super::{drill, gallery, sweep, usage_error};
 use crate::runner::{Engine, RunOptions};
 
 const RECORDED_RUNS_MAX: u32 = 1000;

@@ -52,7 +52,7 @@ pub(super) fn duration(text: &str) -> Result<Span, String> {
 
 /// Parses a rate as `loadgen` does: `/s` may be left out.
 pub(super) fn rate(text: &str) -> Result<Rate, String> {
-    let rate = text.parse::<loadgen::Rate>().map(|rate| rate.as_f64());
+    let rate = text.parse::<engine::schedule::Rate>().map(|rate| rate.as_f64());
     match rate {
         Ok(rate) if rate > 0.0 && rate <= 1e6 => Ok(Rate(rate)),
         _ => Err("expected operations per second from 0.001 to 1000000, such as 400, 400/s or 2k".to_owned()),

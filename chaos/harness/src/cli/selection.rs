@@ -90,7 +90,7 @@ pub(super) fn select_scenarios(
     }
     if errors.len() > PROBLEMS_SHOWN_MAX {
         let others = errors.split_off(PROBLEMS_SHOWN_MAX).len();
-        errors.push(format!("and errors in {}", reports::count(others, "more scenario")));
+        errors.push(format!("and errors in {}", record::format::count(others, "more scenario")));
     }
     let is_limited =
         conditions.place.is_some() || conditions.url.is_some() || conditions.scale != Scale::default();
@@ -309,7 +309,7 @@ impl ScenarioSource {
     /// The text of the scenario, for messages that quote it. Empty if the file is gone.
     pub(super) fn text(&self) -> Cow<'static, str> {
         match self {
-            ScenarioSource::File(path) => reports::text_file::read(path).unwrap_or_default().into(),
+            ScenarioSource::File(path) => record::text_file::read(path).unwrap_or_default().into(),
             ScenarioSource::BuiltIn(included) => included.text.into(),
             ScenarioSource::Flags(text) => text.clone().into(),
         }
@@ -357,7 +357,7 @@ pub(super) fn scenario_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// Whether a file describes a store, as one may beside the scenarios that name it. A scenario has neither of these fields.
 fn is_store_file(path: &Path) -> bool {
-    let text = reports::text_file::read(path).unwrap_or_default();
+    let text = record::text_file::read(path).unwrap_or_default();
     let fields: BTreeMap<String, IgnoredAny> = parse_yaml(&text).unwrap_or_default();
     (fields.contains_key("node") || fields.contains_key("kinds")) && fields.contains_key("client")
 }

@@ -9,9 +9,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use reports::record::{
-    DEFAULT_RUNS_ROOT, Outcome, REPORT_FILE, Verdict, default_run_path, drawn_seed, unix_time_ms,
-};
+use record::{DEFAULT_RUNS_ROOT, Outcome, REPORT_FILE, Verdict, default_run_path, drawn_seed, unix_time_ms};
 use serde_json::json;
 use tokio::sync::watch;
 
@@ -192,7 +190,7 @@ fn format_tally(
     let counted = tally
         .outcomes
         .iter()
-        .map(|(outcome, count)| format!("{} {}", reports::grouped(*count), outcome.name()));
+        .map(|(outcome, count)| format!("{} {}", record::format::grouped(*count), outcome.name()));
     let generator = selected.scenario.generator_version().map(|version| format!(", generator {version}"));
     let generator = generator.unwrap_or_default();
     let mut text = format!(
@@ -210,9 +208,9 @@ fn format_tally(
     for (outcome, found) in tally.found.iter().rev() {
         for (seed, reason) in found {
             let command = options(arguments, &selected.source, "".into(), *seed)?.command;
-            text += &format!("  {}: {reason}\n    {}\n", outcome.name(), reports::shell_command(&command));
+            text += &format!("  {}: {reason}\n    {}\n", outcome.name(), record::format::command(&command));
         }
-        let help = reports::internal::ExplainCommand::new(*outcome, false, []);
+        let help = reports::ExplainCommand::new(*outcome, false, []);
         text.extend(help.map(|command| format!("  help: {command}\n")));
     }
     Ok(text)

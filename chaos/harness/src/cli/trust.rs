@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, Write};
 
 use clap::Args;
-use reports::printable;
+use record::format::printable;
 
 use super::recorded_run::RecordedRun;
 use crate::runner::{Engine, hazards, is_sealed};
@@ -61,7 +61,7 @@ fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
         }
     }
     if let Some(url) = &scenario.cluster.url {
-        let files = reports::shell_command(&arguments.access.words());
+        let files = record::format::command(&arguments.access.words());
         actions.push(
             format!("write to the running cluster at {} {files}", masked_url(url)).trim_end().to_owned(),
         );

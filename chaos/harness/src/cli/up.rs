@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use loadgen::target::{Endpoints, InvalidEndpoints, LocalCluster, LocalOptions, Target, TemporaryFolder};
-use reports::record::{MANIFEST_FILE, Outcome};
+use record::{MANIFEST_FILE, Outcome};
 use stores::declared;
+use stores::endpoints::{Endpoints, InvalidEndpoints};
+use stores::target::{LocalCluster, LocalOptions, Target, TemporaryFolder};
 use tokio::sync::watch;
 
 use super::store_args::parse_setting;
@@ -116,7 +117,7 @@ async fn up(arguments: &UpArgs, store: Option<Arc<dyn Target>>) -> Result<(), Bo
         Some(store) => {
             let ended = up_local(arguments, store, interrupt).await;
             // The rest of the directory may be the user's.
-            let names = (0..).map(loadgen::target::node_name);
+            let names = (0..).map(stores::target::node_name);
             let nodes =
                 names.map_while(|name| Some(arguments.out.as_ref()?.join(name)).filter(|node| node.is_dir()));
             nodes.for_each(|node| crate::cluster::mask_files(&node));
@@ -206,7 +207,7 @@ fn print_endpoints(arguments: &UpArgs, nodes: &[(String, String)]) {
                     settings.filter(is_for_clients).map(|setting| edges::secrets::mask_option(&setting));
                 let settings = Vec::from_iter(settings).join("&");
                 let target = if settings.is_empty() { nodes } else { format!("{nodes}?{settings}") };
-                reports::shell_command(&["--target".to_owned(), target])
+                record::format::command(&["--target".to_owned(), target])
             }
         };
         nodes.collect::<String>()

@@ -7,8 +7,8 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hosts::place::Inventory;
-use reports::record::drawn_seed;
-use reports::{count, printable};
+use record::drawn_seed;
+use record::format::{count, printable};
 use serde::Serialize;
 
 use super::scale_args::ScaleArgs;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::auxiliary::{AuxiliaryClient, Report, Request, Response, Step, timed_out};
-use loadgen::RunClock;
+use engine::clock::RunClock;
 use proto::raft::key_value_service_client::KeyValueServiceClient;
 use stores::target::{RangeClient, WatchStream};
 use tokio::sync::watch::{Receiver, Sender};

@@ -14,20 +14,21 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use engine::auxiliary::session_key;
 use engine::auxiliary::{Arguments, AuxiliaryClient, AuxiliaryConfig};
+use engine::clock::RunClock;
 use engine::groups::ShapeControl;
-use loadgen::RunClock;
 use record::answers::Answer;
-use reports::record::{Event, Observation};
+use record::{Event, Observation};
 use stores::target::RangeClient;
 use tokio::sync::watch as state;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::connected::Connected;
+
 pub(crate) use self::connected::Node;
 pub(crate) use self::single::single_call;
+pub(crate) use engine::auxiliary::session_key;
 
 /// The number of clients of each kind, and their common options.
 #[derive(Debug, Clone)]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::auxiliary::{AuxiliaryClient, Request, Response, timed_out};
-use loadgen::RunClock;
+use engine::clock::RunClock;
 use tokio::sync::watch;
 use tonic::Status;
 

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::target::{Plan, Ports};
+use stores::target::{Plan, Ports};
 
 use super::hosts::at_once;
 use super::links::create_proxy;

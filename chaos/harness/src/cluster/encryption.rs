@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use engine::client::Security;
 use hosts::place::NodeTls;
-use loadgen::client::Security;
 use rustls::pki_types::ServerName;
 use tokio::time::timeout;
 

@@ -4,10 +4,10 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use loadgen::target::{LocalError, Ports};
+use stores::target::{LocalError, Ports};
 
-use super::hosts::THIS_MACHINE;
 use super::Exit;
+use super::hosts::THIS_MACHINE;
 use crate::agent::AgentError;
 use crate::node::{LateStart, NodeError, failed_start};
 use crate::proxy::ProxyError;

@@ -15,10 +15,10 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::time::Duration;
 
+use engine::client::Security;
 use hosts::place::NodeTls;
-use loadgen::client::Security;
-use loadgen::target::NodeSpec;
-use reports::record::{rfc3339, unix_time_ms};
+use record::{rfc3339, unix_time_ms};
+use stores::target::NodeSpec;
 use tokio::time::{sleep, timeout};
 
 use super::{Cluster, ClusterError, Hosts, Link, NodeNames};
@@ -231,7 +231,7 @@ impl Cluster {
     }
 
     /// The plan for the requests of an operator, which name an external node as its cluster does.
-    pub(crate) fn plan_for_operators(&self) -> loadgen::target::Plan {
+    pub(crate) fn plan_for_operators(&self) -> stores::target::Plan {
         let mut plan = self.shared_plan.clone();
         for (seat, identity) in plan.seats.iter_mut().zip(&self.identities) {
             seat.name = identity.clone().unwrap_or_else(|| seat.name.clone());

@@ -9,8 +9,8 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use hosts::place::HostPipe;
-use loadgen::target::Ports;
 use serde::de::DeserializeOwned;
+use stores::target::Ports;
 use tokio::task::JoinSet;
 
 use super::ClusterError;

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 
-use loadgen::target::{NodeSpec, node_name};
+use stores::target::{NodeSpec, node_name};
 
 use super::peer_router::PeerRoute;
 use super::{Cluster, ClusterError, NodeProcess};

@@ -5,12 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::sockets;
-use loadgen::target::{NodeSpec, node_name};
+use stores::target::{NodeSpec, node_name};
 
 use super::peer_router::PeerRoute;
 use super::{Cluster, ClusterError};
-use crate::proxy::Stream;
-use crate::proxy::{FaultProxy, ProxyError};
+use crate::proxy::{FaultProxy, ProxyError, Stream};
 use crate::store::Store;
 
 /// A UDP link is named like the TCP link on the same port, plus this suffix. The name of a port has no dot.

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Cluster, ClusterError};
@@ -39,7 +39,7 @@ impl Cluster {
                 &format!(
                     "was the member `{before}`, but the process that has taken its place is `{}`, whose answers say \
                      nothing about the store; {CHECK_THE_COMMAND}",
-                    reports::printable(&now.name)
+                    record::format::printable(&now.name)
                 ),
             )),
             _ => Ok(()),

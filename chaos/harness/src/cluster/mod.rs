@@ -42,9 +42,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::client::Security;
-use loadgen::target::{Installed, Plan, Ports, Target};
-use stores::target::{ClusterState, ClusterView, PlainFolder};
+use engine::client::Security;
+use stores::target::{ClusterState, ClusterView, Installed, PlainFolder, Plan, Ports, Target};
 use tokio::net::TcpListener;
 
 use crate::node::ChildNode;
@@ -64,10 +63,10 @@ pub use error::ClusterError;
 pub(crate) use hosts::PeerRoundTrip;
 pub use hosts::{HostTiming, Hosts};
 pub use links::{Link, link_names, still_open};
-pub use loadgen::target::Exit;
 pub(crate) use node_names::NodeNames;
 pub use process::NodeProcess;
 pub(crate) use secrets::mask_files;
+pub use stores::target::Exit;
 pub use tracer::Watch;
 
 /// Time between two polls of whether the nodes agree.

@@ -2,8 +2,7 @@
 //! names of their own.
 
 use record::answers::Answer;
-use record::place_of_member;
-use reports::record::{Event, NodeSample, Observation};
+use record::{Event, NodeSample, Observation, place_of_member};
 
 use crate::store::Introduction;
 
@@ -102,7 +101,7 @@ impl NodeNames {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::record::{NodeLog, Role, StampReply, StampedAnswer};
+    use record::{NodeLog, Role, StampReply, StampedAnswer};
 
     use super::*;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use loadgen::target::{NodeSpec, Plan};
 use server::faults::{self, Answer, Loss};
+use stores::target::{NodeSpec, Plan};
 
 use super::{ClusterError, DataCopy, Exit};
 use crate::node::tracer::NodeTracer;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen::client::Security;
+use engine::client::Security;
 use stores::store::{Contact, Survey};
 use tokio::time::timeout;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use loadgen::target::{Plan, Ports};
 use record::{CheckName, Role};
+use stores::target::{Plan, Ports};
 use tokio::time::{sleep, timeout};
 
 use super::encryption::Encryption;

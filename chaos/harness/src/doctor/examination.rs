@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use loadgen::{Workload, WorkloadConfig};
+use engine::workload::{Workload, WorkloadConfig};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use storefile::model::Operation;

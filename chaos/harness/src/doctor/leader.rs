@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen::RunClock;
+use engine::clock::RunClock;
 use record::{NodeSample, Role};
 
 use super::ProgressSink;

@@ -30,7 +30,7 @@ mod wrong;
 
 use std::time::Duration;
 
-use loadgen::Workload;
+use engine::workload::Workload;
 use storefile::StoreFile;
 use stores::declared::{self, Launcher};
 use stores::target::Installed;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::Workload;
+use engine::workload::Workload;
 use stores::call::Call;
 use tokio::time::{Instant, sleep};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen::Call;
+use engine::client::Call;
 use tokio::time::Instant;
 
 use super::attempt::{Attempt, Classification};

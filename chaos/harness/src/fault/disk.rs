@@ -227,7 +227,7 @@ impl FaultKind for Disk {
             self.operations.iter().flat_map(|operations| operations.iter().map(Operation::to_string)),
         );
         details.extend(self.files.as_ref().map(|files| files.0.clone()));
-        details.extend(self.count.map(|count| reports::count(count.get(), "time")));
+        details.extend(self.count.map(|count| record::format::count(count.get(), "time")));
         details.extend(self.evict.then(|| "evict".to_owned()));
         format!("{} {target} ({})", Self::NAME, details.join(", "))
     }

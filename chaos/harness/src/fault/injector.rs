@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
+use record::{Evidence, FaultWindow, Nanos, Recovery};
 
 use super::label::{label, label_with_kinds};
 use super::restarts::Restarts;
@@ -515,7 +515,7 @@ pub(crate) fn condition_never_held(fault: &PlannedFault) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::record::{NodeSample, Role};
+    use record::{NodeSample, Role};
 
     use super::*;
     use crate::scenario::Scenario;

@@ -41,7 +41,7 @@ impl FaultKind for LimitData {
     }
 
     fn describe(&self, target: &str) -> String {
-        let (bytes, links) = (reports::count(self.bytes.value, "byte"), self.links.suffix());
+        let (bytes, links) = (record::format::count(self.bytes.value, "byte"), self.links.suffix());
         format!("{} {target} {bytes}{links}", Self::NAME)
     }
 

@@ -9,7 +9,7 @@
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use loadgen::RunClock;
+use engine::clock::RunClock;
 use record::{Event, EventKind, Function, Nanos};
 
 use super::{Deadline, Obligations};

@@ -68,7 +68,7 @@ impl FaultKind for Slice {
     }
 
     fn describe(&self, target: &str) -> String {
-        let size = reports::count(self.size.value, "byte");
+        let size = record::format::count(self.size.value, "byte");
         let (pause, links) = (self.pause.value, self.links.suffix());
         format!("{} {target} {size} every {pause}{links}", Self::NAME)
     }

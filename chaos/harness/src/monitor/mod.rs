@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use engine::clock::RunClock;
 use engine::groups::ShapeControl;
-use loadgen::RunClock;
 use record::sample_log::SampleLog;
 use record::{Nanos, NodeSample, Role};
 use tokio::task::JoinSet;
@@ -112,7 +112,7 @@ impl Monitor {
     }
 
     fn with_events(nodes: usize, events: ClusterEvents, mut on_sample: OnSample) -> Monitor {
-        let signs = Signs::new((0..nodes).map(loadgen::target::node_name).collect());
+        let signs = Signs::new((0..nodes).map(stores::target::node_name).collect());
         let followers = (events.clone(), signs.clone());
         let on_sample = move |sample: &NodeSample| {
             on_sample(sample);

@@ -1,6 +1,6 @@
 //! A node of which only an address for clients is known. Nothing can be done to it.
 
-use loadgen::target::Exit;
+use stores::target::Exit;
 
 use super::{Node, NodeError};
 

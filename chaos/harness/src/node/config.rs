@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use loadgen::target::{NodeSpec, Plan};
 use serde::{Deserialize, Serialize};
+use stores::target::{NodeSpec, Plan};
 
 use crate::store::{Installation, NodeOptions, Store, StoreError, StoreKind};
 

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use hosts::place::AgentError;
-use loadgen::target::{Exit, LocalError};
 use serde::{Deserialize, Serialize};
+use stores::target::{Exit, LocalError};
 
 use crate::store::StoreError;
 

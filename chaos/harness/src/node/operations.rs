@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use loadgen::target::{Exit, Plan};
 use serde::{Deserialize, Serialize};
 use server::faults::{Answer, Command, Loss};
+use stores::target::{Exit, Plan};
 
 use super::declare::declare_node;
 use super::{KeptCopy, NodeError, Relaunch, Relaunched};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use loadgen::target::{Exit, Plan};
 use nix::unistd::Pid;
+use stores::target::{Exit, Plan};
 use tokio::sync::{Mutex, MutexGuard, watch};
 
 use super::{KeptCopy, Node, NodeError, NodeRequest, NodeResponse, SharedPid};

@@ -1,12 +1,13 @@
 //! One attempt to get a service from a node.
 
 use engine::auxiliary::{Request, Response};
-use loadgen::history::EventTemplate;
-use loadgen::{Call, Outcome, Workload};
+use engine::client::Call;
+use engine::history::EventTemplate;
+use engine::workload::Workload;
 use proto::raft::{Consistency, OpenSessionRequest, PutRequest, ScanRequest, Stamp, WatchRequest};
 use record::OutcomeKind;
 use record::requests::Act;
-use stores::outcome::Answer;
+use stores::outcome::{Answer, Outcome};
 use tonic::Status;
 
 use super::{NodeService, ProbeClients, Prober, Reply};

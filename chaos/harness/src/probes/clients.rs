@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use engine::auxiliary::{Request, Response};
-use loadgen::{Call, Outcome};
+use engine::client::Call;
 use proto::raft::{Consistency, GetRequest, PutRequest, ResponseHeader};
 use record::{Event, OutcomeKind};
-use stores::outcome::{Answer, Failure};
+use stores::outcome::{Answer, Failure, Outcome};
 use tonic::Status;
 
 /// The clients of the probes on the testbed `T`. Each request goes to one node, once.

@@ -20,16 +20,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::{Workload, WorkloadConfig};
+use engine::workload::{Workload, WorkloadConfig};
 use record::Nanos;
 use serde::{Deserialize, Serialize};
 
 use self::attempts::{Failed, Written};
-pub(crate) use self::clients::{ProbeClients, Reply};
 use self::report::Shown;
-pub(crate) use self::report::{Miss, ProbeReport};
 use crate::analysis::Period;
 use crate::testbed::Testbed;
+
+pub(crate) use self::clients::{ProbeClients, Reply};
+pub(crate) use self::report::{Miss, ProbeReport};
 
 /// The key of the probes, behind the prefix of the run, or else behind `whitewater-`.
 const KEY: &str = "services";

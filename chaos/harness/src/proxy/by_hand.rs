@@ -54,7 +54,7 @@ impl Fact {
             Fact::IsDisabled(proxy) => format!("{proxy} was {}", verb("disabled", "enabled")),
             Fact::HasToxic(proxy, toxic) => format!("{proxy} {} the toxic {toxic}", verb("got", "lost")),
         };
-        reports::printable(&format!("through --proxy-api, {what}")).to_string()
+        record::format::printable(&format!("through --proxy-api, {what}")).to_string()
     }
 }
 

@@ -1,7 +1,7 @@
 //! The embedded proxies inside of an agent: the other end of `on_hosts`.
 
 use hosts::sockets::Callers;
-use reports::with_causes;
+use record::with_causes;
 use serde_json::Value;
 use tonic::Status;
 

@@ -2,7 +2,7 @@
 //!
 //! Such a run is an error, and says nothing about liveness. Safety is checked as far as the history goes.
 
-use reports::record::RunFolder;
+use record::RunFolder;
 
 use crate::testbed::RunErrors;
 

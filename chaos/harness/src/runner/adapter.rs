@@ -1,6 +1,6 @@
 //! Keeps a run from blaming a store for a mistake in its store file.
 
-use loadgen::Workload;
+use engine::workload::Workload;
 
 use super::Run;
 use super::failure::Failure;
@@ -46,6 +46,6 @@ pub(super) fn explain(run: &Run<'_>, failure: Failure, ports: &PortWatch) -> Fai
     for (name, value) in cluster.shown_settings() {
         command.extend(["--with".to_owned(), format!("{name}={value}")]);
     }
-    let advice = format!("`{}` tries the file step by step", reports::shell_command(&command));
+    let advice = format!("`{}` tries the file step by step", record::format::command(&command));
     failure.with_others(hints.iter().map(ToString::to_string).chain([advice]).collect())
 }

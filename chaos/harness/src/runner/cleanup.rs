@@ -1,7 +1,6 @@
 //! Removes what nobody needs after a run.
 
-use reports::record::RunFolder;
-use reports::with_causes;
+use record::{RunFolder, with_causes};
 
 use super::NODES;
 use super::leftovers::{self, Healed};

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use reports::record::{Counts, Nanos, Role};
+use record::{Counts, Nanos, Role};
 
 use crate::fault::FaultStep;
 

@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-use loadgen::{Call, Client, Outcome};
+use engine::client::{Call, Client};
 use record::{Operation, OutcomeKind};
+use stores::outcome::Outcome;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 

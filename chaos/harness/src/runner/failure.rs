@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use hosts::place::PlaceError;
-use reports::record::RecordError;
+use record::RecordError;
 
 use crate::cluster::ClusterError;
 use crate::doctor::Finding;
@@ -26,9 +26,9 @@ pub(crate) enum Failure {
     #[error("cannot record: {0}; check free space and permissions, or choose another directory with --out")]
     Record(#[from] RecordError),
     #[error("cannot load the cluster: {0}")]
-    Load(#[from] loadgen::LoadError),
+    Load(#[from] engine::run::LoadError),
     #[error("cannot reach the cluster: {0}")]
-    Client(#[from] loadgen::ClientError),
+    Client(#[from] engine::client::ClientError),
     #[error("{0}")]
     ClientProgram(String),
     #[error("the client of {file} gives wrong answers, so no load was started\n{finding}")]
@@ -64,7 +64,7 @@ pub(crate) enum Failure {
     Aborted,
     #[error("interrupted before the load started")]
     Interrupted,
-    #[error("{}\nalso: {others}", reports::with_causes(first.as_ref()))]
+    #[error("{}\nalso: {others}", record::with_causes(first.as_ref()))]
     WithOthers { first: Box<Failure>, others: String },
 }
 
@@ -83,7 +83,7 @@ impl Failure {
         match self {
             Failure::Interrupted | Failure::Panicked(_) => panic.into(),
             Failure::WithOthers { first, others } => first.after(panic).with_others(vec![others]),
-            other => Failure::from(panic).with_others(vec![reports::with_causes(&other)]),
+            other => Failure::from(panic).with_others(vec![record::with_causes(&other)]),
         }
     }
 
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn further_errors_do_not_hide_the_cause_of_the_first() {
-        let failure = Failure::Load(loadgen::LoadError::Output(std::io::Error::other("no space")));
+        let failure = Failure::Load(engine::run::LoadError::Output(std::io::Error::other("no space")));
         let text = failure.with_others(vec!["another".to_owned()]).to_string();
         assert!(text.ends_with("no space\nalso: another"), "{text}");
     }

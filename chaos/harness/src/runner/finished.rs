@@ -3,10 +3,12 @@
 use std::path::PathBuf;
 
 use record::cost::FaultCost;
-use record::{Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict};
+use record::{
+    Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict,
+    with_causes,
+};
 use reports::detail::Detail;
-use reports::internal::{with_evidence, write_timed_logs};
-use reports::{JudgedRun, with_causes};
+use reports::{JudgedRun, with_evidence, write_timed_logs};
 
 use super::failure::Failure;
 use super::{Run, RunEvent};
@@ -115,7 +117,7 @@ impl Finished {
     /// The run for summaries and pages.
     pub(crate) fn judged(&self) -> JudgedRun<'_> {
         let judged = JudgedRun::new(&self.run, self.anomalies.clone()).with_episodes(self.episodes.clone());
-        reports::internal::with_costs(judged, self.costs.clone())
+        reports::with_costs(judged, self.costs.clone())
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hosts::place::{AgentProgram, HostSystem, Inventory, PlaceError, Restart};
-use reports::record::{HostInfo, Nanos};
+use record::{HostInfo, Nanos};
 
 use super::cleanup::outlived;
 use super::failure::Failure;

@@ -7,10 +7,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use engine::KeyNames;
+use engine::client::Client;
+use engine::workload::WorkloadConfig;
 use futures_util::{StreamExt, stream};
-use loadgen::{Answer, Client, WorkloadConfig};
 use record::format::count;
 use record::{EventKind, Function};
+use stores::outcome::Answer;
 use tokio::time::{Instant, sleep};
 
 use super::{Run, RunEvent};
@@ -235,11 +237,13 @@ async fn delete_key(client: Client, key: String, is_repeated: bool) -> (String, 
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use loadgen::outcome::Disposition;
-    use loadgen::target::{Malformed, NodeStatus, Null, Reply, Target};
-    use loadgen::wire::RpcStatus;
-    use loadgen::{Call, ClientOptions, Workload};
-    use reports::record::Operation;
+    use engine::client::{Call, ClientOptions};
+    use engine::workload::Workload;
+    use record::Operation;
+    use stores::null::Null;
+    use stores::outcome::Disposition;
+    use stores::target::{Malformed, NodeStatus, Reply, Target};
+    use stores::wire::RpcStatus;
 
     use super::*;
 

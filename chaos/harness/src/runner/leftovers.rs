@@ -11,7 +11,7 @@ use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use hosts::proc::ProcessStat;
-use reports::record::{MANIFEST_FILE, RecordError, RunFolder};
+use record::{MANIFEST_FILE, RecordError, RunFolder};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{ClusterConfig, ProcessGroups, link_names};
@@ -139,13 +139,13 @@ impl Leftovers {
     /// See [`Healed::left`].
     fn left(&self) -> Vec<String> {
         let commands = self.commands.iter().rev().map(|command| match &command.heal {
-            Some(heal) => format!("{}; heal it with: {}", in_force(command), reports::shell_command(heal)),
+            Some(heal) => format!("{}; heal it with: {}", in_force(command), record::format::command(heal)),
             None => format!("{}: {NO_HEAL}", in_force(command)),
         });
         let keys = self.keys.iter().map(|OwnKeys { prefix, cluster }| {
             format!("keys of the run may be left in {cluster}; delete those that begin with `{prefix}`")
         });
-        commands.chain(keys).map(|line| reports::printable(&line)).collect()
+        commands.chain(keys).map(|line| record::format::printable(&line)).collect()
     }
 
     /// Reads the list of a run; empty if there is none.
@@ -164,11 +164,8 @@ impl Leftovers {
 
     /// Removes what it can, and then the list, unless something is left.
     async fn remove(self, run: &Path) -> Result<Healed, HealError> {
-        let mut healed = Healed {
-            processes: kill_processes(run).await?,
-            proxies: Vec::new(),
-            left: self.left(),
-        };
+        let mut healed =
+            Healed { processes: kill_processes(run).await?, proxies: Vec::new(), left: self.left() };
         if let Some(url) = &self.toxiproxy {
             healed.proxies = delete(url, self.proxies).await?;
         }

@@ -4,17 +4,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use reports::record::Manifest;
+use record::Manifest;
 use tokio::net::TcpListener;
 
-use super::abort;
 use super::cleanup::clean_up;
 use super::drive::{check_measurable, connect, drive};
 use super::failure::Failure;
 use super::keys::Keys;
 use super::leftovers::{Leftovers, OwnKeys};
 use super::quota::QuotaGuard;
-use super::{NODES, Run, RunEvent, adapter, external, finished, hosts, log_times, store_record};
+use super::{NODES, Run, RunEvent, abort, adapter, external, finished, hosts, log_times, store_record};
 use crate::cluster::{Cluster, ClusterConfig, Hosts};
 use crate::doctor::PortWatch;
 use crate::node::LogWatch;
@@ -152,7 +151,7 @@ async fn start_and_drive(
     }
     if left.is_none() && keys.own_prefix().is_some() {
         let error = Leftovers::set_keys(run.folder, None).err();
-        testbed.errors().notes.extend(error.map(|error| reports::with_causes(&error)));
+        testbed.errors().notes.extend(error.map(|error| record::with_causes(&error)));
     }
     quota.iter().filter_map(QuotaGuard::describe_end).for_each(tell);
     let alarm = quota.as_ref().and_then(QuotaGuard::late_alarm);
@@ -165,7 +164,7 @@ async fn start_and_drive(
     if !first_sights.is_empty() {
         let scenario = run.with_measured_time().scenario.with_crash_points(&first_sights);
         let stored = super::store_scenario(run.folder, &scenario, options);
-        errors.tool_errors.extend(stored.err().map(|error| reports::with_causes(&error)));
+        errors.tool_errors.extend(stored.err().map(|error| record::with_causes(&error)));
     }
     errors.notes.extend(left);
     if let Some(notice) = abort::record(run.folder, &mut errors) {

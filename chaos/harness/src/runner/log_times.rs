@@ -1,6 +1,6 @@
 //! Records when the nodes printed their lines, wherever they ran.
 
-use loadgen::RunClock;
+use engine::clock::RunClock;
 use record::{LogTimes, RunFolder};
 
 use crate::agent::Request;
@@ -28,6 +28,6 @@ pub(super) async fn write(
     if !times.nodes.is_empty()
         && let Err(error) = times.write(folder)
     {
-        tracing::warn!("{}", reports::with_causes(&error));
+        tracing::warn!("{}", record::with_causes(&error));
     }
 }

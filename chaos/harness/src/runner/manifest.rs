@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use reports::record::{Machine, Manifest, RunFolder, RunKind, SCHEMA_VERSION};
-use reports::record::{git_commit, own_sha256, rfc3339, unix_time_ms};
+use record::{
+    Machine, Manifest, RunFolder, RunKind, SCHEMA_VERSION, git_commit, own_sha256, rfc3339, unix_time_ms,
+};
 
 use super::RunOptions;
 use crate::scenario::Scenario;

@@ -40,7 +40,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use ::hosts::place::Inventory;
-use reports::record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
+use record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
 use tokio::sync::watch;
 
 use self::failure::Failure;
@@ -389,7 +389,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let faults = "faults: [{ kill: { target: n1, at: 1s, for: 200ms } }]";
         let finished = simulated(folder.path().join("run"), faults).await;
-        let read = reports::record::Run::read(&finished.folder).unwrap();
+        let read = record::Run::read(&finished.folder).unwrap();
         let read = reports::JudgedRun::read(&finished.folder, &read);
         assert_eq!(finished.judged().full_summary(), read.full_summary());
         let page = || std::fs::read_to_string(finished.report.as_ref().unwrap()).unwrap();

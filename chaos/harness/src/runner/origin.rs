@@ -7,8 +7,8 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
-use reports::record::{RecordError, RunFolder};
-use reports::shell_command;
+use record::format::command as shell_command;
+use record::{RecordError, RunFolder};
 use sha2::{Digest, Sha256};
 use storefile::model::Text;
 use storefile::{StoreFile, template};

@@ -8,8 +8,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use record::format;
-use reports::record::{Event, EventKind, Function};
+use record::{Event, EventKind, Function, format};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -232,7 +231,7 @@ fn describe(name: &str, usage: &QuotaUsage) -> String {
 }
 
 fn describe_alarms(usage: &QuotaUsage) -> Option<String> {
-    let alarms = reports::printable(&usage.alarms.join(", "));
+    let alarms = record::format::printable(&usage.alarms.join(", "));
     (!alarms.is_empty())
         .then(|| format!("the cluster refuses writes, because it has an alarm ({alarms}); {}", usage.remedy))
 }
@@ -241,10 +240,10 @@ fn describe_alarms(usage: &QuotaUsage) -> Option<String> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::record::Value;
+    use record::Value;
+    use stores::store::Attempt;
 
     use super::*;
-    use stores::store::Attempt;
 
     const MB: u64 = 1_000_000;
 

@@ -4,9 +4,11 @@ use std::fs::File;
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use loadgen::{EventWatch, HistoryTarget, Outputs, RunClock};
+use engine::clock::RunClock;
+use engine::history::EventWatch;
+use engine::writer::{HistoryTarget, Outputs};
 use record::answers::Answer;
-use reports::record::{Event, HistoryWriter, LineWriter, Observation, RecordError, RunFolder};
+use record::{Event, HistoryWriter, LineWriter, Observation, RecordError, RunFolder};
 
 use super::failure::Failure;
 use super::online::OnlineChecker;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 
 use super::RunEvent;
 use crate::monitor::Monitor;

@@ -1,7 +1,7 @@
 //! Whole scenarios on the simulator, which brings its own time and load.
 
+use record::Manifest;
 use record::answers::Answer;
-use reports::record::Manifest;
 use tokio::task::spawn_blocking;
 
 use super::Run;
@@ -28,7 +28,7 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::record::Outcome;
+    use record::Outcome;
     use tokio::sync::watch;
 
     use crate::runner::{Engine, RunEvent, RunOptions, run};

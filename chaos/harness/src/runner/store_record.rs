@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use reports::record::{Manifest, binary_sha256};
+use record::{Manifest, binary_sha256};
 use serde_json::json;
 use tokio::task::spawn_blocking;
 
@@ -86,7 +86,7 @@ pub(super) async fn install(
         manifest.configuration["cluster"]["store"]["version"] = json!(versions.join(" and "));
     }
     if let Some(store) = manifest.store_with_lacks().filter(|_| is_of_user) {
-        let what = format!("store: {}", reports::printable(&store));
+        let what = format!("store: {}", record::format::printable(&store));
         (run.on_event)(RunEvent::Host { what });
     }
     Ok(())

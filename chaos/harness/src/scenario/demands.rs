@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use record::{CheckName, EvidenceLevel};
-use reports::record::{Manifest, RunFolder};
+use record::{CheckName, EvidenceLevel, Manifest, RunFolder};
 use serde_json::json;
 
 use super::parse::Written;

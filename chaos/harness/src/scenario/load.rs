@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use engine::groups::{self, ShapeControl};
 use engine::operator::Routine;
-use loadgen::{Arrivals, LoadConfig, Mix, Rate, Workload, WorkloadConfig, WorkloadError};
-use reports::record::{Function, Operation};
+use engine::run::LoadConfig;
+use engine::schedule::{Arrivals, Rate};
+use engine::workload::{Mix, Workload, WorkloadConfig, WorkloadError};
+use record::{Function, Operation};
 
 use super::model::Arguments;
 use super::{At, Pace, Scenario, Share};

@@ -5,9 +5,9 @@ use std::fmt;
 use std::time::Duration;
 
 use engine::auxiliary::{self, AuxiliaryConfig};
+use engine::client::Reads;
 use hosts::security::client::SecurityFiles;
 use hosts::variables;
-use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use storefile::model::IsolationModel;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use hosts::yaml::{Variables, misplaced_variables, parse_yaml, read_yaml};
-use reports::record::{RecordError, RunFolder};
+use record::{RecordError, RunFolder};
 use schemars::generate::SchemaSettings;
 use serde::Deserialize;
 use serde_json::Value;
@@ -128,7 +128,7 @@ impl Scenario {
     /// machine, and the release that has recorded it may have accepted what is refused now.
     pub(crate) fn of_run(folder: &RunFolder) -> Result<(Scenario, NamedChecks), ScenarioError> {
         let path = &folder.file(SCENARIO_FILE);
-        let text = &reports::text_file::read(path)
+        let text = &record::text_file::read(path)
             .map_err(|source| ScenarioError::Unreadable { file: path.display().to_string(), source })?;
         let mut scenario = Scenario::unchecked(text).map_err(|problem| wrong(path, text, vec![problem]))?;
         let store = &scenario.cluster.target;

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use reports::record::{Counts, Nanos, Role};
+use record::{Counts, Nanos, Role};
 
 use crate::runner::{FaultStep, RunEvent};
 

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use reports::record::FaultWindow;
+use record::FaultWindow;
 use server::mutants::{Mutant, plant_here};
 
 use super::*;
@@ -42,8 +42,7 @@ fn first_violation(faults: &str, mutant: Mutant) -> Verdict {
 #[test]
 fn an_isolated_leader_that_commits_without_a_majority_is_found() {
     let verdict = first_violation(ISOLATED, Mutant::M45);
-    let violations =
-        verdict.checks.iter().filter(|check| check.status == reports::record::CheckStatus::Violation);
+    let violations = verdict.checks.iter().filter(|check| check.status == record::CheckStatus::Violation);
     assert!(violations.count() > 0, "{verdict:#?}");
 }
 

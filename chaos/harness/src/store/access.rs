@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use hosts::security::client::Security;
-use loadgen::target::Target;
 use storefile::StoreFile;
 use stores::endpoints::Endpoints;
 use stores::endpoints::client::{client_with, settings_of};
+use stores::target::Target;
 
 use super::Settings;
 

@@ -65,7 +65,7 @@ impl Store {
         let Some(copy) = copy.as_ref().map(|copy| directory.join(copy)) else {
             return Store::read(&path);
         };
-        let text = reports::text_file::read(&copy)
+        let text = record::text_file::read(&copy)
             .map_err(|source| FileError::Read { path: copy.clone(), source })?;
         // Parse the copy under its own path first, so that errors point to the copy.
         StoreFile::parse(&copy, &text)?;

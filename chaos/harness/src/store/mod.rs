@@ -53,7 +53,11 @@ impl Store {
 
     /// The store with one of the [names](Store::names).
     pub(crate) fn built_in(name: &str) -> Option<Store> {
-        if name == stores::raft::INFO.name { Some(Store::Raft) } else { stores::builtin::file(name).map(Store::File) }
+        if name == stores::raft::INFO.name {
+            Some(Store::Raft)
+        } else {
+            stores::builtin::file(name).map(Store::File)
+        }
     }
 
     /// What is known of the store before anything is started.

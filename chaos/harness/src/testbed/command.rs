@@ -17,7 +17,7 @@ pub(crate) struct CommandCall<'a> {
 /// What outputs and records call a command: its program, without the directory. Its other words may be secrets.
 pub(crate) fn program_name(words: &[String]) -> Option<String> {
     let name = words[program_of(words)?].rsplit('/').next()?;
-    Some(reports::printable(&mask_known(name)))
+    Some(record::format::printable(&mask_known(name)))
 }
 
 /// A command whose fault may be in force.

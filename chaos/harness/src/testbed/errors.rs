@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use edges::secrets::mask_known;
-use loadgen::RunClock;
+use engine::clock::RunClock;
 use record::{Nanos, format};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use reports::record::Nanos;
+use record::Nanos;
 use server::faults::DamageKind;
 use tracer::Model;
 

@@ -25,7 +25,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use record::requests::Act;
-use reports::record::{Evidence, Nanos};
+use record::{Evidence, Nanos};
 use server::faults::DamageKind;
 use tracer::Model;
 

@@ -1,7 +1,7 @@
 //! Evidence of a power cut: which data was lost.
 
-use reports::count;
-use reports::record::Evidence;
+use record::Evidence;
+use record::format::count;
 use server::faults::Loss;
 
 use super::{Deviation, Injection, evidence_of};

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use loadgen::client::Security;
-use loadgen::target::Target;
+use engine::client::Security;
 use record::NodeInfo;
+use stores::target::Target;
 
 use crate::cluster::NodeNames;
 

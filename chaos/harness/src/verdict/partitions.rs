@@ -5,8 +5,8 @@
 
 use std::collections::HashSet;
 
-use reports::count;
-use reports::record::{Event, EventKind, FaultWindow, Function, Nanos};
+use record::format::count;
+use record::{Event, EventKind, FaultWindow, Function, Nanos};
 use stores::store::Allows;
 
 use crate::fault::PlannedFault;
@@ -70,7 +70,7 @@ fn acknowledged_by(node: &str, events: &[Event], from: Nanos, until: Nanos) -> u
 
 #[cfg(test)]
 mod tests {
-    use reports::record::{Recovery, Value};
+    use record::{Recovery, Value};
 
     use super::*;
     use crate::scenario::Scenario;

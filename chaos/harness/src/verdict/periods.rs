@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use checker::history::History;
 use record::{AnomalyKind, CheckName, CheckStatus, Event};
-use reports::internal::{FindingPeriods, PeriodKind};
+use reports::{FindingPeriods, PeriodKind};
 
 use super::{Judgement, RunRecord, liveness, with_timeline};
 use crate::analysis::cost::LOSS_GAP_MAX;

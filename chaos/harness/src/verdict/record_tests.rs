@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use record::transaction::{Step, TransactionEvent};
 use record::{Change, Event, EventKind, Function, Nanos, Observation, Role, ScanAnswer, Value};
-use reports::internal::open_run;
+use reports::open_run;
 use stores::store::Allows;
 
 use super::folder::{SavedRun, Terms};

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use loadgen::RunClock;
+use engine::clock::RunClock;
 use rand_chacha::ChaCha8Rng;
 use stores::store::Guarantees;
 use stores::target::BoxFuture;

@@ -78,7 +78,7 @@ pub(super) fn lint_count(
     problems: &mut Vec<Problem>,
 ) {
     if !(least..=most).contains(&count.value) {
-        let problem = Problem::error(count.location(), reports::count(count.value, thing));
+        let problem = Problem::error(count.location(), record::format::count(count.value, thing));
         problems.push(problem.note(format!("allowed: {least} to {most}")));
     }
 }

@@ -6,16 +6,18 @@ use std::collections::{BinaryHeap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::auxiliary::is_not_executed;
-use engine::{auxiliary, operator};
+use engine::auxiliary::{self, is_not_executed};
+use engine::operator;
 use foldhash::fast::FixedState;
 use prost::Message as _;
 use proto::raft::{BatchResponse, Consistency, Operation, ResponseHeader};
 use record::{Nanos, place_of_member};
 use server::raft::Index;
-use server::simulation::internal::batch_operation::{self, OperationKind};
-use server::simulation::internal::{Admin, AdminDone, Answer, ClientRequest, Deadline, Responder, late};
-use server::simulation::{Failure, NodeRequest, ResultValue, UnaryRequest, failure_status, header};
+use server::simulation::batch_operation::{self, OperationKind};
+use server::simulation::{
+    Admin, AdminDone, Answer, ClientRequest, Deadline, Failure, NodeRequest, Responder, ResultValue,
+    UnaryRequest, failure_status, header, late,
+};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tonic::Status;

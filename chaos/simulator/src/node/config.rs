@@ -9,8 +9,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use server::raft::{Config, NodeId};
 use server::replica::{Bootstrap, SnapshotLimits};
-use server::simulation::internal::{Directory, Limits};
-use server::simulation::{core_config, min_election_timeout_ms, snapshot_limits};
+use server::simulation::{Directory, Limits, core_config, min_election_timeout_ms, snapshot_limits};
 
 use crate::settings::Settings;
 

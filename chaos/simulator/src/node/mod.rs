@@ -14,7 +14,7 @@ use server::raft::{
     Config, Core, Epoch, Index, Io, IoSeq, Message, NodeId, RoleKind, SnapshotMeta, Term, Violation,
 };
 use server::replica::{Clocks, Effects, PeerInfo, Replica};
-use server::simulation::internal::{
+use server::simulation::{
     Clients, CommitRecord, LOG_DIR, Service, SlowReads, Storage, commit_group, report_log_space, start,
     with_limits,
 };

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use server::raft::{Index, NodeId, Term};
 use server::replica::{Effects, SnapshotResult};
-use server::simulation::internal::{Clients, measure_disk};
+use server::simulation::{Clients, measure_disk};
 use server::snapshot::{Incoming, Stored};
 
 use super::{Actions, Node, SnapshotError, consume};

@@ -4,7 +4,7 @@ use engine::auxiliary;
 use proto::raft::WatchRequest;
 use server::kv::{Events, TooOld};
 use server::raft::{Index, Term};
-use server::simulation::internal::{ClientRequest, EventsRequest, WatchState};
+use server::simulation::{ClientRequest, EventsRequest, WatchState};
 use tokio::sync::oneshot;
 use tonic::Status;
 

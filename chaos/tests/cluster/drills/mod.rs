@@ -8,7 +8,7 @@ use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use reports::record::{CheckStatus, Event, EventKind};
+use record::{CheckStatus, Event, EventKind};
 
 use crate::runs::{Scratch, assert_judged_alike, faults, printed};
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use reports::record::CheckStatus::{self, Liveness, NotPromised, Pass, Skipped, Violation};
+use record::CheckStatus::{self, Liveness, NotPromised, Pass, Skipped, Violation};
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 
 use hosts::proc::{ProcessStat, process_tree};
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use super::{CHAOS, is_forbidden};
 use crate::own_store::Variant;

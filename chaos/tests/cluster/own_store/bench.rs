@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use reports::internal::{Bench, SideBySide};
-use reports::record::RunFolder;
+use record::RunFolder;
+use reports::{Bench, SideBySide};
 
 use crate::runs::{Scratch, chaos, printed};
 

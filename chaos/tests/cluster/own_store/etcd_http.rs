@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use reports::record::{CheckStatus, EventKind, Function, RunFolder};
+use record::{CheckStatus, EventKind, Function, RunFolder};
 
 use crate::runs::{Scratch, printed, without_deadlines};
 

@@ -1,6 +1,6 @@
 //! Operator faults and disk faults, on a store that knows nothing of this suite.
 
-use reports::record::FaultWindow;
+use record::FaultWindow;
 
 use super::Variant;
 use crate::runs::{Scratch, faults, printed};

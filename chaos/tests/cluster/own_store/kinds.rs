@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Output, Stdio};
 
 use nix::sys::signal::Signal;
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use super::check_without_stalls;
 use crate::runs::{Scratch, chaos, faults, printed, signal};

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use super::Variant;
 use crate::runs::{Scratch, faults, printed, without_deadlines};
@@ -103,8 +103,7 @@ fn a_node_may_need_its_peers_to_become_ready() {
 fn a_node_that_is_not_ready_after_all_faults_has_failed() {
     for fault in [KILL, DAMAGE] {
         let scratch = restart_while_another_node_is_down(fault, IS_NO_RESTART_OF_N2);
-        let reports::record::Check { status, detail, .. } =
-            super::check_without_stalls(&scratch, "no_crashes");
+        let record::Check { status, detail, .. } = super::check_without_stalls(&scratch, "no_crashes");
         assert_eq!(status, CheckStatus::Liveness, "{fault} {detail}");
         assert!(detail.starts_with(LATE_START), "{fault} {detail}");
     }

@@ -17,7 +17,7 @@ mod verdicts;
 
 use std::fs;
 
-use reports::record::{Check, Verdict};
+use record::{Check, Verdict};
 
 use crate::runs::{Scratch, chaos};
 

@@ -75,7 +75,7 @@ fn shard_stays_down(kind: &str) {
     );
     let checks = scratch.verdict().checks;
     let check = checks.iter().find(|check| check.name == "recovers_within").unwrap();
-    assert_eq!(check.status, reports::record::CheckStatus::Liveness);
+    assert_eq!(check.status, record::CheckStatus::Liveness);
     assert!(check.detail.starts_with("the shard of the key"), "{check:?}");
 }
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use super::kinds::run;
 use crate::runs::{Scratch, printed};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Output;
 
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use super::Variant;
 use crate::runs::{Scratch, chaos, faults, printed, text};

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 
 use nix::sys::signal::Signal;
-use reports::record::RunFolder;
+use record::RunFolder;
 
 use super::lab::{Lab, end_run, wait_until_empty};
 use super::running::{ISOLATED_LEADER, ON_ETCD};

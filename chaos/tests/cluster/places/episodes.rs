@@ -1,6 +1,6 @@
 //! Drawn episodes, with groups of clients and a measured failover time, on hosts and on an external cluster.
 
-use reports::record::RunFolder;
+use record::RunFolder;
 
 use super::lab::Lab;
 use super::running::{ON_ETCD, RUNNING};

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use reports::record::RunFolder;
+use record::RunFolder;
 
 use super::ALL;
 use super::lab::Lab;

@@ -204,7 +204,7 @@ fn locks_are_checked_on_hosts() {
     let output = lab.run(ALL, &scratch, &[&file, "--target", "etcd"]).output().unwrap();
     expect_pass(&scratch.out(), &output);
     for check in ["mutual_exclusion", "fencing_tokens", "lock_expiry"] {
-        assert_eq!(scratch.status_of(check), reports::record::CheckStatus::Pass);
+        assert_eq!(scratch.status_of(check), record::CheckStatus::Pass);
     }
     lab.wait_until_clean();
 }

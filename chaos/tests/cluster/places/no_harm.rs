@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use nix::sys::signal::Signal;
-use reports::record::{CheckStatus, Outcome, binary_sha256};
+use record::{CheckStatus, Outcome, binary_sha256};
 
 use super::lab::{Lab, end_run};
 use super::running::{ISOLATED_LEADER, ON_ETCD};

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Child;
 
 use nix::sys::signal::Signal;
-use reports::record::RunFolder;
+use record::RunFolder;
 
 use super::lab::{Lab, end_run};
 use super::verdicts::expect_pass;

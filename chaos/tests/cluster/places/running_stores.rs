@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use reports::record::CheckStatus;
+use record::CheckStatus;
 
 use super::lab::Lab;
 use super::running::RUNNING;

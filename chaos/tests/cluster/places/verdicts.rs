@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Output;
 
-use reports::record::{CheckStatus, RunFolder};
+use record::{CheckStatus, RunFolder};
 
 use crate::runs::printed;
 

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use reports::record::CheckStatus;
+use record::CheckStatus;
 use tracer::{Request, Tracer};
 
 use super::DISKS;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use reports::record::CheckStatus::{self, NotPromised, Pass, Violation};
+use record::CheckStatus::{self, NotPromised, Pass, Violation};
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 

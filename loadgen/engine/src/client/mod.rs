@@ -246,7 +246,6 @@ impl Client {
     }
 
     /// [`ClientOptions::timeout`].
-    #[doc(hidden)]
     pub fn timeout(&self) -> Duration {
         self.shared.options.timeout
     }
@@ -258,7 +257,6 @@ impl Client {
     }
 
     /// The error of a single read at endpoint number `number`, if there is one within `limit`. The read is not counted.
-    #[doc(hidden)]
     pub async fn read_error(&self, number: usize, limit: Duration) -> Option<CallError> {
         let (endpoint, read) = (self.shared.endpoint(number), Call::Get { key: "k".into() });
         let (connection, _lease) = endpoint.connection();
@@ -267,7 +265,6 @@ impl Client {
     }
 
     /// Like [`Client::presence_of_all`], with the reasons of nodes that refuse this client.
-    #[doc(hidden)]
     pub async fn probe_all(&self, limit: Duration) -> Vec<Result<NodeStatus, ProbeError>> {
         let (shared, known) = (&self.shared, self.shared.members());
         let mut answers = shared.survey((0..known).collect(), limit).await;

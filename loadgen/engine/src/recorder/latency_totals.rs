@@ -96,7 +96,6 @@ impl LatencyTotals {
     }
 
     /// The values behind [`LatencyTotals::headline`].
-    #[doc(hidden)]
     pub fn headline_latencies(&self) -> &Latencies {
         self.aggregates.headline()
     }

@@ -148,7 +148,6 @@ pub struct Totals {
     /// Length and start of the longest period without an acknowledged write.
     pub longest_write_gap: (Nanos, Nanos),
     /// The histograms behind the latencies.
-    #[doc(hidden)]
     pub latency_totals: LatencyTotals,
     /// Start and length of every notable period without an acknowledged write.
     pub write_gaps: Vec<(Nanos, Nanos)>,

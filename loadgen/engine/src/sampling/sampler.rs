@@ -62,7 +62,6 @@ impl Sampler {
 
     /// Calls `start` on another thread: to resolve names and to search all processes for the servers takes time, in which
     /// the caller's thread has connections to serve.
-    #[doc(hidden)]
     pub async fn start_on_blocking_thread(
         start: impl FnOnce() -> io::Result<Sampler> + Send + 'static,
     ) -> io::Result<Sampler> {
@@ -109,7 +108,6 @@ impl Sampler {
 
     /// Like [`Sampler::finish`]. The second result has only the totals of this machine: it lacks the servers on other machines, which use
     /// no CPU time here.
-    #[doc(hidden)]
     pub fn finish_with_local(mut self, ok_operations: u64) -> (Resources, Resources) {
         if let Some(scraper) = self.scraper.take() {
             scraper.stop();

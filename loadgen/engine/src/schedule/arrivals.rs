@@ -106,7 +106,6 @@ impl Arrivals {
 
     /// Expected number of operations that start in this part of the plan, in nanoseconds since its start; `None` in a
     /// closed loop.
-    #[doc(hidden)]
     pub fn operations_between(&self, start: Nanos, end: Nanos) -> Option<f64> {
         let before = |time: Nanos| match self {
             Arrivals::Constant { rate } | Arrivals::Poisson { rate } => {

@@ -57,7 +57,6 @@ impl ValueSize {
     }
 
     /// The largest size that is asked for explicitly; for `lognormal`, the median.
-    #[doc(hidden)]
     pub fn largest(&self) -> usize {
         match self {
             ValueSize::Fixed(size)

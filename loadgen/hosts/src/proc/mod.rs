@@ -51,17 +51,13 @@ pub struct ProcessStat {
     pub group: i32,
     /// The session ID.
     pub session: i32,
-    #[doc(hidden)]
     pub major_faults: u64,
     /// User CPU time in nanoseconds, with a resolution of 10 ms.
-    #[doc(hidden)]
     pub cpu_user: u64,
     /// System CPU time in nanoseconds, with a resolution of 10 ms.
-    #[doc(hidden)]
     pub cpu_system: u64,
     /// Major faults, user time and system time of the children that the process has reaped.
     ended_children: [u64; 3],
-    #[doc(hidden)]
     pub threads: u32,
     /// The start time in clock ticks since boot. It tells apart processes that have had the same PID.
     pub started: u64,
@@ -80,12 +76,10 @@ impl ProcessStat {
     }
 
     /// Whether the process is a zombie.
-    #[doc(hidden)]
     pub fn has_ended(&self) -> bool {
         matches!(self.state, 'Z' | 'X' | 'x')
     }
 
-    #[doc(hidden)]
     pub fn parse(stat: &str) -> Option<ProcessStat> {
         // The name in field 2 may contain parentheses, so continue after the last one, with field 3.
         let (_, after_name) = stat.rsplit_once(')')?;

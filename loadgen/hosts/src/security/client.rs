@@ -64,7 +64,6 @@ impl From<Security> for SecurityFiles {
     }
 }
 
-#[doc(hidden)]
 impl From<Security> for Sources {
     fn from(security: Security) -> Sources {
         security.sources
@@ -79,7 +78,6 @@ impl TryFrom<SecurityFiles> for Security {
     }
 }
 
-#[doc(hidden)]
 impl TryFrom<Sources> for Security {
     type Error = WireSecurityError;
 

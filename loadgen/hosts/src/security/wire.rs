@@ -23,13 +23,10 @@ pub const ALPN_HTTP2: &[u8] = b"h2";
 /// TLS and an authentication token; by default neither.
 #[derive(Clone, Default)]
 pub struct Security {
-    #[doc(hidden)]
     pub tls: Option<Arc<ClientConfig>>,
     /// A metadata field sent with every call.
-    #[doc(hidden)]
     pub credential: Option<(&'static str, Secret)>,
     /// Where later values of `credential` come from.
-    #[doc(hidden)]
     pub renewal: Option<Arc<Renewal>>,
     /// Set if a connection with an unanswered request still counts after its client has given up.
     pub limit: Option<crate::sockets::ConnectionLimit>,
@@ -121,7 +118,6 @@ impl Security {
     }
 
     /// Turns ALPN off, for protocols other than gRPC. Some servers refuse clients that announce HTTP/2.
-    #[doc(hidden)]
     pub fn without_http2(mut self) -> Security {
         if let Some(tls) = &mut self.tls {
             Arc::make_mut(tls).alpn_protocols.clear();
@@ -146,7 +142,6 @@ impl Security {
     }
 
     /// The name for which the certificate of the server at `address` has to be valid.
-    #[doc(hidden)]
     pub fn server_name(&self, address: &str) -> io::Result<ServerName<'static>> {
         if let Some(name) = self.server_names.get(address) {
             return Ok(name.clone());
@@ -164,7 +159,6 @@ impl Security {
     }
 
     /// The value of the credential, if there is one.
-    #[doc(hidden)]
     pub fn credential(&self) -> Option<&str> {
         self.credential.as_ref().map(|(_, value)| value.expose())
     }

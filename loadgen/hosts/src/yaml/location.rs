@@ -44,13 +44,11 @@ pub struct Spanned<T> {
 
 impl<T> Spanned<T> {
     /// Another value with the location of this one.
-    #[doc(hidden)]
     pub fn with_value<U>(&self, value: U) -> Spanned<U> {
         Spanned { value, location: self.location }
     }
 
     /// A value from a command line. It is no default, so it has a location, which is on no line of the file.
-    #[doc(hidden)]
     pub fn from_command_line(value: T) -> Self {
         Self { value, location: Some(Location::COMMAND_LINE) }
     }

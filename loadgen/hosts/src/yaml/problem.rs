@@ -79,7 +79,6 @@ impl Problem {
     }
 
     /// Like [`Problem::render`], but without the severity in front.
-    #[doc(hidden)]
     pub fn describe(&self, file: &str, source: &str) -> String {
         let place = self.place.filter(|place| *place != Location::COMMAND_LINE);
         let line = place.and_then(|place| source.lines().nth(place.line.saturating_sub(1)));

@@ -6,10 +6,10 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use engine::clock::LENGTH_MAX;
 use engine::run::{Overflow, duration_for};
+use engine::schedule::Arrivals;
 
 use super::super::units;
 use super::pace::check_limit;
-use crate::schedule::Arrivals;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(in super::super) enum OverflowArg {

@@ -7,8 +7,8 @@ mod target;
 mod work;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use record::LoadVerdict;
 use reports::cli::{ExportArgs, ListArgs, ShowArgs};
-use reports::record::LoadVerdict;
 
 use super::agent_command::AgentArgs;
 use super::cleanup_command::CleanupArgs;

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use engine::sampling::{PERIOD_MAX, PERIOD_MIN};
 
 use super::super::units;
 use super::FailOn;
 use crate::export::prometheus::listen_address;
-use crate::sampling::{PERIOD_MAX, PERIOD_MIN};
 use crate::screen::{ColorMode, ScreenMode};
 use crate::threshold::Threshold;
 

@@ -2,10 +2,10 @@
 
 use clap::Args;
 use engine::run::IN_FLIGHT_MAX;
-use reports::with_causes;
+use engine::schedule::{Arrivals, Rate, Spacing, Stages, parse_arrival, parse_stages};
+use record::with_causes;
 
 use super::super::units;
-use crate::schedule::{Arrivals, Rate, Spacing, Stages, parse_arrival, parse_stages};
 
 const CHOOSE_A_LOOP: &str = "\
 choose an open or a closed loop:

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use edges::say;
-use stores::endpoints::schemes;
+use engine::client::{ClientOptions, Reads, Route, Security, SecurityFiles};
+use stores::endpoints::{Endpoints, InvalidEndpoints, schemes};
 
 use super::super::units;
-use crate::client::{ClientOptions, Reads, Route, Security, SecurityFiles};
-use crate::target::{Endpoints, InvalidEndpoints};
 
 /// The node that an operation tries first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! The workload.
 
 use clap::Args;
+use engine::workload::{KeyChoice, Mix, Preset, ValueSize, WorkloadConfig};
 
 use super::super::option_files::OptionFileArgs;
 use super::super::units;
-use crate::workload::{KeyChoice, Mix, Preset, ValueSize, WorkloadConfig};
 
 /// Key prefix of the records that `loadgen load` writes.
 pub(in super::super) const LOADED_PREFIX: &str = "k";
@@ -103,7 +103,7 @@ fn preset_help() -> String {
 }
 
 fn preset(text: &str) -> Result<Preset, String> {
-    text.parse().map_err(|error: crate::WorkloadError| error.to_string())
+    text.parse().map_err(|error: engine::workload::WorkloadError| error.to_string())
 }
 
 fn key_choice(text: &str) -> Result<KeyChoice, String> {
@@ -112,11 +112,11 @@ fn key_choice(text: &str) -> Result<KeyChoice, String> {
             "`{text}` is a number: --keys takes a distribution; use --key-space {text} for the number of keys"
         ));
     }
-    text.parse().map_err(|error: crate::WorkloadError| error.to_string())
+    text.parse().map_err(|error: engine::workload::WorkloadError| error.to_string())
 }
 
 fn value_size(text: &str) -> Result<ValueSize, String> {
-    text.parse().map_err(|error: crate::WorkloadError| error.to_string())
+    text.parse().map_err(|error: engine::workload::WorkloadError| error.to_string())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use reports::text_file;
+use record::text_file;
 
 use super::{Given, Setting};
 

@@ -2,19 +2,18 @@
 //!
 //! The file is replaced atomically, and only a file of recorded ratios is ever overwritten.
 
-use std::fs::File;
-use std::io::{ErrorKind, Read};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use edges::output::{Destination, check_directory};
+use record::text_file;
+use reports::compare::Metric;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use thiserror::Error;
 
 use super::{Quantity, Ratio, Ratios};
-use reports::compare::Metric;
-use reports::text_file;
 
 /// Identifies the file format.
 pub(super) const SCHEMA: &str = "whitewater-ratios";

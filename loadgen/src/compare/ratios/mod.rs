@@ -17,13 +17,13 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use record::Measure;
+use record::statistics::{ratio, smallest_p};
+use reports::compare::{Doubt, Metric, Trial, UNREACHABLE_OPTIONS, differing_options, options, values};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::SideName;
-use reports::compare::{Doubt, Metric, Trial, UNREACHABLE_OPTIONS, differing_options, options, values};
-use reports::record::Measure;
-use reports::statistics::{ratio, smallest_p};
 
 pub use file::RatiosError;
 pub use verdict::{Judged, Judgement, RatioVerdict, RatiosVerdict, judge};

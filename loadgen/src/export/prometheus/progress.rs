@@ -42,7 +42,7 @@ pub fn render_progress(progress: &Progress, labels: &Labels) -> String {
 mod tests {
     use std::time::Duration;
 
-    use reports::record::Counts;
+    use record::Counts;
 
     use super::*;
 

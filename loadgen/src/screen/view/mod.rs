@@ -8,7 +8,7 @@ use ratatui::layout::{Alignment, Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Borders, LineGauge, Paragraph, Row, Sparkline, SparklineBar, Table};
-use reports::statistic::{self, Output};
+use record::statistic::{self, Output};
 
 use super::history::{History, Second};
 use super::live;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::style::Color;
-use reports::record::Counts;
+use record::Counts;
 
 use super::*;
 use crate::screen::snapshot::{EndpointRow, LagRow, OperationRow, OutcomeRow};

@@ -412,7 +412,7 @@ fn a_sweep_gives_a_sorted_curve_and_its_knee() {
         assert!(pair[0].p99 < pair[1].p99 && pair[0].p50 < pair[1].p50, "{pair:?}");
     }
     for point in &sweep.points {
-        let p99 = reports::statistic::Point::Percentile(990_000);
+        let p99 = record::statistic::Point::Percentile(990_000);
         assert_eq!(sweep.latency(point.rate, p99), point.p99);
     }
     // The power of an M/M/1 queue is proportional to rate · (capacity - rate), with its maximum at half the capacity.

@@ -2,8 +2,8 @@
 
 use std::convert::Infallible;
 
-use reports::percentiles::growing;
-use reports::record::Percentiles;
+use record::Percentiles;
+use record::percentiles::growing;
 
 use super::*;
 use crate::threshold::{Measurements, Metric, Series, TimeWindow};

@@ -18,16 +18,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine::clock::nanos;
+use engine::recorder::Tag;
 use hdrhistogram::Histogram;
-use reports::record::{Counts, Interval, Measure, Nanos, OutcomeKind, ThresholdResult};
-use reports::statistics::{EssRatio, Trials, Z_95, group_sequential_z, two_sided_z};
+use record::statistics::{EssRatio, Trials, Z_95, group_sequential_z, two_sided_z};
+use record::{Counts, Interval, Measure, Nanos, OutcomeKind, ThresholdResult};
 
 use super::evaluate::{broken, due_window, has_interval};
 use super::evidence::{Query, TimeWindow};
 use super::expression::{Metric, Threshold};
 use super::measurements::{Measurements, Series, Slice};
 use super::recorded::{OutcomeCounts, add_histogram, count, count_outcomes, known};
-use crate::recorder::Tag;
 
 /// Number of checks that the correction assumes from the start.
 const CHECKS_MIN: u64 = 20;

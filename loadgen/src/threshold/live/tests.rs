@@ -4,13 +4,13 @@
 
 use std::time::Duration;
 
+use engine::recorder::{Ended, IntervalHistograms, Recorder};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use reports::percentiles::growing;
-use reports::record::{Measure, Operation, OutcomeKind, Percentiles};
+use record::percentiles::growing;
+use record::{Measure, Operation, OutcomeKind, Percentiles};
 
 use super::*;
-use crate::recorder::{Ended, IntervalHistograms, Recorder};
 use crate::threshold::recorded::tests::put;
 use crate::threshold::{Evidence, Metric};
 

@@ -8,10 +8,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use engine::recorder::Tag;
 use engine::run_data::RunData;
 use engine::{GAP_MIN, GAPS_MAX};
 use hdrhistogram::Histogram;
-use reports::record::{
+use record::hlog::IntervalLog;
+use record::percentiles::growing;
+use record::statistics::EssRatio;
+use record::{
     Counts, Interval, Load, LoopKind, Measure, Nanos, Operation, OperationLoad, OutcomeKind, ThresholdResult,
 };
 
@@ -19,10 +23,6 @@ use super::evaluate::gate;
 use super::evidence::{Query, TimeWindow};
 use super::expression::{Metric, Tag as By, Threshold};
 use super::measurements::{Measurements, Series, Slice, Tallies};
-use crate::recorder::Tag;
-use reports::hlog::IntervalLog;
-use reports::percentiles::growing;
-use reports::statistics::EssRatio;
 
 /// Converts a record to evidence. `measured_from` is the start of the measured time on the run's clock.
 pub fn evidence(load: &Load, log: &IntervalLog, measured_from: Nanos) -> Measurements {

@@ -4,12 +4,12 @@
 
 use std::time::UNIX_EPOCH;
 
-use reports::record::{EndpointLoad, LoadPhase, LoopKind, Operation, OutcomeKind, ThresholdVerdict};
+use engine::recorder::{Class, Ended, Recorder};
+use record::hlog::{Entry, LogWriter};
+use record::{EndpointLoad, LoadPhase, LoopKind, Operation, OutcomeKind, ThresholdVerdict};
 
 use super::*;
-use crate::recorder::{Class, Ended, Recorder};
 use crate::threshold::{Threshold, evaluate};
-use reports::hlog::{Entry, LogWriter};
 
 const MS: Nanos = 1_000_000;
 const S: Nanos = 1000 * MS;

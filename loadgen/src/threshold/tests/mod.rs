@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use reports::record::{Operation, OutcomeKind, ThresholdVerdict};
+use record::percentiles::{growing, record};
+use record::{Operation, OutcomeKind, ThresholdVerdict};
 
 use super::*;
-use reports::percentiles::{growing, record};
 
 const MS: u64 = 1_000_000;
 const S: u64 = 1000 * MS;

@@ -78,7 +78,6 @@ impl Endpoints {
     }
 
     /// What the user should know about the target and its [`Endpoints::security`].
-    #[doc(hidden)]
     pub fn warnings(&self, security: &Security) -> Vec<String> {
         let mut warnings = self.parameters.warnings.clone();
         let written = self.parameters.tls.written.join("&");

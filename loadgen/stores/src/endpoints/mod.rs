@@ -108,7 +108,6 @@ pub enum InvalidEndpoints {
 
 impl Endpoints {
     /// The settings that are not the defaults of the store's maker, as `name=value` and without secrets.
-    #[doc(hidden)]
     pub fn non_default_settings(&self) -> Vec<String> {
         let given = edges::secrets::mask_settings(self.parameters.settings.clone());
         let file = self.file.as_ref().map(|(_, file)| *file).or(crate::builtin::file(self.target.scheme()));

@@ -59,7 +59,6 @@ impl Placeholder {
     }
 
     /// The first name in braces that is not a placeholder.
-    #[doc(hidden)]
     pub fn unknown_in(argument: &str) -> Option<&str> {
         pieces(argument).into_iter().find_map(|piece| match piece {
             Piece::Named(name) if Placeholder::of(name).is_none() => Some(name),

@@ -158,7 +158,6 @@ impl NodeConnection {
     }
 
     /// Asks the node for its status, and for the shards of its cluster if that has any.
-    #[doc(hidden)]
     pub async fn survey(&self, limit: Duration) -> Result<(NodeStatus, Vec<Shard>), CallError> {
         let status = self.whole_status(limit).await?;
         let node_status = self.target.probed(&status);

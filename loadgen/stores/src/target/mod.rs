@@ -35,7 +35,6 @@ use crate::wire::{Carrier, Codec, CodecError, Login, Method, RpcStatus};
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
 pub(crate) use connection::turns_away;
 pub use connection::{NodeConnection, encode};
-#[doc(hidden)]
 pub use leader_service::{LeaderService, Remarks};
 pub use local::{
     Addressing, Attempts, BoxFuture, ClusterState, Description, Exit, Installed, Launch, Learnt,
@@ -44,14 +43,10 @@ pub use local::{
     subnet,
 };
 pub(crate) use local::{aliases_of, create_private_folder, has_plain_characters, other_user, plain_here};
-#[doc(hidden)]
 pub use locks::{Acquisition, LockClient, LockError, LockOptions};
-#[doc(hidden)]
 pub use ranges::{RangeClient, RangeOptions, WatchStream};
 pub(crate) use sharding::shard_probes;
-#[doc(hidden)]
 pub use sharding::{Shard, ShardNode, Sharding, SlotRedirect, shard_probe_count};
-#[doc(hidden)]
 pub use transactions::{Lists, TransactionClient, TransactionError, TransactionOptions};
 
 /// A kind of store and its protocol.
@@ -79,19 +74,16 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     }
 
     /// Whether a compare-and-swap may expect no value.
-    #[doc(hidden)]
     fn can_create(&self) -> bool {
         true
     }
 
     /// Whether a compare-and-swap may expect a value.
-    #[doc(hidden)]
     fn can_swap(&self) -> bool {
         true
     }
 
     /// Whether a store file says that a node which refuses one key may serve another.
-    #[doc(hidden)]
     fn has_shards(&self) -> bool {
         false
     }
@@ -107,56 +99,47 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     }
 
     /// The client for one cluster, if it needs to know more than an endpoint. Starts nothing.
-    #[doc(hidden)]
     fn for_cluster(&self, _cluster: &ClusterView) -> Option<Arc<dyn Target>> {
         None
     }
 
     /// Starts what the client needs before a load whose operations have this timeout. An error says what failed, and what to do.
-    #[doc(hidden)]
     fn start_client(&self, _timeout: Duration) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(std::future::ready(Ok(())))
     }
 
     /// Replaces the processes of the client with new ones. Returns whether it has any, and they have started.
-    #[doc(hidden)]
     fn restart_client(&self) -> BoxFuture<'_, bool> {
         Box::pin(std::future::ready(false))
     }
 
     /// When the client itself has crashed, hung or printed nonsense, the earliest first.
-    #[doc(hidden)]
     fn client_breaks(&self) -> Vec<ClientBreak> {
         Vec::new()
     }
 
     /// The PIDs of the client program that sends the load, once it has been started. Their descendants belong to them.
-    #[doc(hidden)]
     fn client_processes(&self) -> Vec<u32> {
         Vec::new()
     }
 
     /// What takes requests to the node at `address`, if that is not a socket of this process.
-    #[doc(hidden)]
     fn carrier(&self, _address: &str) -> Option<Arc<dyn Carrier>> {
         None
     }
 
     /// A client for the locks of the node at `address`, if the protocol has locks. It connects on first use.
-    #[doc(hidden)]
     fn locks(&self, _address: &str, _options: &LockOptions) -> Option<Box<dyn LockClient>> {
         None
     }
 
     /// A client for watches and scans at the node at `address`, if the protocol has them and is not that of the reference store. It
     /// connects on first use.
-    #[doc(hidden)]
     fn ranges(&self, _address: &str, _options: &RangeOptions) -> Option<Box<dyn RangeClient>> {
         None
     }
 
     /// A client for transactions at the node at `address`, if the protocol has them. It connects on first use.
-    #[doc(hidden)]
     fn transactions(
         &self,
         _address: &str,
@@ -192,13 +175,11 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     }
 
     /// The cause of an error whose disposition is [`Disposition::Again`].
-    #[doc(hidden)]
     fn obstacle(&self, _status: &RpcStatus) -> Obstacle {
         Obstacle::Overload
     }
 
     /// The size of the largest value, if no setting of the store can change it.
-    #[doc(hidden)]
     fn value_bytes_max(&self) -> Option<usize> {
         None
     }
@@ -209,13 +190,11 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     }
 
     /// The endpoint that a service beside the nodes names as the leader, if the client asks one. It gets the first attempt of an operation.
-    #[doc(hidden)]
     fn named_leader(&self) -> Option<&str> {
         None
     }
 
     /// Looks for such a service beside the running nodes at these addresses. Fails if the settings demand one that cannot be asked.
-    #[doc(hidden)]
     fn find_leader_service<'a>(
         &'a self,
         _addresses: &'a [String],
@@ -230,7 +209,6 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     }
 
     /// How keys are divided among nodes, if a cluster of this store may have several shards.
-    #[doc(hidden)]
     fn sharding(&self) -> Option<&dyn Sharding> {
         None
     }
@@ -252,7 +230,6 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     }
 
     /// How a gRPC store issues a token for `user:password`, if it does.
-    #[doc(hidden)]
     fn login(&self) -> Option<&'static Login> {
         None
     }

@@ -101,7 +101,6 @@ pub trait Codec: fmt::Debug + Send {
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>);
 
     /// Like [`Codec::request`]. A codec that overrides it saves a copy of the operation.
-    #[doc(hidden)]
     fn call(&mut self, number: u64, call: &Call, serializable: bool, out: &mut Vec<u8>) {
         self.request(number, &Request::of(call, serializable), out);
     }
@@ -132,12 +131,10 @@ pub trait Codec: fmt::Debug + Send {
     }
 
     /// Tells the codec the address (host:port) of its connection, before anything else.
-    #[doc(hidden)]
     fn connects_to(&mut self, _address: &str) {}
 
     /// Reads what a server sends in plain text after the client has begun the TLS handshake. `received` is all that has arrived since.
     /// Returns where the records of TLS begin, or `None` if that is not known yet. `out` follows the handshake.
-    #[doc(hidden)]
     fn before_tls_records(
         &mut self,
         _received: &[u8],
@@ -147,27 +144,23 @@ pub trait Codec: fmt::Debug + Send {
     }
 
     /// Why nothing was appended for the last request, if so. The connection then ends, and the request counts as not sent.
-    #[doc(hidden)]
     fn unwritable(&mut self) -> Option<String> {
         None
     }
 
     /// The server has closed the socket. Returns the meaning of a message that ends with the socket.
-    #[doc(hidden)]
     fn end_of_stream(&mut self, _out: &mut Vec<u8>) -> Option<Received> {
         None
     }
 
     /// Whether the message that was just decoded was the last one on its socket. What the codec has appended for it, and all further
     /// requests, are then sent on a new socket. Only for a protocol without a greeting, and with one request at a time.
-    #[doc(hidden)]
     fn leaves_socket(&self) -> bool {
         false
     }
 
     /// Forgets the request in flight, for which nobody waits any more, if the protocol cancels a request by closing the
     /// socket. Returns whether it does; see [`Codec::leaves_socket`].
-    #[doc(hidden)]
     fn interrupt(&mut self) -> bool {
         false
     }

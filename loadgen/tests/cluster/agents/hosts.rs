@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use hosts::place::HostPipe;
+use hosts::place::connection::AGENT_LINE;
 use loadgen::agents::HostAgents;
-use loadgen::place::HostPipe;
-use loadgen::place::connection::AGENT_LINE;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::io::AsyncReadExt;

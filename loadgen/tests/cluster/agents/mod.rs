@@ -9,19 +9,25 @@ use std::process::Stdio;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use crate::common::runs::*;
-use crate::common::*;
+use engine::client::ClientOptions;
+use engine::clock::RunClock;
+use engine::run::LoadConfig;
+use engine::run_data::RunData;
+use engine::schedule::Arrivals;
+use engine::workload::{Mix, WorkloadConfig};
 use loadgen::agents::{
     CoordinateError, Coordinated, PROCESSES_PER_AGENT, SharedPlan, SharedRun, coordinate, serve,
 };
-use loadgen::{Arrivals, ClientOptions, LoadConfig, Mix, RunClock, RunData, WorkloadConfig};
-use reports::record::{EventKind, Operation, Run, RunFolder};
+use record::{EventKind, Operation, Run, RunFolder};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpListener;
 use tokio::process::Child;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
+
+use crate::common::runs::*;
+use crate::common::*;
 
 /// An in-process agent, which stops when dropped.
 struct Agent {
@@ -167,9 +173,9 @@ async fn the_preload_runs_once_before_the_start() {
     let plan = plan(addresses(&agents), &stub, load);
     let merged = merged(run_to_the_end(&plan).await);
     let of = |f| merged.history.iter().filter(move |e| e.f == f && e.kind == EventKind::Ok);
-    assert_eq!(of(reports::record::Function::Write).count(), 40);
+    assert_eq!(of(record::Function::Write).count(), 40);
     assert!(
-        of(reports::record::Function::Read).all(|event| event.value != reports::record::Value::Absent),
+        of(record::Function::Read).all(|event| event.value != record::Value::Absent),
         "every record exists"
     );
     assert_eq!(check_history(&merged.history).get("ok").copied(), Some(40 + merged.load.counts.ok));

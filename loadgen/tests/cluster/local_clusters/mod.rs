@@ -10,11 +10,13 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use loadgen::target::{Endpoints, LocalCluster, LocalError, LocalOptions};
-use loadgen::{Answer, Call, Client, ClientOptions};
+use engine::client::{Call, Client, ClientOptions};
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
-use reports::record::Operation;
+use record::Operation;
+use stores::endpoints::Endpoints;
+use stores::outcome::Answer;
+use stores::target::{LocalCluster, LocalError, LocalOptions};
 
 /// Timeout for everything that must happen eventually.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -2,9 +2,10 @@
 
 use std::time::Instant;
 
-use loadgen::target::Endpoints;
-use loadgen::{Answer, Client, ClientOptions, Outcome};
+use engine::client::{Client, ClientOptions};
 use nix::sys::signal::Signal;
+use stores::endpoints::Endpoints;
+use stores::outcome::{Answer, Outcome};
 
 use super::{REDIS_CLUSTER, SetUp};
 use crate::local_clusters::{TEST_TIMEOUT, cas, delete, execute, get, put, read};

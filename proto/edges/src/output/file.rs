@@ -31,7 +31,6 @@ impl OutputFile {
     }
 
     /// The path that the temporary file `unfinished` was to replace. A killed process leaves its temporary file behind.
-    #[doc(hidden)]
     pub fn replaced_by(unfinished: &Path) -> Option<PathBuf> {
         Unfinished::target_of(unfinished)
     }

@@ -14,7 +14,7 @@ const BUCKETS_PER_DOUBLING_LOG2: u32 = 6;
 
 /// Index and count of each non-empty bucket, in ascending order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Buckets(#[doc(hidden)] pub Vec<(u32, u64)>);
+pub struct Buckets(pub Vec<(u32, u64)>);
 
 impl Buckets {
     /// Converts a histogram of nanoseconds.

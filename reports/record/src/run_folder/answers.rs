@@ -28,7 +28,6 @@ fn known_schema<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Er
 
 impl RunFolder {
     /// Writes `answers.jsonl`, which must not exist. Without answers, there is no file.
-    #[doc(hidden)]
     pub fn write_answers(&self, answers: &[Answer]) -> Result<(), RecordError> {
         if answers.is_empty() {
             return Ok(());
@@ -41,7 +40,6 @@ impl RunFolder {
     }
 
     /// Reads the whole of `answers.jsonl`; nothing if there is none.
-    #[doc(hidden)]
     pub fn read_answers(&self) -> Result<Vec<Answer>, RecordError> {
         let path = self.file(ANSWERS_FILE);
         if !path.is_file() {

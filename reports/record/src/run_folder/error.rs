@@ -26,7 +26,6 @@ pub enum RecordError {
         path: PathBuf,
     },
     /// The directory is that of a hunt, where a single run is needed.
-    #[doc(hidden)]
     #[error(
         "{} is a hunt, and this needs a single run; name one of those in {}, which `reports show` lists with the finds",
         path.display(),
@@ -37,7 +36,6 @@ pub enum RecordError {
         path: PathBuf,
     },
     /// An archive is damaged or too large, or has something else than a run.
-    #[doc(hidden)]
     #[error("{} cannot be read as a packed run: {why}; make it again with `chaos pack`", path.display())]
     Archive {
         /// The archive.

@@ -111,26 +111,22 @@ impl RunFolder {
     }
 
     /// Marks this folder as the content of an `archive`. The directory `temporary` is removed with the last clone.
-    #[doc(hidden)]
     pub fn unpacked_from(self, archive: PathBuf, temporary: PathBuf) -> RunFolder {
         let unpacked = Some(Arc::new(Unpacked { archive, temporary }));
         RunFolder { unpacked, ..self }
     }
 
     /// Whether the directory is only the temporary content of an archive.
-    #[doc(hidden)]
     pub fn is_temporary(&self) -> bool {
         self.unpacked.is_some()
     }
 
     /// Where the user has the run: its directory, or its archive.
-    #[doc(hidden)]
     pub fn origin(&self) -> &Path {
         self.unpacked.as_ref().map_or(&self.path, |unpacked| &unpacked.archive)
     }
 
     /// The default path of an output: in the directory, or beside the archive.
-    #[doc(hidden)]
     pub fn output(&self, name: &str) -> PathBuf {
         match &self.unpacked {
             Some(unpacked) => {
@@ -183,7 +179,6 @@ impl RunFolder {
     }
 
     /// Writes `timeline.json` with the effects and the costs of its faults, and with the episodes of the run if it had any.
-    #[doc(hidden)]
     pub fn write_timeline_with(
         &self,
         timeline: &Timeline,
@@ -218,7 +213,6 @@ impl RunFolder {
     }
 
     /// What each fault in `timeline.json` has cost; empty in a run of a release before 1.0.0.
-    #[doc(hidden)]
     pub fn read_costs(&self) -> Result<Vec<FaultCost>, RecordError> {
         #[derive(Deserialize)]
         struct Fault {
@@ -234,7 +228,6 @@ impl RunFolder {
     }
 
     /// What each fault in `timeline.json` did.
-    #[doc(hidden)]
     pub fn read_effects(&self) -> Result<Vec<FaultEffect>, RecordError> {
         #[derive(Default, Deserialize)]
         struct Document {
@@ -250,7 +243,6 @@ impl RunFolder {
     }
 
     /// Reads the episodes in `timeline.json`.
-    #[doc(hidden)]
     pub fn read_episodes(&self) -> Result<Episodes, RecordError> {
         #[derive(Deserialize)]
         struct Document {

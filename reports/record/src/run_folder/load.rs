@@ -104,7 +104,6 @@ impl Load {
     }
 
     /// Results by operation, after the results of `all` operations together.
-    #[doc(hidden)]
     pub fn by_operation(&self) -> impl Iterator<Item = (&'static str, &OperationLoad)> {
         let total = self.total.iter().map(|total| ("all", total));
         let single = self.operations.iter();
@@ -112,7 +111,6 @@ impl Load {
     }
 
     /// Latencies of successful operations, by operation and measure.
-    #[doc(hidden)]
     pub fn latencies(&self) -> impl Iterator<Item = (&'static str, &'static str, &Percentiles)> {
         self.by_operation().flat_map(|(operation, load)| {
             let latencies = load.latencies();
@@ -214,7 +212,6 @@ pub struct OperationLoad {
 
 impl OperationLoad {
     /// Latencies of successful operations, by measure.
-    #[doc(hidden)]
     pub fn latencies(&self) -> impl Iterator<Item = (&'static str, &Percentiles)> {
         let measures = [
             (Measure::Response, &self.response),

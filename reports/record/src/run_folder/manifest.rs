@@ -56,7 +56,6 @@ impl Manifest {
     }
 
     /// The name and version of the store, if a store file describes it.
-    #[doc(hidden)]
     pub fn store(&self) -> Option<String> {
         let store = &self.configuration["cluster"]["store"];
         let name = store["name"].as_str()?;
@@ -67,7 +66,6 @@ impl Manifest {
     }
 
     /// The label of the run, followed by what the run has left out because the store file lacks it.
-    #[doc(hidden)]
     pub fn store_with_lacks(&self) -> Option<String> {
         let store = &self.configuration["cluster"]["store"];
         let mut text = self.store().and(super::Label::of(self))?.to_string();
@@ -143,7 +141,6 @@ pub struct NodeInfo {
 
 impl NodeInfo {
     /// The endpoint of every node of a simulated run.
-    #[doc(hidden)]
     pub const SIMULATED: &str = "simulated";
 }
 

@@ -1,4 +1,4 @@
-//! The run folder: the files that every load or chaos run writes. The documentation of `reports::record` lists them.
+//! The run folder: the files that every load or chaos run writes. The documentation of `record` lists them.
 
 mod anomalies;
 mod answers;

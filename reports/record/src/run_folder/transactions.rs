@@ -5,13 +5,11 @@ use crate::transaction::{TRANSACTIONS_FILE, TransactionEvent};
 
 impl RunFolder {
     /// Creates `transactions.jsonl`, which must not exist.
-    #[doc(hidden)]
     pub fn transaction_writer(&self) -> Result<LineWriter<TransactionEvent>, RecordError> {
         LineWriter::create(&self.file(TRANSACTIONS_FILE))
     }
 
     /// Reads the whole of `transactions.jsonl`, if there is one.
-    #[doc(hidden)]
     pub fn read_transactions(&self) -> Result<Option<Lines<TransactionEvent>>, RecordError> {
         let path = self.file(TRANSACTIONS_FILE);
         if path.is_file() { LineReader::open(&path)?.read_all().map(Some) } else { Ok(None) }

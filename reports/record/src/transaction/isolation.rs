@@ -91,20 +91,17 @@ impl Isolation {
     }
 
     /// The name as a noun in a sentence, such as `strict serializability`.
-    #[doc(hidden)]
     pub fn noun(self) -> String {
         let words = self.as_str().replace('-', " ");
         words.replace("serializable", "serializability")
     }
 
     /// The level of the model.
-    #[doc(hidden)]
     pub fn level(self) -> Level {
         [Level::ReadCommitted, Level::SnapshotIsolation, Level::Serializable][self as usize / 3]
     }
 
     /// The order of the model.
-    #[doc(hidden)]
     pub fn order(self) -> Order {
         [Order::None, Order::Process, Order::Realtime][self as usize % 3]
     }

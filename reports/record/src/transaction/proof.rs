@@ -132,7 +132,6 @@ impl EdgeKind {
 
 impl Proof {
     /// Whether the transaction with this index is listed only as the writer of a value that was read. It may end long after the anomaly.
-    #[doc(hidden)]
     pub fn is_only_source(&self, index: usize) -> bool {
         let transaction = &self.transactions[index];
         let mut involved = transaction.steps.iter().filter(|step| step.is_involved);

@@ -143,7 +143,6 @@ impl Proof {
 
 impl Isolation {
     /// What the model demands, as a clause.
-    #[doc(hidden)]
     pub fn demand(self) -> String {
         let level = match self.level() {
             Level::ReadCommitted => "transactions see only committed data",

@@ -5,10 +5,9 @@
 
 use std::path::{Path, PathBuf};
 
+use record::format::printable;
 use record::latest::{self, LATEST};
-use record::{DEFAULT_RUNS_ROOT, HUNT_FILE, RecordError, RunFolder};
-
-use crate::{printable, with_causes};
+use record::{DEFAULT_RUNS_ROOT, HUNT_FILE, RecordError, RunFolder, with_causes};
 
 #[cfg(test)]
 mod tests;

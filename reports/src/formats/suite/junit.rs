@@ -18,7 +18,6 @@ pub fn junit(suite: &Suite) -> Result<String, NotWritten> {
 }
 
 /// Like [`junit()`], with the label of the store of some scenarios, which the record of a suite does not have.
-#[doc(hidden)]
 pub fn junit_with_stores(suite: &Suite, stores: &BTreeMap<String, String>) -> Result<String, NotWritten> {
     let mut report = Report::new(suite.name.as_str());
     report.set_time(time(suite.runs.iter()));

@@ -8,7 +8,6 @@ mod table;
 
 pub use super::junit_xml::NotWritten;
 pub use junit::junit;
-#[doc(hidden)]
 pub use junit::junit_with_stores;
 pub use markdown::{SUMMARY_BYTES_MAX, markdown, markdown_within};
 pub(super) use markdown::{escaped, explain_item, one_line};

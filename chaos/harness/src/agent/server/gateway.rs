@@ -290,7 +290,7 @@ mod tests {
 
     use std::net::SocketAddrV4;
 
-    use loadgen::target::Ports;
+    use stores::target::Ports;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;

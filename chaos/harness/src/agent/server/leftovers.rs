@@ -28,7 +28,7 @@ pub(crate) fn kill_nodes(folder: &Path) -> ExitCode {
 /// A path as one word for a shell.
 fn quoted(path: &Path) -> io::Result<String> {
     let text = path.to_str().ok_or(io::ErrorKind::InvalidFilename)?;
-    Ok(reports::shell_command(&[text.to_owned()]))
+    Ok(record::format::command(&[text.to_owned()]))
 }
 
 #[cfg(test)]

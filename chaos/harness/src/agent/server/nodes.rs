@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use hosts::process::ProcessGroups;
-use loadgen::target::node_name;
-use stores::target::PlainFolder;
+use stores::target::{PlainFolder, node_name};
 use tokio::sync::{mpsc, oneshot};
 
 use super::gateway::NodePorts;

@@ -1,19 +1,18 @@
 //! An agent from its start to its end, which leaves nothing behind.
 
 use std::error::Error;
-use std::fs;
-use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use edges::signals::{STOP, Signals};
 use hosts::place::connection::AGENT_LINE;
 use hosts::place::stdio::{self, Connection};
-use loadgen::target::TemporaryFolder;
 use proxy::tunnel::{self, Duplex};
-use reports::with_causes;
+use record::with_causes;
+use stores::target::TemporaryFolder;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;

@@ -96,7 +96,7 @@ async fn ask_for_holder(port: u16) -> Option<String> {
         let mut answer = UnixStream::from_std(socket).ok()?.take(HOLDER_BYTES_MAX);
         let mut holder = Vec::new();
         answer.read_to_end(&mut holder).await.ok()?;
-        Some(reports::printable(&String::from_utf8_lossy(&holder)))
+        Some(record::format::printable(&String::from_utf8_lossy(&holder)))
     };
     timeout(ANSWER_TIMEOUT, ask).await.ok()?
 }
@@ -137,7 +137,7 @@ pub(super) enum LockError {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use loadgen::target::Ports;
+    use stores::target::Ports;
 
     use super::*;
 

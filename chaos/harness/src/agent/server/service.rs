@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use engine::clock::RunClock;
 use hosts::sockets::Callers;
-use loadgen::RunClock;
-use proto::chaos::{self as wire, FetchRequest};
+use proto::chaos as wire;
+use proto::chaos::FetchRequest;
 use proxy::tunnel::{AgentCalls, FileParts};
-use reports::with_causes;
+use record::with_causes;
 use serde::Serialize;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};

@@ -12,12 +12,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use hosts::proc::ProcessStat;
-use loadgen::target::{Ports, TemporaryFolder};
 use proto::chaos::host_service_client::HostServiceClient;
 use proxy::tunnel;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use storefile::StoreFile;
+use stores::target::{Ports, TemporaryFolder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};

@@ -2,7 +2,7 @@
 //!
 //! A history has the name of a value that is intact and belongs to its key, such as `v171`, and any other value in full.
 
-use loadgen::Workload;
+use engine::workload::Workload;
 
 use super::operation::Operation;
 use crate::analysis::seconds;

@@ -16,17 +16,17 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use hosts::process::{Child, Supervised};
-use record::{DEFAULT_RUNS_ROOT, Outcome, RunFolder, default_run_path, drawn_seed, unix_time_ms};
-use reports::OutputFile;
-use reports::internal::{BENCH_FILE, Bench, ExplainCommand, RESULTS_PAGE, SideBySide};
+use record::{DEFAULT_RUNS_ROOT, Outcome, OutputFile, RunFolder, default_run_path, drawn_seed, unix_time_ms};
+use reports::{BENCH_FILE, Bench, ExplainCommand, RESULTS_PAGE, SideBySide};
 use tokio::sync::watch;
 
-pub(super) use self::arguments::BenchArgs;
 use self::plan::Plan;
 use super::heal::heal_all_in;
 use super::outputs::{folder_error, new_folder_error};
 use super::{directory_lock, print_stderr, print_stdout, usage_error};
 use crate::testbed::wait_for_interrupt;
+
+pub(super) use self::arguments::BenchArgs;
 
 /// If this variable is set, the program is `loadgen`. A sweep thus needs no second file to be installed.
 pub(super) const AS_LOADGEN: &str = "WHITEWATER_AS_LOADGEN";
@@ -85,14 +85,14 @@ fn record(arguments: &BenchArgs, plan: &Plan<'_>) -> Result<Bench, String> {
     if !out.join(BENCH_FILE).is_file() {
         return new_folder_error(out).map_or(Ok(new), Err);
     }
-    let earlier = Bench::read(out).map_err(|error| format!("error: {}", reports::with_causes(&error)))?;
+    let earlier = Bench::read(out).map_err(|error| format!("error: {}", record::with_causes(&error)))?;
     let earlier = earlier.ok_or_else(|| format!("error: {BENCH_FILE} in {} is gone", out.display()))?;
     let steps = |bench: &Bench| Vec::from_iter(bench.columns.iter().map(|column| column.steps.clone()));
     if steps(&earlier) != steps(&new) || arguments.seed.is_some_and(|seed| seed != earlier.seed) {
         return Err(format!(
             "error: {} holds another benchmark. Name a new directory, or go on with its options and unchanged files: {}",
             out.display(),
-            reports::shell_command(&earlier.command)
+            record::format::command(&earlier.command)
         ));
     }
     new.seed = earlier.seed;
@@ -119,8 +119,8 @@ impl Benchmark<'_> {
         print_stderr(&format!(
             "{}: {} on {}, in about {}",
             self.root.display(),
-            reports::count(turns.len(), "measurement"),
-            reports::count(self.plan.columns.len(), "store"),
+            record::format::count(turns.len(), "measurement"),
+            record::format::count(self.plan.columns.len(), "store"),
             self.time_for(&turns)
         ));
         for (number, turn) in turns.iter().enumerate() {
@@ -248,7 +248,7 @@ impl Benchmark<'_> {
             results.text(),
             page.display()
         ));
-        reports::internal::append_markdown(None, |_| results.markdown())?;
+        reports::append_markdown(None, |_| results.markdown())?;
         let columns = &self.record.columns;
         let has_failures = columns.iter().any(|column| !column.failures.is_empty());
         if is_interrupted || has_failures {
@@ -270,7 +270,7 @@ impl Benchmark<'_> {
 
 /// The first error that a command has printed, to be quoted.
 fn first_error(log: &Path) -> Option<String> {
-    let text = reports::text_file::read(log).ok()?;
+    let text = record::text_file::read(log).ok()?;
     text.lines()
         .find_map(|line| {
             line.split_once(": ").filter(|(kind, _)| *kind == "error" || kind.starts_with("error["))

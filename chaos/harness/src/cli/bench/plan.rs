@@ -9,7 +9,7 @@ use edges::secrets::mask_settings;
 use hosts::place::Inventory;
 use record::binary_sha256;
 use record::format::{count, rate};
-use reports::internal::{Bench, BenchColumn};
+use reports::{Bench, BenchColumn};
 use stores::endpoints::Endpoints;
 use stores::store::setting_flag;
 
@@ -126,7 +126,7 @@ impl<'a> Plan<'a> {
             Inventory::load(file).map_err(|error| error.to_string())?;
         }
         if let Some(file) = &arguments.ycsb {
-            reports::text_file::read(file)
+            record::text_file::read(file)
                 .map_err(|error| format!("error: cannot read {}: {error}", file.display()))?;
         }
         let columns = arguments.targets.0.iter().map(|target| Column::new(target, arguments.on.is_some()));
@@ -178,7 +178,7 @@ impl<'a> Plan<'a> {
         };
         Bench {
             schema: record::SCHEMA_VERSION,
-            command: reports::command_line(),
+            command: record::format::command_line(),
             seed,
             method: self.method(self.arguments.rounds),
             rows: self.steps.iter().filter_map(row).collect(),
@@ -203,7 +203,7 @@ impl<'a> Plan<'a> {
             if let Work::Usual(fault) = &step.work {
                 std::fs::create_dir_all(root.join(SCENARIOS))?;
                 let text = fault.scenario(&step.name, column.has_leader);
-                reports::OutputFile::write(&scenario_file(root, step, column), text.as_bytes())?;
+                record::OutputFile::write(&scenario_file(root, step, column), text.as_bytes())?;
             }
         }
         Ok(())

@@ -19,11 +19,10 @@ use indicatif::ProgressStyle;
 use record::answers::Answer;
 use record::{
     Check, CheckName, CheckStatus, Event, EventKind, Function, MISMATCH, Nanos, Observation, Outcome,
-    RecordError, RunFolder, Verdict,
+    RecordError, RunFolder, Verdict, with_causes,
 };
 use reports::cli::run_path;
-use reports::internal::{ExplainCommand, is_archive, open_run, render_check};
-use reports::with_causes;
+use reports::{ExplainCommand, is_archive, open_run, render_check};
 
 use super::evidence::EvidenceArgs;
 use super::outputs::open_output;
@@ -285,7 +284,7 @@ fn json(judgement: &Judgement) -> String {
 
 /// The last line, for a reading that began at `started` and took `read`.
 fn times(operations: usize, read: Duration, started: Instant) -> String {
-    let (checked, operations) = (started.elapsed() - read, reports::count(operations, "operation"));
+    let (checked, operations) = (started.elapsed() - read, record::format::count(operations, "operation"));
     format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n")
 }
 
@@ -359,7 +358,7 @@ fn write_export(history: &History, file: &Path) -> bool {
 /// Reads a history. Also returns whether the file is truncated.
 fn read_history(path: &Path, format: Option<Format>) -> Result<(Loaded, bool), LoadError> {
     // Drawn on a terminal only, and not for files that load at once.
-    let bar = loadgen::internal::progress_bar(None, super::BAR_HZ).with_style(
+    let bar = loadgen::progress_bar(None, super::BAR_HZ).with_style(
         ProgressStyle::with_template("reading {wide_bar} {bytes} of {total_bytes}, {eta} left")
             .expect("the template is valid"),
     );

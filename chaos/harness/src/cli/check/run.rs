@@ -6,9 +6,8 @@ use std::time::Instant;
 use checker::history::History;
 use edges::output::Destination;
 use record::{EventKind, Run, RunFolder, Timeline, with_causes};
-use reports::JudgedRun;
 use reports::detail::Detail;
-use reports::internal::with_periods;
+use reports::{JudgedRun, with_periods};
 
 use super::super::{print_stdout, usage_error};
 use super::transactions::NO_TRANSACTIONS;
@@ -83,6 +82,5 @@ fn page(folder: &RunFolder, saved: &mut SavedRun, judgement: &Judgement) -> Stri
         JudgedRun::new(&run, judgement.anomalies.clone()).with_episodes(saved.record.episodes.clone());
     let periods = finding_periods(&saved.scenario, &mut saved.record, judgement);
     let costs = fault_costs(&saved.scenario, &mut saved.record, judgement);
-    with_periods(reports::internal::with_costs(judged, costs), periods, folder)
-        .page(&Detail::read(folder, &run))
+    with_periods(reports::with_costs(judged, costs), periods, folder).page(&Detail::read(folder, &run))
 }

@@ -8,7 +8,7 @@ use checker::transactions::History;
 use checker::transactions::internal::judge;
 use edges::output::Destination;
 use record::{Anomaly, CheckStatus, Verdict};
-use reports::internal::{proof_lines, render_check};
+use reports::{proof_lines, render_check};
 
 use super::super::{print_stdout, usage_error};
 use super::{CheckArgs, exit_code, format_verdict, help_line, truncated, write_report};
@@ -51,7 +51,7 @@ pub(super) fn check_file(
     print_stdout(if arguments.json {
         serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n"
     } else {
-        let all = reports::count(history.len(), "transaction");
+        let all = record::format::count(history.len(), "transaction");
         format!("{}{all} read in {read:.2?}, checked in {checked:.2?}\n", text(&verdict, &anomalies))
     });
     let page = || render_check(&path.display().to_string(), &verdict, anomalies);

@@ -13,8 +13,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
-use reports::record::{Outcome, own_sha256, rfc3339, unix_time_ms};
-use reports::with_causes;
+use record::{Outcome, own_sha256, rfc3339, unix_time_ms, with_causes};
 use tokio::sync::watch;
 
 use self::cells::{Cell, PartArgs};

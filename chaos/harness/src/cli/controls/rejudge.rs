@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::ExitCode;
 
+use record::format::count;
 use record::{Outcome, with_causes};
-use reports::count;
 
 use super::cells::Cell;
 use super::report::line;

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::path::Path;
 
 use record::Outcome;
-use reports::count;
+use record::format::count;
 
 use super::cells::Cell;
 use crate::cli::print_stdout;

@@ -7,8 +7,7 @@ use std::time::Duration;
 use clap::{Args, Parser};
 use edges::secrets::mask_options;
 use record::Shard;
-use reports::ColorMode;
-use reports::internal::ResultArgs;
+use reports::{ColorMode, ResultArgs};
 
 use super::super::evidence::EvidenceArgs;
 use super::super::recorded_run::plain_arguments;
@@ -185,7 +184,7 @@ impl HuntArgs {
         } = self;
         let text = |value: Option<String>| value.unwrap_or_default();
         let switch = |is_set: &bool| text(is_set.then(|| "true".to_owned()));
-        let words = |words: Vec<String>| reports::shell_command(&mask_options(&words));
+        let words = |words: Vec<String>| record::format::command(&mask_options(&words));
         // The last value of a setting counts, and their order does not.
         let settings = BTreeMap::from_iter(with.iter().cloned()).into_iter();
         let flags = [

@@ -81,7 +81,7 @@ impl Directory {
     pub(super) fn write(&self, hunt: &Hunt) -> Result<(), Box<dyn Error>> {
         hunt.write(&self.path)?;
         let page = self.path.join(HUNT_PAGE);
-        Ok(OutputFile::write(&page, reports::internal::render_hunt_in(hunt, &self.path).as_bytes())
+        Ok(OutputFile::write(&page, reports::render_hunt_in(hunt, &self.path).as_bytes())
             .map_err(io_error("write", &page))?)
     }
 

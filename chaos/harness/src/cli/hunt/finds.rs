@@ -174,7 +174,7 @@ impl Hunter<'_> {
         match &reproduction {
             Reproduction::NotTried { .. } => {}
             Reproduction::NotReproduced { runs } => {
-                self.progress.tell(&format!("  not reproduced in {}", reports::count(runs, "run")));
+                self.progress.tell(&format!("  not reproduced in {}", record::format::count(runs, "run")));
             }
             Reproduction::Shrunk(shrunk) => self.progress.tell(&format!("  shrunk to {}", shrunk.size)),
         }

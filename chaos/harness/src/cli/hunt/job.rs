@@ -285,11 +285,11 @@ impl Hunter<'_> {
             "run {}{}: {}, {}",
             planned.number,
             planned.repeats.map_or("", |_| ", alone"),
-            reports::count(exploration.episodes, "episode"),
-            reports::count(exploration.proven_faults, "fault")
+            record::format::count(exploration.episodes, "episode"),
+            record::format::count(exploration.proven_faults, "fault")
         );
         if let Some(time) = exploration.failover_time {
-            line += &format!(", T = {}", reports::duration(time.as_nanos() as u64));
+            line += &format!(", T = {}", record::format::duration(time.as_nanos() as u64));
         }
         if let Some(rate) = planned.scenario.fast_clock() {
             line += &format!(" with clocks × {rate}");

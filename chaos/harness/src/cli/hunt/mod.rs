@@ -31,10 +31,9 @@ use edges::streams::print_coloured;
 use hosts::place::Inventory;
 use record::format::plural;
 use record::{Hunt, HuntEnd, Outcome};
-use reports::internal::Results;
+use reports::Results;
 use tokio::sync::watch;
 
-pub(super) use self::arguments::HuntArgs;
 use self::directory::Directory;
 use self::ledger::Ledger;
 use self::progress::Progress;
@@ -45,6 +44,8 @@ use super::selection::{Conditions, SelectedScenario};
 use super::usage_error;
 use crate::runner::is_external;
 use crate::scenario::{Faults, Generator};
+
+pub(super) use self::arguments::HuntArgs;
 
 /// The built-in scenario that asks for the newest generator.
 const SCENARIO: &str = "episodes";
@@ -125,7 +126,7 @@ fn admit(arguments: &mut HuntArgs) -> Result<Admitted, String> {
 /// The record to go on from, whose generator the scenario gets. Returns an error message.
 fn first_record(arguments: &HuntArgs, admitted: &mut Admitted, folder: &Directory) -> Result<Hunt, String> {
     let earlier =
-        Hunt::read(folder.path()).map_err(|error| format!("error: {}", reports::with_causes(&error)))?;
+        Hunt::read(folder.path()).map_err(|error| format!("error: {}", record::with_causes(&error)))?;
     let scenario = &mut admitted.selected.scenario;
     let resume = |hunt| start::resumed(hunt, folder.path(), arguments, &scenario.cluster.target.value);
     let resumed = earlier.map(resume).transpose()?;
@@ -181,17 +182,18 @@ fn hunt(
 
 fn first_line(arguments: &HuntArgs, record: &Hunt, folder: &Directory) -> String {
     let shard = record.shard.map(|shard| format!(", as shard {shard}"));
-    let (store, folder) = (reports::printable(&record.store), folder.path().display());
+    let (store, folder) = (record::format::printable(&record.store), folder.path().display());
     if record.end.is_final() {
         return format!(
             "the hunt in {folder} began at {}, and has ended; this is its result",
-            reports::printable(&record.started_at)
+            record::format::printable(&record.started_at)
         );
     }
     let (verb, after) = match record.checkpoint {
         None => ("hunting", String::new()),
         Some(_) => {
-            let (time, runs) = (reports::duration(record.duration), plural(record.counts.runs(), "run"));
+            let (time, runs) =
+                (record::format::duration(record.duration), plural(record.counts.runs(), "run"));
             ("resuming the hunt", format!(", after {time} and {runs}"))
         }
     };
@@ -211,7 +213,7 @@ impl Hunter<'_> {
 
     /// Ends the hunt with an error, and the runs that are under way.
     fn fail(&self, error: &(dyn Error + 'static)) {
-        self.ledger().fail(reports::with_causes(error));
+        self.ledger().fail(record::with_causes(error));
         self.stop.send_replace(true);
     }
 
@@ -291,7 +293,7 @@ impl Hunter<'_> {
         });
         let mut outcome = record.outcome;
         for error in written.into_iter().filter_map(Result::err) {
-            super::print_stderr(&format!("error: {}", reports::with_causes(&*error)));
+            super::print_stderr(&format!("error: {}", record::with_causes(&*error)));
             outcome = outcome.max(Outcome::Error);
         }
         Ok(outcome)

@@ -33,14 +33,14 @@ impl Progress {
     /// Prints a line above the bar. The line may quote a store, so it is made printable.
     pub(super) fn tell(&self, line: &str) {
         *self.last_line.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
-        print_timed(&self.bar, self.elapsed(), &reports::printable(line));
+        print_timed(&self.bar, self.elapsed(), &record::format::printable(line));
     }
 
     pub(super) fn show(&self, status: &str) {
         let left = self.time.saturating_sub(self.elapsed()).as_secs();
         let status = format!("{}:{:02} left; {status}", left / 60, left % 60);
         let silence = self.last_line.lock().unwrap_or_else(PoisonError::into_inner).elapsed();
-        if !loadgen::internal::is_drawn(&self.bar) && silence > SILENCE_MAX {
+        if !loadgen::is_drawn(&self.bar) && silence > SILENCE_MAX {
             self.tell(&status);
         }
         self.bar.set_position(self.elapsed().as_millis() as u64);

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use hosts::place::Inventory;
 use record::{Checkpoint, Hunt, HuntCounts, HuntEnd, NotShrunk, Outcome, Reproduction};
-use reports::internal::differences;
+use reports::differences;
 use sha2::{Digest, Sha256};
 
 use super::super::planted;
@@ -30,7 +30,7 @@ pub(super) fn new_record(
     Hunt {
         started_at: record::rfc3339(record::unix_time_ms()),
         tool_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
-        command: planted::with_variable(reports::command_line()),
+        command: planted::with_variable(record::format::command_line()),
         options: options(arguments, store),
         shard: arguments.shard,
         store: name_of(store),
@@ -77,7 +77,10 @@ pub(super) fn resumed(
     store: &Store,
 ) -> Result<Hunt, String> {
     let refuse = |why: String| {
-        reports::printable(&format!("error: the hunt in {} cannot be resumed: {why}", folder.display()))
+        record::format::printable(&format!(
+            "error: the hunt in {} cannot be resumed: {why}",
+            folder.display()
+        ))
     };
     if hunt.is_merged() {
         return Err(refuse("it was merged from shards; resume those, and merge them again".to_owned()));

@@ -95,7 +95,7 @@ impl HuntJobArgs {
             let words = ["chaos", "hunt"].iter().chain(own).map(|word| (*word).to_owned());
             HuntArgs::parse(&Vec::from_iter(words.chain(self.options.iter().cloned())))
         };
-        if self.options.iter().any(|word| reports::printable(word) != *word) {
+        if self.options.iter().any(|word| record::format::printable(word) != *word) {
             return Err("error: an option of the hunt has a control character; remove it".to_owned());
         }
         parse(&[]).map_err(|error| format!("{error}; `chaos hunt --help` lists what may follow `--`"))?;

@@ -11,9 +11,8 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
 use edges::output::OutputFile;
-use record::EvidenceLevel;
-use reports::record::{
-    MUTANTS_FILE, MutantScore, Outcome, SCHEMA_VERSION, git_commit, rfc3339, unix_time_ms,
+use record::{
+    EvidenceLevel, MUTANTS_FILE, MutantScore, Outcome, SCHEMA_VERSION, git_commit, rfc3339, unix_time_ms,
 };
 use server::mutants::Mutant;
 use tokio::runtime::Runtime;
@@ -226,7 +225,7 @@ fn run(
             schema: SCHEMA_VERSION,
             started_at: rfc3339(unix_time_ms()),
             commit: git_commit(".".as_ref()),
-            command: reports::command_line(),
+            command: record::format::command_line(),
             seeds: arguments.seeds,
             ..MutantScore::default()
         },

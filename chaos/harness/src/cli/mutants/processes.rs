@@ -3,8 +3,7 @@
 use std::error::Error;
 use std::time::Instant;
 
-use record::Outcome;
-use reports::record::{default_run_path, unix_time_ms};
+use record::{Outcome, default_run_path, unix_time_ms};
 
 use super::Session;
 use crate::cli::print_stderr;

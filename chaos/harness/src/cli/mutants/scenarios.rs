@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use reports::record::{Aim, MutantScore, MutantTrials, Outcome};
+use record::{Aim, MutantScore, MutantTrials, Outcome};
 
 use super::Session;
 use crate::cli::print_stderr;
@@ -54,8 +54,8 @@ fn format_missed(score: &MutantScore) -> String {
     let mut text = String::new();
     for runs in &score.mutants {
         let missed = runs.scenarios.iter().filter(|trials| is_missed(trials));
-        let missed =
-            missed.map(|trials| format!("{} ({})", trials.scenario, reports::count(trials.runs, "run")));
+        let missed = missed
+            .map(|trials| format!("{} ({})", trials.scenario, record::format::count(trials.runs, "run")));
         let missed: Vec<String> = missed.collect();
         if !missed.is_empty() {
             text += &format!("not caught: {} by {}: {}\n", runs.id, missed.join(", "), runs.bug);

@@ -54,7 +54,7 @@ fn parse_name(text: &str) -> Result<String, String> {
 
 pub(super) fn main(arguments: &NewArgs) -> ExitCode {
     let command = |verb: &str, file: &str| {
-        reports::shell_command(&[super::program(), verb.to_owned(), file.to_owned()])
+        record::format::command(&[super::program(), verb.to_owned(), file.to_owned()])
     };
     let Draft { files, build } = match (&arguments.name, &arguments.store, &arguments.store_from) {
         (Some(name), ..) => {

@@ -27,7 +27,7 @@ pub(super) struct Commands {
 impl Commands {
     pub(super) fn of(scenario: &Scenario, folder: &RunFolder) -> Commands {
         let programs = scenario.commands().filter_map(Words::written_program);
-        let quotes = programs.map(|program| format!("`{}", reports::shell_command(&[program.to_owned()])));
+        let quotes = programs.map(|program| format!("`{}", record::format::command(&[program.to_owned()])));
         let timeline = scenario.commands().next().and_then(|_| folder.read_timeline().ok()?);
         let labels = timeline.into_iter().flat_map(|timeline| timeline.faults).filter_map(|fault| {
             let label = fault.label.trim_end_matches(" (not run)");
@@ -45,7 +45,7 @@ impl Commands {
         if self.quotes.is_empty() || ![SCENARIO_FILE, MANIFEST_FILE, FACTS_FILE].contains(&name) {
             return Ok(None);
         }
-        let text = reports::text_file::read(&folder.file(name))?;
+        let text = record::text_file::read(&folder.file(name))?;
         let mut document: Value = match name {
             SCENARIO_FILE => serde_yaml::from_str(&text).map_err(io::Error::other)?,
             _ => serde_json::from_str(&text)?,

@@ -69,7 +69,7 @@ impl Mask {
         let mut names = users_and_hosts(folder, manifest.as_ref());
         let store_lines = store.user_file().map(|file| masked_lines(file, &mut names)).unwrap_or_default();
         for file in [SCENARIO_FILE, STORE_FILE] {
-            let text = reports::text_file::read(&folder.file(file)).unwrap_or_default();
+            let text = record::text_file::read(&folder.file(file)).unwrap_or_default();
             add_secrets(&serde_yaml::from_str(&text).unwrap_or_default(), "", &mut names);
         }
         names.retain(|name| {
@@ -196,7 +196,7 @@ fn users_and_hosts(folder: &RunFolder, manifest: Option<&Manifest>) -> BTreeSet<
     names.extend(User::from_uid(Uid::current()).ok().flatten().map(|user| user.name));
     let mut addresses = Vec::from_iter(fs::read_to_string("/proc/sys/kernel/hostname"));
     addresses.extend(crate::agent::host_addresses().iter().map(ToString::to_string));
-    let mut given = reports::text_file::read(&folder.file(PLACE_FILE)).unwrap_or_default();
+    let mut given = record::text_file::read(&folder.file(PLACE_FILE)).unwrap_or_default();
     if let Some(manifest) = manifest {
         addresses.extend(manifest.machine.hosts.iter().map(|host| host.name.clone()));
         addresses.extend(manifest.nodes.iter().map(|node| node.endpoint.clone()));

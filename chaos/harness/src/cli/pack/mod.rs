@@ -17,7 +17,7 @@ use record::{
     VERDICT_FILE, io_error, with_causes,
 };
 use reports::cli::run_path;
-use reports::internal::{PERIODS_FILE, is_archive, private_directory, write_archive};
+use reports::{PERIODS_FILE, is_archive, private_directory, write_archive};
 
 use self::mask::Mask;
 use super::outputs::open_output;

@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 
 use hosts::place::Inventory;
 use hosts::yaml::show_problems;
-use reports::internal::{RESULTS_PAGE, Results, SideBySide};
-use reports::record::{
-    DEFAULT_RUNS_ROOT, Outcome, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339, unix_time_ms,
+use record::{
+    DEFAULT_RUNS_ROOT, Outcome, OutputFile, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339,
+    unix_time_ms, with_causes,
 };
-use reports::{JudgedRun, OutputFile, with_causes};
+use reports::{JudgedRun, RESULTS_PAGE, Results, SideBySide};
 use tokio::sync::watch;
 
 use self::runs::{Attempt, Runs};
@@ -155,7 +155,7 @@ impl<'a> Session<'a> {
         let labels: Vec<String> = entries.iter().map(|entry| entry.selected.label.clone()).collect();
         let planned = entries.iter().map(|entry| entry.seeds.len() as u64).sum();
         let layout = FolderLayout::new(arguments, &name, entries)?;
-        let command = super::planted::with_variable(reports::command_line());
+        let command = super::planted::with_variable(record::format::command_line());
         Ok(Session {
             arguments,
             place,
@@ -180,7 +180,7 @@ impl<'a> Session<'a> {
         let suite = self.collection.suite();
         let left = suite.planned - suite.runs.len() as u64;
         if outcome >= Outcome::Liveness && (is_drill || runner::is_external(self.place)) && left > 0 {
-            let left = reports::count(left, "further run");
+            let left = record::format::count(left, "further run");
             self.abort_notice.get_or_insert(format!(
                 "{left} left out after this violation: check the external cluster before you test it again"
             ));

@@ -11,14 +11,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use record::EvidenceLevel;
-use reports::record::{DEFAULT_RUNS_ROOT, Outcome, default_run_path, unix_time_ms};
+use record::{DEFAULT_RUNS_ROOT, EvidenceLevel, Outcome, default_run_path, unix_time_ms};
 
-pub(super) use self::other_violations::{crash, move_try, other_violations, remove_other_violations};
-pub(super) use self::real_clock::try_real_clock;
-pub(super) use self::search::{Effort, Shrinking, shrink_run};
 use self::search::{Smallest, describe};
-pub(super) use self::trials::remove;
 use super::evidence::EvidenceArgs;
 use super::outputs::new_folder_error;
 use super::recorded_run::RecordedRun;
@@ -29,6 +24,11 @@ use crate::runner::Steering;
 use crate::scenario::Span;
 use crate::shrink::episodes;
 use crate::symptom::Symptom;
+
+pub(super) use self::other_violations::{crash, move_try, other_violations, remove_other_violations};
+pub(super) use self::real_clock::try_real_clock;
+pub(super) use self::search::{Effort, Shrinking, shrink_run};
+pub(super) use self::trials::remove;
 
 #[derive(Debug, Args)]
 pub(super) struct ShrinkArgs {
@@ -180,5 +180,5 @@ fn format_result(original: &str, result: &Smallest, symptom: &Symptom) -> String
     if let Some(example) = &result.example {
         text += &format!("example run, with its report and the data of all nodes: {}\n", example.display());
     }
-    text + &format!("run it with: {}\n", reports::shell_command(&result.command))
+    text + &format!("run it with: {}\n", record::format::command(&result.command))
 }

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use reports::record::RunFolder;
+use record::RunFolder;
 use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -287,7 +287,7 @@ pub(super) fn describe(scenario: &Scenario) -> String {
     let duration = scenario.duration.value;
     match scenario.expand().len() {
         0 => format!("no fault in {duration}"),
-        faults => format!("{} in {duration}", reports::count(faults, "fault")),
+        faults => format!("{} in {duration}", record::format::count(faults, "fault")),
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use hosts::place::Inventory;
 use indicatif::ProgressBar;
-use reports::record::Outcome;
+use record::Outcome;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -262,7 +262,7 @@ impl TrialRunner {
         match (executed.result, executed.abort_notice) {
             (result, None) => Ok(result?),
             (Ok(_), Some(notice)) => Err(notice.into()),
-            (Err(error), Some(notice)) => Err(format!("{}\n{notice}", reports::with_causes(&error)).into()),
+            (Err(error), Some(notice)) => Err(format!("{}\n{notice}", record::with_causes(&error)).into()),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rand::seq::IndexedRandom;
-use reports::record::Nanos;
+use record::Nanos;
 
 use super::nodes::LAST_TARGET;
 use super::{NodeSelector, Nodes};

@@ -5,7 +5,7 @@ mod requests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use reports::record::Nanos;
+use record::Nanos;
 
 use super::episode::{EpisodePlan, Faults, Order, Series, Wakeup};
 use super::injector::{Injector, condition_never_held};

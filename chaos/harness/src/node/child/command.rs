@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 
 use hosts::process::NODES_VARIABLE;
-use loadgen::target::Plan;
+use stores::target::Plan;
 use tokio::process::Command;
 use tokio::task::spawn_blocking;
 

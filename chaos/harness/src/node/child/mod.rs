@@ -1,6 +1,6 @@
 //! A node that is a child process of this one.
 //!
-//! The node never outlives this process, nor the thread that started it (see [`Installed`](loadgen::target::Installed)). So start
+//! The node never outlives this process, nor the thread that started it (see [`Installed`](stores::target::Installed)). So start
 //! nodes on a thread that lives long enough, such as the one that drives the runtime.
 
 mod command;
@@ -16,12 +16,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::process::{Child, ChildError, ProcessGroups};
-use loadgen::target::{Exit, NodeSpec, Plan};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use proxy::netns::Namespace;
 use server::clock::{Clock as _, OsClock};
 use server::faults::{self, Answer, Loss};
+use stores::target::{Exit, NodeSpec, Plan};
 use tokio::process::Command;
 use tokio::time::timeout;
 use tracer::{Request, Watch};

@@ -6,9 +6,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use axum::Router;
-use loadgen::target::Ports;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use stores::target::Ports;
 use testkit::{Deadline, Program};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;

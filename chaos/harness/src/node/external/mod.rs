@@ -17,8 +17,8 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::target::Exit;
 use nix::sys::signal::Signal;
+use stores::target::Exit;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
@@ -402,7 +402,7 @@ impl Node for ExternalNode {
                     Some((address, problem)) => {
                         format!(
                             "did not respond at {address} within {limit:?}: {}",
-                            reports::printable(&problem)
+                            record::format::printable(&problem)
                         )
                     }
                     None => format!("did not listen on its ports within {limit:?}"),

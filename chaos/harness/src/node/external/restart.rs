@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::process::Stdio;
 
-use loadgen::target::Exit;
+use stores::target::Exit;
 use tokio::process::{Child, Command};
 
 /// The last lines of the output that an error quotes.

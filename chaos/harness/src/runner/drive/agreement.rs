@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use loadgen::{Client, Outcome, Workload};
+use engine::client::Client;
+use engine::workload::Workload;
 use record::{Nanos, NodeSample};
-use stores::outcome::Answer;
+use stores::outcome::{Answer, Outcome};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use loadgen::{ClientOptions, Route, Workload};
+use engine::client::{ClientOptions, Route};
+use engine::workload::Workload;
 use record::Nanos;
 
 use super::agreement::{READ_TIMEOUT, Readers, compare_digests};

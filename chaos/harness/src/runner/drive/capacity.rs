@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen::{Call, Client};
+use engine::client::{Call, Client};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::NodeReader;
+use engine::client::{Client, ClientOptions};
 use engine::run::GroupLoad;
-use loadgen::target::Target;
-use loadgen::{Client, ClientOptions};
 use record::NodeInfo;
+use stores::target::Target;
 
 use super::{Driver, Failure, client_options, connect, connect_with};
 use crate::scenario::{Reads, Scenario};

@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use loadgen::Client;
+use engine::client::Client;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use record::Role;

@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use loadgen::Client;
+use engine::client::Client;
 use record::OutcomeKind;
 use tokio::time::{Instant, sleep};
 

@@ -5,8 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use engine::run::{GroupLoad, run_groups};
-use loadgen::{Client, EventWatch, LoadConfig, LoadError, Outputs, RunData, Workload};
+use engine::client::Client;
+use engine::history::EventWatch;
+use engine::run::{GroupLoad, LoadConfig, LoadError, run_groups};
+use engine::run_data::RunData;
+use engine::workload::Workload;
+use engine::writer::Outputs;
 use tokio::sync::Notify;
 
 use super::pacing::PROLONGATION_MAX;
@@ -67,7 +71,7 @@ impl Driver<'_> {
     ) -> Result<RunData, LoadError> {
         let (scenario, on_event) = (self.run.scenario, self.run.on_event);
         let mut roles = RoleTracker::default();
-        let mut progress = |progress: &loadgen::Progress| {
+        let mut progress = |progress: &engine::run::Progress| {
             roles.changes(&self.monitor).into_iter().for_each(on_event);
             on_event(RunEvent::Progress {
                 elapsed: progress.elapsed,
@@ -120,7 +124,7 @@ impl Driver<'_> {
                 Some(groups) => {
                     run_groups(config, groups, client, self.clock, outputs, &mut progress, stop).await
                 }
-                None => loadgen::run(config, client, self.clock, outputs, progress, stop).await,
+                None => engine::run::run(config, client, self.clock, outputs, progress, stop).await,
             }
         };
         tokio::select! {

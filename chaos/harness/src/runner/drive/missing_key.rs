@@ -7,8 +7,9 @@
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
+use engine::client::Client;
 use futures_util::future::join_all;
-use loadgen::{Answer, Client};
+use stores::outcome::Answer;
 use tokio::time::sleep;
 
 use super::{Driver, RunEvent, RunRecord, node_reads};

@@ -25,16 +25,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use loadgen::target::Target;
-use loadgen::{Client, ClientOptions, Route, RunClock};
-use reports::record::NodeSample;
-use stores::target::RangeOptions;
+use engine::client::{Client, ClientOptions, Route};
+use engine::clock::RunClock;
+use record::NodeSample;
+use stores::target::{RangeOptions, Target};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-pub(crate) use self::crash_states::outcome_of_kept_state;
-pub(super) use self::failover::check_measurable;
-pub(crate) use self::failover::{FAILOVERS, SLOW_FAILOVER};
 use self::probe_writes::{ProbeWrite, attempt_timeout, probe_value, wait_until_ready, write_value};
 use self::shard_probes::ShardProbes;
 use super::failure::Failure;
@@ -53,6 +50,10 @@ use crate::testbed::{Abort, Processes, Service, Stall, StallMonitor, Testbed, wa
 use crate::verdict::folder::or_warn;
 use crate::verdict::{RunRecord, invariants};
 use crate::workloads;
+
+pub(crate) use self::crash_states::outcome_of_kept_state;
+pub(super) use self::failover::check_measurable;
+pub(crate) use self::failover::{FAILOVERS, SLOW_FAILOVER};
 
 /// Time for the nodes to agree on who leads. Sentinels correct the role of a server after ten seconds or more. PostgreSQL needs half a
 /// minute for its first start if the machine is busy.

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use engine::client::Client;
 use futures_util::future::join_all;
-use loadgen::Client;
 use stores::outcome::Answer;
 use tokio::time::sleep;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen::Client;
+use engine::client::Client;
 
 use super::{Failure, Keys, ShardProbes, capacity, failover, first_write};
 use crate::runner::footprint::needs_trial_restarts;

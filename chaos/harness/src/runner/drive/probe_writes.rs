@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use loadgen::{Client, Outcome};
-use stores::outcome::Failure;
+use engine::client::Client;
+use stores::outcome::{Failure, Outcome};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::SETTLE_TIMEOUT;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use engine::auxiliary::{Request, Response};
-use loadgen::{Call, Client};
+use engine::client::{Call, Client};
 use record::Event;
 use stores::target::{RangeOptions, Target};
 use tonic::Status;

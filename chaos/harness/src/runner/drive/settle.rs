@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::client::Client;
+use engine::history::FinalReads;
+use engine::workload::Workload;
 use engine::{ReadBack, ReadPace};
-use loadgen::{Client, FinalReads, Workload};
-use reports::record::{Nanos, NodeSample};
+use record::{Nanos, NodeSample};
 use tokio::time::{Instant, sleep};
 
 use super::{Driver, Failure, SETTLE_TIMEOUT, write_value};
@@ -247,7 +249,7 @@ fn only_a_digest_is_missing(samples: &[NodeSample], nodes: &[String], since: Nan
 
 #[cfg(test)]
 mod tests {
-    use reports::record::Role;
+    use record::Role;
 
     use super::*;
 

@@ -4,8 +4,9 @@ use std::convert::Infallible;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use engine::client::{Client, ClientOptions, Route};
+use engine::clock::RunClock;
 use futures_util::future::join_all;
-use loadgen::{Client, ClientOptions, Route, RunClock};
 use record::Nanos;
 use tokio::time::{Instant, sleep};
 

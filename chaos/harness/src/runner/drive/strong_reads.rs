@@ -6,9 +6,10 @@
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
-use loadgen::history::EventTemplate;
-use loadgen::{Call, Client, Workload};
-use reports::record::EventKind;
+use engine::client::{Call, Client};
+use engine::history::EventTemplate;
+use engine::workload::Workload;
+use record::EventKind;
 use tokio::time::sleep;
 
 use crate::analysis::history::FIRST_STRONG_READER;

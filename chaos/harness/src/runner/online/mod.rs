@@ -17,16 +17,18 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use checker::{IndexOrder, Invariants};
-use loadgen::{EventWatch, RunClock};
+use engine::clock::RunClock;
+use engine::history::EventWatch;
 use record::{CheckName, Event, Halt, Nanos};
 use tokio::sync::watch;
 
-pub(super) use self::grounds::Grounds;
 use self::leaders::ReportedLeaders;
-pub(super) use self::values::Missing;
 use self::values::ValueOrder;
 use crate::monitor::OnSample;
 use crate::testbed::{Freeze, wait_for_interrupt};
+
+pub(super) use self::grounds::Grounds;
+pub(super) use self::values::Missing;
 
 /// The checker of one run. Clones share their state.
 #[derive(Clone)]
@@ -186,10 +188,10 @@ impl State {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::record::{EventKind, Function, NodeSample, Role, Value};
+    use checker;
+    use record::{EventKind, Function, NodeSample, Role, Value};
 
     use super::*;
-    use checker;
 
     fn online(enabled: bool) -> OnlineChecker {
         let grounds = Grounds { indexes: enabled, invariants: enabled, ..Grounds::default() };

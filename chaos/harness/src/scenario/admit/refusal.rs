@@ -3,7 +3,7 @@
 use std::fmt;
 
 use proxy::netns::Unavailable;
-use reports::count;
+use record::format::count;
 use simulator::{SIMULATED_SETTINGS, SettingError};
 use tracer::TracerError;
 

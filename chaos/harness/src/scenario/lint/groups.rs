@@ -55,7 +55,7 @@ fn check_group(scenario: &Scenario, group: &Group, problems: &mut Vec<Problem>) 
     if let At::Node(number) = group.at.value
         && u32::from(number) > nodes
     {
-        let note = format!("the cluster has {}", reports::count(nodes, "node"));
+        let note = format!("the cluster has {}", record::format::count(nodes, "node"));
         error(group.at.location(), format!("there is no node n{number}"), note);
     }
     if group.mix.total() == 0 {

@@ -168,13 +168,13 @@ fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
         }
     }
     if !(16..=1_000_000).contains(&workload.value_size.value) {
-        let message = format!("a value of {}", reports::count(workload.value_size.value, "byte"));
+        let message = format!("a value of {}", record::format::count(workload.value_size.value, "byte"));
         let note = "allowed: 16 to 1000000; a value contains its writer, which makes it unique";
         problems.push(Problem::error(workload.value_size.location(), message).note(note));
     }
     let (shortest, longest) = (super::model::KEY_SIZE_MIN, engine::KEY_BYTES_MAX as u32);
     if let Some(size) = workload.key_size.filter(|size| !(shortest..=longest).contains(&size.value)) {
-        let message = format!("a key of {}", reports::count(size.value, "byte"));
+        let message = format!("a key of {}", record::format::count(size.value, "byte"));
         let note = format!("allowed: {shortest} to {longest}; leave out `key_size` for the shortest keys");
         problems.push(Problem::error(size.location(), message).note(note));
     }

@@ -47,7 +47,7 @@ pub(super) fn check_damage(scenario: &Scenario, plan: &[PlannedFault], problems:
         }
         let damaged = (damaged_nodes.len() + damaged_by_role).min(nodes);
         if nodes - damaged < undamaged_min {
-            let all = reports::count(nodes, "node");
+            let all = record::format::count(nodes, "node");
             let message = format!("`{}` may be the damage that reaches {damaged} of {all}", damage.what);
             let note = format!(
                 "allowed: damage to {} in the whole run, so that a majority still has everything; name the same node each time",

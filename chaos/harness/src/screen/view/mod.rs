@@ -9,7 +9,7 @@ use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
-use reports::record::{Nanos, Role};
+use record::{Nanos, Role};
 
 use super::state::{Node, Stage, State};
 
@@ -90,7 +90,7 @@ impl Canvas<'_> {
         if events > 0 {
             lines.push(Line::default());
             let newest = state.event_lines.iter().skip(state.event_lines.len() - events);
-            lines.extend(newest.map(|line| Line::from(reports::printable(line))));
+            lines.extend(newest.map(|line| Line::from(record::format::printable(line))));
         }
         lines.truncate(rows.saturating_sub(1));
         let keys = Style::new().add_modifier(Modifier::DIM);

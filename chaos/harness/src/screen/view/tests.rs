@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
-use reports::record::Counts;
+use record::Counts;
 
 use super::*;
 use crate::runner::{FaultStep, RunEvent};

@@ -3,8 +3,8 @@
 //! The node loses everything that it confirmed after the copy, and nothing on its disk shows this. Two numbers prove the loss: the
 //! highest index that the copy can contain, and the node's index right before it was killed.
 
-use loadgen::RunClock;
-use reports::record::{Evidence, NodeSample, Role};
+use engine::clock::RunClock;
+use record::{Evidence, NodeSample, Role};
 
 use super::process;
 use crate::cluster::{Cluster, ClusterError, DataCopy};

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use reports::record::Evidence;
+use record::Evidence;
 use server::faults::Command;
 
 use super::commands::{NodeReply, send_commands};
@@ -123,7 +123,7 @@ async fn correct_one(
         evidence.extend(drift_evidence(&clock.observations));
     }
     let reads = now.answer.clock.looks - clock.reads_before;
-    let times = reports::count(reads, "time");
+    let times = record::format::count(reads, "time");
     let what = format!("{name} read its clock {times} while it was skewed");
     evidence.push(evidence_of(reads > 0, what));
     let is_last = !faults_on(others, &now).any(|_| true);

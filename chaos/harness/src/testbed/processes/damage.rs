@@ -68,7 +68,7 @@ impl Processes {
             let what = match changed.first() {
                 Some(first) => format!(
                     "{} of {file} changed, from byte {first} on",
-                    reports::count(changed.len(), "byte")
+                    record::format::count(changed.len(), "byte")
                 ),
                 None => format!("a sector of {file} was overwritten with an equal one"),
             };

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use engine::operator::Operator;
-use reports::count;
-use reports::record::Evidence;
+use record::Evidence;
+use record::format::count;
 use server::faults::{Answer, Command, DiskCounts, DiskFaults};
 
 use super::commands::{NodeReply, send_commands};

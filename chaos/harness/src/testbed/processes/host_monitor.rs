@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use loadgen::RunClock;
-use reports::record::Nanos;
+use engine::clock::RunClock;
+use record::Nanos;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen::RunClock;
+use engine::clock::RunClock;
 use record::NodeInfo;
 use tokio::sync::watch;
 

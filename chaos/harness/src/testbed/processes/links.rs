@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use proxy::network::LinkState;
-use reports::record::Evidence;
+use record::Evidence;
 
 use crate::cluster::Cluster;
 use crate::proxy::{Counters, FaultProxy, ProxyError, Stream, Toxic, ToxicKind};

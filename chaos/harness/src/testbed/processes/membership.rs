@@ -3,7 +3,7 @@
 //! This happens in the background, so that other faults can coincide with the changes.
 
 use engine::operator::Guest;
-use reports::record::Evidence;
+use record::Evidence;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 

@@ -28,8 +28,8 @@ mod user_commands;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use loadgen::RunClock;
-use reports::record::Nanos;
+use engine::clock::RunClock;
+use record::Nanos;
 use server::faults::DamageKind;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use loadgen::target::Plan;
-use reports::record::Evidence;
+use record::Evidence;
+use stores::target::Plan;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;

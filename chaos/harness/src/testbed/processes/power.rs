@@ -1,6 +1,6 @@
 //! Faults that end a process and change the data that its successor finds on disk.
 
-use reports::record::Evidence;
+use record::Evidence;
 use server::damage_report::DamageReport;
 use server::faults::{Command, DamageKind, Damaged};
 

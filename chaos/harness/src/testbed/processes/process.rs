@@ -3,8 +3,8 @@
 use std::pin::Pin;
 
 use futures_util::future::join_all;
+use record::Evidence;
 use record::effects::KILLED_AFTER_SIGTERM;
-use reports::record::Evidence;
 
 use super::proofs::{Effect, Observed};
 use crate::cluster::{Cluster, ClusterError};

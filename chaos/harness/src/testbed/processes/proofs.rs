@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 
+use engine::clock::RunClock;
 use futures_util::FutureExt as _;
-use loadgen::RunClock;
-use reports::record::Evidence;
+use record::Evidence;
 use tokio::task::JoinSet;
 
 use crate::testbed::{Deviation, Injection, Proof, Result};

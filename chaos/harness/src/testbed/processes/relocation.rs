@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use reports::record::Evidence;
+use record::Evidence;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 

@@ -2,7 +2,7 @@
 
 use engine::operator::{self, Member};
 use futures_util::future::join_all;
-use reports::record::Evidence;
+use record::Evidence;
 
 use super::admin;
 use super::operators::Operator;

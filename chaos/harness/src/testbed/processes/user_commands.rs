@@ -253,7 +253,7 @@ impl UserCommands {
             .values()
             .map(|(program, heal)| Unhealed { program: program.clone(), heal: heal.as_ref().map(masked) });
         let listed = self.owner()?.1.set_unhealed(commands.collect());
-        listed.map_err(|error| ClusterError::here(reports::with_causes(&error)))
+        listed.map_err(|error| ClusterError::here(record::with_causes(&error)))
     }
 
     fn forget(&mut self, number: usize) {
@@ -315,7 +315,7 @@ impl UserCommands {
         let kept = self.owner()?.1.keep_output(&format!("{ran}:\n{}", ran.printed));
         Err(ClusterError::here(match kept {
             Ok(file) => format!("{ran}; its output is in {file} of the run folder"),
-            Err(error) => format!("{ran}; its output is lost: {}", reports::with_causes(&error)),
+            Err(error) => format!("{ran}; its output is lost: {}", record::with_causes(&error)),
         }))
     }
 }

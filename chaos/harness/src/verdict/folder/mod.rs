@@ -33,7 +33,7 @@ pub(crate) fn record_files() -> impl Iterator<Item = &'static str> {
 
 /// Reads a run folder or a packed run, and judges it as its run did. That needs nothing outside the folder, and starts no program.
 pub(crate) fn judge_folder(path: &Path) -> Result<Judgement, FolderError> {
-    Ok(SavedRun::read(&reports::internal::open_run(path)?, Terms::default())?.judge(&CheckOptions::default()))
+    Ok(SavedRun::read(&reports::open_run(path)?, Terms::default())?.judge(&CheckOptions::default()))
 }
 
 /// The verdict that this build gives the record in a run folder, or the message why it cannot be read. It is for other packages.

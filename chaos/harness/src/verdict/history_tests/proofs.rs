@@ -23,7 +23,7 @@ fn a_loss_is_proved_by_the_first_read_that_misses_the_write() {
 
 #[test]
 fn a_value_of_another_key_or_run_is_called_that() {
-    let (value, name) = loadgen::Workload::new(Default::default(), 1).unwrap().value(171, "k101");
+    let (value, name) = engine::workload::Workload::new(Default::default(), 1).unwrap().value(171, "k101");
     for (text, expected) in [
         (value.as_str(), "returned v171, which belongs to another key, k101"),
         ("v9", "a value of another run"),

@@ -3,8 +3,7 @@
 
 use std::time::Duration;
 
-use engine::clock::nanos;
-use loadgen::RunClock;
+use engine::clock::{RunClock, nanos};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use record::Nanos;

@@ -4,8 +4,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use engine::clock::nanos;
-use loadgen::RunClock;
+use engine::clock::{RunClock, nanos};
 use rand_chacha::ChaCha8Rng;
 use record::EventKind;
 use record::transaction::{Step, TransactionEvent};

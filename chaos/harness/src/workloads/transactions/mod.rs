@@ -105,7 +105,7 @@ impl Workload for Transactions {
         let (message, note) = match self.at.value {
             At::Node(number) if u32::from(number) > plan.nodes => (
                 format!("there is no node n{number}"),
-                format!("the cluster has {}", reports::count(plan.nodes, "node")),
+                format!("the cluster has {}", record::format::count(plan.nodes, "node")),
             ),
             At::Leader if !plan.store.offers(Capability::Leader) => (
                 format!("{} has no leader", plan.store),

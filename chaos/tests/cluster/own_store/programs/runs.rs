@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Stdio;
 
-use reports::record::{CheckStatus, RunFolder};
+use record::{CheckStatus, RunFolder};
 
 use super::HERE;
 use crate::own_store::Variant;

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use loadgen::{Client, ClientOptions};
+use engine::client::{Client, ClientOptions};
 use nix::sched::{CloneFlags, setns};
 use proto::raft::ScanRequest;
 use proto::raft::key_value_service_client::KeyValueServiceClient;

@@ -57,7 +57,6 @@ impl Installed {
     }
 
     /// The command that runs a program with its arguments. What it has started ends with it.
-    #[doc(hidden)]
     pub fn run_task(&self, words: &[String]) -> Command {
         Supervised::Task.command(&self.executable, words)
     }

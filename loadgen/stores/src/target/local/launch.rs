@@ -66,32 +66,27 @@ pub trait Launch: fmt::Debug + Send + Sync {
     fn durability(&self) -> &'static str;
 
     /// For a store file: what starts its nodes, instead of the files and commands above. Fails if a program is not installed.
-    #[doc(hidden)]
     fn startup(&self, _: &Installed, _additional: &[String]) -> Result<Option<Arc<dyn Startup>>, LocalError> {
         Ok(None)
     }
 
     /// Why a cluster of so many nodes can never serve with its settings.
-    #[doc(hidden)]
     fn settings_error(&self, _nodes: usize) -> Option<String> {
         None
     }
 
     /// Whether the cluster is only ready when a node has acknowledged a write, because its status says too little.
-    #[doc(hidden)]
     fn awaits_write(&self) -> bool {
         false
     }
 
     /// `Some` once all nodes have joined the cluster. Only needed if their status does not show that. `limit` is the time for each
     /// response of a node.
-    #[doc(hidden)]
     fn is_settled<'a>(&'a self, _: &'a Plan, _limit: Duration) -> BoxFuture<'a, Option<()>> {
         Box::pin(ready(Some(())))
     }
 
     /// Time limit for a new cluster to become ready.
-    #[doc(hidden)]
     fn ready_timeout(&self) -> Duration {
         Duration::from_secs(30)
     }

@@ -72,7 +72,6 @@ pub struct LocalOptions {
 
 impl LocalOptions {
     /// Why a cluster of this target can never serve with its settings. [`LocalCluster::start`] would only find that out by trying.
-    #[doc(hidden)]
     pub fn settings_error(&self, target: &dyn Target) -> Option<String> {
         let launch = target.launch()?;
         launch.settings_error(count(launch, self.nodes).ok()?)

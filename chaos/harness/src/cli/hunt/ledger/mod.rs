@@ -12,9 +12,8 @@ use record::{
     Cells, CheckName, CheckStatus, Checkpoint, FastClockFind, Find, Hunt, HuntCounts, HuntEnd, HuntRun,
     HuntTimes, Nanos, NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
 };
-use reports::internal::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
+use reports::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 
-pub(super) use self::follow_ups::{FollowUp, Search};
 use super::crash_points::CrashPoints;
 use super::failover_times::FailoverTimes;
 use crate::cli::scheduler::doubted_proofs;
@@ -22,6 +21,8 @@ use crate::scenario::{Generator, Scenario};
 use crate::symptom::Symptom;
 use crate::syntax::to_nanos;
 use crate::verdict::Exploration;
+
+pub(super) use self::follow_ups::{FollowUp, Search};
 
 /// The hunt ends after this many errors in a row, since the next run would end the same way.
 const ERRORS_IN_A_ROW_MAX: usize = 3;

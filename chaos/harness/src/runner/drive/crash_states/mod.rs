@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use engine::ReadBack;
-use loadgen::Workload;
+use engine::workload::Workload;
 use record::{Nanos, Outcome, Value};
 use serde::{Deserialize, Serialize};
 use stores::store::Allows;

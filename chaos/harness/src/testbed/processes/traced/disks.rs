@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use record::Nanos;
-use reports::count;
+use record::format::count;
 use storefile::model::OnDiskError;
 use tracer::{Action, Hits, Report, Request, Rule, RuleId};
 

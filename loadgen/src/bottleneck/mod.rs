@@ -6,7 +6,7 @@
 //! 1. **steal**: steal time exceeded [`STEAL_SHARE`]. Or else **client**: a client program had no time to spare.
 //! 2. **cpu** of the machine: its cores were busy for more than [`MACHINE_BUSY_SHARE`] of the time; or of a container:
 //!    it was throttled in more than [`CPU_LIMIT_SHARE`] of the periods.
-//! 3. **client**: the scheduler delay exceeded the limit of the verdict ([`crate::verdict`]), the generator used more
+//! 3. **client**: the scheduler delay exceeded the limit of the verdict ([`engine::verdict`]), the generator used more
 //!    than [`CPU_SHARE_MAX`] of its cores, or one of its threads used more than [`THREAD_SHARE`] of a core.
 //! 4. **cpu** of a server: one of its threads used more than [`THREAD_SHARE`] of a core, or waited in the run queue for
 //!    more than [`RUN_QUEUE_SHARE`] of the time.
@@ -29,9 +29,9 @@ mod rules;
 use std::time::Duration;
 
 use engine::run_data::RunData;
-use reports::record::{Bottleneck, BottleneckKind, Load, Nanos, OperationLoad, OutcomeKind, Resources};
+use record::{Bottleneck, BottleneckKind, Load, Nanos, OperationLoad, OutcomeKind, Resources};
 
-pub use crate::verdict::{CPU_LIMIT_SHARE, CPU_SHARE_MAX, WAITED_SHARE_MAX};
+pub use engine::verdict::{CPU_LIMIT_SHARE, CPU_SHARE_MAX, WAITED_SHARE_MAX};
 
 /// Minimum sampling time for a meaningful average.
 pub const SPAN_MIN: Duration = Duration::from_secs(1);
@@ -71,7 +71,7 @@ pub struct Evidence {
     pub service_p50: Option<Nanos>,
     /// 99th percentile of the scheduler delay in nanoseconds; absent in a closed loop.
     pub lateness_p99: Option<Nanos>,
-    /// Accepted scheduler delay; see [`crate::LoadConfig::lateness_limit`].
+    /// Accepted scheduler delay; see [`engine::run::LoadConfig::lateness_limit`].
     pub lateness_limit: Duration,
     /// Cores that the generator may use; absent if its process does other work too.
     pub client_cores: Option<u32>,

@@ -1,6 +1,6 @@
 //! Every rule, on both sides of its limit.
 
-use reports::record::{
+use record::{
     BottleneckKind, Counts, FsyncUse, Lag, MachineUse, Operation, Percentiles, ProcessRole, ProcessUse,
 };
 
@@ -58,7 +58,7 @@ fn plan_met() -> Evidence {
         write_p50: Some(4 * MS),
         service_p50: Some(3 * MS),
         lateness_p99: Some(MS / 10),
-        lateness_limit: crate::verdict::LATENESS_LIMIT,
+        lateness_limit: engine::verdict::LATENESS_LIMIT,
         client_cores: Some(1),
         round_trip: Some(MS / 10),
         waited: Some(Waited { planned: 10_000, waited: 0 }),

@@ -1,14 +1,14 @@
 //! The individual rules; see the parent module for their order and limits.
 
 use engine::clock::nanos;
-use reports::record::{Bottleneck, BottleneckKind, FsyncUse, Nanos, ProcessRole, ProcessUse, Resources};
+use engine::verdict::{busy_client_program, lateness_allowed};
+use record::{Bottleneck, BottleneckKind, FsyncUse, Nanos, ProcessRole, ProcessUse, Resources};
 
 use super::{
     CPU_LIMIT_SHARE, CPU_SHARE_MAX, Evidence, FSYNC_BUSY_SHARE, FSYNC_SHARE, FSYNCS_MIN, MACHINE_BUSY_SHARE,
     MAJOR_FAULTS_PER_SECOND, MEMORY_LEFT_SHARE, PLAN_MET_SHARE, ROUND_TRIP_SHARE, RUN_QUEUE_SHARE, SPAN_MIN,
     STEAL_SHARE, THREAD_SHARE, WAITED_SHARE_MAX,
 };
-use crate::verdict::{busy_client_program, lateness_allowed};
 
 /// Cores used by other processes are shown from this number on: below it, they are within the error of tick-based accounting.
 const OTHER_CORES_MIN: f64 = 0.05;
