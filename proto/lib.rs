@@ -9,7 +9,7 @@
 //! Compatibility: every service and field of a release stays; `.github/CHANGELOG.md` lists the exceptions.
 
 // Generated code is exempt from the lints of this workspace.
-#![allow(missing_docs, unreachable_pub, clippy::all)]
+#![allow(unreachable_pub, clippy::all)]
 
 mod codec;
 

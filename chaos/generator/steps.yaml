@@ -29,7 +29,7 @@ common:
   - weight: 2
     kill: { target: &any old|old|old|a|a|b|b|leader|successor|source|majority|all, for: &short 0.03T..3T, hold: -|-|true }
 
-# A run has some of these. Give a new entry the next version in `since`, so that released seeds keep their runs; a hunt takes the newest version.
+# A run has some of these. `since` is the first version of the generator that has an entry; a hunt takes the newest version.
 faults:
   - { weight: 3, power-loss: { target: *any, torn: true|false, for: *short } }
   - { weight: 2, stop: { target: *any, for: *short } }

@@ -11,5 +11,5 @@ fn main() -> ExitCode {
         args = ["--always", "--dirty=-modified", "--exclude=*"],
         fallback = "unknown"
     ));
-    harness::cli::main()
+    chaos::cli::main()
 }

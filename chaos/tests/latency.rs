@@ -1,7 +1,7 @@
 //! Limits on latency among the checks of a scenario.
 
-use harness::scenario::Scenario;
 use record::CheckStatus;
+use scenario::Scenario;
 
 use crate::runs::{Scratch, chaos, printed};
 

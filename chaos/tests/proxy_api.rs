@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use harness::proxy::{Embedded, Stream, Toxic, ToxicKind};
+use nodes::proxy::{Embedded, Stream, Toxic, ToxicKind};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};

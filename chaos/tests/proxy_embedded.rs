@@ -5,7 +5,8 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use harness::proxy::{Counters, CutMode, Embedded, FaultProxy, Stream, Toxic, ToxicKind};
+use nodes::proxy::{Counters, Embedded, FaultProxy, Stream, Toxic, ToxicKind};
+use scenario::testbed::CutMode;
 use testkit::Deadline;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use axum::Router;
 use axum::http::{Method, StatusCode};
-use harness::proxy::{FaultProxy, ProxyError, Stream, Toxic, ToxicKind};
+use nodes::proxy::{FaultProxy, ProxyError, Stream, Toxic, ToxicKind};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
@@ -150,7 +150,7 @@ async fn invalid_addresses_are_rejected() {
 
 #[tokio::test]
 async fn a_shared_server_keeps_proxies_of_others() {
-    let host = harness::proxy::Embedded::new(1);
+    let host = nodes::proxy::Embedded::new(1);
     host.create_at("theirs", "127.0.0.1:0", "127.0.0.1:9").await.unwrap();
     let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let proxy = FaultProxy::remote(&api.to_string()).await.unwrap();
@@ -176,7 +176,7 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
         {"name":"a","type":"limit_data","stream":"upstream","toxicity":1,"attributes":{"bytes":5000000000}},
         {"name":"b","type":"latency","stream":"upstream","toxicity":1,"attributes":{"latency":-5,"jitter":0}},
         {"name":"c","type":"http_faults","stream":"upstream","toxicity":1,"attributes":{"codes":[500]}}]}"#;
-    let host = harness::proxy::Embedded::new(1);
+    let host = nodes::proxy::Embedded::new(1);
     let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let everything = move |request: axum::extract::Request| async move {
         let path = request.uri().path().to_owned();
@@ -205,7 +205,7 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
 
 #[tokio::test]
 async fn toxiproxy_rust_makes_every_call_that_it_can() {
-    let host = harness::proxy::Embedded::new(1);
+    let host = nodes::proxy::Embedded::new(1);
     let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let (sender, direct_calls) = std::sync::mpsc::channel();
     let record = move |method: Method,
@@ -247,7 +247,7 @@ fn forward(method: &Method, url: &str, body: &[u8]) -> (StatusCode, String) {
 
 #[tokio::test]
 async fn the_servers_reason_for_a_rejected_proxy_is_reported() {
-    let host = harness::proxy::Embedded::new(1);
+    let host = nodes::proxy::Embedded::new(1);
     let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = taken.local_addr().unwrap().to_string();

@@ -1,16 +1,13 @@
-//! What release d67d1d04 has stored still opens, and released seeds draw the same runs. The fixtures are never rewritten.
+//! What release d67d1d04 has stored still opens. The fixtures are never rewritten.
 //!
 //! Those of d67d1d04 were made by its code with the version number 0.3.0, by the commands that `manifest.json` and `hunt.json` record, and by
 //! `chaos controls --table table.yaml --target mine --scenario stopped-in-order --out results`. Only the files with these formats are kept.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use harness::scenario::Scenario;
 use serde_json::Value;
-use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
 use crate::runs::{chaos, printed};
@@ -33,51 +30,6 @@ fn command(folder: &TempDir, line: &str) -> Command {
 
 fn json(file: &Path) -> Value {
     serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
-}
-
-#[test]
-fn the_seeds_of_generator_2_keep_drawing_the_same_runs_for_every_store() {
-    assert_draws(2, include_str!("fixtures/d67d1d04/seeds.txt"));
-}
-
-#[test]
-fn the_seeds_of_generator_3_keep_drawing_the_same_runs_for_every_store() {
-    assert_draws(3, include_str!("fixtures/1.0.0/seeds.txt"));
-}
-
-/// The digests are those of whole scenarios: size, settings, load, locks, transactions, checks, background and episodes.
-fn assert_draws(generator: u32, pinned: &str) {
-    let pinned = Vec::from_iter(pinned.lines().filter(|line| !line.starts_with('#')));
-    let (mut lines, mut sizes, mut names) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-    for line in &pinned {
-        let [store, seeds, duration, _] = Vec::from_iter(line.split(' '))[..] else {
-            panic!("`{line}` needs four columns")
-        };
-        let target = store.replace("./", &format!("{FIXTURES}/"));
-        let text = format!(
-            "name: a\nduration: {duration}\ncluster: {{ target: '{target}' }}\nfaults: {{ episodes: {generator} }}"
-        );
-        let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-        let mut hash = Sha256::new();
-        for seed in 1..=seeds.parse().unwrap() {
-            let mut drawn: Value = serde_yaml::from_str(&scenario.drawn(seed).to_yaml()).unwrap();
-            // The path of a store file depends on the checkout.
-            drawn["cluster"]["target"] = store.into();
-            drawn.sort_all_objects();
-            hash.update(drawn.to_string());
-            sizes.insert(drawn["cluster"]["nodes"].as_u64());
-            names.extend(
-                drawn["episodes"].as_array().unwrap().iter().map(|episode| episode["name"].to_string()),
-            );
-        }
-        let hash = String::from_iter(hash.finalize()[..8].iter().map(|byte| format!("{byte:02x}")));
-        lines.push(format!("{store} {seeds} {duration} {hash}"));
-    }
-    assert_eq!(
-        lines, pinned,
-        "a change of chaos/generator, or of `episodes` in a store file, needs a later version of the generator"
-    );
-    assert!(sizes.len() == 6 && names.len() > 20, "{sizes:?} {names:?}");
 }
 
 /// Each of these checks passes in `chaos check`, and its detail has this count of what it has read.

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use harness::scenario::{Pace, Scenario};
 use record::RunFolder;
+use scenario::{Pace, Scenario};
 
 use crate::runs::{Scratch, chaos, printed};
 

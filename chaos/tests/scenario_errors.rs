@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use harness::scenario::Scenario;
+use scenario::Scenario;
 
 use crate::scenario_schema::names_of;
 

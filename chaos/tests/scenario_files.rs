@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use harness::scenario::{Pace, Scenario, Store, Target, Within};
+use scenario::{Pace, Scenario, Store, Target, Within};
 
 fn included() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");

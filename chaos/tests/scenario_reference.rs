@@ -273,7 +273,7 @@ fn reference(schema: &Value) -> String {
 #[test]
 fn the_reference_describes_every_field() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/scenario-reference.md");
-    let page = reference(&harness::scenario::Scenario::schema());
+    let page = reference(&scenario::Scenario::schema());
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(path, &page).unwrap();
     }
@@ -286,7 +286,7 @@ fn the_reference_describes_every_field() {
 #[test]
 #[should_panic(expected = "no description")]
 fn a_field_without_a_description_is_refused() {
-    let mut schema = harness::scenario::Scenario::schema();
+    let mut schema = scenario::Scenario::schema();
     schema["definitions"]["Latency"]["properties"]["delay"]["description"] = Value::Null;
     reference(&schema);
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// The names of all faults (`Fault`) or all stores (`Store`), in the order of the schema.
 pub(crate) fn names_of(kind: &str) -> Vec<String> {
-    let schema = harness::scenario::Scenario::schema();
+    let schema = scenario::Scenario::schema();
     let choices = schema["definitions"][kind]["oneOf"].as_array().unwrap();
     let name = |choice: &Value| {
         let names = [&choice["const"], &choice["required"][0], &choice["examples"][0]];
@@ -57,7 +57,7 @@ fn the_schema_accepts_included_scenarios_and_finds_misspellings() {
 
 #[test]
 fn every_field_has_a_description() {
-    let schema = harness::scenario::Scenario::schema();
+    let schema = scenario::Scenario::schema();
     let definitions = schema["definitions"].as_object().unwrap().values().chain([&schema]);
     let mut fields = 0;
     for definition in definitions {
@@ -96,7 +96,7 @@ fn the_schema_of_store_files_accepts_real_ones_and_finds_misspellings() {
 /// An editor sees `null` where all entries are commented out.
 #[test]
 fn the_schema_and_the_parser_agree_on_emptied_sections_of_scenarios() {
-    let validator = jsonschema::validator_for(&harness::scenario::Scenario::schema()).unwrap();
+    let validator = jsonschema::validator_for(&scenario::Scenario::schema()).unwrap();
     for (section, is_accepted) in [
         ("faults:\n  # - kill: { target: leader, at: 1s, for: 1s }", true),
         ("episodes:\n  # - name: one", true),
@@ -109,7 +109,7 @@ fn the_schema_and_the_parser_agree_on_emptied_sections_of_scenarios() {
         ("fauls:\n  # - kill: { target: leader, at: 1s, for: 1s }", false),
     ] {
         let text = format!("name: a\n{section}\nduration: 30s\n");
-        let parsed = harness::scenario::Scenario::parse("a.yaml", &text);
+        let parsed = scenario::Scenario::parse("a.yaml", &text);
         assert_eq!(parsed.is_ok(), is_accepted, "the parser, on:\n{text}");
         let scenario: Value = serde_yaml::from_str(&text).unwrap();
         assert_eq!(validator.is_valid(&scenario), is_accepted, "the schema, on:\n{text}");

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use harness::scenario::Scenario;
 use hosts::place::Inventory;
+use scenario::Scenario;
 use serde_yaml::Value;
 use storefile::StoreFile;
 

@@ -140,7 +140,7 @@ async fn records_that_cannot_be_read_are_not_missing() {
 async fn a_node_that_is_down_does_not_hide_the_reason_of_another() {
     let ((_socket, down), stub) = (refusing_address(), Stub::start(1).await);
     stub.set(Fault::RefusesAfter(0, Code::Unavailable));
-    let options = engine::client::ClientOptions { retries: Some(1), ..loadgen::ClientOptions::default() };
+    let options = engine::client::ClientOptions { retries: Some(1), ..Default::default() };
     let client = engine::client::Client::connect(&[&stub.endpoints()[0], &down], options).unwrap();
     let result = client.put("k", "v", Instant::now() + TEST_TIMEOUT).await;
     assert!(

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use crate::evidence::{committed_text, parse_committed};
 use crate::kv::Store;
-use crate::node::Failure;
 use crate::raft::{Committed, Config, Core, Io, IoSeq};
 use crate::replica::{Replica, RequestIds};
 use crate::run::NodeError;

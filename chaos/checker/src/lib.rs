@@ -16,6 +16,8 @@
 //! Every check is a pure function of events and samples: it uses no clock, network or randomness, and its result does not depend on
 //! the number of processors. A check that cannot decide is inconclusive, never a pass.
 
+#![warn(missing_docs)]
+
 mod budget;
 mod convergence;
 mod data_type;

@@ -9,8 +9,8 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use harness::proxy::Embedded;
 use nix::sys::signal::Signal;
+use nodes::proxy::Embedded;
 use record::{CheckStatus, NodeSample, Outcome, RunFolder, Timeline, Verdict};
 use server::damage_report::DamageReport;
 

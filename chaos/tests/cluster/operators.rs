@@ -9,8 +9,8 @@ use std::fs;
 use std::net::TcpStream;
 use std::process::Stdio;
 
-use harness::mutants::cards;
-use harness::symptom::Symptom;
+use hunt::mutants::cards;
+use judge::symptom::Symptom;
 use nix::sys::signal::Signal;
 use record::{FaultWindow, Outcome};
 

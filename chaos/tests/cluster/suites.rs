@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use harness::scenario::Scenario;
 use record::{Outcome, RunFolder, Suite};
+use scenario::Scenario;
 use serde_json::Value;
 
 use crate::runs::{Scratch, chaos, text};

@@ -19,7 +19,7 @@ impl Server {
         let (stop, stopped) = tokio::sync::oneshot::channel();
         let thread = std::thread::spawn(move || {
             block_on(async {
-                let embedded = harness::proxy::Embedded::new(0);
+                let embedded = nodes::proxy::Embedded::new(0);
                 let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
                 sender.send(embedded.serve_api(listener).unwrap()).unwrap();
                 let _ = stopped.await;
@@ -32,7 +32,7 @@ impl Server {
     /// The names of the server's proxies.
     fn names(&self) -> Vec<String> {
         block_on(async {
-            let server = harness::proxy::FaultProxy::remote(&self.url).await.unwrap();
+            let server = nodes::proxy::FaultProxy::remote(&self.url).await.unwrap();
             let proxies = server.proxies().await.unwrap();
             server.shutdown().await;
             proxies.into_iter().map(|proxy| proxy.name).collect()

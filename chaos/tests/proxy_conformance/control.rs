@@ -1,6 +1,6 @@
 //! Reading and changing proxies and toxics, and errors.
 
-use harness::proxy::{ProxyError, Stream, Toxic, ToxicKind};
+use nodes::proxy::{ProxyError, Stream, Toxic, ToxicKind};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::rig::{Rig, expect_delivery, is_refused, read_to_end};

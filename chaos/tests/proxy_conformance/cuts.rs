@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use harness::proxy::{CutMode, ProxyError, Stream, Toxic, ToxicKind};
+use nodes::proxy::{ProxyError, Stream, Toxic, ToxicKind};
+use scenario::testbed::CutMode;
 use tokio::io::AsyncReadExt as _;
 
 use super::rig::{Rig, expect_delivery, is_refused, read_to_end, receive, send};

@@ -7,11 +7,12 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::runs::toxiproxy::Server;
-use harness::proxy::{Embedded, FaultProxy, Stream, Toxic, ToxicKind};
+use nodes::proxy::{Embedded, FaultProxy, Stream, Toxic, ToxicKind};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
+
+use crate::runs::toxiproxy::Server;
 
 /// The only maximum time. No case takes nearly as long.
 const CASE_MAX: Duration = Duration::from_secs(60);

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use harness::proxy::{Stream, ToxicKind};
+use nodes::proxy::{Stream, ToxicKind};
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use tokio::io::AsyncWriteExt as _;

@@ -10,12 +10,12 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use harness::cluster::{Cluster, ClusterConfig};
-use harness::proxy::FaultProxy;
-use harness::scenario::Store;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use nodes::cluster::{Cluster, ClusterConfig};
+use nodes::proxy::FaultProxy;
 use record::{CheckStatus, FaultWindow, Hunt, HuntCounts, RunFolder, Verdict};
+use scenario::Store;
 
 pub(crate) fn chaos(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));

@@ -5,10 +5,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use harness::proxy::{CutMode, FaultProxy, Stream, Toxic, ToxicKind};
 use hosts::sockets::SocketKind;
+use nodes::proxy::{FaultProxy, Stream, Toxic, ToxicKind};
 use proxy::netns::{Keeper, Refusals};
 use proxy::network::{LinkState, Network, Route};
+use scenario::testbed::CutMode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 use tokio::time::{sleep, timeout};

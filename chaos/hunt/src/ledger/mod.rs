@@ -1,0 +1,492 @@
+//! What a hunt has learnt so far, and what it has yet to do. It has no clock and no disk.
+
+mod follow_ups;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use judge::Exploration;
+use judge::symptom::Symptom;
+use record::format::{count, plural};
+use record::{
+    Cells, CheckName, CheckStatus, Checkpoint, FastClockFind, Find, Hunt, HuntCounts, HuntEnd, HuntRun,
+    HuntTimes, Nanos, NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
+};
+use reports::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
+use scenario::syntax::to_nanos;
+use scenario::{Generator, Scenario};
+
+use super::crash_points::CrashPoints;
+use super::failover_times::FailoverTimes;
+use crate::scheduler::doubted_proofs;
+
+/// Subdirectories of the runs, and of the scenarios of the finds.
+pub const RUNS: &str = "runs";
+
+pub use self::follow_ups::{FollowUp, Search};
+
+/// The hunt ends after this many errors in a row, since the next run would end the same way.
+const ERRORS_IN_A_ROW_MAX: usize = 3;
+/// The shortest load that is worth a run, in multiples of `T`: the quiet phase and an episode.
+const LOAD_MIN: u32 = 8;
+const PACES_MAX: usize = 5;
+
+pub struct Ledger {
+    /// The record of the hunt. Its finds keep their places.
+    hunt: Hunt,
+    /// Its `open_runs` are those that wait to be repeated.
+    checkpoint: Checkpoint,
+    /// The runs that this process has started and not counted, each with the time of its start.
+    under_way: BTreeMap<u64, Duration>,
+    /// The finds that wait for a job to shrink them.
+    left_to_shrink: Vec<usize>,
+    pub crash_points: CrashPoints,
+    pub failover_times: FailoverTimes,
+    /// What [`Ledger::learn_pace`] has taken, the latest first.
+    paces: Vec<(Nanos, Nanos)>,
+    /// When each of the last runs ended, if they have ended with errors one after the other.
+    errors_in_a_row: Vec<Duration>,
+    /// The checks for which a run with an inconclusive proof is kept.
+    doubted_checks: BTreeSet<String>,
+    /// What is neither spent nor reserved of the time for shrinking.
+    time_for_shrinking: Duration,
+    /// The finds that jobs follow up on.
+    examined: Vec<usize>,
+    /// Whether a job repeats a run alone, or waits to do so.
+    is_repeating: bool,
+    /// The longest time that a run to repeat has spent on waits and final checks. Other runs may need as long to end.
+    time_to_drain: Nanos,
+    may_shrink: bool,
+}
+
+/// A run with its verdict.
+pub struct Ended<'a> {
+    pub number: u64,
+    pub seed: u64,
+    pub scenario: &'a Scenario,
+    pub verdict: &'a Verdict,
+    pub exploration: &'a Exploration,
+    /// The run folder, relative to the directory of the hunt. Only used if the run is kept.
+    pub folder: &'a str,
+    pub times: HuntTimes,
+    pub confirmation: Confirmation,
+    /// The time from the start of the hunt to the end of the run.
+    pub after: Duration,
+}
+
+/// What stands behind a deadline that a run has missed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Confirmation {
+    /// The run has missed none, or was alone, or had a fast clock.
+    NotNeeded,
+    /// It ran beside other clusters, and counts towards an earlier find of its check.
+    ByEarlierFind,
+    /// It ran beside other clusters, and its outcome is inconclusive.
+    Missing,
+    /// It has repeated such a run alone.
+    OfEarlierRun,
+}
+
+/// What to keep of a run, and whether it found something new.
+pub struct Entry {
+    /// Whether the record of the hunt refers to the run folder.
+    pub is_kept: bool,
+    /// Whether the run is the first to violate its check. The data of nodes is large, so only such a run keeps it.
+    pub keeps_data: bool,
+    /// The index of the find, if this run is the first to show it.
+    pub new_find: Option<usize>,
+}
+
+impl Ledger {
+    /// Goes on from a record, which may be new.
+    pub fn new(mut hunt: Hunt, time_for_shrinking: Duration) -> Ledger {
+        let checkpoint = hunt.checkpoint.take().unwrap_or_default();
+        let finds = 0..hunt.finds.len();
+        let is_left = |find: &Find| {
+            checkpoint.to_shrink.contains(&find.folder) || (!hunt.end.is_final() && is_untried(find))
+        };
+        Ledger {
+            left_to_shrink: finds.filter(|find| is_left(&hunt.finds[*find])).collect(),
+            crash_points: CrashPoints::of(&hunt.counts.crash_points),
+            under_way: BTreeMap::new(),
+            failover_times: FailoverTimes::default(),
+            paces: Vec::new(),
+            errors_in_a_row: Vec::new(),
+            doubted_checks: BTreeSet::new(),
+            time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
+            examined: Vec::new(),
+            is_repeating: false,
+            time_to_drain: 0,
+            may_shrink: !time_for_shrinking.is_zero(),
+            hunt,
+            checkpoint,
+        }
+    }
+
+    /// The number and the seed of a run that starts `now`, unless the hunt has ended. Those that a stop has cut short come first.
+    pub fn next_run(&mut self, now: Duration) -> Option<(u64, u64)> {
+        if self.hunt.end != HuntEnd::Unfinished {
+            return None;
+        }
+        let number = if self.checkpoint.open_runs.is_empty() {
+            self.new_number()
+        } else {
+            self.checkpoint.open_runs.remove(0)
+        };
+        self.under_way.insert(number, now);
+        Some((number, self.hunt.seed.wrapping_add(number).wrapping_sub(1)))
+    }
+
+    /// A number that no run has had.
+    pub fn new_number(&mut self) -> u64 {
+        self.checkpoint.started_runs += 1;
+        self.checkpoint.started_runs
+    }
+
+    /// The part of the time that is left for the load of a run on processes, if that is worth a run.
+    pub fn time_for_load(&self, left: Duration) -> Option<Duration> {
+        let Some((overhead, failover_time)) = self.checkpoint.pace else {
+            return (!left.is_zero()).then(|| left * 2 / 3);
+        };
+        left.checked_sub(Duration::from_nanos(overhead))
+            .filter(|load| *load >= Duration::from_nanos(failover_time) * LOAD_MIN)
+    }
+
+    /// Takes the time of a run without its load, and its `T`. The lower median of the last runs counts, so that a slow one does not end
+    /// the hunt.
+    fn learn_pace(&mut self, overhead: Nanos, failover_time: Nanos) {
+        self.paces.insert(0, (overhead, failover_time));
+        self.paces.truncate(PACES_MAX);
+        let mut paces = self.paces.clone();
+        paces.sort_by_key(|(overhead, failover_time)| overhead + failover_time * u64::from(LOAD_MIN));
+        self.checkpoint.pace = Some(paces[(paces.len() - 1) / 2]);
+    }
+
+    /// Takes the name and version that a run reports. Returns an error message if the store was replaced while the hunt was stopped.
+    pub fn name_store(&mut self, store: String) -> Result<(), String> {
+        if self.hunt.counts.resumed > 0 && self.hunt.has_other_version_than(&store) {
+            let before = &self.hunt.store;
+            return Err(format!(
+                "the store is now {store}, but the hunt began in {before}; put that back, or begin a new hunt"
+            ));
+        }
+        if store != self.hunt.store_name() {
+            self.hunt.store = store;
+        }
+        Ok(())
+    }
+
+    /// Ends the hunt. Only the first reason is recorded.
+    pub fn end(&mut self, end: HuntEnd) {
+        if self.hunt.end == HuntEnd::Unfinished {
+            self.hunt.end = end;
+        }
+        for find in &mut self.hunt.finds {
+            if let Reproduction::NotTried { why } = &mut find.reproduction
+                && (*why, end) == (NotShrunk::Pending, HuntEnd::Interrupted)
+            {
+                *why = NotShrunk::Interrupted;
+            }
+        }
+    }
+
+    /// Ends the hunt with an error.
+    pub fn fail(&mut self, error: String) {
+        self.end(HuntEnd::Error);
+        self.hunt.error.get_or_insert(error);
+    }
+
+    /// The finds with the outcome and the check of this symptom, with their indexes.
+    fn finds_with(&self, symptom: &Symptom) -> impl Iterator<Item = (usize, &Find)> {
+        let finds = self.hunt.finds.iter().enumerate();
+        finds.filter(|(_, find)| {
+            find.outcome == symptom.outcome && Some(&find.check) == symptom.checks.first()
+        })
+    }
+
+    /// The index of the first find that accuses the store of this symptom.
+    pub fn find_like(&self, symptom: &Symptom) -> Option<usize> {
+        self.finds_with(symptom).find_map(|(index, find)| accuses(find).then_some(index))
+    }
+
+    fn find_of(&self, run: &Ended<'_>) -> Option<Find> {
+        match run.confirmation {
+            Confirmation::ByEarlierFind => {
+                Some(self.find(self.find_like(&Symptom::of(run.verdict))?).clone())
+            }
+            _ => run.find(),
+        }
+    }
+
+    /// Whether the record would refer to the directory of this run. If not, it never will.
+    pub fn would_keep(&self, run: &Ended<'_>) -> bool {
+        let is_new = |find: Find| {
+            let known = self.hunt.finds.iter().find(|known| known.is_same(&find));
+            known.is_none_or(|known| known.needs_fast_clock() && find.fast_clock.is_none())
+        };
+        let outcome = run.verdict.outcome;
+        let is_example =
+            !is_decided(outcome) && self.hunt.counts.runs_with(|other| other == outcome) < UNDECIDED_KEPT_MAX;
+        let has_new_proof = doubted_proofs(run.verdict).any(|check| !self.doubted_checks.contains(check));
+        is_example
+            || has_new_proof
+            || run.confirmation == Confirmation::Missing
+            || self.find_of(run).into_iter().chain(run.finds_of_states()).any(is_new)
+    }
+
+    pub fn add(&mut self, run: &Ended<'_>) -> Entry {
+        let (verdict, exploration) = (run.verdict, run.exploration);
+        let is_kept = self.would_keep(run);
+        let began = self.under_way.remove(&run.number);
+        self.hunt.counts.add(&run.counts(&self.hunt));
+        self.crash_points.learn(exploration);
+        // A simulated run has no times, and neither has a try.
+        if let Some(time) = exploration.failover_time.filter(|_| run.times.starting > 0) {
+            if run.has_verdict() {
+                // Crash states end with the hunt.
+                let states = exploration.crash_states.as_ref().map_or(0, |states| states.time);
+                self.learn_pace(
+                    run.times.starting + run.times.final_checks.saturating_sub(states),
+                    to_nanos(time),
+                );
+            }
+            if run.scenario.failover_time.is_none() {
+                self.failover_times.add(run.scenario, time);
+            }
+        }
+        self.count_error(run, began);
+        self.doubted_checks.extend(doubted_proofs(verdict).map(str::to_owned));
+        let new_find = self.find_of(run).and_then(|find| self.add_find(find));
+        let new_states = run.finds_of_states().into_iter().filter_map(|find| self.add_find(find));
+        let new_find = new_states.fold(new_find, |first, new| first.or(Some(new)));
+        match run.confirmation {
+            Confirmation::Missing => {
+                self.checkpoint.to_repeat.push(run.number);
+                let waited = run.times.between_episodes + run.times.final_checks;
+                self.time_to_drain = self.time_to_drain.max(waited);
+            }
+            Confirmation::OfEarlierRun => self.close_repetition(run.number, Some(&Symptom::of(verdict))),
+            Confirmation::NotNeeded | Confirmation::ByEarlierFind => {}
+        }
+        if is_kept || self.hunt.runs.len() < RUNS_LISTED_MAX {
+            self.hunt.runs.push(run.listed(is_kept));
+        }
+        let keeps_data = new_find.is_some_and(|index| {
+            let (earlier, find) = (&self.hunt.finds[..index], &self.hunt.finds[index]);
+            find.outcome != Outcome::Pass && !earlier.iter().any(|other| have_same_check(other, find))
+        });
+        Entry { is_kept, keeps_data, new_find }
+    }
+
+    /// Ends the hunt after too many errors in a row. Those of runs that overlap count as one, since one overload may have caused them.
+    fn count_error(&mut self, run: &Ended<'_>, began: Option<Duration>) {
+        let overlaps = began.zip(self.errors_in_a_row.last()).is_some_and(|(began, last)| began < *last);
+        if run.verdict.outcome != Outcome::Error {
+            self.errors_in_a_row.clear();
+        } else if !overlaps {
+            self.errors_in_a_row.push(run.after);
+        }
+        if self.errors_in_a_row.len() == ERRORS_IN_A_ROW_MAX {
+            self.fail(format!(
+                "{}\n{ERRORS_IN_A_ROW_MAX} runs in a row ended with an error",
+                run.verdict.reason
+            ));
+        }
+    }
+
+    /// Counts the find of one run. Returns its index if it is new.
+    fn add_find(&mut self, find: Find) -> Option<usize> {
+        let finds = &mut self.hunt.finds;
+        if let Some(known) = finds.iter_mut().find(|known| known.is_same(&find)) {
+            known.runs += 1;
+            if let Some(fast) = known.fast_clock.as_mut().filter(|_| find.fast_clock.is_none()) {
+                fast.on_real_clock.get_or_insert(find.folder);
+            }
+            return None;
+        }
+        if find.outcome != Outcome::Pass && find.check != CheckName::CrashStates {
+            self.checkpoint.to_shrink.push(find.folder.clone());
+        }
+        finds.push(find);
+        Some(finds.len() - 1)
+    }
+
+    /// `12 runs, 9 of 11 situations, 1 find`.
+    pub fn status(&self) -> String {
+        let (reached, missed) = (self.hunt.counts.reached().count(), self.hunt.counts.missed().count());
+        let examining = if self.examined.is_empty() { "" } else { ", reproducing" };
+        format!(
+            "{}, {reached} of {} situations, {}{examining}",
+            plural(self.hunt.counts.runs(), "run"),
+            reached + missed,
+            count(self.hunt.finds.len(), "find")
+        )
+    }
+
+    /// The record, with the verdict and the checkpoint if the hunt ended now.
+    pub fn record(&self, elapsed: Duration) -> Hunt {
+        let mut checkpoint = self.checkpoint.clone();
+        checkpoint.open_runs.extend(self.under_way.keys());
+        checkpoint.open_runs.sort_unstable();
+        let oldest = self.under_way.values().min();
+        checkpoint.lost += oldest.map_or(0, |start| to_nanos(elapsed.saturating_sub(*start)));
+        let mut hunt =
+            Hunt { duration: to_nanos(elapsed), checkpoint: Some(checkpoint), ..self.hunt.clone() };
+        hunt.counts.crash_points = self.crash_points.counts();
+        hunt.runs.sort_by_key(|run| run.number);
+        judge_hunt(&mut hunt);
+        hunt
+    }
+}
+
+impl Ended<'_> {
+    fn has_judged_only_safety(&self) -> bool {
+        self.verdict.outcome == Outcome::Inconclusive && self.exploration.has_judged_safety
+    }
+
+    fn has_verdict(&self) -> bool {
+        is_decided(self.verdict.outcome) || self.has_judged_only_safety()
+    }
+
+    /// The counters of this one run. What it has reached only counts if it says something about the store.
+    fn counts(&self, hunt: &Hunt) -> HuntCounts {
+        let exploration = self.exploration;
+        let generator = Generator::new(hunt.generator.into());
+        let reached = hunt.counts.situations.iter().filter_map(|situation| {
+            let count = *exploration.situations.get(situation.name.as_str())?;
+            Some(SituationCount { count, runs: count.min(1), ..situation.clone() })
+        });
+        let no_states = exploration.crash_states.as_ref().filter(|states| states.tried == 0);
+        let no_states = no_states.and_then(|states| Some(("crash states".to_owned(), states.shortcoming()?)));
+        HuntCounts {
+            outcomes: [(self.verdict.outcome, 1)].into(),
+            proven_faults: Some(exploration.proven_faults * u64::from(self.has_verdict())),
+            unconfirmed: (self.confirmation == Confirmation::Missing).into(),
+            safety_only: self.has_judged_only_safety().into(),
+            times: if self.confirmation == Confirmation::OfEarlierRun {
+                HuntTimes::default()
+            } else {
+                self.times
+            },
+            crash_states: exploration.crash_states.as_ref().map_or(0, |states| states.tried),
+            episodes: exploration.episodes,
+            acknowledged: exploration.acknowledged,
+            failover_times: exploration.failover_time.map(|time| (to_nanos(time), to_nanos(time))),
+            situations: reached.filter(|_| self.has_verdict()).collect(),
+            cells: if self.has_verdict() { exploration.cells.clone() } else { Cells::default() },
+            exclusions: BTreeMap::from_iter(generator.exclusions(self.scenario).into_iter().chain(no_states)),
+            ..HuntCounts::default()
+        }
+    }
+
+    fn listed(&self, is_kept: bool) -> HuntRun {
+        HuntRun {
+            number: self.number,
+            shard: None,
+            seed: self.seed,
+            nodes: self.scenario.cluster.nodes.value,
+            with: self.scenario.cluster.shown_settings(),
+            failover_time: self.exploration.failover_time.map(to_nanos),
+            episodes: self.exploration.episodes,
+            acknowledged: self.exploration.acknowledged,
+            outcome: self.verdict.outcome,
+            allowed_anomaly: self.verdict.is_allowed_anomaly(),
+            reason: headline(self.verdict),
+            folder: is_kept.then(|| self.folder.to_owned()),
+        }
+    }
+
+    /// The finds of the failed crash states that have not decided the verdict.
+    fn finds_of_states(&self) -> Vec<Find> {
+        let (Some(states), Some(first)) = (&self.exploration.crash_states, self.find()) else {
+            return Vec::new();
+        };
+        let undecisive =
+            states.worst().filter(|state| state.is_repeated && first.check != CheckName::CrashStates);
+        let finds = undecisive.into_iter().chain(states.further_failures()).map(|state| Find {
+            outcome: if state.is_loss() { Outcome::Violation } else { Outcome::Liveness },
+            check: CheckName::CrashStates.to_string(),
+            pattern: Some(state.origin.files.clone()),
+            reason: state.headline(),
+            reproduction: Reproduction::NotTried { why: NotShrunk::CrashState },
+            avoidable_wait: None,
+            fast_clock: None,
+            ..first.clone()
+        });
+        finds.collect()
+    }
+
+    /// The find that this run would be the first of, if it has one.
+    fn find(&self) -> Option<Find> {
+        let verdict = self.verdict;
+        let symptom = Symptom::of(verdict);
+        let (check, pattern) = if symptom.is_violation() {
+            let episode = self.exploration.suspect.and_then(|index| self.scenario.episodes.get(index));
+            (
+                symptom.checks.first()?,
+                match self
+                    .exploration
+                    .crash_states
+                    .as_ref()
+                    .and_then(|states| states.worst())
+                    .filter(|_| symptom.is_of_crash_state())
+                {
+                    Some(state) => Some(state.origin.files.clone()),
+                    None => episode.map(|episode| episode.name.value.clone()),
+                },
+            )
+        } else {
+            let mut excused = verdict.checks.iter().filter(|check| check.status == CheckStatus::NotPromised);
+            let check = excused.find(|check| check.name != CheckName::Online);
+            (&check.filter(|_| verdict.is_allowed_anomaly())?.name, None)
+        };
+        let file = self.scenario.cluster.target.user_file();
+        let lacks_deadline = file.is_some_and(|file| file.recovers_within.is_none());
+        Some(Find {
+            outcome: verdict.outcome,
+            check: check.clone(),
+            pattern,
+            reason: headline(verdict),
+            runs: 1,
+            after: to_nanos(self.after),
+            folder: self.folder.to_owned(),
+            reproduction: Reproduction::NotTried {
+                why: if symptom.is_violation() && symptom.is_of_crash_state() {
+                    NotShrunk::CrashState
+                } else if symptom.is_violation() {
+                    NotShrunk::Pending
+                } else {
+                    NotShrunk::Allowed
+                },
+            },
+            avoidable_wait: self.exploration.long_wait.filter(|_| lacks_deadline),
+            // No timing decides a crash state.
+            fast_clock: self.scenario.fast_clock().filter(|_| !symptom.is_of_crash_state()).map(|rate| {
+                FastClockFind { rate, has_crash: self.exploration.has_crash, ..FastClockFind::default() }
+            }),
+            shards: Vec::new(),
+        })
+    }
+}
+
+/// Whether a find accuses the store. A deadline that was missed only on a fast clock does not.
+pub fn accuses(find: &Find) -> bool {
+    find.standing() >= Outcome::Liveness
+}
+
+/// Whether a violation is known only from a fast clock, and no try on the real one has had a verdict.
+fn is_untried(find: &Find) -> bool {
+    let has_no_tries = find.fast_clock.as_ref().is_some_and(|fast| fast.tries == 0);
+    find.outcome != Outcome::Pass && find.needs_fast_clock() && has_no_tries
+}
+
+/// Whether the same check has failed in the same way, in whichever episodes.
+fn have_same_check(one: &Find, other: &Find) -> bool {
+    one.outcome == other.outcome && one.check == other.check
+}
+
+pub fn headline(verdict: &Verdict) -> String {
+    verdict.reason.lines().next().unwrap_or_default().to_owned()
+}

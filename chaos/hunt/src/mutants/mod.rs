@@ -1,0 +1,25 @@
+//! Mutation testing of the suite: bugs from real systems are planted in the store, one at a time, and the suite has to find them.
+//!
+//! ```text
+//!  card ──► planted bug ──┬─► simulator ──┬─► episodes ──► the first run that finds it, for each level of evidence
+//!                         │               ├─► the scenario designed to find it ──┬─► detection rate,
+//!                         │               └─► the random mix ────────────────────┘    time and operations until detection
+//!                         └─► processes ────► episodes, for a few bugs
+//! ```
+//!
+//! Only the checks of ordinary runs count, and none of them knows which bug is planted. Runs of the correct store, and of correct changes
+//! to it, measure the rate of false alarms.
+
+mod card;
+mod levels;
+mod results;
+mod score;
+mod table;
+
+pub use card::CardFlags;
+pub use card::{Card, Class, cards};
+pub use levels::{LevelBench, LevelScore, Limits};
+pub use results::{ProcessRuns, Results};
+pub use score::{Bench, Ended, Task};
+pub use table::page;
+pub use table::table;

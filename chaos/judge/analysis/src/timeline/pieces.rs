@@ -1,0 +1,163 @@
+//! Cuts the operations of any workload into the pieces between rollbacks.
+//!
+//! A piece has the operations that certainly got their answers from the same side of every rollback. One that may have got it from either
+//! side is in no piece: its answer is not checked, and its write may be in both.
+
+use std::collections::HashMap;
+
+use record::Nanos;
+
+use super::Rollback;
+use super::rollbacks::Side;
+use crate::{Period, seconds};
+
+/// Where and when an operation was answered.
+#[derive(Debug, Clone, Copy)]
+pub struct Span<'a> {
+    pub node: Option<&'a str>,
+    pub from: Nanos,
+    /// When its client stopped waiting.
+    pub until: Nanos,
+    /// Whether it reads the final state. A run waits for the end of every rollback before that.
+    pub is_final: bool,
+}
+
+impl Span<'_> {
+    pub fn period(self) -> Period {
+        let Span { from, until, .. } = self;
+        Period { from, until }
+    }
+}
+
+/// The pieces of a history. Operations are named by their positions in it.
+pub struct Pieces<'a> {
+    rollbacks: &'a [&'a Rollback<'a>],
+    spans: Vec<Span<'a>>,
+    /// The sides of the operations of each group, one for each rollback.
+    groups: Vec<Vec<Side>>,
+    group_of: Vec<usize>,
+}
+
+/// One piece, and what it has to know of the writes outside it.
+pub struct Piece<'a> {
+    pieces: &'a Pieces<'a>,
+    own: usize,
+    /// Whether the piece has final reads.
+    pub is_final: bool,
+    /// By group.
+    relations: Vec<Relation>,
+}
+
+/// How the writes of a group stand to a piece.
+struct Relation {
+    /// The piece has those that were acknowledged before this time.
+    kept_until: Nanos,
+    /// When the last write began that the piece has seen, if it begins with one state of the group for all keys.
+    survivor: Option<Nanos>,
+    /// Those that were acknowledged before this time precede the piece.
+    earlier_until: Nanos,
+}
+
+/// What an acknowledged write is to a piece.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    Own,
+    /// It is in the state that the piece begins with.
+    Kept,
+    /// It is in that state, or lost.
+    Earlier,
+    /// It may take effect during the piece, or never.
+    Uncertain,
+}
+
+impl<'a> Pieces<'a> {
+    pub fn new(rollbacks: &'a [&'a Rollback<'a>], spans: Vec<Span<'a>>) -> Pieces<'a> {
+        let (mut groups, mut numbers) = (Vec::new(), HashMap::new());
+        let group_of = spans.iter().map(|span| {
+            let sides: Vec<Side> = rollbacks.iter().map(|rollback| rollback.side(*span)).collect();
+            *numbers.entry(sides).or_insert_with_key(|sides| {
+                groups.push(sides.clone());
+                groups.len() - 1
+            })
+        });
+        let group_of = group_of.collect();
+        Pieces { rollbacks, spans, groups, group_of }
+    }
+
+    /// The pieces, in order of their first operations.
+    pub fn iter(&self) -> impl Iterator<Item = Piece<'_>> {
+        let certain = (0..self.groups.len()).filter(|group| !self.groups[*group].contains(&Side::Either));
+        certain.map(|own| {
+            let mut spans = self.spans.iter().zip(&self.group_of);
+            let is_final = spans.any(|(span, group)| *group == own && span.is_final);
+            let relations = self.groups.iter().map(|other| self.relation(&self.groups[own], other, is_final));
+            Piece { pieces: self, own, is_final, relations: relations.collect() }
+        })
+    }
+
+    fn relation(&self, own: &[Side], other: &[Side], is_final: bool) -> Relation {
+        let mut relation = Relation {
+            kept_until: Nanos::MAX,
+            earlier_until: Nanos::MAX,
+            survivor: (!other.contains(&Side::Either)).then_some(0),
+        };
+        let sides = self.rollbacks.iter().zip(own.iter().zip(other));
+        for (rollback, (own, _)) in sides.filter(|(_, (own, other))| own != other) {
+            let (kept_until, earlier_until) = match own {
+                Side::New => (rollback.keeps_until, rollback.period.from),
+                // The final reads have every write that no rollback may lose, whichever leader has acknowledged it.
+                _ if is_final && !rollback.is_loss() => (Nanos::MAX, 0),
+                _ => (0, 0),
+            };
+            relation.kept_until = relation.kept_until.min(kept_until);
+            relation.earlier_until = relation.earlier_until.min(earlier_until);
+            relation.survivor.take_if(|_| rollback.is_per_key);
+        }
+        relation
+    }
+}
+
+impl Relation {
+    /// When a write began that has survived, and so shows that one which was acknowledged at this time has too.
+    fn outlived_by(&self, acknowledged: Nanos) -> Option<Nanos> {
+        let is_open = (self.kept_until..self.earlier_until).contains(&acknowledged);
+        self.survivor.filter(|began| is_open && acknowledged < *began)
+    }
+}
+
+impl Piece<'_> {
+    pub fn has(&self, operation: usize) -> bool {
+        self.pieces.group_of[operation] == self.own
+    }
+
+    /// Notes that the piece has seen this acknowledged write. It then has the writes that were acknowledged before that one began, too.
+    pub fn note_survivor(&mut self, write: usize) {
+        let relation = &mut self.relations[self.pieces.group_of[write]];
+        relation.survivor = relation.survivor.map(|last| last.max(self.pieces.spans[write].from));
+    }
+
+    /// The end of a proof with a write that was acknowledged at this time, if only a later write shows that no rollback has lost it.
+    pub fn why_kept(&self, acknowledged: Nanos) -> Option<String> {
+        let mut writes = self.pieces.spans.iter().zip(&self.pieces.group_of);
+        let (_, group) = writes.find(|(span, _)| span.until == acknowledged)?;
+        let began = self.relations[*group].outlived_by(acknowledged)?;
+        Some(format!(
+            "; no rollback explains that, since a later write has survived, which began at {}",
+            seconds(began)
+        ))
+    }
+
+    pub fn place(&self, write: usize) -> Place {
+        let relation = &self.relations[self.pieces.group_of[write]];
+        match self.pieces.spans[write].until {
+            _ if self.has(write) => Place::Own,
+            acknowledged
+                if acknowledged < relation.kept_until || relation.outlived_by(acknowledged).is_some() =>
+            {
+                Place::Kept
+            }
+            acknowledged if acknowledged < relation.earlier_until => Place::Earlier,
+            _ => Place::Uncertain,
+        }
+    }
+}

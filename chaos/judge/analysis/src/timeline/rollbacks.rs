@@ -1,0 +1,385 @@
+//! Finds the failovers and crashes at which the manual of a store allows it to go back to an earlier state.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use record::{Nanos, NodeSample, Role};
+use stores::store::{Allowance, Allows, Crashed, Ending, Guarantees};
+
+use super::{Absence, CATCH_UP, Cause, MARGIN, SECOND, Span, Timeline};
+use crate::replication::Leadership;
+use crate::{Period, seconds};
+
+/// A node may still answer as the leader for this long after a sample has shown it in another role.
+const DEMOTION: Nanos = SECOND / 2;
+
+/// A place at which a history is cut.
+#[derive(Debug)]
+pub struct Rollback<'a> {
+    pub allowance: Allowance,
+    /// The fault or the failover; `None` if the store needs none.
+    pub cause: Option<String>,
+    /// When its fault began, or else the rollback itself.
+    pub(super) caused_at: Nanos,
+    /// From when on clients can see the new state, and until when the old one.
+    pub period: Period,
+    /// The writes that were acknowledged before this time survive.
+    pub keeps_until: Nanos,
+    /// What the run does not show, if the rollback rests on an assumption.
+    pub(super) doubt: Option<String>,
+    /// Whether each key may go back to a moment of its own.
+    pub(super) is_per_key: bool,
+    /// Whether the old state goes on after the period, since the old leader was seen to outlast the new one.
+    is_undone: bool,
+    /// The leaders with the old state, and the one with the new state.
+    old: Vec<Tenure<'a>>,
+    new: Option<Tenure<'a>>,
+}
+
+/// A node, and a period throughout which it has led.
+type Tenure<'a> = (&'a str, Period);
+
+/// The state from which an operation got its answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Side {
+    Old,
+    New,
+    Either,
+}
+
+impl<'a> Rollback<'a> {
+    fn new(allowance: Allowance, cause: Option<String>, from: Nanos, until: Nanos) -> Rollback<'a> {
+        Rollback {
+            allowance,
+            cause,
+            caused_at: from,
+            period: Period { from, until },
+            keeps_until: if allowance.allows.is_loss() { 0 } else { Nanos::MAX },
+            doubt: None,
+            is_per_key: false,
+            is_undone: false,
+            old: Vec::new(),
+            new: None,
+        }
+    }
+
+    /// Whether acknowledged writes may be lost. Otherwise only unacknowledged ones may, and the old leader may answer stale reads.
+    pub fn is_loss(&self) -> bool {
+        self.allowance.allows.is_loss()
+    }
+
+    pub(super) fn side(&self, span: Span<'_>) -> Side {
+        let has_answered = |(node, led): &Tenure<'_>| {
+            span.node == Some(*node) && led.from <= span.from && span.until <= led.until
+        };
+        if self.old.iter().any(has_answered) || span.until < self.period.from {
+            Side::Old
+        } else if self.new.iter().any(has_answered) {
+            Side::New
+        } else if span.from <= self.period.until && !span.is_final {
+            Side::Either
+        } else if self.is_undone {
+            Side::Old
+        } else {
+            Side::New
+        }
+    }
+
+    /// Whether this rollback may have hidden the `earlier` operation from the `later` one.
+    pub fn separates(&self, earlier: Span<'_>, later: Span<'_>) -> bool {
+        match (self.side(earlier), self.side(later)) {
+            (Side::Old, Side::Old) | (Side::New, Side::New) => false,
+            (_, Side::New) if self.is_loss() => earlier.until >= self.keeps_until,
+            _ => true,
+        }
+    }
+
+    /// Whether it separates any two operations of a proof.
+    pub(crate) fn divides(&self, proof: &[Span<'_>]) -> bool {
+        let mut pairs = proof.iter().flat_map(|one| proof.iter().map(move |other| (*one, *other)));
+        pairs.any(|(one, other)| one.from <= other.from && self.separates(one, other))
+    }
+}
+
+/// The rollbacks that these guarantees allow in a run.
+pub(super) fn find<'a>(
+    timeline: &Timeline<'a>,
+    absences: &[Absence<'a>],
+    guarantees: &Guarantees,
+) -> Vec<Rollback<'a>> {
+    let finder = Finder { timeline, absences };
+    let mut all = Vec::new();
+    for &allowance in &guarantees.allowances {
+        let found = match allowance.allows {
+            Allows::StaleReads | Allows::LostUpdates => Vec::new(),
+            Allows::Divergence => vec![Rollback::new(allowance, None, 0, Nanos::MAX)],
+            Allows::LossInOutage => finder.outages(allowance),
+            Allows::LossInFailover | Allows::StaleReadsInFailover => finder.failovers(allowance),
+            Allows::LossInCrash { after, of, age } => finder.crashes(allowance, after, of, age),
+        };
+        all.extend(
+            found.into_iter().map(|rollback| Rollback {
+                is_per_key: rollback.is_per_key || timeline.has_shards,
+                ..rollback
+            }),
+        );
+    }
+    all
+}
+
+fn tenure<'a>(leadership: &Leadership<'a>) -> Tenure<'a> {
+    let (from, until) = (leadership.from, leadership.certain_until);
+    (leadership.node, Period { from, until })
+}
+
+struct Finder<'t, 'a> {
+    timeline: &'t Timeline<'a>,
+    absences: &'t [Absence<'a>],
+}
+
+impl<'t, 'a> Finder<'t, 'a> {
+    /// Without roles, any absence may have led to a failover.
+    fn outages(&self, allowance: Allowance) -> Vec<Rollback<'a>> {
+        let causes = self.absences.iter().map(|absence| absence.cause);
+        let rollbacks = causes.map(|cause| {
+            let until = cause.healed().saturating_add(CATCH_UP);
+            Rollback::new(allowance, Some(cause.named()), cause.window.injecting, until)
+        });
+        rollbacks.collect()
+    }
+
+    /// A rollback for each node that began to lead after or beside others, and one if no node was seen to take over in the end.
+    fn failovers(&self, allowance: Allowance) -> Vec<Rollback<'a>> {
+        let all = &self.timeline.replication.leaderships;
+        let seen = all.iter().enumerate().filter_map(|(number, new)| {
+            let earlier = &all[..number];
+            let last_end = earlier.iter().map(|old| old.until).max()?.min(new.from);
+            // A node that leads again may have copied any leader that began since it last did.
+            let own = earlier.iter().rfind(|old| old.node == new.node);
+            let is_replaced = |old: &&Leadership<'_>| {
+                old.node != new.node && (old.until >= last_end || own.is_some_and(|own| own.from < old.from))
+            };
+            let old = earlier.iter().filter(is_replaced).max_by_key(|old| old.until)?;
+            Some(self.failover(allowance, earlier, old, new))
+        });
+        let last = all.iter().max_by_key(|leadership| leadership.until);
+        let unseen = last.filter(|last| last.until < Nanos::MAX).map(|last| Rollback {
+            doubt: Some(format!(
+                "a failover would allow that, and the run does not show which node led after {} from {} on",
+                last.node,
+                seconds(last.until)
+            )),
+            ..Rollback::new(allowance, None, last.certain_until, Nanos::MAX)
+        });
+        seen.chain(unseen).chain(self.moves(allowance)).collect()
+    }
+
+    /// A rollback for each time that one address led to another leader than before.
+    fn moves(&self, allowance: Allowance) -> Vec<Rollback<'a>> {
+        let (mut last, mut all) = (None::<&NodeSample>, Vec::new());
+        let samples = self.timeline.samples.iter().filter(|_| self.timeline.has_moving_addresses);
+        for new in samples.filter(|sample| sample.role == Role::Leader) {
+            let Some(old) =
+                last.replace(new).filter(|old| old.node == new.node && old.incarnation != new.incarnation)
+            else {
+                continue;
+            };
+            let fault =
+                self.absences.iter().map(|absence| absence.cause).rfind(|cause| cause.begins() <= new.time);
+            let after = fault.map(|cause| format!(", after {}", cause.named())).unwrap_or_default();
+            let cause =
+                format!("the failover behind the address of {} at {}{after}", new.node, seconds(new.time));
+            // The observer and the clients each keep their connections to the old leader for a while.
+            let (from, until) = (old.time.saturating_sub(MARGIN + DEMOTION), new.time + CATCH_UP);
+            all.push(Rollback {
+                caused_at: fault.map_or(from, Cause::begins),
+                ..Rollback::new(allowance, Some(cause), from, until)
+            });
+        }
+        all
+    }
+
+    /// The rollback from `old`, which is one of the `earlier` leaders, to `new`.
+    fn failover(
+        &self,
+        allowance: Allowance,
+        earlier: &[Leadership<'a>],
+        old: &Leadership<'a>,
+        new: &Leadership<'a>,
+    ) -> Rollback<'a> {
+        let from = old.certain_until.min(new.began_after);
+        let until =
+            if old.until > new.from { old.until.min(new.until).saturating_add(DEMOTION) } else { new.from };
+        let faults = self.absences.iter().filter(|absence| {
+            let cause = absence.cause;
+            cause.begins() <= new.from
+                && absence.until >= from
+                && (cause.hits(old.node) || cause.hits(new.node))
+        });
+        let fault = faults.max_by_key(|absence| (absence.cause.hits(old.node), absence.cause.begins()));
+        let after = fault.map(|absence| format!(", after {}", absence.cause.named()));
+        let cause = format!(
+            "the failover from {} to {} at {}{}",
+            old.node,
+            new.node,
+            seconds(new.from),
+            after.unwrap_or_default()
+        );
+        let mut rollback = Rollback {
+            caused_at: fault.map_or(new.from, |absence| absence.cause.begins()),
+            is_undone: old.last_seen > new.until,
+            old: earlier.iter().map(tenure).collect(),
+            ..Rollback::new(allowance, Some(cause), from, until)
+        };
+        // A leader that gives way again may be a former one that has returned with an old state.
+        if rollback.is_loss() || !rollback.is_undone {
+            rollback.new = Some(tenure(new));
+        }
+        if rollback.is_loss() && !rollback.is_undone {
+            let replication = &self.timeline.replication;
+            let copied = earlier.iter().filter_map(|one| replication.copied_until(one, new)).max();
+            rollback.keeps_until = copied.unwrap_or(0).saturating_sub(MARGIN);
+        }
+        rollback
+    }
+
+    fn crashes(
+        &self,
+        allowance: Allowance,
+        after: Ending,
+        of: Crashed,
+        age: Option<Duration>,
+    ) -> Vec<Rollback<'a>> {
+        let (absences, replicas) = (self.absences.iter(), self.timeline.replicas.len());
+        let needed = match of {
+            Crashed::Any => 1,
+            Crashed::Majority => replicas / 2 + 1,
+            Crashed::All => replicas,
+            Crashed::Leader => {
+                let crashes = absences.map(|absence| absence.cause);
+                return crashes
+                    .filter(|cause| after.includes(cause.effect))
+                    .flat_map(|crash| self.leaders_after(allowance, crash, age))
+                    .collect();
+            }
+        };
+        let rollbacks =
+            absences.filter_map(|last| self.crash_of_several(allowance, last, after, needed, age));
+        rollbacks.collect()
+    }
+
+    /// The rollback if `needed` replicas lack writes from the beginning of the `last` absence on: some have ended in this way, and other
+    /// faults have kept the writes from the others. Later faults do not count.
+    fn crash_of_several(
+        &self,
+        allowance: Allowance,
+        last: &'t Absence<'a>,
+        ending: Ending,
+        needed: usize,
+        age: Option<Duration>,
+    ) -> Option<Rollback<'a>> {
+        let (from, replicas) = (last.cause.begins(), self.timeline.replicas);
+        let hit = |absences: &[&Absence<'_>]| {
+            let is_hit = |node: &&String| absences.iter().any(|absence| absence.cause.hits(node));
+            replicas.iter().filter(is_hit).count()
+        };
+        let those = |is_meant: &dyn Fn(&Absence<'a>) -> bool| -> Vec<&'t Absence<'a>> {
+            let away = self.absences.iter().filter(|one| one.covers(from) && hit(&[*one]) > 0);
+            away.filter(|one| is_meant(one)).collect()
+        };
+        let is_crash = |absence: &Absence<'_>| ending.includes(absence.cause.effect);
+        let suffice = |away: &[&Absence<'_>]| hit(away) >= needed && away.iter().any(|one| is_crash(one));
+        let (away, crashed) = (those(&|_| true), those(&is_crash));
+        let adds_nothing = !is_crash(last) && suffice(&those(&|one| !std::ptr::eq(one, last)));
+        if hit(&[last]) == 0 || !suffice(&away) || adds_nothing {
+            return None;
+        }
+        // A node that has not crashed lacks only the writes since its fault began.
+        let lacks_from = |absence: &Absence<'_>| match absence.cause.window.injecting {
+            _ if is_crash(absence) => 0,
+            began => began.saturating_sub(MARGIN),
+        };
+        let mut bounds = Vec::from_iter(away.iter().map(|one| lacks_from(one)));
+        bounds.sort_unstable();
+        let (lacks_since, lacking) = bounds
+            .into_iter()
+            .map(|bound| (bound, those(&|one| lacks_from(one) <= bound)))
+            .find(|(_, lacking)| suffice(lacking))?;
+        let until = lacking.iter().map(|one| one.cause.healed()).max()?;
+        let unsynced_since = crashed.iter().map(|one| self.unsynced_since(one.cause, age)).min()?;
+        let crash = crashed.iter().max_by_key(|one| one.cause.begins())?;
+        let doubt = format!(
+            "that is allowed only if a node had not caught up when the next one went down, which the run does not show. Leave more \
+             than {} between the faults",
+            seconds(CATCH_UP)
+        );
+        Some(Rollback {
+            keeps_until: lacks_since.max(unsynced_since),
+            doubt: (!suffice(&those(&|one| one.certain_until >= from))).then_some(doubt),
+            is_per_key: crashed.iter().any(|one| loses_in_any_order(one.cause)),
+            ..Rollback::new(allowance, Some(crash.cause.named()), from, until.max(from))
+        })
+    }
+
+    /// A rollback for each time that a target of a crash began to lead before it had caught up with another leader.
+    fn leaders_after(
+        &self,
+        allowance: Allowance,
+        crash: Cause<'a>,
+        age: Option<Duration>,
+    ) -> Vec<Rollback<'a>> {
+        let (replication, restart) = (&self.timeline.replication, crash.window.healing.unwrap_or(Nanos::MAX));
+        let mut rollbacks = Vec::new();
+        for node in &crash.window.targets {
+            let caught_up = if replication.has_indexes() {
+                replication.caught_up(node, crash.healed()).unwrap_or(Nanos::MAX)
+            } else {
+                crash.healed().saturating_add(CATCH_UP)
+            };
+            let (own, others): (Vec<_>, Vec<_>) =
+                replication.leaderships.iter().partition(|one| one.node == node);
+            for leader in own.into_iter().filter(|one| (restart..=caught_up).contains(&one.from)) {
+                let mut rollback = Rollback {
+                    keeps_until: self.unsynced_since(crash, age),
+                    is_per_key: loses_in_any_order(crash),
+                    new: Some(tenure(leader)),
+                    ..Rollback::new(
+                        allowance,
+                        Some(crash.named()),
+                        restart.max(leader.began_after),
+                        leader.from,
+                    )
+                };
+                if replication.prevails(leader) {
+                    // From then on, the node lacks nothing that the cluster has.
+                    rollbacks.push(rollback);
+                    break;
+                }
+                (rollback.is_undone, rollback.period.until) = (true, leader.until.saturating_add(DEMOTION));
+                rollback.old = others.iter().map(|other| tenure(other)).collect();
+                rollbacks.push(rollback);
+            }
+        }
+        rollbacks
+    }
+
+    /// Since when the targets of a crash may not have synced, if they do so within `age` while they can.
+    fn unsynced_since(&self, crash: Cause<'_>, age: Option<Duration>) -> Nanos {
+        let Some(age) = age else { return 0 };
+        let (age, crashed) = (age.as_nanos() as Nanos + MARGIN, crash.window.injecting);
+        let hits_target = |fault: &Cause<'_>| fault.window.targets.iter().any(|node| crash.hits(node));
+        let blocks = |fault: &Cause<'_>| fault.effect.blocks_syncs || fault.effect.alters_files();
+        let causes = self.absences.iter().map(|absence| absence.cause);
+        let earlier = causes.filter(|fault| fault.window.injecting < crashed);
+        let mut blocking: Vec<Cause<'_>> = earlier.filter(blocks).filter(hits_target).collect();
+        blocking.sort_by_key(|fault| Reverse(fault.window.injecting));
+        blocking.into_iter().fold(crashed.saturating_sub(age), |from, fault| {
+            if fault.healed() >= from { fault.window.injecting.saturating_sub(age) } else { from }
+        })
+    }
+}
+
+/// Whether a crash has dropped unsynced data, which a disk writes in any order.
+fn loses_in_any_order(crash: Cause<'_>) -> bool {
+    Ending::PowerLoss.includes(crash.effect)
+}

@@ -1,0 +1,133 @@
+//! A run folder without all facts: one of an earlier release, of a run that was killed, or with a truncated file. Its histories are judged,
+//! and the other checks are copied from its verdict.
+
+use analysis::history::{Demanded, is_violation};
+use analysis::timeline::Judged;
+use record::effects::FaultEffect;
+use record::{Anomaly, Check, CheckName, CheckStatus, Outcome, Verdict};
+use scenario::{Demands, workloads};
+use stores::store::Allows;
+
+use super::{Judgement, Run, limit_checks};
+
+/// What stands in for the facts that a folder lacks.
+#[derive(Default)]
+pub struct Incomplete {
+    /// The verdict of the run; absent unless the folder is that of a run of `chaos`.
+    pub(super) verdict: Option<Verdict>,
+    pub(super) anomalies: Vec<Anomaly>,
+    /// What the faults did, according to the timeline.
+    pub(super) effects: Vec<FaultEffect>,
+    /// The checks of histories that need a missing fact too.
+    pub(super) unfounded: Vec<CheckName>,
+    /// The files that are missing or truncated.
+    pub(super) cut_files: Vec<&'static str>,
+}
+
+impl Incomplete {
+    fn recorded_checks(&self) -> &[Check] {
+        self.verdict.as_ref().map_or(&[], |verdict| &verdict.checks)
+    }
+
+    /// The judgement of these checks, and of copies of the others. Its second line names the copies.
+    pub fn conclude(
+        &self,
+        mut checks: Vec<Check>,
+        mut anomalies: Vec<Anomaly>,
+        coverage: Option<String>,
+        demands: &Demands,
+    ) -> Judgement {
+        let is_founded = |check: &String| self.unfounded.iter().all(|name| *check != *name);
+        checks.retain(|check| is_founded(&check.name));
+        anomalies.retain(|anomaly| anomaly.checks.is_empty() || anomaly.checks.iter().any(is_founded));
+        let copied = self.copy_missing(&mut checks, &mut anomalies, demands);
+        checks.extend(self.cut_files.iter().map(|file| {
+            CheckName::Complete.check(CheckStatus::Inconclusive, format!("{file} is missing or truncated"))
+        }));
+        limit_checks(&mut checks, &mut anomalies, demands.evidence());
+        let mut judgement = Judgement::new(checks, anomalies, coverage);
+        let Some(recorded) = &self.verdict else {
+            return judgement;
+        };
+        let verdict = &mut judgement.verdict;
+        // A run that ended without further checks never got to them.
+        let is_unfinished =
+            copied.is_empty() || matches!(recorded.outcome, Outcome::Error | Outcome::Interrupted);
+        // The errors of the run may explain why the store did not recover.
+        let is_excused = (recorded.outcome, verdict.outcome) == (Outcome::Error, Outcome::Liveness);
+        if is_excused || (is_unfinished && recorded.outcome > verdict.outcome) {
+            (verdict.outcome, verdict.reason) = (recorded.outcome, recorded.reason.clone());
+        }
+        if !copied.is_empty() {
+            let note = format!(
+                "\ncopied from verdict.json, because the folder lacks the facts to judge them: {}",
+                copied.join(", ")
+            );
+            verdict.reason.insert_str(verdict.reason.find('\n').unwrap_or(verdict.reason.len()), &note);
+        }
+        judgement
+    }
+
+    /// Adds the recorded checks that are not among `checks`, and holds their anomalies to the present demands. Returns their names.
+    fn copy_missing(
+        &self,
+        checks: &mut Vec<Check>,
+        anomalies: &mut Vec<Anomaly>,
+        demands: &Demands,
+    ) -> Vec<&str> {
+        let is_missing = |check: &&Check| checks.iter().all(|judged| judged.name != check.name);
+        let missing: Vec<&Check> = self.recorded_checks().iter().filter(is_missing).collect();
+        for &recorded in &missing {
+            let mut check = Check { detail: format!("as recorded: {}", recorded.detail), ..recorded.clone() };
+            let anomaly = self.anomalies.iter().find(|anomaly| anomaly.checks.first() == Some(&check.name));
+            if let Some((mut anomaly, name)) = anomaly.cloned().zip(CheckName::parse(&check.name))
+                && (name == CheckName::Converges || self.unfounded.contains(&name))
+                && name != CheckName::Integrity
+            {
+                let (demand, failure) = match name {
+                    CheckName::Converges => (demands.against(Allows::Divergence), CheckStatus::Violation),
+                    _ => (demands.source(name), workloads::failure(name).unwrap_or(CheckStatus::Violation)),
+                };
+                if anomaly.allowed && demand.is_some() {
+                    (anomaly.allowed, anomaly.demand, check.status) = (false, demand, failure);
+                }
+                anomalies.extend((check.status != CheckStatus::Liveness).then_some(anomaly));
+            }
+            checks.push(check);
+        }
+        anomalies.sort_by_key(|anomaly| anomaly.allowed);
+        missing.into_iter().map(|check| check.name.as_str()).collect()
+    }
+}
+
+/// A run that was killed has no timeline, so the causes of its anomalies are unknown.
+pub(super) fn doubt_without_timeline(run: Run<'_>, judged: &mut Judged) {
+    let guarantees = run.context.demands.tighten(run.context.guarantees);
+    if run.record.samples.is_empty() && guarantees.needs_causes(run.scenario.cuts_power()) {
+        judged.anomalies.clear();
+        for check in judged.checks.iter_mut().filter(|check| is_violation(check)) {
+            let why = "without a timeline, it is unknown whether the manual allows this";
+            (check.status, check.detail) = (CheckStatus::Inconclusive, format!("{why}: {}", check.detail));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_that_the_run_has_excused_stays_excused() {
+        let outage = CheckName::RecoversWithin.check(CheckStatus::Liveness, "no write for 9 s".to_owned());
+        for outcome in [Outcome::Liveness, Outcome::Error] {
+            let verdict = Some(Verdict {
+                outcome,
+                reason: "as printed by the run".to_owned(),
+                checks: vec![outage.clone()],
+            });
+            let incomplete = Incomplete { verdict, ..Incomplete::default() };
+            let judgement = incomplete.conclude(Vec::new(), Vec::new(), None, &Demands::default());
+            assert_eq!(judgement.verdict.outcome, outcome);
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! The check `crash_states`.
+
+use std::collections::BTreeSet;
+
+use record::format::{count, plural};
+use record::{Check, CheckName, CheckStatus};
+use scenario::testbed::UNSEEN_ADVICE;
+use serde::{Deserialize, Serialize};
+use tracer::Model;
+
+/// What the nodes have done on their crash states.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct TriedStates {
+    /// The number of states that the tracers have offered.
+    pub offered: u64,
+    pub tried: u64,
+    /// The number of moments that the tried states are from.
+    pub moments: u64,
+    /// The number of reads of acknowledged writes, in all states.
+    pub reads: u64,
+    /// The number of new crash points without states, for lack of space.
+    pub left_out: u64,
+    /// How long all that has taken.
+    pub time: record::Nanos,
+    pub demand: Demand,
+    pub purpose: Purpose,
+    /// Whether the store did not serve after the run, so that no state was tried.
+    #[serde(default)]
+    pub is_store_down: bool,
+    /// Which states were not tried, each with the reason.
+    pub skipped: BTreeSet<String>,
+    /// What the states may lack, or have too much of.
+    pub unseen: Vec<String>,
+    /// For each node whose states were not tried: how it has failed on its data without any loss.
+    pub failed_controls: Vec<String>,
+    /// One for each symptom and kind of file.
+    pub failures: Vec<FailedState>,
+    /// For a hunt: the classes of the tried states.
+    #[serde(skip)]
+    pub classes: BTreeSet<String>,
+}
+
+/// Who has asked for the states.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Purpose {
+    #[default]
+    Scenario,
+    /// The other checks of the run count even if no state can be tried.
+    Hunt,
+    /// Of one state that an earlier run has kept.
+    Replay,
+}
+
+/// What a node has to do on a state.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Demand {
+    /// It starts, and has every acknowledged write.
+    #[default]
+    Writes,
+    /// It starts: it is one of several nodes.
+    StartAlone,
+    /// It starts: its manual allows it to lose writes in a crash.
+    Start,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct FailedState {
+    pub origin: Origin,
+    pub symptom: StateSymptom,
+    /// Whether a second try has failed too.
+    pub is_repeated: bool,
+    /// The directory in which the state is kept.
+    pub directory: Option<String>,
+}
+
+/// Where a state comes from.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Origin {
+    pub node: String,
+    pub point: String,
+    /// The kind of the file at that point.
+    pub files: String,
+    pub is_first_start: bool,
+    pub model: Model,
+    /// The newest changes that the state lacks.
+    pub undone: Vec<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StateSymptom {
+    /// How the node has ended, or failed to serve.
+    NoStart(String),
+    /// Of so many keys that were read, these lacked an acknowledged write.
+    Lost { read: u64, keys: Vec<LostKey> },
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct LostKey {
+    pub key: String,
+    pub acknowledged: Option<String>,
+    pub found: Option<String>,
+}
+
+impl FailedState {
+    pub fn is_loss(&self) -> bool {
+        matches!(self.symptom, StateSymptom::Lost { .. })
+    }
+
+    pub fn headline(&self) -> String {
+        self.lines().swap_remove(0)
+    }
+
+    /// The headline, and what else is known.
+    fn lines(&self) -> Vec<String> {
+        let Origin { node, point, is_first_start, model, undone, .. } = &self.origin;
+        let cut =
+            format!("the power was cut {point}{}", if *is_first_start { " in its first start" } else { "" });
+        let mut lines = match &self.symptom {
+            StateSymptom::NoStart(how) => vec![format!("{node} does not start; {cut}"), how.clone()],
+            StateSymptom::Lost { read, keys } => {
+                let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "no value".to_owned());
+                let first = keys.first().map(|one| {
+                    format!("{} has {} instead of {}", one.key, shown(&one.found), shown(&one.acknowledged))
+                });
+                let lost =
+                    format!("{node} loses {} of {}; {cut}", keys.len(), plural(*read, "acknowledged write"));
+                [lost].into_iter().chain(first).collect()
+            }
+        };
+        lines.push(if undone.is_empty() {
+            "nothing was undone, so a kill there is enough".to_owned()
+        } else {
+            format!("undone in the {model} model: {}", undone.join(", "))
+        });
+        let command = |directory: &String| {
+            record::format::command(&["chaos".to_owned(), "replay".to_owned(), directory.clone()])
+        };
+        lines
+            .extend(self.directory.iter().map(|directory| format!("repeat it with: {}", command(directory))));
+        lines
+    }
+}
+
+impl TriedStates {
+    /// The failure that decides the check.
+    pub fn worst(&self) -> Option<&FailedState> {
+        self.failures.iter().min_by_key(|failure| (!failure.is_repeated, !failure.is_loss()))
+    }
+
+    /// The other failures that were repeated.
+    pub fn further_failures(&self) -> impl Iterator<Item = &FailedState> {
+        self.failures.iter().filter(|failure| {
+            failure.is_repeated && !self.worst().is_some_and(|worst| std::ptr::eq(worst, *failure))
+        })
+    }
+
+    fn is_optional(&self) -> bool {
+        self.is_store_down
+            || self.purpose == Purpose::Hunt
+            || (self.purpose == Purpose::Scenario && self.demand != Demand::Writes && self.unseen.is_empty())
+    }
+
+    /// Why the tries prove nothing, although none has failed.
+    pub fn shortcoming(&self) -> Option<String> {
+        Some(match self.failed_controls.first().filter(|_| self.tried == 0) {
+            _ if self.is_store_down => "the store did not serve after the run".to_owned(),
+            _ if !self.unseen.is_empty() => {
+                format!("no crash state has {}; {UNSEEN_ADVICE}", self.unseen.join(", "))
+            }
+            Some(how) if self.purpose == Purpose::Replay => {
+                format!(
+                    "the node fails even on the kept data without any loss, which may name the ports or paths of its run: {how}"
+                )
+            }
+            Some(how) if self.demand == Demand::StartAlone => {
+                format!("a node does not start without the others: {how}")
+            }
+            Some(how) => format!("the node fails even on its data without any loss: {how}"),
+            None if self.tried == 0 => "no node has changed a file in `{data}`".to_owned(),
+            None if self.demand == Demand::Writes && self.reads == 0 && self.purpose != Purpose::Replay => {
+                format!(
+                    "none of {} was from after an acknowledged write",
+                    plural(self.tried, "tried crash state")
+                )
+            }
+            None => return None,
+        })
+    }
+
+    pub(super) fn check(&self) -> Check {
+        let (status, detail) = match self.worst() {
+            Some(failure) if !failure.is_repeated => {
+                (CheckStatus::Inconclusive, format!("in one of two tries, {}", failure.headline()))
+            }
+            Some(failure) if failure.is_loss() => (CheckStatus::Violation, failure.headline()),
+            Some(failure) => (CheckStatus::Liveness, failure.headline()),
+            _ => match self.shortcoming() {
+                None => (CheckStatus::Pass, self.summary()),
+                Some(why) if self.tried == 0 && self.is_optional() => (CheckStatus::Skipped, why),
+                Some(why) => (CheckStatus::Inconclusive, why),
+            },
+        };
+        CheckName::CrashStates.check(status, detail)
+    }
+
+    /// What the reason of a verdict says about the states after its headline, which may be that of the worst failure.
+    pub(super) fn statements(&self, has_decided: bool) -> Vec<String> {
+        let failures = self.worst().into_iter().chain(self.further_failures()).enumerate();
+        let lines = failures.flat_map(|(index, failure)| {
+            let also = (index > 0 || !has_decided).then(|| format!("also: {}", failure.headline()));
+            also.into_iter().chain(failure.lines().into_iter().skip(1))
+        });
+        lines
+            .chain((self.check().status == CheckStatus::Pass).then(|| format!("note: {}", self.summary())))
+            .collect()
+    }
+
+    fn summary(&self) -> String {
+        let states = format!(
+            "{} of {} from {}",
+            self.tried,
+            plural(self.offered, "crash state"),
+            plural(self.moments, "moment")
+        );
+        let more = match self.demand {
+            Demand::Writes => format!(", and {} found each acknowledged write", plural(self.reads, "read")),
+            Demand::StartAlone => "; only a cluster of one node is asked for its writes".to_owned(),
+            Demand::Start => "; its manual allows it to lose writes".to_owned(),
+        };
+        let left_out = (self.left_out > 0)
+            .then(|| format!("{}, for lack of space", count(self.left_out, "further crash point")));
+        let controls = self
+            .failed_controls
+            .iter()
+            .map(|how| format!("those of a node that fails without any loss ({how})"));
+        let skipped =
+            Vec::from_iter(left_out.into_iter().chain(self.skipped.iter().cloned()).chain(controls))
+                .join(", and ");
+        format!(
+            "the store started on {states}{more}{}{skipped}",
+            if skipped.is_empty() { "" } else { "; left out: " }
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_states_of_a_store_that_no_longer_serves_are_named_as_not_checked() {
+        let check = |is_store_down| TriedStates { is_store_down, ..TriedStates::default() }.check();
+        assert_eq!(check(false).status, CheckStatus::Inconclusive);
+        assert_eq!(
+            check(true),
+            CheckName::CrashStates
+                .check(CheckStatus::Skipped, "the store did not serve after the run".to_owned())
+        );
+    }
+}

@@ -1,0 +1,229 @@
+//! What the faults of a record did: the timeline that the checks ask, and the recovery from each fault and its cost.
+
+use std::collections::{BTreeSet, HashSet};
+
+use analysis::cost::{Loss, Observed};
+use analysis::history::CheckContext;
+use analysis::recovery::{self, Leaders};
+use analysis::timeline::{Availability, Events, Layout, Skew, Span, Timeline};
+use analysis::writes::{AckedWrite, Writes};
+use record::cost::FaultCost;
+use record::{
+    CheckName, Event, EventKind, FaultWindow, Function, LoopKind, Measure, Nanos, NodeSample, Value,
+};
+use scenario::fault::{self, InjectedFault, PlannedFault, Process};
+use scenario::store::{Assumption, Guarantees};
+use scenario::testbed::{evidence_of, neutral_evidence};
+use scenario::{Scenario, Target};
+
+use super::{Judgement, Run, RunRecord, partitions, periods};
+
+/// Makes the timeline of a record, and lends it to `judge`. It also notes in each fault window what the fault has cost, which changes no
+/// later verdict of this record.
+pub(super) fn with_timeline<T>(
+    scenario: &Scenario,
+    record: &mut RunRecord,
+    judge: impl FnOnce(Run<'_>) -> T,
+) -> T {
+    let (guarantees, demands) = (&scenario.guarantees(&record.settings_in_force), &scenario.demands);
+    let replicas = &replicas(&scenario.with_keys(&record.nodes), guarantees, &record.samples);
+    let writes = &Writes::from_events(&record.events);
+    let availability = availability(scenario, record, guarantees, replicas, writes);
+    // Without the plan, the windows keep what the run has measured.
+    if record.incomplete.is_none() {
+        measure(scenario, record, &availability, writes);
+    }
+    let (faults, effects, samples) = (&record.windows, &record.effects(scenario), &record.samples);
+    let events = Events { faults, effects, samples, replicas };
+    let layout = match scenario.cluster.target.has_shards() {
+        true => Layout::Shards,
+        false if scenario.is_drill() => Layout::Addresses,
+        false => Layout::Replicas,
+    };
+    let mut timeline = Timeline::new(events, guarantees, demands, layout);
+    (timeline.availability, timeline.damage) = (availability, record.errors.damage.clone());
+    timeline.skews.extend(faults.iter().zip(&record.plan).filter_map(|(window, planned)| {
+        let (jump, drift) = planned.kind.skew()?;
+        let (jump_nanos, rate) = (jump.ms as f64 * 1e6, drift.0 / 100.0);
+        window.injected.map(|_| Skew { window, jump_nanos, rate })
+    }));
+    let context = CheckContext { guarantees, demands, timeline: &timeline };
+    judge(Run { scenario, record, writes, context })
+}
+
+/// A fault that is planned for the end of another one may begin this long before it.
+const OVERLAP_MIN: Nanos = 100_000_000;
+
+/// What each fault has cost. It follows the verdict, which says whether writes were lost. Empty for a record that lacks its plan.
+pub fn fault_costs(scenario: &Scenario, record: &mut RunRecord, judgement: &Judgement) -> Vec<FaultCost> {
+    if record.windows.is_empty() || record.incomplete.is_some() {
+        return Vec::new();
+    }
+    let losses = periods::lost_writes(record, judgement).map(|lost| {
+        if lost.is_empty() {
+            return Vec::new();
+        }
+        with_timeline(scenario, record, |run| {
+            let loss = |(invoke, end): &(Event, Event)| {
+                let (node, from, until) = (end.node.as_deref(), invoke.time, end.time);
+                Loss {
+                    process: end.process,
+                    write: AckedWrite { started: from, acked: until },
+                    allowed_at: run.context.timeline.first_allowed_loss(Span {
+                        node,
+                        from,
+                        until,
+                        is_final: false,
+                    }),
+                }
+            };
+            lost.iter().map(loss).collect()
+        })
+    });
+    let has_groups = !scenario.workload.groups.is_empty();
+    // Groups of clients also ask followers, whose refusals would count as failures.
+    let latencies = record.latencies.as_ref().filter(|_| !has_groups);
+    let observed = Observed {
+        faults: &record.windows,
+        events: &record.events,
+        losses: losses.as_deref(),
+        final_reads_from: record.final_reads_from,
+        shard_outages: &Vec::from_iter(record.shard_waits.iter().map(|wait| wait.period)),
+        latencies: latencies.map(|log| (log, Measure::main(record.load.load.kind != LoopKind::Closed))),
+        has_groups,
+        end: record.load.ended,
+    };
+    let faults = Vec::from_iter(record.windows.iter().zip(&record.plan));
+    let named = |(cost, (window, planned)): (FaultCost, &(&FaultWindow, &PlannedFault))| {
+        // A cost is that of all faults in force, so it must not be read as that of the last one alone.
+        let in_force = faults.iter().filter(|(other, _)| {
+            other.injected.is_some()
+                && other.injecting < window.injecting
+                && other.healing.is_none_or(|at| at > window.injecting + OVERLAP_MIN)
+        });
+        let during = Vec::from_iter(in_force.map(|(_, other)| other.to_string())).join(" and ");
+        FaultCost {
+            planned_fault: if during.is_empty() {
+                planned.to_string()
+            } else {
+                format!("{planned}, during {during}")
+            },
+            ..cost
+        }
+    };
+    observed.costs().into_iter().zip(&faults).map(named).collect()
+}
+
+/// The nodes that hold the data. If not all do: the nodes that have reported a digest, filled up with others to the number of replicas.
+pub fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[NodeSample]) -> Vec<String> {
+    let Some(needed) = guarantees.replicas else {
+        return nodes.to_vec();
+    };
+    let has_data =
+        |node: &String| samples.iter().any(|sample| sample.node == *node && sample.digest.is_some());
+    let (mut replicas, others): (Vec<String>, Vec<String>) = nodes.iter().cloned().partition(has_data);
+    let missing = needed.saturating_sub(replicas.len());
+    replicas.extend(others.into_iter().take(missing));
+    replicas
+}
+
+fn availability(
+    scenario: &Scenario,
+    record: &RunRecord,
+    guarantees: &Guarantees,
+    replicas: &[String],
+    writes: &Writes,
+) -> Availability {
+    let faults = record.windows.iter().zip(&record.plan);
+    let mut faults = Vec::from_iter(faults.map(|(window, planned)| InjectedFault {
+        window,
+        fault: &planned.kind,
+        first_side: None,
+    }));
+    for step in record.episodes.steps() {
+        if let Some(injected) = faults.get_mut(step.fault) {
+            injected.first_side = step.between.first().map(Vec::len);
+        }
+    }
+    let first_served = |node: Option<&str>, from| match node {
+        None => writes.first_ack_from(from),
+        Some(node) => first_served_by(&record.events, node, from),
+    };
+    let members = BTreeSet::from_iter(record.samples.iter().map(|sample| &sample.node));
+    let has_no_data = |node: &&String| guarantees.replicas.is_some() && !replicas.contains(node);
+    let without_data = Vec::from_iter(members.into_iter().filter(has_no_data).cloned());
+    let (nodes, without_data) =
+        if scenario.kinds().is_empty() { (replicas, without_data) } else { (&record.nodes[..], Vec::new()) };
+    fault::availability(nodes, &without_data, scenario.tolerance(), &faults, &record.samples, &first_served)
+}
+
+/// When a node has first acknowledged a write after `from`, or returned the value of one that began then.
+pub(super) fn first_served_by(events: &[Event], node: &str, from: Nanos) -> Option<Nanos> {
+    let mut newer = HashSet::new();
+    let served = events.iter().filter(|event| event.time > from).find(|event| {
+        let value = match &event.value {
+            Value::One(value) | Value::Pair(_, Some(value)) => Some(value),
+            _ => None,
+        };
+        newer.extend(value.filter(|_| event.kind == EventKind::Invoke));
+        let is_new = event.f != Function::Read || value.is_some_and(|value| newer.contains(value));
+        is_new && event.kind == EventKind::Ok && event.node.as_deref() == Some(node)
+    });
+    served.map(|event| event.time)
+}
+
+/// Gives each fault window its recovery, and the evidence that follows from the history and the samples.
+fn measure(scenario: &Scenario, record: &mut RunRecord, availability: &Availability, writes: &Writes) {
+    for (window, observed) in record.windows.iter_mut().zip(&record.evidence_counts) {
+        window.evidence.truncate(*observed);
+    }
+    let guarantees = scenario.guarantees(&record.settings_in_force);
+    if record.is_external && partitions::needs_majority(&guarantees, record.nodes.len()) {
+        partitions::check(&mut record.windows, &record.plan, &record.nodes, &record.events);
+    }
+    // A pool at a node that is cut off gets no answers however well the cluster has recovered, and a full pool starts nothing.
+    let throughput = if scenario.workload.groups.is_empty() { &record.events[..] } else { &[] };
+    let shard_outages: Vec<_> = record.shard_waits.iter().map(|wait| wait.period).collect();
+    recovery::measure(
+        &mut record.windows,
+        availability,
+        throughput,
+        writes,
+        &shard_outages,
+        &record.samples,
+        record.load.ended,
+    );
+    // Without terms, or with terms that do not work as in Raft, a killed leader may come back as the leader without a new term.
+    let has_terms = |(check, _): &(String, String)| *check != CheckName::OneLeaderPerTerm;
+    if scenario.assumes(Assumption::TermPerLeader) && record.unsupported_checks.iter().all(has_terms) {
+        // The probes change leaders too.
+        let probed = record.probes.last_round_from.unwrap_or(Nanos::MAX);
+        let samples = &record.samples[..record.samples.partition_point(|sample| sample.time < probed)];
+        leaders_replaced(&mut record.windows, &record.plan, samples);
+    }
+}
+
+/// Adds evidence that a killed node was the leader: in that case, a later term has to begin.
+pub(super) fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples: &[NodeSample]) {
+    let leaders = Leaders::from_samples(samples);
+    let begins: Vec<Nanos> = windows.iter().map(|window| window.injecting).collect();
+    for (window, fault) in windows.iter_mut().zip(plan) {
+        if fault.target != Target::Leader || fault.kind.node_effects().process != Process::Ends {
+            continue;
+        }
+        let Some(injected) = window.injected else { continue };
+        let next = begins.iter().copied().filter(|begin| *begin > injected).min();
+        // A leader that is stopped hands over first, so its successor may be seen before the fault is confirmed.
+        window.evidence.push(match leaders.next(window.injecting) {
+            // The next fault may have caused the change of leader.
+            Some(leader) if next.is_some_and(|next| leader.at > next) => neutral_evidence(format!(
+                "{} leads in term {}, but only after another fault began",
+                leader.node, leader.term
+            )),
+            Some(leader) => {
+                evidence_of(true, format!("{} leads in term {} after the fault", leader.node, leader.term))
+            }
+            None => evidence_of(false, "no leader of a later term was observed".to_owned()),
+        });
+    }
+}

@@ -1,0 +1,104 @@
+//! The check `serves_again`: after the load, the store takes a write, and each node gives each service when the suite asks for it.
+
+use std::time::Duration;
+
+use analysis::seconds;
+use analysis::timeline::Needs;
+use record::{Check, CheckName, CheckStatus};
+use scenario::Scenario;
+use scenario::probes::{Miss, NodeService};
+use scenario::store::Assumption;
+
+use super::{Facts, TimedCheck};
+use crate::verdict::wait::not_awaited;
+use crate::verdict::{Run, RunRecord};
+
+/// What the reads at each node, the last write and the probes have shown, if the run got that far.
+pub(in crate::verdict) fn check(run: Run<'_>) -> Option<Check> {
+    let (record, probes) = (run.record, &run.record.probes);
+    let (unread, _) = record.node_reads.judge(run.scenario, record);
+    let final_reads = unread.filter(|_| !record.ended_for_missing_key).or_else(|| final_write(run));
+    let missed = miss(run.scenario, record).and_then(|miss| Some(judge(&Facts::new(run)?, &miss).check));
+    let has_failed = final_reads.as_ref().is_some_and(|check| check.status == CheckStatus::Liveness);
+    if let Some(missed) = missed.filter(|missed| missed.status != CheckStatus::Inconclusive || !has_failed) {
+        return Some(missed);
+    }
+    let mut check = final_reads?;
+    if check.status != CheckStatus::Pass {
+        return Some(check);
+    }
+    let mut statements = probes.statements();
+    if probes.last_round.is_none() && probes.last_round_from.is_some() {
+        check.status = CheckStatus::Inconclusive;
+        statements.push("but the run ended before each node had shown its services".to_owned());
+    }
+    if probes.has_skipped_all() {
+        check.status = CheckStatus::Inconclusive;
+        statements.push("but no node could be asked for its services".to_owned());
+    }
+    statements.insert(0, check.detail);
+    check.detail = statements.join("; ");
+    Some(check)
+}
+
+/// The probe that has missed its deadline, or that the run has given up.
+pub(super) fn miss(scenario: &Scenario, record: &RunRecord) -> Option<Miss> {
+    let probes = &record.probes;
+    let limit_of =
+        |scenario: &Scenario| record.recovery_limit(scenario).max(record.convergence_limit(scenario));
+    if record.with_own_deadlines(scenario).is_none_or(|ran| limit_of(&ran) == limit_of(scenario)) {
+        return probes.miss.clone();
+    }
+    let limit = engine::clock::nanos(limit_of(scenario)?);
+    let late = probes.slowest.as_ref().filter(|slowest| slowest.period.length() > limit);
+    Some(Miss { limit, ..probes.miss.as_ref().or(late)?.clone() })
+}
+
+/// What the write after the load has shown, if there was one.
+fn final_write(run: Run<'_>) -> Option<Check> {
+    let (name, scenario, record) = (CheckName::ServesAgain, run.scenario, run.record);
+    if record.final_write()? {
+        return Some(name.check(CheckStatus::Pass, "a write after the run was acknowledged".to_owned()));
+    }
+    let since = run.context.timeline.last_healing().max(run.writes.acked.last().map(|write| write.acked));
+    let ended = record.events.last().map_or(0, |last| last.time);
+    let waited = Duration::from_nanos(ended.saturating_sub(since.unwrap_or(0)));
+    let own_limit = record.with_own_deadlines(scenario).map(|ran| record.recovery_limit(&ran));
+    let is_longer = |limit: &Duration| *limit > waited && own_limit.is_some_and(|own| Some(*limit) > own);
+    let doubt = record.recovery_limit(scenario).filter(is_longer).map(not_awaited);
+    let what = "the write after the run was not acknowledged, although all faults were over".to_owned();
+    let missed = name.check(CheckStatus::Liveness, what + &super::last_error::of_last_writes(&record.events));
+    Some(TimedCheck::from(missed).unless(doubt.as_deref()).check)
+}
+
+/// The result for a service that a node has not given.
+pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
+    let (name, timeline) = (CheckName::ServesAgain, facts.timeline);
+    let damaged = timeline.replicas.iter().find(|node| timeline.damage.covers(node, miss.period.until));
+    if miss.is_wrong && damaged.is_none() {
+        let node = miss.node.as_deref().unwrap_or("a node");
+        let at = seconds(miss.period.until);
+        return name.check(CheckStatus::Violation, format!("at {node} at {at}, {}", miss.why)).into();
+    }
+    let mut due = facts.due(Needs::AllNodes, miss.period);
+    let due = due.find(|due| due.length() > miss.limit);
+    let doubt = match (due, damaged) {
+        (_, Some(node)) => format!("the files of {node} were damaged or restored, which may explain that"),
+        (None, _) if miss.period.length() <= miss.limit => not_awaited(Duration::from_nanos(miss.limit)),
+        (None, _) => "a fault was still in force".to_owned(),
+        _ if is_unproven_command(facts, miss) => "its command in the store file may be wrong".to_owned(),
+        (Some(due), None) => {
+            let mut missed = facts.overdue(name, &miss.what(), due, Needs::AllNodes, miss.limit);
+            missed.check.detail += &format!("; the last attempt: {}", miss.why);
+            return missed;
+        }
+    };
+    let (length, from) = (seconds(miss.period.length()), seconds(miss.period.from));
+    let detail = format!("{} for {length} from {from} on ({}); but {doubt}", miss.what(), miss.why);
+    name.check(CheckStatus::Inconclusive, detail).into()
+}
+
+/// Whether the miss may be one of a transfer that nobody vouches for.
+fn is_unproven_command(facts: &Facts<'_>, miss: &Miss) -> bool {
+    miss.service == NodeService::Leading && !facts.scenario.cluster.target.assumes(Assumption::CorrectAdapter)
+}

@@ -1,0 +1,320 @@
+//! Turns the record of a run into its verdict.
+//!
+//! [`judge`] is a function of the scenario and the [`RunRecord`] alone: it has no clock, file or store. [`folder`] writes a record and
+//! reads it back.
+
+mod adapter;
+pub mod agreement;
+mod answers;
+mod company;
+mod consequences;
+mod copied;
+pub mod crash_states;
+mod deadlines;
+mod evidence;
+mod exploration;
+mod faults;
+pub mod folder;
+mod latency;
+mod liveness;
+pub mod node_reads;
+mod nodes;
+mod observations;
+mod partitions;
+mod periods;
+mod reason;
+mod run_record;
+mod validity;
+mod wait;
+
+#[cfg(test)]
+mod history_tests;
+#[cfg(test)]
+mod lock_tests;
+#[cfg(test)]
+mod record_tests;
+#[cfg(test)]
+mod tests;
+#[cfg(test)]
+mod transaction_tests;
+
+use std::time::Duration;
+
+use analysis::history::{self, CheckContext, Guarded, corrupt_reads};
+use analysis::timeline::Judged;
+use analysis::writes::Writes;
+use analysis::{Period, coverage};
+use checker::Options;
+use checker::history::History;
+use record::transaction::Isolation;
+use record::{Check, CheckName, CheckStatus, Halt, Outcome};
+use scenario::workloads::{KINDS, Rules};
+use scenario::{LostWrites, Scenario};
+use stores::declared::Adapter;
+
+use self::evidence::limit_checks;
+use self::faults::with_timeline;
+
+pub use self::adapter::ClientBreak;
+pub use self::answers::Answers;
+pub use self::company::Company;
+pub use self::copied::Incomplete;
+pub use self::deadlines::{CONVERGE_TIMEOUT, Deadlines};
+pub use self::evidence::limit_history;
+pub use self::exploration::{Exploration, last_relevant, suspect};
+pub use self::faults::{fault_costs, replicas};
+pub use self::liveness::shards::ShardWait;
+pub use self::nodes::{have_converged, invariants};
+pub use self::observations::has_enough_observations;
+pub use self::periods::finding_periods;
+pub use self::reason::Judgement;
+pub use self::run_record::{LoadPeriod, RunRecord};
+pub use self::wait::{Round, Wait};
+
+/// What `chaos check` can ask of the checkers beside the scenario. A run uses the defaults.
+#[derive(Default)]
+pub struct CheckOptions {
+    /// The options for the history. The scenario decides which checks apply, but `final_reads_from` asks for lost writes in any case.
+    pub history: Options,
+    /// The model that transactions are held to.
+    pub isolation: Option<Isolation>,
+}
+
+/// A record with its timeline.
+#[derive(Clone, Copy)]
+struct Run<'a> {
+    scenario: &'a Scenario,
+    record: &'a RunRecord,
+    writes: &'a Writes,
+    context: CheckContext<'a>,
+}
+
+/// Runs all checks. It also notes in each fault window what the fault has cost, which changes no later verdict of this record.
+pub fn judge(scenario: &Scenario, record: &mut RunRecord, options: &CheckOptions) -> Judgement {
+    with_timeline(scenario, record, |run| {
+        let (Guarded { mut judged, notes, .. }, coverage) = history_checks(run, &options.history);
+        match &run.record.incomplete {
+            None => judged.extend(cluster_checks(run, &judged)),
+            Some(_) => copied::doubt_without_timeline(run, &mut judged),
+        }
+        workload_checks(run, options.isolation, &mut judged);
+        let level = scenario.demands.evidence();
+        let mut judgement = if let Some(incomplete) = &run.record.incomplete {
+            incomplete.conclude(judged.checks, judged.anomalies, coverage, &scenario.demands)
+        } else {
+            limit_checks(&mut judged.checks, &mut judged.anomalies, level);
+            Judgement::new(judged.checks, judged.anomalies, coverage)
+        };
+        judgement.explain_reads(scenario.workload.reads);
+        if run.record.incomplete.is_none() {
+            explain(scenario, run.record, &notes, &mut judgement);
+        }
+        judgement.name_evidence(level);
+        judgement.lead_with_loss();
+        if let Some(panic) = &run.record.panic {
+            judgement.report_panic(panic);
+        }
+        judgement
+    })
+}
+
+/// Adds the checks of the workloads beside the load.
+fn workload_checks(run: Run<'_>, isolation: Option<Isolation>, judged: &mut Judged) {
+    let record = run.record;
+    let stalls = record.stalls.iter().map(|stall| (stall.from, stall.to));
+    let stalls = stalls.map(|(from, until)| Period { from, until });
+    let rules = Rules {
+        plan: &run.scenario.workloads_held_to(isolation),
+        context: run.context,
+        writes: run.writes,
+        pauses: &Vec::from_iter(stalls.chain(record.shard_waits.iter().map(|wait| wait.period))),
+        ended: (record.halt.is_none() && !record.interrupted).then_some(record.load.ended),
+        rollbacks: &[],
+        demand: None,
+    };
+    for kind in KINDS {
+        judged.extend(kind.judge(&record.histories, rules));
+    }
+}
+
+/// The checks of the nodes, the faults and the recoveries.
+fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
+    let Run { scenario, record, .. } = run;
+    let (mut checks, mut anomalies) = (observations::unobserved(scenario, record), Vec::new());
+    checks.extend(nodes::invariant_checks(run));
+    if let Some(comparison) = &record.comparison
+        && scenario.checks.converges.deadline().is_some()
+        && !record.ended_for_missing_key
+    {
+        let agreement = comparison.agreement(&record.convergence_deadline(scenario), &record.samples);
+        checks.push(agreement.judge(run.context, &mut anomalies));
+    }
+    checks.extend(nodes::node_checks(run));
+    checks.extend(record.crash_states.as_ref().map(crash_states::TriedStates::check));
+    // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
+    checks.extend(record.halt.as_ref().map(online_check));
+    let whole_load = record.has_whole_load();
+    if whole_load {
+        checks.extend(validity::checks(run));
+    }
+    if whole_load && !record.interrupted {
+        checks.extend(liveness::checks(run));
+    } else if whole_load && !record.is_external {
+        // A deadline that was missed before an interrupt stays missed. In an external cluster, the run may have been aborted instead.
+        let end = record.interrupted_at.into_iter().fold(record.load.ended, u64::min);
+        let until_then = liveness::checks_until(run, end).into_iter();
+        checks.extend(until_then.filter(|check| check.status == CheckStatus::Liveness));
+    }
+    checks.extend(liveness::services::check(run));
+    // An outage is the better reason, and makes operations slow too.
+    if whole_load && !record.interrupted {
+        checks.extend(latency::check(scenario, record));
+    }
+    adapter::revise(run, &of_history.checks, &mut checks);
+    consequences::withdraw(run, of_history, &mut checks);
+    Judged::new(checks, anomalies)
+}
+
+/// Adds the errors of the run and its notes, after those on its history.
+fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement: &mut Judgement) {
+    if let Some(deadlines) = &record.deadlines {
+        deadlines.explain(judgement, scenario, record);
+    }
+    adapter::explain(&record.client_breaks, judgement);
+    adapter::explain_going_on(scenario, record, judgement);
+    let errors = &record.errors;
+    judgement.report_errors(&errors.outage_errors, errors.explain_outage());
+    judgement.report_errors(&errors.tool_errors, false);
+    let verdict = &mut judgement.verdict;
+    if verdict.outcome < Outcome::Error && record.interrupted && record.panic.is_none() {
+        verdict.outcome = Outcome::Interrupted;
+        verdict.reason = match validity::not_undone(record) {
+            None => "interrupted; all faults were healed, and no violation was found until then".to_owned(),
+            Some(faults) => {
+                format!("interrupted; no violation was found until then; no heal is confirmed for {faults}")
+            }
+        };
+    }
+    if verdict.outcome == Outcome::Inconclusive && validity::has_judged_safety(record, &verdict.checks) {
+        verdict.reason.insert_str(0, "no safety violation; deadlines not judged: ");
+    }
+    let (_, mut further) = record.node_reads.judge(scenario, record);
+    further.extend(validity::unsent_load(record, &judgement.verdict.checks));
+    let has_decided = judgement.verdict.reason.starts_with(CheckName::CrashStates.as_str());
+    for line in record.crash_states.iter().flat_map(|states| states.statements(has_decided)) {
+        judgement.state(&line);
+    }
+    further.extend(record.probes.skipped_nodes());
+    further.extend(record.other_deadlines(scenario));
+    further.extend(circumstances(scenario, record, judgement.verdict.outcome));
+    for note in notes.iter().chain(&errors.notes).chain(&further) {
+        judgement.state(&format!("note: {note}"));
+    }
+    if !record.has_whole_load()
+        && record.final_reads_from.is_none()
+        && scenario.checks.lost_writes == LostWrites::None
+    {
+        judgement
+            .state("note: the run stopped before the final reads; to count lost writes, add `--keep-going`");
+    }
+}
+
+/// Notes on how the run was made, without which its outcome could be misread.
+fn circumstances(scenario: &Scenario, record: &RunRecord, outcome: Outcome) -> impl Iterator<Item = String> {
+    let fast_clock = scenario
+        .fast_clock()
+        .map(|rate| format!("the clocks of all nodes ran {rate} times as fast as real time"));
+    let company = (record.had_company && outcome == Outcome::Liveness).then(|| {
+        "other clusters ran on this machine too, and may have slowed this one down; `chaos replay` repeats the run alone".to_owned()
+    });
+    let overdue = record.overdue_nodes.iter().map(|node| {
+        let what = match record.exited_nodes.contains(node) {
+            _ if scenario.is_drill() => "stopped answering",
+            true => "exited",
+            false => "missed its deadline",
+        };
+        format!("{node} had {what} during the load, so it was neither awaited again nor compared with the other nodes")
+    });
+    fast_clock.into_iter().chain(company).chain(overdue)
+}
+
+/// Checks of the history and the observations, and the [`coverage()`] of a pass. Only the answers of a built-in client are trusted.
+fn history_checks(run: Run<'_>, given: &Options) -> (Guarded, Option<String>) {
+    let Run { scenario, record, context, .. } = run;
+    let mut history = match History::new(&record.events) {
+        Ok(history) => history,
+        Err(error) => {
+            let invalid =
+                CheckName::History.check(CheckStatus::Inconclusive, format!("invalid history: {error}"));
+            return (Judged::new(vec![invalid, integrity(run, None, 0)], Vec::new()).into(), None);
+        }
+    };
+    let final_reads_from = given.final_reads_from.or(record.final_reads_from);
+    let looks_for_losses =
+        scenario.checks.lost_writes == LostWrites::None || given.final_reads_from.is_some();
+    let options = Options {
+        linearizable: scenario.checks.linearizable,
+        index_order: scenario.wants_fresh_answers(),
+        final_reads_from: final_reads_from.filter(|_| looks_for_losses),
+        ..given.clone()
+    };
+    let left_out = limit_history(&mut history, &options, scenario.demands.evidence());
+    let mut guarded = match scenario.cluster.target.file().and_then(Adapter::of) {
+        Some(adapter) => history::judge_guarded(&history, &options, context, &adapter),
+        None => history::judge(&history, &options, context).into(),
+    };
+    let (observations, answers, checks) = (&record.observations, &record.answers, &mut guarded.judged.checks);
+    let observed =
+        Answers { observations, answers, final_reads_from }.check(scenario, &history, context, checks);
+    checks.extend(left_out.into_iter().chain(observed));
+    checks.push(integrity(run, Some(&history), guarded.foreign_values));
+    (guarded, coverage(&history, final_reads_from))
+}
+
+/// Whether every value that was read had been written. So many `foreign` ones may have been misread, as the check `adapter` explains.
+fn integrity(run: Run<'_>, history: Option<&History>, foreign: u64) -> Check {
+    let damaged = run.record.load.load.integrity_errors + run.record.final_integrity_errors;
+    let returned = |reads, what: &str| format!("{} returned {what}", record::format::count(reads, "read"));
+    let unwritten = |reads| returned(reads, "a value that was never written to that key");
+    let are_of_suspects = || {
+        let corrupt = history.map(corrupt_reads).unwrap_or_default();
+        let mut reads = corrupt.iter();
+        !corrupt.is_empty()
+            && reads.all(|read| run.context.timeline.is_suspect(read.node.as_deref(), read.time))
+    };
+    let (status, detail) = match damaged {
+        0 => (CheckStatus::Pass, "every value read was intact and had been written to its key".to_owned()),
+        _ if are_of_suspects() => {
+            let what =
+                "a corrupt value from a damaged node; but the store does not promise to survive damage";
+            (CheckStatus::Inconclusive, returned(damaged, what))
+        }
+        _ if damaged <= foreign => (CheckStatus::Inconclusive, unwritten(damaged)),
+        _ if foreign == 0 => (CheckStatus::Violation, unwritten(damaged)),
+        // The anomaly does not count the texts that are in doubt either.
+        _ => {
+            let more = format!(", and {foreign} more a text that the adapter may have misread");
+            (CheckStatus::Violation, unwritten(damaged - foreign) + &more)
+        }
+    };
+    CheckName::Integrity.check(status, detail)
+}
+
+/// The violation that stopped the run.
+fn online_check(halt: &Halt) -> Check {
+    let what = match &halt.invariant {
+        None => "response".to_owned(),
+        Some(check) => format!("violation of {check}"),
+    };
+    let when = match halt.frozen.saturating_sub(halt.seen) {
+        0 => "at".to_owned(),
+        delay => format!("{:.1?} after", Duration::from_nanos(delay)),
+    };
+    let detail = format!("{}; the run was stopped {when} this {what}", halt.sentence);
+    let status = match halt.invariant.as_deref().and_then(CheckName::parse) {
+        // A message storm loses no data.
+        Some(CheckName::MessageStorm) => CheckStatus::Liveness,
+        _ => CheckStatus::Violation,
+    };
+    CheckName::Online.check(status, detail)
+}

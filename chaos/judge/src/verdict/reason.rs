@@ -1,0 +1,160 @@
+//! The outcome of a run and its reason: a headline, and a line for each further statement.
+
+use std::collections::BTreeSet;
+
+use analysis::history::undecided_loss;
+use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EvidenceLevel, Outcome, Verdict};
+use scenario::Reads;
+
+/// A verdict, and the anomalies behind it.
+#[derive(Debug)]
+pub struct Judgement {
+    pub verdict: Verdict,
+    pub anomalies: Vec<Anomaly>,
+}
+
+impl Judgement {
+    /// `coverage` says which writes a pass covers, if the history was checked for lost writes.
+    pub fn new(checks: Vec<Check>, mut anomalies: Vec<Anomaly>, coverage: Option<String>) -> Judgement {
+        let mut verdict = checker::verdict(checks);
+        let is_checked =
+            |check: &Check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass;
+        let coverage = coverage.filter(|_| verdict.checks.iter().any(is_checked));
+        let excused = verdict.checks.iter().find(|check| check.status == CheckStatus::NotPromised);
+        let first = anomalies.first();
+        let lines = match (verdict.outcome, excused) {
+            (Outcome::Violation, _) => {
+                first.filter(|first| !first.allowed).map(|first| vec![first.headline()])
+            }
+            (Outcome::Pass, Some(check)) => {
+                let headline =
+                    first.map_or_else(|| format!("{}: {}", check.name, check.detail), Anomaly::headline);
+                // After a failover or a crash, writes may have been lost that were overwritten later.
+                let coverage = coverage.filter(|_| first.is_some_and(|first| first.cause.is_none()));
+                Some(
+                    [headline]
+                        .into_iter()
+                        .chain(coverage.map(|coverage| format!("final reads: {coverage}")))
+                        .collect(),
+                )
+            }
+            (Outcome::Pass, None) => coverage.map(|coverage| vec![coverage, verdict.reason.clone()]),
+            _ => None,
+        };
+        if let Some(lines) = lines {
+            verdict.reason = lines.join("\n");
+        }
+        // The online check has only seen the same anomaly a little earlier.
+        if let Some(first) = anomalies.first_mut().filter(|first| !first.allowed) {
+            let online = verdict.checks.iter().find(|check| check.name == CheckName::Online);
+            first.checks.extend(
+                online.filter(|check| check.status == CheckStatus::Violation).map(|check| check.name.clone()),
+            );
+        }
+        Judgement { verdict, anomalies }
+    }
+
+    /// Puts lost writes into the first line, whatever else has decided the outcome. Only a violation comes before an inconclusive loss.
+    pub fn lead_with_loss(&mut self) {
+        let is_loss = |one: &&Anomaly| {
+            matches!(
+                one.kind,
+                AnomalyKind::LostWrites | AnomalyKind::ReadsOfLostWrites | AnomalyKind::LostAppends
+            )
+        };
+        let Some(loss) = self.anomalies.iter().find(is_loss) else {
+            let first = self.verdict.reason.lines().next().unwrap_or_default();
+            if let Some(loss) =
+                undecided_loss(&self.verdict.checks).filter(|loss| !first.ends_with(&loss.detail))
+            {
+                self.verdict.reason = match self.verdict.outcome {
+                    Outcome::Violation => format!("{}\n{}", self.verdict.reason, loss.detail),
+                    _ => format!("{}\n{}", loss.detail, self.verdict.reason),
+                };
+            }
+            return;
+        };
+        let (headline, verdict) = (loss.headline(), &mut self.verdict);
+        if verdict.reason.starts_with(&headline) {
+            return;
+        }
+        let first = |status| {
+            verdict.checks.iter().find(|check| check.status == status).map_or("a check", |check| &check.name)
+        };
+        let besides = match verdict.outcome {
+            Outcome::Violation => format!("{} failed", first(CheckStatus::Violation)),
+            Outcome::Liveness => format!("{} failed", first(CheckStatus::Liveness)),
+            Outcome::Inconclusive => format!("{} is undecided", first(CheckStatus::Inconclusive)),
+            Outcome::Error => "the run had an error".to_owned(),
+            Outcome::Interrupted => "the run ended early".to_owned(),
+            Outcome::Pass => "another anomaly".to_owned(),
+        };
+        let allowed = if loss.allowed { " (allowed)" } else { "" };
+        verdict.reason = format!("{headline}{allowed}, and {besides}\n{}", verdict.reason);
+    }
+
+    /// Adds a line to the reason.
+    pub fn state(&mut self, line: &str) {
+        self.verdict.reason += &format!("\n{line}");
+    }
+
+    /// Says if not all evidence was used.
+    pub fn name_evidence(&mut self, level: EvidenceLevel) {
+        let what = match level {
+            EvidenceLevel::History => "the values that clients saw",
+            EvidenceLevel::Service => "the values that clients saw, and whether the nodes served",
+            EvidenceLevel::All => return,
+        };
+        self.state(&format!("evidence: {level} (only {what})"));
+    }
+
+    /// Notes that the store is not at fault if only stale reads can have been found, and the scenario asked for serializable reads.
+    pub(crate) fn explain_reads(&mut self, reads: Reads) {
+        let mut violated = self.verdict.checks.iter().filter(|check| check.status == CheckStatus::Violation);
+        let see_stale_reads = [CheckName::Linearizable, CheckName::IndexOrder, CheckName::Online];
+        let are_stale_reads = violated.all(|check| see_stale_reads.iter().any(|name| check.name == *name));
+        let is_stale = |first: &&mut Anomaly| first.kind == AnomalyKind::StaleReads && !first.allowed;
+        if let Some(first) = self.anomalies.first_mut().filter(is_stale)
+            && first.demand.is_none()
+            && reads == Reads::Serializable
+            && are_stale_reads
+        {
+            first.guarantee = None;
+            self.state("`reads: serializable` allows stale reads, so this is no fault of the store");
+        }
+    }
+
+    /// Adds errors of the run. If they may explain an outage, a liveness violation becomes an error: a store behind a dead proxy or on a
+    /// full disk cannot recover.
+    pub(super) fn report_errors(&mut self, errors: &[String], explain_outage: bool) {
+        if errors.is_empty() {
+            return;
+        }
+        let verdict = &mut self.verdict;
+        let (errors, found) = (distinct(errors), std::mem::take(&mut verdict.reason));
+        (verdict.outcome, verdict.reason) = match verdict.outcome {
+            Outcome::Liveness if explain_outage => {
+                (Outcome::Error, format!("{}\nthis may explain: {found}", errors.join("\n")))
+            }
+            outcome if outcome < Outcome::Error => (Outcome::Error, errors.join("\n")),
+            outcome => (outcome, format!("{found}\nalso: {}", errors.join("\nalso: "))),
+        };
+    }
+
+    /// Makes the outcome an error. The task that has panicked may have been a proxy, a client or the recorder, so no finding is certain.
+    pub(super) fn report_panic(&mut self, panic: &scenario::panics::Panic) {
+        let verdict = &mut self.verdict;
+        verdict.reason = if verdict.outcome < Outcome::Error {
+            panic.to_string()
+        } else {
+            format!("{panic}\nthis may explain: {}", verdict.reason)
+        };
+        verdict.outcome = Outcome::Error;
+    }
+}
+
+/// Each error once: a lost host causes the same one again and again.
+pub(super) fn distinct(errors: &[String]) -> Vec<&str> {
+    let mut seen = BTreeSet::new();
+    errors.iter().map(String::as_str).filter(|error| seen.insert(*error)).collect()
+}

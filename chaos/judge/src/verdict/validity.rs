@@ -1,0 +1,284 @@
+//! The checks of the faults themselves: they took effect, and the nodes and the clients could notice them.
+
+use analysis::seconds;
+use analysis::writes::Writes;
+use record::format::count_all;
+use record::{Check, CheckName, CheckStatus, LoadVerdict, Nanos, Phase};
+use scenario::fault::Data;
+use scenario::testbed::{Deviation, unreported_damage};
+use scenario::{Checks, Scenario, Span, workloads};
+
+use super::{Run, RunRecord};
+
+/// Minimum number of acknowledged writes that shows that the cluster served before and after the faults.
+pub(super) const PHASE_WRITES_MIN: usize = 10;
+/// Number of reasons listed; the rest are only counted.
+const REASONS_MAX: usize = 4;
+/// The phase in which faults are in force.
+const DURING: &str = "during";
+/// The phase that follows the last fault.
+const AFTER: &str = "after";
+/// If the phase after the last fault is shorter than this, the load has ended with the fault.
+const TAIL_MAX: Nanos = 500_000_000;
+/// Assumed length of faults that are over at once, such as a reset.
+const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
+
+/// The checks of a run whose load has run to its end.
+pub(super) fn checks(run: Run<'_>) -> impl Iterator<Item = Check> {
+    let Run { scenario, record, .. } = run;
+    let has_faults = !(record.windows.is_empty() && scenario.episodes.is_empty());
+    let effective = has_faults.then(|| faults_effective(scenario, record));
+    effective.into_iter().chain([traffic(scenario, record, run.writes)])
+}
+
+/// Whether the history was checked to its end without a violation, and all that is undecided is whether the store was in time.
+pub(super) fn has_judged_safety(record: &RunRecord, checks: &[Check]) -> bool {
+    use CheckName::{
+        CatchesUp, ElectionsEnd, FaultsEffective, Latency, NodesServe, RecoversWithin, RequestsFinish,
+        ServesClients,
+    };
+    let is_about_time = |check: &Check| match CheckName::parse(&check.name) {
+        Some(
+            RecoversWithin | ServesClients | NodesServe | RequestsFinish | CatchesUp | ElectionsEnd | Latency,
+        ) => true,
+        // A missed deadline has ended the episodes early.
+        Some(FaultsEffective) => {
+            record.missed_wait().is_some() && record.windows.iter().any(|window| window.doubt().is_none())
+        }
+        name => name.and_then(workloads::failure) == Some(CheckStatus::Liveness),
+    };
+    let is_open = |check: &Check| match check.status {
+        CheckStatus::Violation => true,
+        CheckStatus::Inconclusive => !is_about_time(check),
+        _ => false,
+    };
+    let has_read_back =
+        |check: &Check| check.name == CheckName::LostWrites && check.status != CheckStatus::Skipped;
+    checks.iter().any(has_read_back) && !checks.iter().any(is_open)
+}
+
+/// The labels of the faults that the run has begun and not undone, if there are any.
+pub(super) fn not_undone(record: &RunRecord) -> Option<String> {
+    let begun = record.windows.iter().filter(|window| !window.targets.is_empty());
+    let left = begun.filter(|window| window.undone().is_none());
+    let labels = std::collections::BTreeSet::from_iter(left.map(|window| window.label.clone()));
+    (!labels.is_empty()).then(|| join_reasons(labels.into_iter().collect()))
+}
+
+/// Whether every fault took effect, or the share that the scenario requires.
+pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check {
+    if let Some(why) = untested_episodes(scenario, record) {
+        return CheckName::FaultsEffective.check(CheckStatus::Inconclusive, why);
+    }
+    let windows = &record.windows;
+    // Followers may send nothing to each other, so the links of a background are proven together.
+    let between = record.episodes.background.iter().filter(|step| !step.between.is_empty());
+    let sites = Vec::from_iter(between.filter_map(|step| windows.get(step.fault)));
+    let is_proven_by_others = |window: &record::FaultWindow| {
+        window.healed.is_some()
+            && sites.iter().any(|site| std::ptr::eq(*site, window))
+            && sites.iter().any(|site| site.kind == window.kind && site.doubt().is_none())
+    };
+    let ineffective = windows.iter().filter_map(|window| {
+        let doubt = window.doubt().filter(|_| !is_proven_by_others(window))?;
+        Some(format!("{}: {doubt}", window.label))
+    });
+    let ineffective: Vec<String> = ineffective.collect();
+    let (count, effective) = (windows.len(), windows.len() - ineffective.len());
+    // The share allows for faults that find nothing to do. It does not allow for a blind spot, which every later cut has too.
+    let blind = record.deviations.iter().find(|(_, deviation)| *deviation == Deviation::KeptUnseen);
+    if let Some(window) = blind.and_then(|(fault, _)| windows.get(*fault))
+        && let Some(doubt) = window.doubt()
+    {
+        return CheckName::FaultsEffective
+            .check(CheckStatus::Inconclusive, format!("{}: {doubt}", window.label));
+    }
+    let (status, detail) = match scenario.checks.effective_faults {
+        _ if ineffective.is_empty() => {
+            let healed = match not_undone(record) {
+                Some(faults) => format!("; the run had no heal for {faults}"),
+                None => format!(" and {} healed", if count == 1 { "was" } else { "were" }),
+            };
+            let faults = count_all(count, "fault");
+            (CheckStatus::Pass, format!("{faults} measurably took effect{healed}"))
+        }
+        Some(share) if effective > 0 && 100 * effective >= usize::from(share.0) * count => {
+            let detail = format!(
+                "{effective} of {count} faults took effect, {share} required; without effect: {}",
+                join_reasons(ineffective)
+            );
+            (CheckStatus::Pass, detail)
+        }
+        _ => (CheckStatus::Inconclusive, join_reasons(ineffective)),
+    };
+    let planned: usize = scenario.episodes.iter().map(|episode| episode.repetitions() as usize).sum();
+    let episodes = match record.episodes.runs.len() {
+        0 => String::new(),
+        ran if ran < planned => format!("; {ran} of {planned} episodes fitted into `duration`"),
+        ran => format!("; {} ran", record::format::count(ran, "episode")),
+    };
+    CheckName::FaultsEffective.check(status, detail + &episodes)
+}
+
+/// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
+pub(super) fn damage_noticed(scenario: &Scenario, record: &RunRecord) -> Option<Check> {
+    let unreported = Vec::from_iter(record.unreported_damage.iter().map(|node| unreported_damage(node)));
+    let (status, detail) = if !scenario.cluster.target.injects_own_faults() {
+        (CheckStatus::Skipped, "only the reference store reports damage in a known way".to_owned())
+    } else if unreported.is_empty() {
+        (CheckStatus::Pass, "every node that read corrupted data reported it".to_owned())
+    } else {
+        (CheckStatus::Violation, unreported.join("; "))
+    };
+    let mut faults = record.plan.iter();
+    let has_damage = faults.any(|fault| fault.kind.node_effects().data == Data::Damaged);
+    has_damage.then(|| CheckName::DamageNoticed.check(status, detail))
+}
+
+/// Why the episodes of a scenario have not tested what they should.
+fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> {
+    if let Some(wait) = record.missed_wait() {
+        let who = match &wait.not_serving[..] {
+            [] => "the cluster".to_owned(),
+            nodes => nodes.join(" and "),
+        };
+        let (from, length) = (seconds(wait.from), seconds(wait.until - wait.from));
+        return Some(format!("{who} did not serve for {length} from {from} on, so no further episode began"));
+    }
+    let is_idle = !scenario.episodes.is_empty() && record.episodes.runs.is_empty() && !record.interrupted;
+    is_idle.then(|| {
+        let failover_time = Span(scenario.failover_time_or_nominal());
+        format!("no episode fitted into the run, with T = {failover_time}; raise `duration`")
+    })
+}
+
+/// Whether there was enough traffic before, during and after the faults.
+pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, writes: &Writes) -> Check {
+    let counts = record.load.load.counts;
+    let mut required = scenario.checks.min_acknowledged.unwrap_or(Checks::ACKNOWLEDGED_MIN);
+    if scenario.cluster.target.has_shards() && !scenario.workload.groups.is_empty() {
+        // A pool of clients asks one node at a time, which may have only its share of the keys.
+        required = required.div_ceil(scenario.cluster.nodes.value.into());
+    }
+    let inconclusive = |detail| CheckName::Traffic.check(CheckStatus::Inconclusive, detail);
+    if counts.ok < required {
+        return inconclusive(format!(
+            "{} acknowledged, {required} required",
+            record::format::count(counts.ok, "operation")
+        ));
+    }
+    let phases = phases(record);
+    let silent = phases.iter().filter(|phase| {
+        // A paced load does not go on after a fault that ends with it, but its last operations take a moment.
+        let is_tail = record.deadlines.is_some() && phase.name == AFTER && phase.end - phase.start < TAIL_MAX;
+        // `recovers_within` checks the writes during the faults.
+        phase.name != DURING && !is_tail && writes.count_acked(phase.start, phase.end) < PHASE_WRITES_MIN
+    });
+    let silent: Vec<&str> = silent.map(|phase| phase.name.as_str()).collect();
+    if !silent.is_empty() {
+        return inconclusive(format!(
+            "fewer than {PHASE_WRITES_MIN} writes were acknowledged {} the faults",
+            silent.join(" and ")
+        ));
+    }
+    let without_writes = without_writes(scenario, record, writes);
+    if !without_writes.is_empty() {
+        return inconclusive(format!(
+            "no write was attempted during {}; raise the `rate` of writes or the fault's `for`",
+            join_reasons(without_writes)
+        ));
+    }
+    let limit = match &record.load.load.verdict {
+        LoadVerdict::GeneratorBound(why) => {
+            format!("; the load generator was the bottleneck ({why}), so latencies are too high")
+        }
+        _ => String::new(),
+    };
+    // The history has these too.
+    let left_out = if scenario.workload.groups.is_empty() {
+        "auxiliary clients and final reads"
+    } else {
+        "auxiliary clients, final reads and expected refusals by followers"
+    };
+    let detail = format!(
+        "{} acknowledged ({} required), {} failed, {} unknown, {} not sent; {left_out} are not counted{limit}",
+        record::format::plural(counts.ok, "operation"),
+        record::format::grouped(required),
+        record::format::grouped(counts.failed),
+        record::format::grouped(counts.unknown),
+        record::format::grouped(counts.unsent)
+    );
+    CheckName::Traffic.check(CheckStatus::Pass, detail)
+}
+
+/// A note if the clients were too slow for most of the load, unless an outage explains that.
+pub(super) fn unsent_load(record: &RunRecord, checks: &[Check]) -> Option<String> {
+    let counts = record.load.load.counts;
+    let is_outage =
+        |check: &Check| check.name == CheckName::RecoversWithin && check.status == CheckStatus::Liveness;
+    (counts.unsent * 2 > counts.total() && !checks.iter().any(is_outage)).then(|| {
+        "most of the load was never sent, since the clients still waited for earlier operations; the verdict is about what was \
+         sent. Lower `workload.rate`, or raise `workload.clients`"
+            .to_owned()
+    })
+}
+
+/// The faults during which no client had a pending write, so that none could notice them.
+fn without_writes(scenario: &Scenario, record: &RunRecord, writes: &Writes) -> Vec<String> {
+    // An episode may have a fault hit an idle store on purpose. The writes after it show the effect.
+    let idle = record.load_changes(scenario, |shape| shape.writes < 1.0);
+    let is_idle = |at: Nanos| idle.iter().any(|idle| (idle.from..=idle.until).contains(&at));
+    let faults = record.windows.iter().zip(&record.plan);
+    let without_writes = faults.filter(|(window, fault)| {
+        let until = if fault.length.is_zero() {
+            window.injecting + INSTANT_FAULT_LENGTH
+        } else if !record.episodes.is_empty() {
+            // A step may be shorter than the time between two writes. The next writes show its effect.
+            window.healed.unwrap_or(Nanos::MAX).max(window.injecting + INSTANT_FAULT_LENGTH)
+        } else {
+            window.healed.unwrap_or(Nanos::MAX)
+        };
+        let write_at = writes.first_pending_from(window.injecting);
+        window.injected.is_some()
+            && !is_idle(window.injecting)
+            && write_at.is_none_or(|write_at| write_at > until)
+    });
+    let labels: Vec<String> = without_writes.map(|(window, _)| window.label.clone()).collect();
+    // Episodes also fall into phases of the load without writes. It is enough if some of their faults have met a write.
+    let injected = record.windows.iter().filter(|window| window.injected.is_some());
+    if !record.episodes.is_empty() && labels.len() < injected.count() {
+        return Vec::new();
+    }
+    labels
+}
+
+/// Joins the first reasons, with a count for repeated ones.
+fn join_reasons(reasons: Vec<String>) -> String {
+    let mut counted: Vec<(String, usize)> = Vec::new();
+    for reason in reasons {
+        match counted.iter_mut().find(|(known, _)| *known == reason) {
+            Some((_, times)) => *times += 1,
+            None => counted.push((reason, 1)),
+        }
+    }
+    let more = counted.len().saturating_sub(REASONS_MAX);
+    let shown = counted.into_iter().take(REASONS_MAX);
+    let shown = shown.map(|(reason, times)| match times {
+        1 => reason,
+        _ => format!("{times} times {reason}"),
+    });
+    let more = (more > 0).then(|| format!("and {more} more, in timeline.json"));
+    shown.chain(more).collect::<Vec<_>>().join("; ")
+}
+
+/// The phases before, during and after the faults. Empty phases are left out.
+pub(super) fn phases(record: &RunRecord) -> Vec<Phase> {
+    let (windows, begin, end) = (record.windows.iter(), record.load.started, record.load.ended);
+    let first = windows.clone().map(|window| window.injecting).min();
+    let first = first.unwrap_or(end).clamp(begin, end);
+    let last = windows.filter_map(|window| window.healed).max();
+    let last = last.unwrap_or(end).clamp(first, end);
+    let edges = [("before", begin, first), (DURING, first, last), (AFTER, last, end)];
+    let phases = edges.into_iter().filter(|(_, start, end)| start < end);
+    phases.map(|(name, start, end)| Phase { name: name.to_owned(), start, end }).collect()
+}

@@ -1,0 +1,13 @@
+//! One run, from its start to its verdict. It only observes, heals all faults, and leaves no processes behind.
+//!
+//! * [`run()`] starts the cluster, drives the load and the faults, and hands the record to the [`judge`].
+//! * [`sim`]: the same scenario on the server's own code in one thread, deterministic for each seed.
+//! * [`doctor`]: checks a store file against its store, step by step and before the load of every run.
+//! * [`clients`]: watches, scans and sessions that run beside the load.
+
+pub mod clients;
+pub mod doctor;
+mod run;
+pub mod sim;
+
+pub use run::*;

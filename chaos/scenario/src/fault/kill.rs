@@ -1,0 +1,60 @@
+//! `kill`: ends a process at once (SIGKILL), so that it loses everything in memory.
+
+use crate::store::Capability;
+use crate::syntax::Spanned;
+use crate::testbed::{Relaunch, Injection, Result, Testbed};
+use super::{FaultKind, NodeEffects, Process, RandomParams};
+use super::fields::fields;
+use super::upgrade::{Changes, Release, Upgrade, self};
+
+fields! {
+    /// Kills the process (SIGKILL), and restarts it on the same data after `for`.
+    lasting Kill {
+        /// The node to kill.
+        target,
+        /// The node comes back with these settings beside those under `with`, and keeps them. `{}` returns to how it has started.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        settings: Option<Spanned<Changes>>,
+        /// The node comes back with the programs in this directory, such as those of another release.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        programs: Option<Spanned<String>>,
+        /// Instead of these two: `new` for what `--upgrade-to` and `--upgrade-with` name, `old` for a rollback.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        release: Option<Spanned<Release>>,
+    }
+}
+
+impl Kill {
+    pub(super) fn relaunch(&self) -> Option<Relaunch> {
+        upgrade::relaunch(self.settings.as_ref(), self.programs.as_ref())
+    }
+
+    pub(super) fn upgrade_mut(&mut self) -> Upgrade<'_> {
+        Upgrade { settings: &mut self.settings, programs: &mut self.programs, release: &mut self.release }
+    }
+}
+
+impl FaultKind for Kill {
+    const NAME: &'static str = "kill";
+    const NEEDS: &'static [Capability] = &[Capability::Kill, Capability::Restart];
+
+    fn capabilities(&self) -> Vec<Capability> {
+        upgrade::capabilities(Self::NEEDS, self.relaunch())
+    }
+
+    fn node_effects(&self) -> NodeEffects {
+        NodeEffects { process: Process::Ends, ..NodeEffects::default() }
+    }
+
+    fn random(_: &mut RandomParams<'_>) -> Kill {
+        Kill { settings: None, programs: None, release: None }
+    }
+
+    async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {
+        testbed.kill(injection).await
+    }
+
+    async fn heal(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result<bool> {
+        upgrade::restart(self.relaunch(), testbed, injection).await
+    }
+}

@@ -1,0 +1,252 @@
+//! The files that the generator draws from.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_yaml::Value;
+use server::mutants::Mutant;
+use storefile::model::Episodes;
+
+use super::choice::{Read, Topic, Weighted, decide};
+use super::draft::Draft;
+use crate::fault::episode::{Episode, Step};
+use crate::file::model::Arguments;
+use crate::file::{Group, Spanned};
+use crate::store::Settings;
+
+/// In a build with planted bugs: a directory whose files replace those of the same name.
+const REPLACEMENTS: &str = "WHITEWATER_GENERATOR";
+/// How often [`Library::check`] makes the choices of each entry.
+const SAMPLES: u64 = 16;
+
+/// All that can be drawn.
+#[derive(Debug, Clone)]
+pub(super) struct Library {
+    pub(super) runs: Runs,
+    pub(super) patterns: Vec<Weighted>,
+    pub(super) steps: Steps,
+    /// The `episodes` section for the reference store, which has no store file.
+    pub(super) reference_store: Episodes,
+}
+
+/// `runs.yaml`, which explains the fields.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Runs {
+    pub(super) sizes: Vec<u32>,
+    pub(super) patterns: usize,
+    pub(super) faults: usize,
+    pub(super) regular: Vec<Weighted>,
+    pub(super) every: usize,
+    pub(super) free: u32,
+    pub(super) extended: u32,
+    pub(super) hurried: u32,
+    pub(super) loads: Vec<Weighted>,
+    pub(super) auxiliary: Value,
+    pub(super) backgrounds: Vec<Weighted>,
+    #[serde(default)]
+    pub(super) permuted: u32,
+    #[serde(default)]
+    pub(super) shaped: u32,
+    #[serde(default)]
+    pub(super) shapes: Vec<Weighted>,
+    #[serde(default)]
+    pub(super) followed: u32,
+    #[serde(default)]
+    versions: BTreeMap<u32, Changes>,
+}
+
+/// The fields of [`Runs`] that have other values from some version on.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Changes {
+    sizes: Option<Vec<u32>>,
+    auxiliary: Option<Value>,
+    permuted: Option<u32>,
+    shaped: Option<u32>,
+    followed: Option<u32>,
+    faults: Option<usize>,
+    every: Option<usize>,
+    free: Option<u32>,
+    /// Replaces lists of `settings` in `raft.yaml`.
+    #[serde(default)]
+    settings: BTreeMap<String, Vec<Settings>>,
+}
+
+impl Runs {
+    fn apply_changes_up_to(&mut self, version: u32, reference_store: &mut Episodes) {
+        let versions = std::mem::take(&mut self.versions).into_iter();
+        for (_, changes) in versions.take_while(|(since, _)| *since <= version) {
+            self.sizes = changes.sizes.unwrap_or_else(|| self.sizes.clone());
+            self.auxiliary = changes.auxiliary.unwrap_or_else(|| self.auxiliary.clone());
+            self.permuted = changes.permuted.unwrap_or(self.permuted);
+            self.shaped = changes.shaped.unwrap_or(self.shaped);
+            self.followed = changes.followed.unwrap_or(self.followed);
+            self.faults = changes.faults.unwrap_or(self.faults);
+            self.every = changes.every.unwrap_or(self.every);
+            self.free = changes.free.unwrap_or(self.free);
+            reference_store.settings.extend(changes.settings);
+        }
+    }
+}
+
+/// `steps.yaml`, which explains the fields.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Steps {
+    pub(super) roles: Value,
+    pub(super) length: Value,
+    pub(super) starts: Vec<Weighted>,
+    pub(super) common: Vec<Weighted>,
+    pub(super) faults: Vec<Weighted>,
+    #[serde(default)]
+    pub(super) follow_up: FollowUp,
+}
+
+/// [`Steps::follow_up`].
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct FollowUp {
+    pub(super) node: Value,
+    pub(super) in_place: u32,
+    pub(super) roles: Value,
+    pub(super) length: Value,
+    pub(super) again: Vec<Weighted>,
+    pub(super) starts: Vec<Weighted>,
+    pub(super) needed: Vec<Weighted>,
+}
+
+/// An entry of [`Runs::loads`].
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Load {
+    pub(super) groups: Vec<Group>,
+    pub(super) value_size: u32,
+    pub(super) key_size: Option<u32>,
+}
+
+/// [`Runs::auxiliary`].
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Auxiliary {
+    pub(super) watches: u32,
+    pub(super) scans: u32,
+    pub(super) sessions: u32,
+    #[serde(default)]
+    pub(super) arguments: Arguments,
+    pub(super) operator: Option<bool>,
+    /// It applies to the runs with varied arguments.
+    pub(super) vary_nodes: Option<bool>,
+}
+
+/// An entry of [`Runs::backgrounds`].
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Background {
+    pub(super) steps: Vec<Spanned<Step>>,
+}
+
+impl Library {
+    /// The library of each version of the generator, from 1 on; or what is wrong with the files that replace the built-in ones.
+    pub(super) fn versions() -> Result<&'static [Library], &'static str> {
+        static VERSIONS: LazyLock<Result<Vec<Library>, String>> = LazyLock::new(|| {
+            let library = match std::env::var_os(REPLACEMENTS).filter(|_| !Mutant::all().is_empty()) {
+                None => Library::read(None),
+                Some(folder) => Library::read(Some(folder.as_ref()))
+                    .and_then(|library| library.check().map(|()| library))
+                    .map_err(|error| format!("{REPLACEMENTS}: {error}")),
+            };
+            library.map(Library::by_version)
+        });
+        VERSIONS.as_deref().map_err(String::as_str)
+    }
+
+    /// For each version up to the highest `since`, the library without the entries of other versions.
+    pub(super) fn by_version(mut self) -> Vec<Library> {
+        let of_workloads = crate::workloads::KINDS.iter().map(|kind| kind.info().since);
+        let changed = self.runs.versions.keys().copied().chain(of_workloads).fold(1, u32::max);
+        let newest = self.lists().into_iter().flatten().map(|entry| entry.since).fold(changed, u32::max);
+        let of_version = |version| {
+            let mut library = self.clone();
+            for list in library.lists() {
+                list.retain(|entry| (entry.since..=entry.through.unwrap_or(version)).contains(&version));
+            }
+            library.runs.apply_changes_up_to(version, &mut library.reference_store);
+            library
+        };
+        (1..=newest).map(of_version).collect()
+    }
+
+    fn lists(&mut self) -> [&mut Vec<Weighted>; 8] {
+        let Library { runs, patterns, steps, .. } = self;
+        [
+            patterns,
+            &mut runs.regular,
+            &mut runs.loads,
+            &mut runs.backgrounds,
+            &mut runs.shapes,
+            &mut steps.starts,
+            &mut steps.common,
+            &mut steps.faults,
+        ]
+    }
+
+    fn read(folder: Option<&Path>) -> Result<Library, String> {
+        if let Some(folder) = folder.filter(|folder| !folder.is_dir()) {
+            return Err(format!("{} is no directory", folder.display()));
+        }
+        Ok(Library {
+            runs: file(folder, "runs.yaml", include_str!("../../../../generator/runs.yaml"))?,
+            patterns: file(folder, "patterns.yaml", include_str!("../../../../generator/patterns.yaml"))?,
+            steps: file(folder, "steps.yaml", include_str!("../../../../generator/steps.yaml"))?,
+            reference_store: file(folder, "raft.yaml", include_str!("../../../../generator/raft.yaml"))?,
+        })
+    }
+
+    /// Checks the syntax of what the entries stand for. A run would pass over such a mistake, as over a choice that it cannot make.
+    pub(super) fn check(&self) -> Result<(), String> {
+        let (runs, steps) = (&self.runs, &self.steps);
+        for sample in 0..SAMPLES {
+            let rng = &mut Topic::Episode.rng(0, sample);
+            decide(&runs.auxiliary, rng).read::<Auxiliary>()?;
+            for load in &runs.loads {
+                load.decide(rng).read::<Load>()?;
+            }
+            for background in &runs.backgrounds {
+                background.decide(rng).read::<Background>()?;
+            }
+            for pattern in self.patterns.iter().chain(&runs.regular) {
+                Draft::of(pattern, rng).episode(3).read::<Episode>()?;
+            }
+            let mut free = Draft::free(&steps.roles, rng);
+            for fault in steps.common.iter().chain(&steps.faults) {
+                free.add(fault, &steps.starts, rng);
+            }
+            free.episode(3).read::<Episode>()?;
+            let follow_up = &steps.follow_up;
+            let mut following = Draft::free(&follow_up.roles, rng);
+            for fault in follow_up.again.iter().chain(&follow_up.needed) {
+                following.add(fault, &follow_up.starts, rng);
+            }
+            following.inherit(decide(&follow_up.node, rng), rng);
+            following.episode(3).read::<Episode>()?;
+            for shape in &runs.shapes {
+                free.shaped(shape.decide(rng), u32::MAX).episode(3).read::<Episode>()?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn file<T: DeserializeOwned>(folder: Option<&Path>, name: &str, built_in: &str) -> Result<T, String> {
+    let text = match folder.map(|folder| folder.join(name)).filter(|path| path.exists()) {
+        Some(path) => {
+            edges::text_file::read(&path).map_err(|error| format!("cannot read {name}: {error}"))?
+        }
+        None => built_in.to_owned(),
+    };
+    serde_yaml::from_str(&text).map_err(|error| format!("{name}: {error}"))
+}

@@ -1,0 +1,28 @@
+//! The value types of scenario files: numbers with units, targets, links and conditions, each with its location in the
+//! file, and the problems reported about them.
+//!
+//! This module does not depend on scenarios, faults or clusters, which are built from these types.
+
+mod at;
+mod condition;
+mod error;
+mod files;
+mod links;
+pub mod nanos;
+mod schema;
+mod target;
+mod time;
+mod units;
+
+pub use analysis::events::Occurrence;
+pub(crate) use at::At;
+pub use condition::{Comparison, Condition, Quantity};
+pub use error::ScenarioError;
+pub(crate) use files::watch_files;
+pub use files::{FileEvent, FilePattern};
+pub use hosts::yaml::{Location, Problem, Severity, Spanned};
+pub use links::{Links, Mode, Shape};
+pub use nanos::to_nanos;
+pub use target::Target;
+pub use time::Time;
+pub use units::{ByteRate, Drift, Jump, Rate, Share, Span, Within};

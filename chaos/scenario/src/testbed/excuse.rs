@@ -1,0 +1,126 @@
+//! A node may exit or fail to start if it was removed from its cluster, if its data was damaged or restored, or if its disk fails.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use serde::{Deserialize, Serialize};
+
+use super::ClusterError;
+
+/// Whether a node may fail, and how it has failed. Clones share the state.
+#[derive(Debug, Clone, Default)]
+pub struct Excuse(Arc<Mutex<State>>);
+
+/// Why a node may fail.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cause {
+    Removal,
+    Damage,
+    /// The damage is gone, but the node has run on it, and may have copied it. Nobody knows whether it then fails because of that.
+    EarlierDamage,
+    /// The node runs on an earlier copy of its data, so it lacks what it has confirmed. Some stores exit when they notice that.
+    Restore,
+    /// The node's disk has returned an error to this process.
+    DiskError,
+    /// The node's files lack the data of a sync that has failed in an earlier process.
+    FailedSync,
+}
+
+impl Cause {
+    /// Whether a failure may just as well have another cause.
+    pub fn is_uncertain(self) -> bool {
+        matches!(self, Cause::EarlierDamage | Cause::Restore | Cause::FailedSync)
+    }
+}
+
+/// An exit or a failed start that was no error, because of its `cause`.
+#[derive(Debug)]
+pub struct ExcusedFailure {
+    pub cause: Cause,
+    pub noticed: Instant,
+    pub error: ClusterError,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    cause: Option<Cause>,
+    expects_disk_errors: bool,
+    failure: Option<String>,
+    all_failures: Vec<ExcusedFailure>,
+    times_ready: u32,
+}
+
+impl Excuse {
+    /// While there is a cause, an exit or a failed start is no error, and is kept for [`Excuse::take_failure`].
+    pub fn set(&self, cause: Option<Cause>) {
+        let mut state = self.lock();
+        (state.cause, state.failure) = (cause, None);
+    }
+
+    /// Excuses the exit of the current process, whatever other cause there is.
+    pub fn expect_disk_errors(&self, expects: bool) {
+        self.lock().expects_disk_errors = expects;
+    }
+
+    pub fn expects_disk_errors(&self) -> bool {
+        self.lock().expects_disk_errors
+    }
+
+    /// Takes back the excuse of a failure whose cause did not occur.
+    pub fn retract(&self, failure: &str) {
+        self.lock().all_failures.pop_if(|last| last.error.to_string() == failure);
+    }
+
+    /// The node gets a new process.
+    pub fn note_start(&self) {
+        let mut state = self.lock();
+        (state.failure, state.expects_disk_errors) = (None, false);
+    }
+
+    /// Every excused failure so far. Returned once.
+    pub fn take_all_failures(&self) -> Vec<ExcusedFailure> {
+        std::mem::take(&mut self.lock().all_failures)
+    }
+
+    /// How often the node has been found ready.
+    pub fn times_ready(&self) -> u32 {
+        self.lock().times_ready
+    }
+
+    pub fn note_ready(&self) {
+        self.lock().times_ready += 1;
+    }
+
+    /// How the node has failed since its last start. Returned once.
+    pub fn take_failure(&self) -> Option<String> {
+        self.lock().failure.take()
+    }
+
+    /// The error, unless it is excused. A kill by somebody else never is, and a disk error excuses no segmentation fault.
+    pub fn judge(&self, error: ClusterError) -> Result<(), ClusterError> {
+        use ClusterError::{Crashed, EndedEarly, NotReady, OnHost, Segfault};
+        let mut state = self.lock();
+        let may_exit = state.expects_disk_errors && !matches!(error, Segfault(_));
+        if let Some(cause) = may_exit.then_some(Cause::DiskError).or(state.cause)
+            && (error.is_late_start()
+                || matches!(
+                    error,
+                    Crashed { .. }
+                        | Segfault(_)
+                        | EndedEarly { .. }
+                        | NotReady { .. }
+                        | OnHost { is_crash: true, .. }
+                ))
+        {
+            state.failure = Some(error.to_string());
+            state.all_failures.push(ExcusedFailure { cause, noticed: Instant::now(), error });
+            return Ok(());
+        }
+        Err(error)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,88 @@
+//! `isolation`: the history is strictly serializable, or satisfies the model that the user demands.
+
+use analysis::history::cited;
+use analysis::timeline::{Excuse, Rollback, Standing};
+use checker::transactions::History;
+use checker::transactions::internal::{Judgement, judge as judge_history};
+use record::{Check, CheckName, CheckStatus};
+use record::format::plural;
+use record::transaction::{Isolation, Phenomenon, Proof};
+
+use super::{Found, Rules, spans};
+use super::pieces::Transactions;
+
+/// With fewer transactions that overlapped on a key, a run has not tested their isolation.
+const OVERLAPS_MIN: u64 = 5;
+
+pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Result<Check, Box<Found>> {
+    let Rules { plan, context, rollbacks, demand, .. } = transactions.rules;
+    let asked = plan.isolation.unwrap_or(Isolation::StrictSerializable);
+    let judged = judge_history(history, asked);
+    if judged.check.status == CheckStatus::Pass && judged.counts.overlapping < OVERLAPS_MIN {
+        let detail = format!(
+            "too little contention: {} overlapped on a key, and {OVERLAPS_MIN} are needed; use more `clients` or fewer `keys`",
+            plural(judged.counts.overlapping, "transaction")
+        );
+        return Ok(CheckName::Isolation.check(CheckStatus::Inconclusive, detail));
+    }
+    if judged.check.status != CheckStatus::Violation {
+        return Ok(judged.check);
+    }
+    let promised = context.guarantees.promised_isolation();
+    let found = |judged: Judgement, standing| {
+        let mut anomaly = judged.to_anomaly().expect("a violation has a proof");
+        anomaly.guarantee = cited(promised.manual);
+        Err(Box::new(Found { anomaly, detail: judged.check.detail, standing }))
+    };
+    let allowed = Standing::Excused(Excuse::of_manual(promised.manual, demand.map(str::to_owned)));
+    let Some(model) = promised.model else {
+        return found(judged, allowed);
+    };
+    let broken = if model == asked { judged.clone() } else { judge_history(history, model) };
+    match broken.check.status {
+        CheckStatus::Pass => return found(judged, allowed),
+        CheckStatus::Violation => {}
+        _ if demand.is_some() => return found(judged, Standing::Unexcused),
+        _ => return Ok(broken.check),
+    }
+    // The first piece between these rollbacks that breaks the model.
+    let violation = |rollbacks: &[&Rollback<'_>], doubts_failures: bool| {
+        transactions.find(rollbacks, |mut piece, _| {
+            if doubts_failures {
+                piece.doubt_failures();
+            }
+            Some(judge_history(&piece, model)).filter(|judged| judged.check.status == CheckStatus::Violation)
+        })
+    };
+    let unexplained = match violation(rollbacks, false) {
+        Some(unexplained) => unexplained,
+        None if broken.proofs.iter().all(may_follow_rollback) => {
+            let fails = |rollbacks: &[&Rollback<'_>]| violation(rollbacks, false).is_some();
+            let standing = Excuse::among(rollbacks, context, demand, &spans(&broken.proofs[0]), fails);
+            return found(if demand.is_some() { judged } else { broken }, standing);
+        }
+        // These are in transactions that belong to no piece.
+        None => {
+            let mut rest = broken;
+            rest.lost_append = None;
+            rest.proofs.retain(|proof| !may_follow_rollback(proof));
+            let proof = &rest.proofs[0];
+            rest.check.detail = format!("{}, which no loss explains: {}", proof.title(), proof.sentence());
+            rest
+        }
+    };
+    if plan.trusts_errors() || !unexplained.rests_on_failure() {
+        return found(unexplained, Standing::Unexcused);
+    }
+    let why = "the client's `fail` may be wrong; if it is right, set `trust_errors: true` in the store file";
+    match violation(rollbacks, true) {
+        Some(certain) => found(certain, Standing::Unexcused),
+        None => found(unexplained, Standing::Doubtful(why.to_owned())),
+    }
+}
+
+/// Whether a rollback can make this anomaly. It drops whole transactions, and an old leader serves old states.
+fn may_follow_rollback(proof: &Proof) -> bool {
+    proof.phenomenon.is_cycle()
+        || matches!(proof.phenomenon, Phenomenon::IncompatibleOrder | Phenomenon::LostUpdate)
+}

@@ -1,0 +1,86 @@
+//! `chaos check` for a run folder.
+
+use std::process::ExitCode;
+use std::time::Instant;
+
+use checker::history::History;
+use edges::output::Destination;
+use judge::folder::SavedRun;
+use judge::{CheckOptions, Judgement, fault_costs, finding_periods, limit_history};
+use record::{EventKind, Run, RunFolder, Timeline, with_causes};
+use reports::detail::Detail;
+use reports::{JudgedRun, with_periods};
+
+use super::super::{print_stdout, usage_error};
+use super::transactions::NO_TRANSACTIONS;
+use super::{CheckArgs, data_type, exit_code, format_verdict, json, times, write_export, write_report};
+
+/// Has a run judged, whose reading began at `started`, and shows the verdict.
+pub(super) fn check(
+    arguments: &CheckArgs,
+    folder: &RunFolder,
+    mut saved: SavedRun,
+    started: Instant,
+    report: Option<Destination>,
+) -> ExitCode {
+    let history = match history_for_flags(arguments, &saved) {
+        Ok(history) => history,
+        Err(problem) => return usage_error(format!("error: {}: {problem}", folder.origin().display())),
+    };
+    let read = started.elapsed();
+    let judgement =
+        saved.judge(&CheckOptions { history: arguments.history_options(), isolation: arguments.isolation });
+    let page = report.as_ref().map(|_| page(folder, &mut saved, &judgement));
+    let record = saved.record;
+    print_stdout(if arguments.json {
+        json(&judgement)
+    } else {
+        let invocations = record.events.iter().filter(|event| event.kind == EventKind::Invoke);
+        let took = times(invocations.count(), read, started);
+        let timeline = Timeline {
+            phases: Vec::new(),
+            faults: record.windows,
+            samples: record.samples,
+            final_reads_from: record.final_reads_from,
+            halt: record.halt,
+        };
+        let run =
+            Run { verdict: Some(judgement.verdict.clone()), timeline: Some(timeline), ..Run::default() };
+        let opening = JudgedRun::new(&run, judgement.anomalies.clone()).verdict_text();
+        format!("{opening}\n{}{took}", format_verdict(&judgement.verdict))
+    });
+    let is_exported =
+        history.zip(arguments.export.as_ref()).is_none_or(|(history, file)| write_export(&history, file));
+    let is_reported = write_report(arguments, report, || page.unwrap_or_default());
+    exit_code(&judgement.verdict, is_exported && is_reported)
+}
+
+/// The history, if a flag is about it. Returns an error for a flag that does not fit the run.
+fn history_for_flags(arguments: &CheckArgs, saved: &SavedRun) -> Result<Option<History>, String> {
+    if arguments.isolation.is_some() && saved.scenario.workload.transactions.is_none() {
+        return Err(NO_TRANSACTIONS.to_owned());
+    }
+    if arguments.model.is_none() && arguments.initial.is_none() && arguments.export.is_none() {
+        return Ok(None);
+    }
+    let mut history =
+        History::new(&saved.record.events).map_err(|error| format!("invalid history: {error}"))?;
+    data_type(arguments, &history)?;
+    limit_history(&mut history, &arguments.history_options(), saved.scenario.demands.evidence());
+    Ok(Some(history))
+}
+
+/// The page of the run, with this judgement in the place of its own.
+fn page(folder: &RunFolder, saved: &mut SavedRun, judgement: &Judgement) -> String {
+    let mut run = Run::read(folder).unwrap_or_else(|error| Run {
+        folder: folder.name(),
+        notes: vec![with_causes(&error)],
+        ..Run::default()
+    });
+    run.verdict = Some(judgement.verdict.clone());
+    let judged =
+        JudgedRun::new(&run, judgement.anomalies.clone()).with_episodes(saved.record.episodes.clone());
+    let periods = finding_periods(&saved.scenario, &mut saved.record, judgement);
+    let costs = fault_costs(&saved.scenario, &mut saved.record, judgement);
+    with_periods(reports::with_costs(judged, costs), periods, folder).page(&Detail::read(folder, &run))
+}

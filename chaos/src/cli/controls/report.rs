@@ -1,0 +1,156 @@
+//! The line of each cell, and the summary.
+
+use std::fmt::Display;
+use std::path::Path;
+
+use hunt::controls::{CellRun, Results};
+use record::Outcome;
+use record::format::count;
+
+use super::cells::Cell;
+use crate::cli::print_stdout;
+
+/// The cells that have been printed.
+#[derive(Default)]
+pub(super) struct Report {
+    matches: usize,
+    /// Matches with an earlier run that does not match.
+    after_mismatch: usize,
+    of_other_builds: usize,
+    mismatches: Vec<String>,
+    /// The cells that have shown a known bug, each with its finding.
+    known_bugs: Vec<String>,
+    /// Cells that the table refuses.
+    refused: usize,
+    /// Cells that match, but have missed a deadline beside other clusters.
+    undecided: usize,
+    not_run: usize,
+    has_error: bool,
+    /// Cells that are left to the next command. They have no line.
+    pub(super) left: usize,
+}
+
+/// Where the runs of a cell come from.
+pub(super) struct Origin<'a> {
+    pub(super) folder: &'a Path,
+    /// The build of this program.
+    pub(super) build: &'a str,
+    /// The number of the run that this command has made.
+    pub(super) new_run: Option<usize>,
+}
+
+impl Report {
+    pub(super) fn add_not_run(&mut self, cell: &Cell<'_>, why: &str) {
+        self.not_run += 1;
+        print_stdout(format!("not run   {}", line(cell, why)));
+    }
+
+    pub(super) fn add_refused(&mut self, cell: &Cell<'_>, why: &str) {
+        self.refused += 1;
+        print_stdout(format!("refused   {}", line(cell, why)));
+    }
+
+    pub(super) fn add_error(&mut self, cell: &Cell<'_>, why: &str) {
+        self.has_error = true;
+        self.add_not_run(cell, why);
+    }
+
+    pub(super) fn add(
+        &mut self,
+        cell: &Cell<'_>,
+        results: &Results,
+        deciding: &CellRun,
+        origin: &Origin<'_>,
+    ) {
+        let is_match = |run: &CellRun| cell.expected.accepts(&run.verdict);
+        let has_mismatched = !results.runs.iter().all(is_match);
+        let line = line(cell, describe(cell, deciding, origin));
+        self.of_other_builds += usize::from(deciding.build != origin.build);
+        let mut text = if let Some(finding) = cell.expected.known_bug(&deciding.verdict) {
+            self.known_bugs.push(format!("{}/{} ({finding})", cell.row.name, cell.included.name));
+            format!("known bug {line}  finding:  {finding}\n")
+        } else if is_match(deciding) && super::is_undecided(results, deciding) {
+            self.undecided += 1;
+            format!("undecided {line}")
+        } else if is_match(deciding) {
+            self.matches += 1;
+            self.after_mismatch += usize::from(has_mismatched);
+            format!("match     {line}")
+        } else {
+            self.mismatches.push(format!("{}/{}", cell.row.name, cell.included.name));
+            let headline = deciding.reason.lines().next().unwrap_or_default();
+            let mut text = format!("MISMATCH  {line}  expected: {}\n  verdict:  {headline}\n", cell.expected);
+            let folder = deciding.folder(origin.folder);
+            if folder.exists() {
+                text += &format!("  folder:   {}\n", folder.display());
+            }
+            text
+        };
+        for run in results.runs.iter().filter(|run| has_mismatched && run.number != deciding.number) {
+            text += &format!("  run {}:    {}\n", run.number, describe(cell, run, origin));
+        }
+        print_stdout(text);
+    }
+
+    /// Prints the summary, and returns the outcome that has the exit code of the command.
+    pub(super) fn finish(&self, out: &Path) -> Outcome {
+        let (mismatches, not_run) = (self.mismatches.len(), self.not_run + self.left);
+        let cells = count(
+            self.matches + mismatches + not_run + self.undecided + self.known_bugs.len() + self.refused,
+            "cell",
+        );
+        let mut text =
+            format!("{cells}: {} matched, {mismatches} mismatched, {not_run} not run\n", self.matches);
+        for (cells, note) in [
+            (mismatches, format!("mismatched: {}", self.mismatches.join(" ")).as_str()),
+            (self.known_bugs.len(), format!("showed a known bug: {}", self.known_bugs.join(" ")).as_str()),
+            (self.refused, "refused by the table"),
+            (
+                self.undecided,
+                "undecided: a deadline was missed beside other clusters, but not alone; `--again mismatches` runs them",
+            ),
+            (
+                self.after_mismatch,
+                "matched after a mismatch with another build, with other inputs, or beside other clusters",
+            ),
+            (self.of_other_builds, "kept from another build; `--again other-builds` runs them"),
+            (self.left, "not started or not finished; repeat the command to go on"),
+        ] {
+            if cells > 0 {
+                text += &format!("  {cells} {note}\n");
+            }
+        }
+        if mismatches > 0 {
+            text += "  help: `chaos explain NAME` says what a verdict or a check means\n";
+        }
+        print_stdout(format!("{text}  results: {}\n", out.display()));
+        match (mismatches, not_run + self.undecided) {
+            (0, _) if self.has_error => Outcome::Error,
+            (0, 0) => Outcome::Pass,
+            (0, _) => Outcome::Inconclusive,
+            _ => Outcome::Violation,
+        }
+    }
+}
+
+/// Prints what the table expects of each cell.
+pub(super) fn list(cells: &[Cell<'_>]) {
+    for cell in cells {
+        let reasons = cell.expected.reasons.iter().map(|reason| format!("  # {reason}"));
+        print_stdout(line(cell, format!("{}{}", cell.expected, reasons.collect::<String>())));
+    }
+}
+
+pub(super) fn line(cell: &Cell<'_>, text: impl Display) -> String {
+    format!("{:<10} {:<19} {text}\n", cell.row.name, cell.included.name)
+}
+
+fn describe(cell: &Cell<'_>, run: &CellRun, origin: &Origin<'_>) -> String {
+    let mut notes = vec![format!("{} s", run.seconds)];
+    notes.extend(run.inputs.version.as_ref().map(|version| format!("version {version}")));
+    notes.extend((origin.new_run != Some(run.number)).then(|| "kept".to_owned()));
+    notes.extend((run.build != origin.build).then(|| format!("build {:.8}", run.build)));
+    notes.extend((run.inputs != cell.inputs).then(|| "other inputs".to_owned()));
+    notes.extend(run.is_unconfirmed.then(|| "beside other clusters".to_owned()));
+    format!("{}  [{}]", run.verdict, notes.join(", "))
+}

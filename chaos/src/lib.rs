@@ -1,0 +1,10 @@
+//! The commands of `chaos`, and the live [`screen`] of a run.
+//!
+//! ```text
+//!  scenario ──► runner ──┬─► nodes    processes here or on other hosts; or the simulator
+//!  (YAML)         ▲      ├─► engine   what clients saw: the history
+//!                hunt    └─► judge    the record ──► checks ──► verdict
+//! ```
+
+pub mod cli;
+mod screen;
