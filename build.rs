@@ -15,16 +15,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("cargo:rerun-if-changed={}", file.display());
     }
 
-    let mut descriptors = protox::compile(&files, ["proto"])?;
+    let descriptors = protox::compile(&files, ["proto"])?;
     let out_dir = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out_dir.join("descriptors.bin"), prost::Message::encode_to_vec(&descriptors))?;
-    // Released programs build `Prepare` by a literal without its deprecated fields, so these get no fields in Rust. They are
-    // the last ones, because comments are attached to fields by index.
-    let agent = descriptors.file.iter_mut().filter(|file| file.name() == "agent.proto");
-    let messages = agent.flat_map(|file| &mut file.message_type);
-    for prepare in messages.filter(|message| message.name() == "Prepare") {
-        prepare.field.retain(|field| !["arguments", "seed", "name"].contains(&field.name()));
-    }
     // `bytes` fields become `Bytes`: a decoded payload is a slice of the receive buffer, not a copy.
     tonic_prost_build::configure()
         .bytes(".")

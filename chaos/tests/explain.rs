@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use serde::Deserialize;
-use server::simulation::Bug;
+use server::mutants::Mutant;
 
 use crate::records::Unpacked;
 use crate::runs::{Scratch, chaos, printed, text};
@@ -135,7 +135,7 @@ fn planted(name: &str, bug: &str, scenario: &str, flags: &str, first_seed: u64) 
         Some(line).filter(|line| !line.starts_with("INCONCLUSIVE"))
     };
     let line = (first_seed..first_seed + SEEDS_MAX).find_map(fails);
-    let description = Bug::all().find(|one| one.id() == bug).unwrap().description();
+    let description = Mutant::named(bug).unwrap().description();
     (
         format!("The reference store ran with the planted bug {bug}. {description}."),
         line.unwrap_or_else(|| panic!("{bug} does not fail {name} in {scenario}; name another seed or bug")),

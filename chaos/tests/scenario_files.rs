@@ -137,7 +137,7 @@ fn a_rolling_restart_stops_every_node_once() {
 
 #[test]
 fn the_example_in_the_module_documentation_is_valid() {
-    let source = include_str!("../harness/src/scenario/mod.rs");
+    let source = include_str!("../scenario/src/file/mod.rs");
     let (_, rest) = source.split_once("//! ```yaml\n").unwrap();
     let (example, _) = rest.split_once("//! ```\n").unwrap();
     let text: String = example.lines().map(|line| format!("{}\n", line.trim_start_matches("//! "))).collect();

@@ -8,7 +8,7 @@ const HEAD: &str = "# Scenario reference
 
 Every field of a [scenario](scenarios.md). [Faults](faults.md) explains targets and timing, and [Checks](checks.md) the verdict.
 
-<!-- Generated from `chaos schema`: edit the doc comments in chaos/harness/src, and run `UPDATE_GOLDEN=1 cargo test -p chaos`. -->
+<!-- Generated from `chaos schema`: edit the doc comments in chaos/scenario/src, and run `UPDATE_GOLDEN=1 cargo test -p chaos`. -->
 ";
 
 /// The definitions that are parts of a scenario, in the order of the page.

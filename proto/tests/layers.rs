@@ -90,11 +90,11 @@ fn imported(code: &str) -> BTreeSet<String> {
 fn faults_and_stores_are_known_to_their_own_folder_only() {
     // What a scenario is for that names no store. `Store::File` stands for all others.
     let usual = "Store::Raft";
-    for (folder, list) in [("chaos/harness/src/fault", "Fault::"), ("chaos/harness/src/store", "Store::")] {
+    for (folder, list) in [("chaos/scenario/src/fault", "Fault::"), ("chaos/scenario/src/store", "Store::")] {
         let kinds = files("rs").into_iter().filter(|path| path.starts_with(folder));
         assert!(kinds.count() > 1, "{folder} is elsewhere now");
         for path in files("rs") {
-            if path.starts_with(folder) || !path.starts_with("chaos/harness/src") {
+            if path.starts_with(folder) || within_suite(&path).is_none() {
                 continue;
             }
             let code = without_tests(&read(&path)).replace(usual, "").replace("Store::File", "");
@@ -107,10 +107,19 @@ fn faults_and_stores_are_known_to_their_own_folder_only() {
     }
 }
 
+/// The sources of `chaos` that know scenarios or records.
+const SUITE: [&str; 7] =
+    ["src", "scenario/src", "nodes/src", "runner/src", "judge/src", "judge/analysis/src", "hunt/src"];
+
+/// The path of such a file below its `src`.
+fn within_suite(path: &Path) -> Option<&str> {
+    SUITE.iter().find_map(|folder| path.strip_prefix(Path::new("chaos").join(folder)).ok()?.to_str())
+}
+
 /// The files of the suite that have one of these words outside their tests.
 fn files_naming(words: &[&str]) -> Vec<String> {
     let names = files("rs").into_iter().filter_map(|path| {
-        let name = path.strip_prefix("chaos/harness/src").ok()?.to_str().unwrap();
+        let name = within_suite(&path)?;
         let code = without_tests(&read(&path));
         (!name.contains("tests") && words.iter().any(|word| code.contains(word))).then(|| name.to_owned())
     });
@@ -119,7 +128,7 @@ fn files_naming(words: &[&str]) -> Vec<String> {
 
 #[test]
 fn no_check_sees_a_fault() {
-    let of_checks = ["verdict/", "workloads/", "analysis/history/"];
+    let of_checks = ["verdict/", "workloads/", "history/"];
     let mut seeing =
         files_naming(&["FaultWindow", "FaultEffect", "PlannedFault", "record.windows", "record.plan"]);
     seeing.retain(|name| of_checks.iter().any(|folder| name.starts_with(folder)));
@@ -158,8 +167,15 @@ fn few_files_know_a_workload() {
 /// A copy of a built-in store's file is judged like the original.
 #[test]
 fn no_verdict_depends_on_who_wrote_the_store_file() {
-    for folder in ["analysis", "fault", "runner/drive", "testbed", "verdict", "workloads"] {
-        let folder = Path::new("chaos/harness/src").join(folder);
+    for folder in [
+        "judge",
+        "nodes/src/processes",
+        "runner/src/run/drive",
+        "scenario/src/fault",
+        "scenario/src/testbed",
+        "scenario/src/workloads",
+    ] {
+        let folder = Path::new("chaos").join(folder);
         assert!(root().join(&folder).is_dir(), "{} is elsewhere now", folder.display());
         for path in files("rs").into_iter().filter(|path| path.starts_with(&folder)) {
             let code = without_tests(&read(&path));

@@ -1,7 +1,7 @@
 //! Everything that is a function of the [`record`] of a run.
 //!
 //! It renders the page of a run ([`render`], with [`detail`] computed from the large files), of a [comparison](compare)
-//! ([`render_comparison`]) and of a directory of runs ([`index`]), summaries for the terminal ([`summary`],
+//! and of a directory of runs ([`index`]), summaries for the terminal ([`summary`],
 //! [`full_summary`], [`brief_summary`]) and for review comments ([`run_markdown`]), a [`trace`] for Perfetto, and the
 //! results of a [`suite`].
 //!
@@ -39,8 +39,8 @@ pub use formats::{
     summary, summary_json, trace,
 };
 pub use html::{
-    ComparedRuns, ComparisonHeadline, GalleryJudgement, render, render_check, render_comparison,
-    render_gallery, render_hunt, render_hunt_in, render_index, render_judged_gallery,
+    ComparedRuns, ComparisonHeadline, GalleryJudgement, render, render_check, render_gallery, render_hunt,
+    render_hunt_in, render_index,
 };
 pub use hunt::verdict::judge as judge_hunt;
 pub use hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};

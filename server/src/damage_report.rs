@@ -9,7 +9,6 @@ pub(crate) const FIELD: &str = "damage";
 
 /// What a node has done about damage that it has found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DamageReport {
     /// Bytes of the log were restored from their second copy.
     Repaired,

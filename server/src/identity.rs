@@ -47,7 +47,6 @@ const UNSEEN_STARTS_MAX: u64 = 1000;
 /// The identity of a node, as its data directory holds it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Identity {
-    /// The ID of the store.
     pub store_id: u64,
     /// The ID of the cluster; 0 while it is unknown.
     pub cluster_id: u64,

@@ -7,8 +7,7 @@
 //! `M` are bugs that real systems have had, `P` are performance bugs, and `E` are equivalent mutants: reporting one is
 //! a false positive. What each needs to show, and its source, is in `chaos/mutants/cards.yaml`.
 //!
-//! `H` are held-out bugs, whose condition is `held_out!(H07)`. The released [`Mutant`] is exhaustive and cannot list them, so
-//! `--mutant` does not know them. `WHITEWATER_MUTANT` does.
+//! `H` are held-out bugs, which were planted without a look at the generator of episodes.
 
 /// Whether one of these bugs is planted.
 #[cfg(any(debug_assertions, feature = "mutants"))]
@@ -26,38 +25,22 @@ macro_rules! mutant {
     };
 }
 
-/// Whether this held-out bug is planted.
-#[cfg(any(debug_assertions, feature = "mutants"))]
-macro_rules! held_out {
-    ($id:ident) => {
-        $crate::mutants::bug::HeldOut::$id.is_planted()
-    };
-}
-
-/// Whether this held-out bug is planted: never, in this build.
-#[cfg(not(any(debug_assertions, feature = "mutants")))]
-macro_rules! held_out {
-    ($id:ident) => {
-        false
-    };
-}
-
 /// Whether any bug is planted for the current thread.
 pub(crate) fn is_any_planted() -> bool {
-    #[cfg(any(debug_assertions, feature = "mutants"))]
-    return bug::Bug::all().any(bug::Bug::is_planted);
-    #[cfg(not(any(debug_assertions, feature = "mutants")))]
-    false
+    Mutant::all().iter().any(|mutant| is_planted(*mutant))
 }
 
-impl bug::Bug {
-    /// The bugs in `WHITEWATER_MUTANT`, or the first name in it that is no bug of this build.
-    pub(crate) fn try_of_environment() -> Result<Vec<Self>, String> {
-        let names = std::env::var_os("WHITEWATER_MUTANT").unwrap_or_default();
-        let names = names.to_string_lossy();
-        let find = |name: &str| Self::all().find(|bug| bug.id() == name).ok_or(name.to_owned());
-        let names = names.split(',').filter(|name| !name.is_empty());
-        names.map(find).collect()
+/// The bugs in `WHITEWATER_MUTANT`, or the first name in it that is no bug of this build.
+pub fn of_environment() -> Result<Vec<Mutant>, String> {
+    let names = std::env::var_os("WHITEWATER_MUTANT").unwrap_or_default();
+    let find = |name: &str| Mutant::named(name).ok_or(name.to_owned());
+    names.to_string_lossy().split(',').filter(|name| !name.is_empty()).map(find).collect()
+}
+
+impl Mutant {
+    /// The bug with this [name](Mutant::id), if this build has it.
+    pub fn named(id: &str) -> Option<Mutant> {
+        Mutant::all().iter().copied().find(|mutant| mutant.id() == id)
     }
 }
 
@@ -86,19 +69,13 @@ mod none {
         }
 
         /// A description of the bug.
-        pub fn bug(self) -> String {
+        pub fn description(self) -> String {
             match self {}
         }
     }
 
-    /// The bugs in `WHITEWATER_MUTANT`: none.
-    ///
-    /// # Panics
-    /// If `WHITEWATER_MUTANT` names a bug, because the run would be mistaken for one with it.
-    pub fn of_environment() -> Vec<Mutant> {
-        let wanted = std::env::var_os("WHITEWATER_MUTANT").unwrap_or_default();
-        assert!(wanted.is_empty(), "WHITEWATER_MUTANT is set, and this build has no planted bugs");
-        Vec::new()
+    pub(super) fn is_planted(mutant: Mutant) -> bool {
+        match mutant {}
     }
 
     /// Does nothing in this build.
@@ -248,153 +225,6 @@ mod planted {
         E1,
         /// Heartbeats are sent a little later, but still in time.
         E2,
-    }
-
-    impl Mutant {
-        /// All planted bugs of this build.
-        pub fn all() -> &'static [Mutant] {
-            Mutant::value_variants()
-        }
-
-        /// The name, such as `M07`.
-        pub fn id(self) -> String {
-            self.possible_value().get_name().to_owned()
-        }
-
-        /// A description of the bug.
-        pub fn bug(self) -> String {
-            self.possible_value().get_help().map(ToString::to_string).unwrap_or_default()
-        }
-
-        fn possible_value(self) -> PossibleValue {
-            self.to_possible_value().expect("none is hidden")
-        }
-    }
-
-    /// One bit per bug.
-    pub(super) type MutantSet = u128;
-
-    /// The bugs of the whole process, in two halves.
-    static PROCESS_MUTANTS: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
-
-    thread_local! {
-        static THREAD_MUTANTS: Cell<MutantSet> = const { Cell::new(0) };
-    }
-
-    /// The bugs in `WHITEWATER_MUTANT`, which reaches nodes whose starter does not know `--mutant`.
-    ///
-    /// # Panics
-    /// If there is no such bug, because the run would be mistaken for one with it.
-    pub fn of_environment() -> Vec<Mutant> {
-        let names = std::env::var("WHITEWATER_MUTANT").unwrap_or_default();
-        let names = names.split(',').filter(|name| !name.is_empty());
-        let known = |name| Mutant::from_str(name, false).expect("WHITEWATER_MUTANT names planted bugs");
-        names.map(known).collect()
-    }
-
-    /// Plants exactly these bugs in the whole process.
-    pub fn plant(mutants: &[Mutant]) {
-        plant_set(to_set(mutants));
-    }
-
-    pub(super) fn plant_set(set: MutantSet) {
-        PROCESS_MUTANTS[0].store(set as u64, Relaxed);
-        PROCESS_MUTANTS[1].store((set >> 64) as u64, Relaxed);
-    }
-
-    /// Plants exactly these bugs in the current thread, but not in threads that it starts.
-    pub fn plant_here(mutants: &[Mutant]) {
-        plant_set_here(to_set(mutants));
-    }
-
-    pub(super) fn plant_set_here(set: MutantSet) {
-        THREAD_MUTANTS.set(set);
-    }
-
-    /// Whether a bug is planted for the current thread.
-    pub fn is_planted(mutant: Mutant) -> bool {
-        is_planted_at(mutant as usize)
-    }
-
-    pub(super) fn is_planted_at(place: usize) -> bool {
-        let of_process = PROCESS_MUTANTS[place / 64].load(Relaxed) >> (place % 64);
-        let of_thread = THREAD_MUTANTS.get() >> place;
-        (of_process | of_thread as u64) & 1 == 1
-    }
-
-    fn to_set(mutants: &[Mutant]) -> MutantSet {
-        mutants.iter().fold(0, |set, mutant| set | 1 << *mutant as u64)
-    }
-
-    #[cfg(test)]
-    mod tests {
-        use super::*;
-
-        #[test]
-        fn each_bug_is_planted_by_itself_and_only_where_it_was_asked_for() {
-            for mutant in Mutant::all() {
-                plant_here(&[*mutant]);
-                let planted = Mutant::all().iter().filter(|other| is_planted(**other));
-                assert_eq!(planted.collect::<Vec<_>>(), [mutant]);
-            }
-            let elsewhere = std::thread::spawn(|| is_planted(Mutant::E2));
-            assert!(!elsewhere.join().expect("it only looks"));
-        }
-    }
-}
-
-/// All bugs of a build without any.
-#[cfg(not(any(debug_assertions, feature = "mutants")))]
-pub(crate) mod bug {
-    /// This build has no planted bugs.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub enum Bug {}
-
-    impl Bug {
-        /// All planted bugs of this build.
-        pub fn all() -> impl Iterator<Item = Bug> {
-            std::iter::empty()
-        }
-
-        /// The name, such as `H07`.
-        pub fn id(self) -> String {
-            match self {}
-        }
-
-        /// A description of the bug.
-        pub fn description(self) -> String {
-            match self {}
-        }
-
-        /// The bugs in `WHITEWATER_MUTANT`: none.
-        ///
-        /// # Panics
-        /// If `WHITEWATER_MUTANT` names a bug.
-        pub fn of_environment() -> Vec<Bug> {
-            super::of_environment();
-            Vec::new()
-        }
-
-        /// Does nothing in this build.
-        pub fn plant(_: &[Bug]) {}
-
-        /// Does nothing in this build.
-        pub fn plant_here(_: &[Bug]) {}
-    }
-}
-
-/// All bugs: the released ones and the held-out ones.
-#[cfg(any(debug_assertions, feature = "mutants"))]
-pub(crate) mod bug {
-    use clap::ValueEnum;
-    use clap::builder::PossibleValue;
-
-    use super::planted::{Mutant, MutantSet, is_planted_at, plant_set, plant_set_here};
-
-    /// A bug that was planted without a look at the generator of episodes.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-    #[value(rename_all = "verbatim")]
-    pub(crate) enum HeldOut {
         /// A heartbeat commits entries of a follower that were never compared with the leader's.
         H01,
         /// A candidate counts votes that it was given in an earlier term.
@@ -487,33 +317,13 @@ pub(crate) mod bug {
         H45,
     }
 
-    impl HeldOut {
-        pub(crate) fn is_planted(self) -> bool {
-            is_planted_at(Mutant::all().len() + self as usize)
-        }
-    }
-
-    /// Any planted bug: a [`Mutant`], or a held-out one.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub struct Bug {
-        /// The bug's bit in a set. The held-out bugs come after the others.
-        place: usize,
-    }
-
-    impl From<Mutant> for Bug {
-        fn from(mutant: Mutant) -> Bug {
-            Bug { place: mutant as usize }
-        }
-    }
-
-    impl Bug {
+    impl Mutant {
         /// All planted bugs of this build.
-        pub fn all() -> impl Iterator<Item = Bug> {
-            let count = Mutant::all().len() + HeldOut::value_variants().len();
-            (0..count).map(|place| Bug { place })
+        pub fn all() -> &'static [Mutant] {
+            Mutant::value_variants()
         }
 
-        /// The name, such as `H07`.
+        /// The name, such as `M07`.
         pub fn id(self) -> String {
             self.possible_value().get_name().to_owned()
         }
@@ -523,39 +333,43 @@ pub(crate) mod bug {
             self.possible_value().get_help().map(ToString::to_string).unwrap_or_default()
         }
 
-        /// The bugs in `WHITEWATER_MUTANT`.
-        ///
-        /// # Panics
-        /// If there is no such bug, because the run would be mistaken for one with it.
-        pub fn of_environment() -> Vec<Bug> {
-            Bug::try_of_environment().expect("WHITEWATER_MUTANT names planted bugs")
-        }
-
-        /// Plants exactly these bugs in the whole process.
-        pub fn plant(bugs: &[Bug]) {
-            plant_set(to_set(bugs));
-        }
-
-        /// Plants exactly these bugs in the current thread, but not in threads that it starts.
-        pub fn plant_here(bugs: &[Bug]) {
-            plant_set_here(to_set(bugs));
-        }
-
-        pub(crate) fn is_planted(self) -> bool {
-            is_planted_at(self.place)
-        }
-
         fn possible_value(self) -> PossibleValue {
-            let value = match self.place.checked_sub(Mutant::all().len()) {
-                None => Mutant::all()[self.place].to_possible_value(),
-                Some(at) => HeldOut::value_variants()[at].to_possible_value(),
-            };
-            value.expect("none is hidden")
+            self.to_possible_value().expect("none is hidden")
         }
     }
 
-    fn to_set(bugs: &[Bug]) -> MutantSet {
-        bugs.iter().fold(0, |set, bug| set | 1 << bug.place)
+    /// One bit per bug.
+    type MutantSet = u128;
+
+    /// The bugs of the whole process, in two halves.
+    static PROCESS_MUTANTS: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
+
+    thread_local! {
+        static THREAD_MUTANTS: Cell<MutantSet> = const { Cell::new(0) };
+    }
+
+    /// Plants exactly these bugs in the whole process.
+    pub fn plant(mutants: &[Mutant]) {
+        let set = to_set(mutants);
+        PROCESS_MUTANTS[0].store(set as u64, Relaxed);
+        PROCESS_MUTANTS[1].store((set >> 64) as u64, Relaxed);
+    }
+
+    /// Plants exactly these bugs in the current thread, but not in threads that it starts.
+    pub fn plant_here(mutants: &[Mutant]) {
+        THREAD_MUTANTS.set(to_set(mutants));
+    }
+
+    /// Whether a bug is planted for the current thread.
+    pub fn is_planted(mutant: Mutant) -> bool {
+        let place = mutant as usize;
+        let of_process = PROCESS_MUTANTS[place / 64].load(Relaxed) >> (place % 64);
+        let of_thread = THREAD_MUTANTS.get() >> place;
+        (of_process | of_thread as u64) & 1 == 1
+    }
+
+    fn to_set(mutants: &[Mutant]) -> MutantSet {
+        mutants.iter().fold(0, |set, mutant| set | 1 << *mutant as u64)
     }
 
     #[cfg(test)]
@@ -563,16 +377,14 @@ pub(crate) mod bug {
         use super::*;
 
         #[test]
-        fn a_bug_plants_the_condition_of_its_name_and_no_other() {
-            for bug in Bug::all() {
-                Bug::plant_here(&[bug]);
-                let released = Mutant::all().iter().filter(|one| crate::mutants::is_planted(**one));
-                let held_out = HeldOut::value_variants().iter().filter(|one| one.is_planted());
-                let mut planted: Vec<String> = released.map(|one| one.id()).collect();
-                planted.extend(held_out.map(|one| format!("{one:?}")));
-                assert_eq!(planted, [bug.id()]);
+        fn each_bug_is_planted_by_itself_and_only_where_it_was_asked_for() {
+            for mutant in Mutant::all() {
+                plant_here(&[*mutant]);
+                let planted = Mutant::all().iter().filter(|other| is_planted(**other));
+                assert_eq!(planted.collect::<Vec<_>>(), [mutant]);
             }
-            Bug::plant_here(&[]);
+            let elsewhere = std::thread::spawn(|| is_planted(Mutant::H45));
+            assert!(!elsewhere.join().expect("it only looks"));
         }
     }
 }

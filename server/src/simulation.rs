@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::disk::Disk;
 use crate::evidence::{committed_text, parse_committed};
 use crate::kv::Store;
 use crate::raft::{Committed, Config, Core, Io, IoSeq};
@@ -14,12 +15,10 @@ use crate::snapshot::SnapshotDir;
 use crate::wal::{Wal, WalError, WalOptions};
 
 pub use crate::counters::Operation;
-pub use crate::disk::volume::Volume;
 pub use crate::evidence::COMMITTED_FILE;
 pub use crate::grpc::deadline::Deadline;
 pub use crate::grpc::{UnaryRequest, WatchCursor, WatchState, batch_operation, failure_status};
 pub use crate::limits::Limits;
-pub use crate::mutants::bug::Bug;
 pub use crate::node::{
     Admin, AdminDone, Answer, ClientRequest, Clients, Directory, EventsRequest, Failure, Found, MemberChange,
     NodeRequest, Query, Read, ReadRequest, Responder, ResultValue, Service, SlowReads, header,
@@ -45,7 +44,7 @@ impl CommitRecord {
 
 /// Starts a node whose data directory is the root of `disk`. `committed` is the content of that file.
 pub fn start(
-    disk: Arc<dyn Volume>,
+    disk: Arc<dyn Disk>,
     committed: Option<&str>,
     options: WalOptions,
     config: Config,
@@ -81,11 +80,6 @@ pub fn commit_group(log: &mut Wal, requests: &mut VecDeque<Io>) -> Result<Option
 /// Measures the free space of a disk. A node does that in the background.
 pub fn measure_disk(log: &Wal) {
     log.measure_disk();
-}
-
-/// The bugs in `WHITEWATER_MUTANT`, or the first name in it that is no bug of this build.
-pub fn bugs_of_environment() -> Result<Vec<Bug>, String> {
-    Bug::try_of_environment()
 }
 
 /// Tells a replica how much disk space its log takes, and the log how much it may take. A node does that before each tick.

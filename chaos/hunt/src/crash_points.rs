@@ -151,7 +151,7 @@ fn episode(number: usize, cuts: usize, survives_outages: bool, model: Model) -> 
             json!({ "name": "cut-recovery-at-new-points", "roles": { "a": if side == 1 { "random" } else { "leader" } }, "steps": steps })
         }
     };
-    let mut episode = Episode::deserialize(&written).expect("it has the syntax of an episode");
+    let mut episode = Episode::parse(&written.to_string()).expect("it has the syntax of an episode");
     for step in &mut episode.steps {
         if let Some(event) = step.file_event().cloned() {
             step.value.wait_for(FileEvent { first_sight: Some(patience), ..event });

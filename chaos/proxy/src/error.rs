@@ -8,7 +8,6 @@ use hosts::place::AgentError;
 ///
 /// After an error from a call that changes something, assume that the change is *not* in force.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ProxyError {
     /// No proxy has that name.
     #[error("there is no proxy named `{proxy}`")]
@@ -27,7 +26,6 @@ pub enum ProxyError {
     /// The proxy has no toxic of that name.
     #[error("proxy `{proxy}` has no toxic named `{toxic}`")]
     ToxicNotFound {
-        /// The proxy.
         proxy: String,
         /// The requested toxic.
         toxic: String,
@@ -35,7 +33,6 @@ pub enum ProxyError {
     /// The proxy already has a toxic of that name.
     #[error("proxy `{proxy}` already has a toxic named `{toxic}`; update or remove it first")]
     ToxicExists {
-        /// The proxy.
         proxy: String,
         /// The name that is taken.
         toxic: String,
@@ -66,7 +63,6 @@ pub enum ProxyError {
         "proxy `{proxy}` cannot listen on {listen}; choose a free local address, or port 0 for any free port"
     )]
     Listen {
-        /// The proxy.
         proxy: String,
         /// The listen address of the proxy.
         listen: String,

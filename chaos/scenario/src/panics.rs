@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use std::task::Poll;
 
 use serde::{Deserialize, Serialize};
-use server::simulation::Bug;
+use server::mutants::Mutant;
 use tokio::sync::watch;
 
 static FIRST: LazyLock<watch::Sender<Option<Panic>>> = LazyLock::new(watch::Sender::default);
@@ -101,7 +101,7 @@ pub fn planted() {
     fn fail() {
         panic!("a planted panic");
     }
-    if Bug::all().next().is_none() {
+    if Mutant::all().is_empty() {
         return;
     }
     match std::env::var("WHITEWATER_PANIC").as_deref() {

@@ -18,7 +18,7 @@ use rand_chacha::ChaCha8Rng;
 use record::Nanos;
 use server::disk::{Disk, DiskFile, DiskLock, LockError};
 use server::faults::{DamageKind, Damaged, DiskFaults, Loss, Names, Survival, Unsynced, whole_sectors};
-use server::simulation::{COMMITTED_FILE, CommitRecord, Volume};
+use server::simulation::{COMMITTED_FILE, CommitRecord};
 
 /// The size of a disk.
 const CAPACITY_BYTES: u64 = 16 << 30;
@@ -323,9 +323,7 @@ impl Disk for SimDisk {
     fn lock(&self, _path: &Path) -> Result<Box<dyn DiskLock>, LockError> {
         Ok(Box::new(SimLock))
     }
-}
 
-impl Volume for SimDisk {
     fn free_bytes(&self, _dir: &Path) -> Option<u64> {
         Some(self.state().free_bytes())
     }

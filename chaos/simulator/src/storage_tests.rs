@@ -14,7 +14,6 @@ use record::sample_log::SampleLog;
 use record::{EventKind, Nanos};
 use server::disk::Disk as _;
 use server::faults::SECTOR_BYTES;
-use server::simulation::Volume as _;
 use server::wal::frame::FrameHeader;
 
 use crate::disk::{Image, SimDisk};

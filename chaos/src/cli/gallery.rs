@@ -6,7 +6,7 @@ use std::path::Path;
 use hunt::controls::Signature;
 use hunt::gallery::{ENTRIES, Entry, GalleryRun};
 use record::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell, Outcome, RunFolder};
-use reports::{GalleryJudgement, render_judged_gallery};
+use reports::{GalleryJudgement, render_gallery};
 use runner::Finished;
 use scenario::Scenario;
 use serde::Serialize;
@@ -158,7 +158,7 @@ fn write(gallery: &Gallery, judgements: &[GalleryJudgement], folder: &Path) -> R
         serde_json::json!({ "started_at": gallery.started_at, "cells": judged(gallery, judgements) });
     for (name, text) in [
         (GALLERY_FILE, serde_json::to_string_pretty(&document)?),
-        (GALLERY_PAGE, render_judged_gallery(gallery, judgements)),
+        (GALLERY_PAGE, render_gallery(gallery, judgements)),
     ] {
         let path = folder.join(name);
         std::fs::write(&path, text).map_err(|error| format!("cannot write {}: {error}", path.display()))?;

@@ -46,7 +46,6 @@ use clap::{CommandFactory, Parser, Subcommand};
 use edges::say;
 use edges::signals::{Copies, watch_for_stop};
 use edges::streams::{self, print_wrapped as print_stdout};
-use hunt::scheduler::runtime;
 use indicatif::{ProgressBar, ProgressStyle};
 use record::{Outcome, with_causes};
 use scenario::{Scenario, panics};

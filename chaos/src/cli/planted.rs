@@ -2,15 +2,14 @@
 
 use hosts::yaml::nearest;
 use record::format::printable;
-use server::simulation::{Bug, bugs_of_environment};
+use server::mutants::{self, Mutant};
 
 const VARIABLE: &str = "WHITEWATER_MUTANT";
 
 /// Plants the bugs for the simulator. Node processes read the environment themselves.
 pub(super) fn plant() -> Result<(), String> {
-    let bugs =
-        bugs_of_environment().map_err(|name| unknown_bug(&name, &Vec::from_iter(Bug::all().map(Bug::id))))?;
-    Bug::plant(&bugs);
+    let known = Vec::from_iter(Mutant::all().iter().map(|mutant| mutant.id()));
+    mutants::plant(&mutants::of_environment().map_err(|name| unknown_bug(&name, &known))?);
     Ok(())
 }
 

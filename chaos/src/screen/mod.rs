@@ -10,5 +10,5 @@
 mod state;
 mod view;
 
-pub use state::State;
-pub use view::View;
+pub(crate) use state::State;
+pub(crate) use view::View;

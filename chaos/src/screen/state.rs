@@ -12,7 +12,7 @@ const THROUGHPUT_POINTS_MAX: usize = 4096;
 
 /// Everything that the live view shows of a run.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct State {
+pub(crate) struct State {
     /// Name of the run.
     pub(super) title: String,
     /// Current phase of the run.
@@ -63,12 +63,12 @@ pub(super) struct Fault {
 
 impl State {
     /// The initial state of the run with this name.
-    pub fn new(title: String) -> State {
+    pub(crate) fn new(title: String) -> State {
         State { title, ..State::default() }
     }
 
     /// Updates the state with an event.
-    pub fn take_in(&mut self, event: &RunEvent) {
+    pub(crate) fn take_in(&mut self, event: &RunEvent) {
         match event {
             RunEvent::Host { what } => self.add_event_line(0, what),
             RunEvent::Ready { proxy_api } => {

@@ -42,7 +42,6 @@ const ORDERS_QUEUED_MAX: usize = 4;
 pub struct SharedPlan {
     /// Agent addresses as host:port, or the names of their hosts if they are connected already.
     pub agents: Vec<String>,
-    /// The shared run.
     pub run: SharedRun,
     /// Whether agents record individual operations.
     pub history: bool,
@@ -80,7 +79,6 @@ pub enum CoordinateError {
     Unreachable {
         /// The agent's address.
         agent: String,
-        /// The error.
         reason: String,
     },
     /// The agent rejected the run.
@@ -248,6 +246,7 @@ async fn prepare(
             of: plan.agents.len() as u64,
             origin: offset.offset,
             history: plan.history,
+            ..Prepare::default()
         });
         let connection = Connection { agent: agent.clone(), offset, orders };
         send_order(std::slice::from_ref(&connection), &prepare).await;

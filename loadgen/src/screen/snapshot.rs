@@ -44,7 +44,6 @@ pub type LatencyRow = Percentiles;
 /// A row of the operations table.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct OperationRow {
-    /// Name of the operation.
     pub name: String,
     /// Successful operations.
     pub ok: u64,
@@ -55,7 +54,6 @@ pub struct OperationRow {
 /// A row of the outcomes list.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OutcomeRow {
-    /// Name of the outcome.
     pub name: String,
     /// Number of operations.
     pub count: u64,

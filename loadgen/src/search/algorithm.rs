@@ -120,7 +120,6 @@ struct Failure {
     cause: FailureCause,
 }
 
-/// The cause of a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum FailureCause {
     Store,

@@ -58,13 +58,11 @@ pub struct Probe {
 /// Pass criteria of a probe.
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// The objectives.
     pub objectives: Vec<Threshold>,
     /// Maximum share of failed operations.
     pub errors_max: f64,
 }
 
-/// The verdict of a probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProbeVerdict {
@@ -83,7 +81,6 @@ pub enum ProbeVerdict {
 /// A verdict with its reasons.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Judgement {
-    /// The verdict.
     pub verdict: ProbeVerdict,
     /// Why the probe did not pass, one sentence each.
     pub reasons: Vec<String>,
@@ -120,7 +117,6 @@ pub enum Purpose {
 /// A probe in the result.
 #[derive(Debug, Clone, Serialize)]
 pub struct ProbeRecord {
-    /// The probe's purpose.
     pub purpose: Purpose,
     /// Planned operations per second.
     pub rate: f64,
@@ -134,7 +130,6 @@ pub struct ProbeRecord {
     pub errors: u64,
     /// Response times of successful operations.
     pub latency: Percentiles,
-    /// The verdict.
     pub verdict: ProbeVerdict,
     /// Why the probe did not pass.
     pub reasons: Vec<String>,

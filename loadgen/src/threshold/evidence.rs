@@ -37,7 +37,6 @@ pub trait Evidence: fmt::Debug {
 /// A query for measurements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Query<'a> {
-    /// The metric.
     pub metric: Metric,
     /// Only this operation; `None` for all.
     pub operation: Option<Operation>,
@@ -99,7 +98,6 @@ pub struct Sample {
 /// A count.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Tally {
-    /// The count.
     pub count: u64,
     /// Number of operations that the count refers to.
     pub of: u64,

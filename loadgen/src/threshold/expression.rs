@@ -15,7 +15,6 @@ pub struct Threshold {
     pub aggregation: Aggregation,
     /// How the statistic must compare with the limit.
     pub comparison: Comparison,
-    /// The limit.
     pub limit: Limit,
     /// If set, the threshold must hold in every consecutive window of this length, and in a shorter last window of at
     /// least half the length.
@@ -36,7 +35,6 @@ pub struct Abort {
 /// Selects measurements.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Selector {
-    /// The metric.
     pub metric: Metric,
     /// Only this operation.
     pub operation: Option<Operation>,
@@ -61,7 +59,6 @@ pub enum Tag {
     Endpoint,
 }
 
-/// A metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Metric {
     /// From the planned start to the outcome, of operations that ended ok.
@@ -286,7 +283,6 @@ impl Metric {
 }
 
 impl Tag {
-    /// All tags.
     pub const ALL: [Tag; 4] = [Tag::Operation, Tag::Outcome, Tag::Phase, Tag::Endpoint];
 
     /// The name in expressions.

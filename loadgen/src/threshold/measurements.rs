@@ -20,7 +20,6 @@ const SLACK_MAX: Nanos = 10_000_000;
 /// Identifies a series of measurements.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Series {
-    /// The metric.
     pub metric: Metric,
     /// The operation; `None` for all operations.
     pub operation: Option<Operation>,

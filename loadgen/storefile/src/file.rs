@@ -30,7 +30,6 @@ pub enum FileError {
     /// The file cannot be read.
     #[error("cannot read the store file {}: {source}", path.display())]
     Read {
-        /// The file.
         path: PathBuf,
         /// The error of the system.
         source: io::Error,
@@ -38,7 +37,6 @@ pub enum FileError {
     /// The file has mistakes.
     #[error("{}", render(path, text, problems))]
     Invalid {
-        /// The file.
         path: PathBuf,
         /// The file's contents.
         text: String,

@@ -8,7 +8,6 @@ use crate::{CheckName, Verdict, Witness};
 
 /// One kind of anomaly in a history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Anomaly {
     /// What happened.
     pub kind: AnomalyKind,
@@ -45,7 +44,6 @@ fn known_proofs<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Proof>
 /// Kinds of anomalies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum AnomalyKind {
     /// The final reads lack acknowledged writes.
     LostWrites,
@@ -84,7 +82,6 @@ pub enum AnomalyKind {
 
 /// A statement of a manual.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Citation {
     /// What the manual says, as a sentence without a full stop.
     pub words: String,

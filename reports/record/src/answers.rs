@@ -137,12 +137,10 @@ pub struct Refusal {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Refused {
-    /// A watch.
     Watch {
         /// The first index that it has not received.
         start_index: u64,
     },
-    /// A scan.
     Scan,
     /// A write in a session.
     Write {

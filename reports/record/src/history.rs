@@ -29,7 +29,6 @@ pub struct Event {
     pub kind: EventKind,
     /// The requested operation.
     pub f: Function,
-    /// The key.
     pub key: String,
     /// For a write, the new value. For a read, `Absent` at invocation, and the value read at completion (`Absent` for a
     /// missing key). For a compare-and-swap, `[expected, new]`.
@@ -136,7 +135,6 @@ impl Function {
 pub enum Value {
     /// No value: a read at invocation, a read of a missing key, or a delete.
     Absent,
-    /// One value.
     One(String),
     /// Expected and new value of a compare-and-swap.
     Pair(Option<String>, Option<String>),

@@ -39,7 +39,6 @@ pub struct WatchMessage {
 /// State of a key after the entry at an index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// The key.
     pub key: String,
     /// The key's value, as named in the history; absent after a delete.
     pub value: Option<String>,

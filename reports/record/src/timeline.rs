@@ -167,7 +167,6 @@ pub struct NodeSample {
     pub node: String,
     /// The node's role; [`Role::Unreachable`] without a response.
     pub role: Role,
-    /// The node's term.
     pub term: u64,
     /// The leader, according to the node.
     pub leader: Option<String>,
@@ -248,9 +247,7 @@ pub enum Role {
     Follower,
     /// Candidate of a pre-vote.
     PreCandidate,
-    /// Candidate.
     Candidate,
-    /// Leader.
     Leader,
     /// The process is not running.
     Down,

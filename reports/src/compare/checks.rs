@@ -6,7 +6,6 @@ use serde::Serialize;
 /// Results of one check in all runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct CheckComparison {
-    /// Name of the check.
     pub name: String,
     /// Results of the baseline runs.
     pub base: Tally,

@@ -62,7 +62,6 @@ impl ComparisonVerdict {
 /// Comparison of one metric.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct MetricComparison {
-    /// The metric.
     pub metric: Metric,
     /// Median of the baseline trials.
     pub base: f64,

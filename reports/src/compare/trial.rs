@@ -6,8 +6,8 @@ use std::fmt;
 use record::format::count;
 use record::statistic::{self, Better, Output, Point, STATISTICS, Source, Statistic};
 use record::{
-    ErrorCounts, FaultWindow, Load, LoadVerdict, Measure, OperationLoad, Outcome, Percentiles, Resources,
-    Run, ThresholdUnit, Timeline, Verdict,
+    ErrorCounts, Load, LoadVerdict, Measure, OperationLoad, Outcome, Percentiles, Resources, Run,
+    ThresholdUnit, Verdict,
 };
 use serde::Serialize;
 use thiserror::Error;
@@ -205,14 +205,6 @@ impl Trial {
     /// Adds the nodes' resource usage, for a run that was read without it.
     pub fn with_resources(mut self, resources: Option<&Resources>) -> Trial {
         self.add_run_metrics(&Run { resources: resources.cloned(), ..Run::default() });
-        self
-    }
-
-    /// Adds recovery times, for a run that was read without them. A cluster that never recovered counts as infinitely
-    /// slow.
-    pub fn with_recoveries(mut self, faults: &[FaultWindow]) -> Trial {
-        let timeline = Timeline { faults: faults.to_vec(), ..Timeline::default() };
-        self.add_run_metrics(&Run { timeline: Some(timeline), ..Run::default() });
         self
     }
 

@@ -162,7 +162,6 @@ impl FinishedRun {
 
 /// Why an export failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum FormatError {
     /// The record lacks data that the format needs.
     #[error("{0}")]

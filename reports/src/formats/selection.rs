@@ -29,7 +29,6 @@ pub struct Selection {
 
 /// Why no histograms are available.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SelectionError {
     /// The run has no histograms.
     #[error("{0} has no {LATENCY_FILE}: histograms were not recorded")]

@@ -60,22 +60,6 @@ impl ComparisonHeadline {
     }
 }
 
-/// Renders a comparison page.
-pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
-    let notes = compared.comparison.iter().flat_map(|comparison| &comparison.notes);
-    let notes: Vec<Note<'_>> = notes.map(|note| split_note(compared, note)).collect();
-    comparison_page(compared, &compared.headline(), &notes, None)
-}
-
-/// Splits the name of a run off a note, for [`render_comparison`], which has only the note's text.
-fn split_note<'a>(compared: &'a ComparedRuns<'_>, note: &'a str) -> Note<'a> {
-    let runs = compared.base.iter().chain(&compared.new).map(|(name, _)| name.as_str());
-    let about = runs.filter(|run| note.strip_prefix(run).is_some_and(|rest| rest.starts_with([':', ' '])));
-    // The longest match: `run-1` is a prefix of `run-12`.
-    let about = about.max_by_key(|run| run.len());
-    (about, &note[about.map_or(0, str::len)..])
-}
-
 /// The page with this headline and these notes in place of the comparison's own.
 pub(crate) fn comparison_page(
     compared: &ComparedRuns<'_>,

@@ -22,16 +22,7 @@ pub struct GalleryJudgement {
 }
 
 /// Renders the page, with relative links to the reports of the runs.
-pub fn render_gallery(gallery: &Gallery) -> String {
-    let by_counts = gallery
-        .cells
-        .iter()
-        .map(|cell| GalleryJudgement { as_expected: cell.is_as_expected(), ..GalleryJudgement::default() });
-    render_judged_gallery(gallery, &by_counts.collect::<Vec<_>>())
-}
-
-/// Like [`render_gallery`], with a judgement for each cell.
-pub fn render_judged_gallery(gallery: &Gallery, judgements: &[GalleryJudgement]) -> String {
+pub fn render_gallery(gallery: &Gallery, judgements: &[GalleryJudgement]) -> String {
     let cells = || gallery.cells.iter().zip(judgements);
     let body = html! {
         header {
@@ -120,10 +111,10 @@ mod tests {
         };
         let missing =
             GalleryCell { missing: Some("apt-get install valkey-server".into()), ..GalleryCell::default() };
-        let page = render_gallery(&Gallery {
-            started_at: "2026-01-02T03:04:05Z".into(),
-            cells: vec![found, missing],
-        });
+        let page = render_gallery(
+            &Gallery { started_at: "2026-01-02T03:04:05Z".into(), cells: vec![found, missing] },
+            &[GalleryJudgement::default(), GalleryJudgement::default()],
+        );
         for text in [
             "redis 7.0.15",
             "10 of 10",

@@ -46,8 +46,8 @@ use maud::{Markup, html};
 use record::{Anomaly, Check, CheckName, Label, Outcome, Run, RunKind, Timeline, Verdict, format};
 
 pub(crate) use self::compare::comparison_page;
-pub use self::compare::{ComparedRuns, ComparisonHeadline, render_comparison};
-pub use self::gallery::{GalleryJudgement, render_gallery, render_judged_gallery};
+pub use self::compare::{ComparedRuns, ComparisonHeadline};
+pub use self::gallery::{GalleryJudgement, render_gallery};
 pub(crate) use self::hunt::{Links, hunt_page};
 pub use self::hunt::{render_hunt, render_hunt_in};
 pub(crate) use self::index::index_page;

@@ -43,7 +43,6 @@ pub struct IndexedRun {
     pub has_page: bool,
     /// The run's report, relative to the index; absent if it has none.
     pub page: Option<PathBuf>,
-    /// The run's manifest.
     pub manifest: Manifest,
     /// The verdict in a word.
     pub word: String,

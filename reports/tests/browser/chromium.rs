@@ -26,7 +26,6 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// Starts the browser.
     pub(crate) fn start() -> Browser {
         let name = ["chromium", "chromium-browser", "google-chrome"].into_iter().find(|name| {
             let mut asked = Command::new(name);

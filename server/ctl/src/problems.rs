@@ -25,7 +25,6 @@ impl Severity {
         }
     }
 
-    /// A problem of this severity.
     pub fn problem(self, text: String) -> Problem {
         Problem { severity: self, text }
     }

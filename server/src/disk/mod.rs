@@ -8,10 +8,8 @@
 //! Nothing here retries or hides an error: the caller decides what a failed sync means.
 
 mod read_only;
-pub(crate) mod volume;
 
 pub(crate) use read_only::ReadOnlyDisk;
-pub(crate) use volume::{Volume, os_volume};
 
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io::{self, Read as _, Write as _};
@@ -51,6 +49,19 @@ pub trait Disk: Send + Sync {
     /// Takes the exclusive lock of the file `path` without waiting. It lasts until the guard is dropped or the process
     /// ends, in whatever way.
     fn lock(&self, path: &Path) -> Result<Box<dyn DiskLock>, LockError>;
+
+    /// The space that this process may still use on the file system of `dir`, if that is known.
+    fn free_bytes(&self, dir: &Path) -> Option<u64> {
+        let found = nix::sys::statvfs::statvfs(dir).ok().filter(|found| found.blocks() > 0)?;
+        #[allow(clippy::useless_conversion, reason = "the types differ between platforms")]
+        let (blocks, block_bytes) = (u64::from(found.blocks_available()), u64::from(found.fragment_size()));
+        Some(blocks.saturating_mul(block_bytes))
+    }
+
+    /// The space that the file system has reserved for a file.
+    fn reserved_bytes(&self, path: &Path) -> u64 {
+        fs::metadata(path).map_or(0, |file| file.blocks() * 512)
+    }
 }
 
 /// An open file, read and written by position.

@@ -33,7 +33,6 @@ pub enum DamageKind {
 /// A change to a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Patch {
-    /// The file.
     pub file: PathBuf,
     /// The offset in the file.
     pub offset: u64,
@@ -46,7 +45,6 @@ pub struct Patch {
 /// The place and effect of the corruption.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Damaged {
-    /// The file.
     pub file: PathBuf,
     /// The offset of the first changed byte.
     pub offset: u64,

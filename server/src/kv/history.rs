@@ -15,7 +15,6 @@ const DIGESTS_MAX: usize = 64 << 10;
 pub struct Event {
     /// Index of the entry that made the change. An entry changes at most one key.
     pub index: Index,
-    /// The key.
     pub key: String,
     /// The new value; `None` after a deletion.
     pub value: Option<Bytes>,
@@ -59,7 +58,7 @@ impl History {
     /// An empty history that starts after `index`.
     pub(super) fn starting_after(index: Index) -> History {
         History {
-            events_after: if held_out!(H10) { 0 } else { index },
+            events_after: if mutant!(H10) { 0 } else { index },
             digests_after: index,
             ..History::default()
         }

@@ -43,7 +43,7 @@ impl Map {
                 before.unwrap_or_else(|| self.keys.get(&key).cloned())
             }
             Some((keys, overlay)) => {
-                let newest = if held_out!(H21) { overlay.get(&key).cloned() } else { overlay.remove(&key) };
+                let newest = if mutant!(H21) { overlay.get(&key).cloned() } else { overlay.remove(&key) };
                 let older = keys.insert(key, version);
                 newest.unwrap_or(older)
             }

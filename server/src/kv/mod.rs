@@ -176,7 +176,7 @@ impl Store {
     pub fn apply(&mut self, entry: &Entry) -> Option<Applied> {
         assert_eq!(entry.index, self.applied + 1, "entries are applied in order, each exactly once");
         self.applied = entry.index;
-        if held_out!(H40) && entry.payload.is_empty() {
+        if mutant!(H40) && entry.payload.is_empty() {
             self.sessions.forget_replies();
         }
         let applied = match entry.kind {

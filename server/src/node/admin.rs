@@ -21,7 +21,6 @@ impl PendingRequest for Reply {
 pub enum Admin {
     /// Changes the members.
     Change {
-        /// The change.
         change: MemberChange,
         /// Make the change only if this is the index of the newest configuration.
         expected: Option<Index>,

@@ -12,7 +12,6 @@ use crate::kv::{Applied, Events, Scanned, Store, TooOld, Versioned};
 use crate::raft::{Index, NodeId, Term};
 use crate::replica::{PendingRequest, Refusal, RequestIds};
 
-/// A request of a client.
 #[expect(missing_docs, reason = "the parts of a `NodeRequest` and of `ClientRequest::new`")]
 pub enum ClientRequest {
     Write {
@@ -165,7 +164,6 @@ impl Responder {
 /// A result, and the term of the node at that time.
 #[derive(Debug, Clone)]
 pub struct Answer<T> {
-    /// The term.
     pub term: Term,
     /// The result.
     pub value: T,

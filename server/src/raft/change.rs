@@ -193,7 +193,7 @@ impl Core {
             return;
         }
         if configuration.joint {
-            if held_out!(H13) && self.log.term_at(index) != Some(self.hard_state.term) {
+            if mutant!(H13) && self.log.term_at(index) != Some(self.hard_state.term) {
                 return;
             }
             let next = configuration.after_joint();

@@ -144,7 +144,7 @@ impl Core {
             config.heartbeat_ticks,
             config.election_ticks.start
         );
-        if held_out!(H45) {
+        if mutant!(H45) {
             recovered.snapshot.configuration = None;
         }
         let hard_state = recovered.hard_state;
@@ -419,7 +419,7 @@ impl Core {
     fn release_messages(&mut self, send: &mut Vec<(NodeId, Message)>) {
         while self.held.front().is_some_and(|(seq, ..)| *seq <= self.io_durable) {
             let (_, mut to, mut message) = self.held.pop_front().expect("the queue has a front");
-            if held_out!(H18)
+            if mutant!(H18)
                 && let Message::AppendResponse(response) = &mut message
                 && let Some(leader) = self.leader.filter(|leader| *leader != self.config.id)
             {
@@ -468,7 +468,7 @@ impl Core {
 
     /// [`Core::quorum_reached`] for the responses that show a leader that it still leads.
     pub(super) fn contact_reached(&self, reached: impl Fn(NodeId) -> u64) -> u64 {
-        if held_out!(H24)
+        if mutant!(H24)
             && let Some((_, configuration)) = self.log.configuration()
         {
             let mut values: Vec<u64> = configuration.members.keys().map(|id| reached(*id)).collect();
@@ -515,10 +515,10 @@ impl Core {
         if term > self.hard_state.term {
             self.set_hard_state(term, None);
         }
-        if held_out!(H11) && self.transfer_awaits_target() {
+        if mutant!(H11) && self.transfer_awaits_target() {
             self.transfer_is_stuck = true;
         }
-        if held_out!(H17) && matches!(self.role, Role::Leader(_)) {
+        if mutant!(H17) && matches!(self.role, Role::Leader(_)) {
             let first_uncommitted = self.log.commit() + 1;
             self.log.truncate_from(first_uncommitted);
         }

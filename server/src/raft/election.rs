@@ -17,7 +17,7 @@ impl Core {
             self.role = Role::Candidate { granted: BTreeSet::new() };
             return self.become_leader();
         }
-        if held_out!(H42) && matches!(self.role, Role::Candidate { .. }) {
+        if mutant!(H42) && matches!(self.role, Role::Candidate { .. }) {
             return;
         }
         // A node that should not lead waits twice as long, so that others are elected first.
@@ -87,13 +87,13 @@ impl Core {
     }
 
     pub(super) fn on_vote_request(&mut self, from: NodeId, request: VoteRequest) {
-        if held_out!(H14) && !self.is_voter() {
+        if mutant!(H14) && !self.is_voter() {
             return;
         }
         let own_term = self.hard_state.term;
         // The candidate must have everything that this node ever acknowledged, including entries lost since.
         let mut own_last = self.log.last();
-        if held_out!(H16) && own_last == self.log.base() {
+        if mutant!(H16) && own_last == self.log.base() {
             own_last.term = 0;
         }
         let required = own_last.max(self.recovering_until.unwrap_or_default());
@@ -141,8 +141,8 @@ impl Core {
     /// after a restart, since it may have heard from a leader just before, and after hearing of a later term, since the earlier
     /// leader may still hold a lease.
     fn in_leader_lease(&self) -> bool {
-        let has_just_started = self.uptime_ticks < self.config.election_ticks.start && !held_out!(H08);
-        if held_out!(H25) && !has_just_started {
+        let has_just_started = self.uptime_ticks < self.config.election_ticks.start && !mutant!(H08);
+        if mutant!(H25) && !has_just_started {
             return matches!(self.role, Role::Leader(_));
         }
         if self.config.lease_ms > 0 && (has_just_started || self.sticky_ticks_left > 0) {
@@ -158,7 +158,7 @@ impl Core {
         let own_term = self.hard_state.term;
         if !response.granted {
             // This also applies to pre-votes. Otherwise nodes in different terms might never agree.
-            let is_ignored = held_out!(H12) && response.pre_vote;
+            let is_ignored = mutant!(H12) && response.pre_vote;
             if response.term > own_term && !is_ignored {
                 self.become_follower(response.term, None);
             }
@@ -166,8 +166,8 @@ impl Core {
         }
         let is_current = match self.role {
             Role::PreCandidate { .. } => response.pre_vote && response.term == own_term + 1,
-            Role::Candidate { .. } if held_out!(H31) => response.term == own_term,
-            Role::Candidate { .. } if held_out!(H02) => !response.pre_vote && response.term <= own_term,
+            Role::Candidate { .. } if mutant!(H31) => response.term == own_term,
+            Role::Candidate { .. } if mutant!(H02) => !response.pre_vote && response.term <= own_term,
             Role::Candidate { .. } => !response.pre_vote && response.term == own_term,
             _ => false,
         };
@@ -190,7 +190,7 @@ impl Core {
         if self.quorum_reached(|id| u64::from(granted.contains(&id))) == 0 {
             return;
         }
-        if held_out!(H44)
+        if mutant!(H44)
             && let Some((_, configuration)) = self.log.configuration()
             && 2 * granted.iter().filter(|id| configuration.is_voter(**id)).count()
                 <= configuration.members.len()

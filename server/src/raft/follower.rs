@@ -39,7 +39,7 @@ impl Core {
         self.finish_recovery(verified, request.commit);
         let when = if mutant!(M32) {
             SendWhen::Now
-        } else if held_out!(H33) && verified <= durable_before {
+        } else if mutant!(H33) && verified <= durable_before {
             SendWhen::HardStateDurable
         } else {
             SendWhen::LogDurable

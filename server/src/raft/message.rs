@@ -99,7 +99,6 @@ pub struct AppendResponse {
     pub read_seq: u64,
 }
 
-/// Result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum AppendResult {
     /// All entries up to this index match the leader's log and are on the responder's disk.

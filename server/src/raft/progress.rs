@@ -89,12 +89,12 @@ impl Progress {
     /// for the leader's term is kept.
     pub(super) fn reconnected(&self, last: Index) -> Progress {
         let lost = match &self.mode {
-            Mode::Replicate { in_flight, .. } if held_out!(H28) => in_flight.len(),
+            Mode::Replicate { in_flight, .. } if mutant!(H28) => in_flight.len(),
             _ => 0,
         };
         Progress {
             leaked_appends: self.leaked_appends + lost,
-            matched: if held_out!(H37) { self.matched } else { 0 },
+            matched: if mutant!(H37) { self.matched } else { 0 },
             read_seq: self.read_seq,
             ticks_since_response: self.ticks_since_response,
             fit: self.fit,

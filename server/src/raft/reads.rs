@@ -86,7 +86,7 @@ impl Core {
         } else {
             is_exclusive && self.now_ms < from + self.config.lease_ms
         };
-        let has_committed_in_term = self.log.commit() >= leadership.term_start_index || held_out!(H38);
+        let has_committed_in_term = self.log.commit() >= leadership.term_start_index || mutant!(H38);
         (holds && has_committed_in_term).then_some(self.log.commit())
     }
 
@@ -183,7 +183,7 @@ impl Core {
         let committed = self.log.commit();
         let term_start_index = if mutant!(P7) { self.log.last().index } else { leadership.term_start_index };
         let seq = leadership.read_seq + u64::from(!mutant!(M40));
-        let joined = leadership.reads.back().filter(|_| held_out!(H09));
+        let joined = leadership.reads.back().filter(|_| mutant!(H09));
         let joined = joined.map(|earlier| (earlier.seq, earlier.index));
         let new = self.reads_new.drain(..).map(|origin| {
             let index = match origin {
@@ -227,7 +227,7 @@ impl Core {
         while leadership.lease_rounds.front().is_some_and(|round| round.seq <= confirmed) {
             let round = leadership.lease_rounds.pop_front();
             leadership.lease_start_ms = round.map(|round| round.sent_ms).max(leadership.lease_start_ms);
-            if held_out!(H39) {
+            if mutant!(H39) {
                 leadership.lease_start_ms = Some(self.now_ms);
             }
         }

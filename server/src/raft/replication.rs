@@ -67,7 +67,7 @@ impl Core {
             .filter(|(peer, _)| self.connected.contains_key(peer))
             .map(|(peer, progress)| {
                 // Capped at the follower's matching index: a heartbeat does not prove that the logs match beyond it.
-                let commit = if held_out!(H01) { leader_commit } else { leader_commit.min(progress.matched) };
+                let commit = if mutant!(H01) { leader_commit } else { leader_commit.min(progress.matched) };
                 let index = progress.confirmed;
                 let confirmed = Position { term: self.log.term_at(index).unwrap_or_default(), index };
                 (*peer, Message::Heartbeat(Heartbeat { term, commit, read_seq, leader_commit, confirmed }))
@@ -196,7 +196,7 @@ impl Core {
     /// Otherwise records that the follower is alive and which read round it has seen.
     fn response_is_current(&mut self, from: NodeId, term: u64, read_seq: u64) -> bool {
         if term > self.hard_state.term {
-            if !held_out!(H27) {
+            if !mutant!(H27) {
                 self.become_follower(term, None);
             }
             return false;
@@ -227,7 +227,7 @@ impl Core {
             None if id == self.config.id => self.log.durable(),
             None => 0,
         });
-        let index = if held_out!(H32) { index.max(self.matched_with_learners()) } else { index };
+        let index = if mutant!(H32) { index.max(self.matched_with_learners()) } else { index };
         let index = if mutant!(M45) { self.log.durable() } else { index };
         if mutant!(P3) {
             let (first, last) = (self.log.base().index + 1, self.log.last().index);
@@ -269,7 +269,7 @@ impl Core {
             self.log.range_bytes(pending_after + 1, self.log.last().index)
         } else {
             let mut freed = self.log.range_bytes(leadership.pending_after + 1, pending_after);
-            if held_out!(H15) {
+            if mutant!(H15) {
                 freed -= (pending_after - leadership.pending_after) as usize * entry_bytes(&Entry::default());
             }
             leadership.pending_bytes.saturating_sub(freed)

@@ -63,7 +63,7 @@ impl Core {
         };
         if let Some(transfer) = &mut leadership.transfer {
             transfer.ticks_left = transfer.ticks_left.saturating_sub(1);
-            let keeps_waiting = held_out!(H41) && transfer.timeout_now_sent;
+            let keeps_waiting = mutant!(H41) && transfer.timeout_now_sent;
             if transfer.ticks_left == 0 && !keeps_waiting {
                 leadership.transfer = None;
             }

@@ -62,7 +62,6 @@ pub enum EntryKind {
 pub struct Entry {
     /// Term in which the entry was proposed.
     pub term: Term,
-    /// Index of the entry.
     pub index: Index,
     /// How to read the payload.
     pub kind: EntryKind,

@@ -213,17 +213,17 @@ impl<W: RequestIds> Replica<W> {
     pub fn snapshot_taken(&mut self, taken: SnapshotResult) -> Vec<W::Admin> {
         self.store.thaw();
         let snapshots = &mut self.snapshots;
-        let bytes = snapshots.taking.take_if(|_| !held_out!(H26) || taken != SnapshotResult::Failed);
+        let bytes = snapshots.taking.take_if(|_| !mutant!(H26) || taken != SnapshotResult::Failed);
         match taken {
             SnapshotResult::Written(last) => {
                 snapshots.retry_at = None;
                 snapshots.bytes_at_newest = snapshots.bytes_at_taking;
                 // The leader may have sent a later snapshot meanwhile. If the end is the same, the old one was damaged.
-                if last.index >= snapshots.newest.index || held_out!(H36) {
+                if last.index >= snapshots.newest.index || mutant!(H36) {
                     snapshots.set_newest(last, bytes.unwrap_or_default());
                     self.core.compact(last, self.keep_from(last.index));
                     self.snapshots.release = Some(self.core.base().index);
-                    if held_out!(H35) {
+                    if mutant!(H35) {
                         self.snapshots.release = Some(self.store.applied());
                     }
                 }
@@ -293,7 +293,7 @@ impl<W: RequestIds> Replica<W> {
         }
         let replaced = std::mem::replace(&mut self.store, store);
         self.store.limits = replaced.limits;
-        if held_out!(H03) {
+        if mutant!(H03) {
             self.store.keep_keys_of(&replaced);
         }
         self.snapshots.bytes_at_newest = self.snapshots.applied_bytes;
@@ -355,8 +355,8 @@ impl<W: RequestIds> Replica<W> {
     pub(crate) fn freeze_state(&mut self) -> Option<(Frozen, SnapshotMeta)> {
         let index = self.store.applied();
         let newest = self.core.last();
-        let term = self.core.term_at(if held_out!(H22) { newest.index } else { index })?;
-        let members_at = if held_out!(H20) { newest.index } else { index };
+        let term = self.core.term_at(if mutant!(H22) { newest.index } else { index })?;
+        let members_at = if mutant!(H20) { newest.index } else { index };
         let meta = SnapshotMeta {
             last: Position { term, index },
             configuration: self.core.configuration_at(members_at).cloned(),

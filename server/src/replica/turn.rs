@@ -29,7 +29,6 @@ pub struct Clocks {
 /// What a peer reports in the handshake of a new connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerInfo {
-    /// Id of the peer's store.
     pub store_id: u64,
     /// The peer's minimum election timeout: see [`Core::set_min_election_timeout`].
     pub min_election_timeout_ms: u64,
@@ -273,7 +272,7 @@ impl<W: RequestIds> Replica<W> {
         if leads == self.leading_term {
             return;
         }
-        let keeps_writes = held_out!(H19) && leads.is_none();
+        let keeps_writes = mutant!(H19) && leads.is_none();
         while !keeps_writes && let Some((who, fate)) = self.writes.next_lost(leads) {
             self.effects.completed_writes.push((who, Ok(fate)));
         }

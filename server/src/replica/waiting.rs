@@ -57,7 +57,7 @@ impl<W> Writes<W> {
             "entries are applied without gaps, so no pending write is skipped"
         );
         let fate = match outcome {
-            Some(outcome) if position == entry.position() || held_out!(H19) => Fate::Applied(outcome),
+            Some(outcome) if position == entry.position() || mutant!(H19) => Fate::Applied(outcome),
             _ => Fate::Replaced,
         };
         Some((who, fate))

@@ -217,15 +217,14 @@ pub async fn run(
 /// Plants the bugs that the arguments and the environment name.
 #[cfg(any(debug_assertions, feature = "mutants"))]
 fn plant_bugs(args: &Args) -> Result<(), NodeError> {
-    use crate::mutants::bug::Bug;
-    let mut bugs = Bug::try_of_environment().map_err(|name| {
+    let mut bugs = crate::mutants::of_environment().map_err(|name| {
         NodeError::Usage(format!(
             "WHITEWATER_MUTANT: there is no planted bug `{}`; chaos/MUTANTS.md lists them",
             name.escape_debug()
         ))
     })?;
-    bugs.extend(args.mutant.iter().copied().map(Bug::from));
-    Bug::plant(&bugs);
+    bugs.extend(&args.mutant);
+    crate::mutants::plant(&bugs);
     Ok(())
 }
 

@@ -10,7 +10,7 @@ use ctl::causes::causes;
 use super::NodeError;
 use super::missing_data::report_dropped_writes;
 use crate::damage_report::{self, DamageReport};
-use crate::disk::{DiskLock, Volume};
+use crate::disk::{Disk, DiskLock};
 use crate::kv::{Store, cluster_id_of, first_unknown};
 use crate::mutants::is_any_planted;
 use crate::raft::{Committed, Config, Core};
@@ -22,7 +22,7 @@ pub const LOG_DIR: &str = "wal";
 
 /// A locked data directory whose snapshots have been read.
 pub(crate) struct Startup<'a> {
-    disk: Arc<dyn Volume>,
+    disk: Arc<dyn Disk>,
     dir: &'a Path,
     lock: Box<dyn DiskLock>,
     snapshots: SnapshotDir,
@@ -54,7 +54,7 @@ pub struct Storage {
 
 impl Startup<'_> {
     /// Locks the directory, and reads the newest snapshot, which the log must reach back to.
-    pub(crate) fn begin(disk: Arc<dyn Volume>, dir: &Path) -> Result<Startup<'_>, NodeError> {
+    pub(crate) fn begin(disk: Arc<dyn Disk>, dir: &Path) -> Result<Startup<'_>, NodeError> {
         let lock = Wal::lock(&*disk, &dir.join(LOG_DIR))?;
         let (snapshots, Found { newest, damaged }) =
             SnapshotDir::open_read_only(Arc::clone(&disk), &dir.join("snapshots"))?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{Loaded, SnapshotDir, SnapshotError};
-use crate::disk::{Disk, DiskFile, os_volume, read_up_to};
+use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::raft::Position;
 
 /// An open snapshot file for copying. It stays readable to its end even if a newer snapshot replaces it.
@@ -52,7 +52,7 @@ impl SnapshotDir {
 /// Reads and fully verifies a snapshot file.
 pub(crate) fn read(disk: Arc<dyn Disk>, path: &Path) -> Result<Loaded, SnapshotError> {
     let dir = PathBuf::new();
-    SnapshotDir { disk: os_volume(disk), dir, readers: Arc::default(), lacks_room: Arc::default() }.load(path)
+    SnapshotDir { disk, dir, readers: Arc::default(), lacks_room: Arc::default() }.load(path)
 }
 
 /// Reads the newest intact snapshot of a node. Also returns the errors of newer, damaged ones.
@@ -62,9 +62,8 @@ pub(crate) fn read_newest(
 ) -> Result<(Option<Loaded>, Vec<SnapshotError>), SnapshotError> {
     let dir = dir.to_owned();
     let mut damaged = Vec::new();
-    let newest =
-        SnapshotDir { disk: os_volume(disk), dir, readers: Arc::default(), lacks_room: Arc::default() }
-            .load_newest(&mut damaged)?;
+    let newest = SnapshotDir { disk, dir, readers: Arc::default(), lacks_room: Arc::default() }
+        .load_newest(&mut damaged)?;
     Ok((newest.map(|(_, loaded)| loaded), damaged))
 }
 

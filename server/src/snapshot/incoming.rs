@@ -70,7 +70,7 @@ impl Incoming {
         for other in dir.names()?.iter().filter(|name| name.ends_with(".part")) {
             exists |= *other == name;
             if *other != name {
-                if held_out!(H29) {
+                if mutant!(H29) {
                     let in_the_way = std::io::Error::from(std::io::ErrorKind::AlreadyExists);
                     return Err(SnapshotError::disk("replace", &dir.dir.join(other))(in_the_way));
                 }
@@ -136,7 +136,7 @@ impl Incoming {
         if self.offset != self.total {
             return Err(IncomingError::Missing { have: self.offset, total: self.total });
         }
-        if !held_out!(H06) {
+        if !mutant!(H06) {
             self.file.sync_data().map_err(SnapshotError::disk("sync", &self.path))?;
         }
         let verified = self.verify();

@@ -23,7 +23,7 @@ pub use format::{BadSnapshot, Loaded};
 pub use incoming::{Incoming, IncomingError};
 
 use crate::damage_report::{self, DamageReport};
-use crate::disk::{Disk, DiskFile, Volume, os_volume, read_up_to};
+use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::kv::Frozen;
 use crate::raft::{Index, Position, SnapshotMeta};
 use steps::{Outgoing, STEP_BYTES};
@@ -78,7 +78,7 @@ impl SnapshotError {
 /// The snapshot directory of one node. Clones refer to the same directory.
 #[derive(Clone)]
 pub struct SnapshotDir {
-    disk: Arc<dyn Volume>,
+    disk: Arc<dyn Disk>,
     dir: PathBuf,
     readers: Arc<Readers>,
     /// See [`SnapshotDir::incoming_lacks_room`].
@@ -134,7 +134,7 @@ impl SnapshotDir {
     /// Opens the snapshots in `dir`, which is created if necessary. Removes unfinished and outdated files, and renames
     /// damaged snapshots.
     pub fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<(SnapshotDir, Found), SnapshotError> {
-        let (snapshot_dir, found) = SnapshotDir::open_read_only(os_volume(disk), dir)?;
+        let (snapshot_dir, found) = SnapshotDir::open_read_only(disk, dir)?;
         snapshot_dir.tidy(found.newest.as_ref().map(|(newest, _)| newest), &found.damaged)?;
         Ok((snapshot_dir, found))
     }
@@ -142,7 +142,7 @@ impl SnapshotDir {
     /// Like [`SnapshotDir::open`], but modifies no files, for use before it is known that this release may write here.
     /// Call [`SnapshotDir::tidy`] later.
     pub(crate) fn open_read_only(
-        disk: Arc<dyn Volume>,
+        disk: Arc<dyn Disk>,
         dir: &Path,
     ) -> Result<(SnapshotDir, Found), SnapshotError> {
         disk.create_dir_all(dir).map_err(SnapshotError::disk("create the directory", dir))?;
@@ -237,7 +237,7 @@ impl SnapshotDir {
             Ok(())
         });
         let id_and_bytes = id_and_bytes.map_err(&failed)?;
-        if !held_out!(H34) {
+        if !mutant!(H34) {
             file.sync_data().map_err(&failed)?;
         }
         Ok(id_and_bytes)

@@ -62,7 +62,6 @@ pub(super) const NUMBER_MAX: u64 = 1 << 62;
 /// The buffer keeps at most this size between groups. Only a single huge request exceeds it.
 const BUFFER_KEPT_BYTES: usize = 8 << 20;
 
-/// The header of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FrameHeader {
     /// The segment that contains the frame.
@@ -191,7 +190,6 @@ pub(super) fn unknown_in(segment: u64, bytes: &[u8]) -> Option<String> {
 /// The parameters of a new frame; see [`FrameHeader`] for the fields.
 #[derive(Debug, Clone, Copy)]
 pub struct FramePosition {
-    /// The segment.
     pub segment: u64,
     /// The number of the frame.
     pub lsn: Lsn,

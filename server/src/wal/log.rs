@@ -18,7 +18,7 @@ use super::space::Measured;
 use super::spares::release_segment;
 use super::stats::WalStats;
 use super::unopened::UnopenedLog;
-use crate::disk::{Disk, DiskLock, LockError, Volume, os_volume};
+use crate::disk::{Disk, DiskLock, LockError};
 use crate::raft::{HardState, Index, Io, IoSeq, Position, Recovered};
 
 /// A segment that contains a part of the log. The last one is the current one.
@@ -41,7 +41,7 @@ enum Next {
 ///
 /// One frame is written and synced before the next one, so at most one is ever at risk.
 pub struct Wal {
-    disk: Arc<dyn Volume>,
+    disk: Arc<dyn Disk>,
     dir: PathBuf,
     options: WalOptions,
     current: Segment,
@@ -107,12 +107,12 @@ impl Wal {
         snapshot: Position,
         lock: Box<dyn DiskLock>,
     ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
-        UnopenedLog::read(os_volume(disk), dir, options)?.open(snapshot, lock)
+        UnopenedLog::read(disk, dir, options)?.open(snapshot, lock)
     }
 
     /// Continues a log whose files are as `scan` describes them.
     pub(super) fn resume(
-        disk: Arc<dyn Volume>,
+        disk: Arc<dyn Disk>,
         dir: &Path,
         options: WalOptions,
         scan: Scan,
@@ -169,7 +169,7 @@ impl Wal {
             Some(behind) => recovered.entries.get(behind as usize - 1).map(|entry| entry.term),
             None => None,
         };
-        if known == Some(snapshot.term) || held_out!(H23) && self.shape.end().index < snapshot.index {
+        if known == Some(snapshot.term) || mutant!(H23) && self.shape.end().index < snapshot.index {
             return Ok(());
         }
         if let Some(lost) = lost {
@@ -249,7 +249,7 @@ impl Wal {
             return Err(WalError::no_room(&self.dir));
         }
         if let Err(error) = self.make_room() {
-            self.stays_full = held_out!(H43) && error.is_full();
+            self.stays_full = mutant!(H43) && error.is_full();
             self.poisoned = !error.is_full();
             return Err(error);
         }
@@ -412,7 +412,7 @@ impl Wal {
         };
         for _ in 0..syncs {
             let mut synced = file.sync_data();
-            if held_out!(H07) && synced.is_err() {
+            if mutant!(H07) && synced.is_err() {
                 synced = file.sync_data();
             }
             synced.map_err(|source| WalError::io("sync the log", path, source))?;

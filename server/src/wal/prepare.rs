@@ -17,7 +17,7 @@ use super::segment::{CHUNK_BYTES, Order, Segment, UnfinishedSegment, unfinished_
 use super::space::Measured;
 use super::spares::Spares;
 use super::stats::WalStats;
-use crate::disk::Volume;
+use crate::disk::Disk;
 
 /// Delay before checking a full disk for space again.
 const FULL_DISK_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -52,7 +52,7 @@ pub(super) struct Preparer {
 
 impl Preparer {
     pub(super) fn start(
-        disk: Arc<dyn Volume>,
+        disk: Arc<dyn Disk>,
         dir: PathBuf,
         options: WalOptions,
         stats: Arc<WalStats>,
@@ -134,7 +134,7 @@ struct Closed;
 
 /// The state of the thread.
 struct Worker {
-    disk: Arc<dyn Volume>,
+    disk: Arc<dyn Disk>,
     dir: PathBuf,
     options: WalOptions,
     stats: Arc<WalStats>,

@@ -15,12 +15,12 @@ use super::log::HeldSegment;
 use super::options::WalOptions;
 use super::recover::{Rebuild, Scan, read_file};
 use super::segment;
-use crate::disk::Volume;
+use crate::disk::Disk;
 
 pub(super) fn rebuild(
     scan: &mut Scan,
     plan: &Rebuild,
-    disk: &dyn Volume,
+    disk: &dyn Disk,
     dir: &Path,
     options: &WalOptions,
 ) -> Result<(), WalError> {

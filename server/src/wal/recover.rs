@@ -12,7 +12,7 @@ use super::rebuild;
 use super::scanner::Scanner;
 use super::segment::{self, Segment};
 use super::shape::Shape;
-use crate::disk::{Disk, DiskFile, Volume, read_up_to};
+use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::raft::{HardState, Position, Recovered};
 
 /// What was found when a log was opened.
@@ -218,7 +218,7 @@ impl Scan {
     /// Durably removes what follows the intact frames, and keeps a copy of it. Can be interrupted and repeated.
     pub(super) fn clean(
         &mut self,
-        disk: &dyn Volume,
+        disk: &dyn Disk,
         dir: &Path,
         options: &WalOptions,
     ) -> Result<(), WalError> {

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use super::error::WalError;
 use super::frame::{SECTOR_BYTES, u32_at, u64_at};
 use super::options::WalOptions;
-use crate::disk::{DiskFile, Volume};
+use crate::disk::{Disk, DiskFile};
 
 /// The log format that this program writes and reads.
 pub(super) const VERSION: u32 = 2;
@@ -112,7 +112,7 @@ impl Segment {
     /// Creates a segment, complete and durable, with room for a frame of `frame_bytes`. Replaces an existing
     /// one, which must be empty.
     pub(super) fn prepare(
-        disk: &dyn Volume,
+        disk: &dyn Disk,
         dir: &Path,
         order: Order,
         options: &WalOptions,
@@ -128,7 +128,7 @@ impl Segment {
     /// [`Segment::put_in_place`].
     pub(super) fn rebuild(
         &self,
-        disk: &dyn Volume,
+        disk: &dyn Disk,
         unfinished: &Path,
         data: &[u8],
         next: &[u8],
@@ -157,7 +157,7 @@ impl Segment {
     /// Renames a complete segment to its final name, durably, replacing an existing one.
     pub(super) fn put_in_place(
         &self,
-        disk: &dyn Volume,
+        disk: &dyn Disk,
         dir: &Path,
         unfinished: &Path,
     ) -> Result<(), WalError> {
@@ -179,7 +179,7 @@ impl Segment {
 
 /// A segment in preparation, under a temporary name.
 pub(super) struct UnfinishedSegment<'a> {
-    disk: &'a dyn Volume,
+    disk: &'a dyn Disk,
     options: &'a WalOptions,
     path: PathBuf,
     file: Box<dyn DiskFile>,
@@ -191,7 +191,7 @@ pub(super) struct UnfinishedSegment<'a> {
 impl<'a> UnfinishedSegment<'a> {
     /// Creates the file, unless it is `recycled`, makes its name durable, and reserves all its space.
     pub(super) fn begin(
-        disk: &'a dyn Volume,
+        disk: &'a dyn Disk,
         path: PathBuf,
         recycled: Option<Box<dyn DiskFile>>,
         order: Order,
@@ -291,8 +291,8 @@ impl<'a> UnfinishedSegment<'a> {
 }
 
 /// Makes the names of new segments durable.
-fn sync_names(disk: &dyn Volume, dir: &Path) -> std::io::Result<()> {
-    if held_out!(H05) {
+fn sync_names(disk: &dyn Disk, dir: &Path) -> std::io::Result<()> {
+    if mutant!(H05) {
         return Ok(());
     }
     disk.sync_dir(dir)
@@ -300,7 +300,7 @@ fn sync_names(disk: &dyn Volume, dir: &Path) -> std::io::Result<()> {
 
 /// Creates a segment that reads as zeros.
 fn zero_filled<'a>(
-    disk: &'a dyn Volume,
+    disk: &'a dyn Disk,
     path: &Path,
     segment_bytes: u64,
     order: Order,

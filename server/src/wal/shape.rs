@@ -16,7 +16,6 @@ pub enum Violation {
     /// A second vote in one term, or a withdrawn vote.
     #[error("the vote in term {term} would change from {from} to {to:?}")]
     VoteChanged {
-        /// The term.
         term: Term,
         /// The candidate that had the vote.
         from: NodeId,

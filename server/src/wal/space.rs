@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::segment::{is_unfinished, number_of, unfinished_number_of};
-use crate::disk::Volume;
+use crate::disk::Disk;
 use crate::raft::Index;
 
 /// The disk space of a log at one moment. The default describes a log of one segment on a disk of unknown size.
@@ -50,7 +50,7 @@ pub(crate) struct Measured {
 
 impl Measured {
     /// `None` if the disk does not tell its size.
-    pub(super) fn of(disk: &dyn Volume, dir: &Path) -> Option<Measured> {
+    pub(super) fn of(disk: &dyn Disk, dir: &Path) -> Option<Measured> {
         let free_bytes = disk.free_bytes(dir)?;
         let mut measured = Measured { free_bytes, ..Measured::default() };
         // In this order, a segment that is removed meanwhile is not counted twice.

@@ -8,12 +8,12 @@ use super::log::Wal;
 use super::options::WalOptions;
 use super::recover::{self, Cut, RecoveryInfo, Scan};
 use super::segment::{Order, Segment};
-use crate::disk::{DiskLock, Volume};
+use crate::disk::{Disk, DiskLock};
 use crate::raft::{Committed, Entry, Position, Recovered, Term};
 
 /// See the module documentation.
 pub(crate) struct UnopenedLog {
-    disk: Arc<dyn Volume>,
+    disk: Arc<dyn Disk>,
     dir: PathBuf,
     options: WalOptions,
     /// `None` if there is no log yet.
@@ -23,7 +23,7 @@ pub(crate) struct UnopenedLog {
 impl UnopenedLog {
     /// Reads the log in `dir`, whose lock the caller holds.
     pub(crate) fn read(
-        disk: Arc<dyn Volume>,
+        disk: Arc<dyn Disk>,
         dir: &Path,
         options: WalOptions,
     ) -> Result<UnopenedLog, WalError> {
@@ -91,7 +91,7 @@ impl UnopenedLog {
         let UnopenedLog { disk, dir, options, scan } = self;
         let scan = match scan {
             Some(mut scan) => {
-                if held_out!(H30)
+                if mutant!(H30)
                     && let Some(cut) = &scan.info.cut
                 {
                     return Err(WalError::Corrupt(Box::new(Corruption {

@@ -182,7 +182,6 @@ struct Inner {
     syncs: u64,
 }
 
-/// The disk.
 #[derive(Clone, Default)]
 pub(crate) struct MemDisk {
     inner: Arc<Mutex<Inner>>,

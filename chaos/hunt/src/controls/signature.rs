@@ -60,15 +60,15 @@ impl Signature {
 }
 
 impl Pattern {
-    pub fn pass() -> Pattern {
+    pub(crate) fn pass() -> Pattern {
         Pattern::bare(word(Outcome::Pass))
     }
 
-    pub fn outcome(&self) -> Outcome {
+    pub(crate) fn outcome(&self) -> Outcome {
         self.required.outcome()
     }
 
-    pub fn matches(&self, seen: &Signature) -> bool {
+    pub(crate) fn matches(&self, seen: &Signature) -> bool {
         let Signature { outcome, terms } = &self.required;
         seen.outcome == *outcome
             && seen.terms.is_superset(terms)

@@ -1,11 +1,7 @@
 //! Descriptions of the planted bugs: the origin of each, and what must find it.
 
-use std::sync::LazyLock;
-
 use serde::Deserialize;
-use serde_yaml::Mapping;
 use server::mutants::Mutant;
-use server::simulation::Bug;
 
 /// The effect of a bug on the users of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -76,18 +72,24 @@ pub struct Card {
     /// Why this store cannot have the bug.
     #[serde(default)]
     pub left_out: Option<String>,
+    /// The bug was planted after the episode generator was frozen, and without consulting the generator. It is scored separately.
+    #[serde(default)]
+    pub held_out: bool,
+    /// The suite was improved after it had been scored on this held-out bug, so its score is no longer blind.
+    #[serde(default)]
+    pub(crate) studied: bool,
+    /// Why no client is likely ever to see the bug. It still counts in the total.
+    #[serde(default)]
+    pub(crate) out_of_reach: Option<String>,
+    /// `chaos mutants` tries the bug on real processes too.
+    #[serde(default)]
+    pub also_on_processes: bool,
 }
 
 impl Card {
-    /// The planted bug, if this build contains it and it is not held out.
+    /// The planted bug, if this build contains it.
     pub fn mutant(&self) -> Option<Mutant> {
-        let mut all = Mutant::all().iter().copied();
-        all.find(|mutant| mutant.id() == self.id)
-    }
-
-    /// Like [`Card::mutant`], for held-out bugs too.
-    pub fn bug(&self) -> Option<Bug> {
-        Bug::all().find(|bug| bug.id() == self.id)
+        Mutant::named(&self.id)
     }
 
     /// Whether checks, rather than a benchmark, have to find the bug.
@@ -106,43 +108,7 @@ impl Card {
 /// # Panics
 /// If the embedded `cards.yaml` is invalid, which a test rules out.
 pub fn cards() -> Vec<Card> {
-    ENTRIES.iter().map(|(card, _)| card.clone()).collect()
-}
-
-/// The further fields of a card, which the released [`Card`] cannot get.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-pub struct CardFlags {
-    /// The bug was planted after the episode generator was frozen, and without consulting the generator. It is scored separately.
-    pub held_out: bool,
-    /// The suite was improved after it had been scored on this held-out bug, so its score is no longer blind.
-    pub(crate) studied: bool,
-    /// Why no client is likely ever to see the bug. It still counts in the total.
-    pub(crate) out_of_reach: Option<String>,
-    /// `chaos mutants` tries the bug on real processes too.
-    pub also_on_processes: bool,
-}
-
-impl CardFlags {
-    const FIELDS: [&str; 4] = ["held_out", "studied", "out_of_reach", "also_on_processes"];
-
-    /// The marks of a card; none, if it is not from `cards.yaml`.
-    pub fn of(card: &Card) -> CardFlags {
-        let entry = ENTRIES.iter().find(|(known, _)| known.id == card.id);
-        entry.map(|(_, marks)| marks.clone()).unwrap_or_default()
-    }
-}
-
-static ENTRIES: LazyLock<Vec<(Card, CardFlags)>> = LazyLock::new(entries);
-
-fn entries() -> Vec<(Card, CardFlags)> {
-    let read = |mut fields: Mapping| {
-        let marks = serde_yaml::from_value(fields.clone().into())?;
-        fields.retain(|name, _| !CardFlags::FIELDS.iter().any(|mark| name == mark));
-        Ok((serde_yaml::from_value(fields.into())?, marks))
-    };
-    let all = serde_yaml::from_str::<Vec<Mapping>>(include_str!("../../../mutants/cards.yaml"));
-    all.and_then(|all| all.into_iter().map(read).collect()).expect("a test parses the same file")
+    serde_yaml::from_str(include_str!("../../../mutants/cards.yaml")).expect("a test parses the same file")
 }
 
 #[cfg(test)]
@@ -158,7 +124,7 @@ mod tests {
     fn every_bug_has_a_card_and_every_card_a_bug_or_a_reason() {
         let cards = cards();
         for card in &cards {
-            assert_eq!(card.bug().is_none(), card.left_out.is_some(), "{}", card.id);
+            assert_eq!(card.mutant().is_none(), card.left_out.is_some(), "{}", card.id);
             assert!(!card.source.is_empty(), "{}", card.id);
             for check in &card.checks {
                 assert!(record::CheckName::parse(check).is_some(), "{}: {check}", card.id);
@@ -168,7 +134,7 @@ mod tests {
         }
         let ids: BTreeSet<&str> = cards.iter().map(|card| card.id.as_str()).collect();
         assert_eq!(ids.len(), cards.len(), "duplicate card");
-        for id in Bug::all().map(Bug::id) {
+        for id in Mutant::all().iter().map(|mutant| mutant.id()) {
             assert!(ids.contains(id.as_str()), "{id} has no card");
         }
     }
@@ -189,7 +155,7 @@ mod tests {
     fn every_bug_that_checks_can_find_has_a_scenario() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
         // With a scenario designed for it, a bug would no longer be held out.
-        let is_known = |card: &&Card| card.left_out.is_none() && !CardFlags::of(card).held_out;
+        let is_known = |card: &&Card| card.left_out.is_none() && !card.held_out;
         for card in cards().iter().filter(is_known) {
             let needs_scenario =
                 !matches!(card.class, Class::Performance | Class::Equivalent) && card.test.is_none();

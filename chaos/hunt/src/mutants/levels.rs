@@ -7,9 +7,9 @@ use record::{EvidenceLevel, Outcome};
 use runner::sim::{as_simulated, symptoms_by_evidence};
 use scenario::Scenario;
 use serde::Serialize;
-use server::simulation::Bug;
+use server::mutants::{Mutant, plant_here};
 
-use super::card::{Card, CardFlags, Class};
+use super::card::{Card, Class};
 
 /// The seeds, numbers of runs and levels of evidence to score.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -39,9 +39,9 @@ fn by_name<S: serde::Serializer>(level: &EvidenceLevel, serializer: S) -> Result
 pub enum Set {
     /// The patterns were written with these bugs in view.
     Known,
-    /// See [`CardFlags::studied`].
+    /// See [`Card::studied`].
     Studied,
-    /// See [`CardFlags::held_out`].
+    /// See [`Card::held_out`].
     HeldOut,
 }
 
@@ -94,7 +94,7 @@ struct RunResult {
 
 /// A store under test.
 struct Subject {
-    mutant: Option<Bug>,
+    mutant: Option<Mutant>,
     /// Absent for a store without a bug.
     set: Option<Set>,
     runs_max: u64,
@@ -120,20 +120,19 @@ impl LevelBench {
         let mut subjects = vec![subject(None, None, limits.controls)];
         // A rare bug needs a fault that is never drawn.
         subjects.extend(
-            cards
-                .iter()
-                .filter(|card| card.bug().is_some() && (!card.rare || CardFlags::of(card).held_out))
-                .map(|card| {
+            cards.iter().filter(|card| card.mutant().is_some() && (!card.rare || card.held_out)).map(
+                |card| {
                     let set = match card.class {
                         Class::Equivalent => {
-                            return subject(card.bug(), None, limits.first_runs.min(limits.controls));
+                            return subject(card.mutant(), None, limits.first_runs.min(limits.controls));
                         }
-                        _ if CardFlags::of(card).studied => Set::Studied,
-                        _ if CardFlags::of(card).held_out => Set::HeldOut,
+                        _ if card.studied => Set::Studied,
+                        _ if card.held_out => Set::HeldOut,
                         _ => Set::Known,
                     };
-                    subject(card.bug(), Some(set), limits.runs)
-                }),
+                    subject(card.mutant(), Some(set), limits.runs)
+                },
+            ),
         );
         let (mut tasks, headline) = (Vec::new(), limits.evidence.max(EvidenceLevel::Service));
         for (index, subject) in subjects.iter().enumerate() {
@@ -172,9 +171,9 @@ impl LevelBench {
         let draw = || as_simulated(&self.scenario, seed);
         let scenario =
             self.drawn.get(run as usize).map_or_else(draw, |drawn| drawn.get_or_init(draw).clone());
-        Bug::plant_here(subject.mutant.as_slice());
+        plant_here(subject.mutant.as_slice());
         let (service, all) = symptoms_by_evidence(&scenario, seed);
-        Bug::plant_here(&[]);
+        plant_here(&[]);
         let is_inconclusive = service.outcome != Outcome::Pass && !service.is_violation();
         let [service, all] =
             [service, all].map(|found| if found.is_violation() { found.checks } else { Vec::new() });
@@ -239,8 +238,8 @@ impl Subject {
             Some((level.as_str(), found))
         };
         BugRuns {
-            id: self.mutant.map(Bug::id).unwrap_or_default(),
-            bug: self.mutant.map(Bug::description).unwrap_or_default(),
+            id: self.mutant.map(Mutant::id).unwrap_or_default(),
+            bug: self.mutant.map(Mutant::description).unwrap_or_default(),
             set,
             runs: shown.range(..=last).count() as u64,
             found: limits.levels().filter_map(found).collect(),
@@ -248,7 +247,7 @@ impl Subject {
     }
 
     fn add_controls(&self, score: &mut LevelScore) {
-        let store = self.mutant.map_or_else(|| "the correct store".to_owned(), Bug::id);
+        let store = self.mutant.map_or_else(|| "the correct store".to_owned(), Mutant::id);
         for (run, shown) in self.shown().iter() {
             let seed = score.limits.first_seed.wrapping_add(*run);
             score.controls += 1;
@@ -324,7 +323,7 @@ mod tests {
         let score = bench.score();
         assert_eq!((score.controls, score.alarms.len()), (1, 0));
         for (card, runs) in cards.iter().zip(&score.bugs) {
-            Bug::plant_here(&[card.bug().unwrap()]);
+            plant_here(&[card.mutant().unwrap()]);
             for level in EvidenceLevel::LEVELS {
                 let scenario = scenario.clone().judged_by(level);
                 let fails = |seed: &u64| {
@@ -334,7 +333,7 @@ mod tests {
                 let first = runs.found.get(level.as_str()).map(|found| found.seed);
                 assert_eq!(first, (1..=2).find(fails), "{} at {level}", card.id);
             }
-            Bug::plant_here(&[]);
+            plant_here(&[]);
         }
         let levels: Vec<usize> = score.bugs.iter().map(|bug| bug.found.len()).collect();
         assert_eq!(levels, [1, 2, 3]);

@@ -16,10 +16,8 @@ mod results;
 mod score;
 mod table;
 
-pub use card::CardFlags;
 pub use card::{Card, Class, cards};
 pub use levels::{LevelBench, LevelScore, Limits};
 pub use results::{ProcessRuns, Results};
 pub use score::{Bench, Ended, Task};
-pub use table::page;
-pub use table::table;
+pub use table::{page, table};

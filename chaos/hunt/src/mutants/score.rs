@@ -79,7 +79,7 @@ impl Bench {
         let mut subjects = vec![Subject { card: None, mutant: None, trials: trials(None) }];
         subjects.extend(cards.iter().filter_map(|card| {
             Some(Subject {
-                mutant: Some(card.mutant()?),
+                mutant: Some(card.mutant().filter(|_| !card.held_out)?),
                 trials: trials(Some(card)),
                 card: Some(card.clone()),
             })
@@ -183,7 +183,7 @@ impl Subject {
         let mutant = self.mutant;
         MutantRuns {
             id: mutant.map(Mutant::id).unwrap_or_default(),
-            bug: mutant.map(Mutant::bug).unwrap_or_default(),
+            bug: mutant.map(Mutant::description).unwrap_or_default(),
             scenarios: self.trials.iter().map(Trials::summary).collect(),
         }
     }

@@ -7,7 +7,7 @@ use record::statistics::{share_interval, told_share};
 use record::{Aim, EvidenceLevel, MutantRuns, MutantScore, MutantTrials};
 use server::mutants::Mutant;
 
-use super::card::{Card, CardFlags, Class};
+use super::card::{Card, Class};
 use super::levels::{LevelScore, Set};
 use super::results::Results;
 
@@ -117,7 +117,7 @@ fn unmeasured(cards: &[Card]) -> String {
         if let Some(why) = &card.left_out {
             let _ = writeln!(text, "* **{}** is left out: {why}.", card.id);
         }
-        if let Some(why) = CardFlags::of(card).out_of_reach {
+        if let Some(why) = &card.out_of_reach {
             let _ = writeln!(text, "* **{}** is out of reach of clients: {why}.", card.id);
         }
     }
@@ -140,7 +140,7 @@ fn harmless(cards: &[Card]) -> String {
         a false alarm.\n\n| change | description |\n|---|---|\n"
         .to_owned();
     for card in cards.iter().filter(|card| card.class == Class::Equivalent) {
-        let change = card.mutant().map(Mutant::bug).unwrap_or_default();
+        let change = card.mutant().map(Mutant::description).unwrap_or_default();
         let _ = writeln!(text, "| {} | {change} |", card.id);
     }
     text
@@ -153,7 +153,7 @@ fn on_processes(cards: &[Card]) -> String {
         --node-arg=--mutant=M48`.\n\n| bug | description | scenario | checks |\n|---|---|---|---|\n"
         .to_owned();
     for card in cards.iter().filter(|card| card.on_processes) {
-        let bug = card.mutant().map(Mutant::bug).unwrap_or_default();
+        let bug = card.mutant().map(Mutant::description).unwrap_or_default();
         let scenario = card.scenario.as_deref().unwrap_or_default();
         let _ = writeln!(text, "| {} | {bug} | {scenario} | {} |", card.id, card.checks.join(", "));
     }
@@ -167,7 +167,7 @@ fn in_tests(cards: &[Card]) -> String {
         .to_owned();
     for card in cards {
         if let Some(test) = &card.test {
-            let bug = card.mutant().map(Mutant::bug).unwrap_or_default();
+            let bug = card.mutant().map(Mutant::description).unwrap_or_default();
             let _ = writeln!(text, "| {} | {bug} | `{test}.rs` |", card.id);
         }
     }
@@ -181,7 +181,7 @@ fn performance(cards: &[Card]) -> String {
         --new-node-arg=--mutant=P1 -- OPTIONS\n```\n\n| bug | description | options | result |\n|---|---|---|---|\n"
         .to_owned();
     for card in cards.iter().filter(|card| !card.is_for_checks()) {
-        let bug = card.mutant().map(Mutant::bug).unwrap_or_default();
+        let bug = card.mutant().map(Mutant::description).unwrap_or_default();
         let _ = writeln!(text, "| {} | {bug} | `{}` | {} |", card.id, card.load, card.measured);
     }
     text

@@ -55,7 +55,7 @@ impl Schedule {
         written["faults"] = faults.collect();
         written["duration"] = time(plan.duration);
         written["about"] = about.into();
-        let scenario: Scenario = serde_json::from_value(written).ok()?;
+        let scenario = Scenario::unchecked(&written.to_string()).ok()?;
         // Parsing validates it, as for a scenario file.
         let scenario = Scenario::parse("the smaller scenario", &scenario.to_yaml()).ok()?;
         Some(scenario.demanding(self.demands.clone()))

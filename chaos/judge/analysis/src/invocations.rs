@@ -11,12 +11,12 @@ pub(crate) struct Invocations(HashMap<u64, Nanos, FixedState>);
 
 impl Invocations {
     /// Takes the next event. If an operation has succeeded with it, returns when that began.
-    pub fn follow(&mut self, event: &Event) -> Option<Nanos> {
+    pub(crate) fn follow(&mut self, event: &Event) -> Option<Nanos> {
         self.pair(event).filter(|_| event.kind == EventKind::Ok)
     }
 
     /// When each open operation began.
-    pub fn starts(&self) -> impl Iterator<Item = Nanos> {
+    pub(crate) fn starts(&self) -> impl Iterator<Item = Nanos> {
         self.0.values().copied()
     }
 

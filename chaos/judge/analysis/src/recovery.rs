@@ -65,7 +65,6 @@ pub struct Leader<'a> {
     pub at: Nanos,
     /// The name of the leader. It may be a joining node, which only other nodes have reported.
     pub node: &'a str,
-    /// The leader's term.
     pub term: u64,
 }
 

@@ -71,12 +71,7 @@ impl RunRecord {
         let asked = scenario.checks.converges;
         replacement(asked, self.written.map(|own| own.converges))
             .or_else(|| self.fixed_deadline(scenario, |own| &own.convergence))
-            .unwrap_or_else(|| {
-                Deadline::new(
-                    asked.deadline().unwrap_or(CONVERGE_TIMEOUT),
-                    Basis::Scenario,
-                )
-            })
+            .unwrap_or_else(|| Deadline::new(asked.deadline().unwrap_or(CONVERGE_TIMEOUT), Basis::Scenario))
     }
 
     /// The deadline of `recovers_within`; absent if that check is off.

@@ -1,9 +1,8 @@
 //! Limits a verdict to a level of evidence.
 
-use record::{Anomaly, Check, CheckName, CheckStatus, EvidenceLevel};
-
 use checker::Options;
 use checker::history::History;
+use record::{Anomaly, Check, CheckName, CheckStatus, EvidenceLevel};
 
 /// Removes the indexes from a history, unless the level includes them: `linearizable` and `lost_writes` would use them too. Returns
 /// the check that is left out then.

@@ -3,10 +3,9 @@
 #![allow(clippy::unwrap_used)]
 
 use record::CheckStatus::{Inconclusive, Liveness, NotPromised, Pass, Skipped, Violation};
-use record::{Event, EventKind, FaultWindow, Function, NodeSample, Recovery, Role, Value};
+use record::{Anomaly, Event, EventKind, FaultWindow, Function, Nanos, NodeSample, Recovery, Role, Value};
 use scenario::Scenario;
 use scenario::workloads::Workload;
-use record::{Anomaly, Nanos};
 use scenario::workloads::locks::{LockOperation, LockOutcome, Locks, Verb};
 
 use super::*;

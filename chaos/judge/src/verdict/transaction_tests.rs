@@ -4,8 +4,7 @@
 
 use record::CheckStatus::{Inconclusive, NotPromised, Pass, Skipped, Violation};
 use record::transaction::{Isolation, Step, TransactionEvent};
-use record::{Anomaly, EventKind, NodeSample, Role};
-use record::Nanos;
+use record::{Anomaly, EventKind, Nanos, NodeSample, Role};
 use scenario::Scenario;
 use scenario::workloads::transactions::Transaction;
 

@@ -26,7 +26,11 @@ pub(crate) struct RemoteNode {
 
 impl RemoteNode {
     /// Prepares node number `node` of a cluster without starting it.
-    pub async fn prepare(agent: Agent, config: NodeConfig, node: usize) -> Result<RemoteNode, ClusterError> {
+    pub(crate) async fn prepare(
+        agent: Agent,
+        config: NodeConfig,
+        node: usize,
+    ) -> Result<RemoteNode, ClusterError> {
         let queue = Arc::new(RequestQueue::new(agent, node, config.nodes[node].name.clone()));
         queue.prepare(config).await?;
         let mut monitor = JoinSet::new();
@@ -34,12 +38,12 @@ impl RemoteNode {
         Ok(RemoteNode { queue, excuse: Excuse::default(), _monitor: monitor })
     }
 
-    pub fn tracer(&self) -> Arc<dyn NodeTracer> {
+    pub(crate) fn tracer(&self) -> Arc<dyn NodeTracer> {
         self.queue.clone()
     }
 
     /// Always the PID in the agent's last report.
-    pub fn shared_pid(&self) -> SharedPid {
+    pub(crate) fn shared_pid(&self) -> SharedPid {
         self.queue.pid().clone()
     }
 }

@@ -85,7 +85,7 @@ impl Damage {
     }
 
     /// The offsets of the bytes that were changed.
-    pub fn changed(&self) -> Vec<u64> {
+    pub(crate) fn changed(&self) -> Vec<u64> {
         let bytes = (self.sector * SECTOR as u64..).zip(self.before.iter().zip(&self.after));
         bytes.filter(|(_, (before, after))| before != after).map(|(offset, _)| offset).collect()
     }

@@ -19,6 +19,6 @@ impl DataCopy {
 
     /// Like [`restore`](DataCopy::restore), wherever the node is.
     pub(crate) async fn put_back(self) -> Result<(), ClusterError> {
-        Ok(self.0.put_back().await?)
+        self.0.put_back().await
     }
 }

@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use hosts::place::HostPipe;
 use hosts::place::connection::AGENT_LINE;
+use proto::chaos as wire;
 use proto::chaos::host_service_server::{HostService, HostServiceServer};
-use proto::chaos::{self as wire, FetchRequest, FilePart, Segment};
+use proto::chaos::{FetchRequest, FilePart, Segment};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::process::Command;

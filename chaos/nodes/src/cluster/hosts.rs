@@ -447,7 +447,8 @@ mod tests {
             pipes.push(host.await);
         }
         let hosts = Hosts::open(pipes, None, 1).await.unwrap();
-        let distances = hosts.distances().iter().map(|one| (&*one.from, &*one.to, one.round_trip.as_micros()));
+        let distances =
+            hosts.distances().iter().map(|one| (&*one.from, &*one.to, one.round_trip.as_micros()));
         assert_eq!(Vec::from_iter(distances), [("db1", "db2", 900), ("db2", "db1", 400)]);
         assert_eq!(hosts.end_nodes().await, [("db1".to_owned(), Ok(vec![7])), ("db2".to_owned(), Err(8))]);
     }

@@ -11,7 +11,7 @@ use stores::target::{NodeSpec, node_name};
 
 use super::Cluster;
 use super::peer_router::PeerRoute;
-use crate::proxy::{FaultProxy, ProxyError, Stream};
+use crate::proxy::{FaultProxy, ProxyError};
 
 /// A UDP link is named like the TCP link on the same port, plus this suffix. The name of a port has no dot.
 pub(super) const DATAGRAM_SUFFIX: &str = ".udp";
@@ -35,11 +35,6 @@ impl Link {
     /// Whether the link is for UDP. Its proxy forwards a tunnel, and not the connections of nodes.
     pub(crate) fn carries_datagrams(&self) -> bool {
         self.name.ends_with(DATAGRAM_SUFFIX)
-    }
-
-    /// The stream of the link's proxy that carries bytes from `node` to the other end.
-    pub fn stream_from(&self, node: usize) -> Stream {
-        if self.from == Some(node) { Stream::Upstream } else { Stream::Downstream }
     }
 }
 

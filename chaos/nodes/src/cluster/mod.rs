@@ -42,8 +42,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::client::Security;
-use scenario::testbed::{ClusterError, NodeNames};
 use scenario::store::{LocalNetwork, NodeOptions, Protocol, SAMPLE_TIMEOUT, Store, StoreKind};
+use scenario::testbed::{ClusterError, NodeNames};
 use stores::target::{ClusterState, ClusterView, Installed, PlainFolder, Plan, Ports, Target};
 use tokio::net::TcpListener;
 
@@ -55,13 +55,10 @@ use namespaces::Namespaces;
 use peer_router::PeerRouter;
 use relocation::VacatedAddress;
 
-pub use crate::node::Freezer;
-pub use crate::node::SharedPid;
-pub use crate::node::remove;
+pub use crate::node::{Freezer, SharedPid, remove};
 pub use ::hosts::process::ProcessGroups;
 pub use data_copy::DataCopy;
-pub use hosts::PeerRoundTrip;
-pub use hosts::{HostTiming, Hosts};
+pub use hosts::{HostTiming, Hosts, PeerRoundTrip};
 pub use links::{Link, link_names, still_open};
 pub use polling::{MonitorGuard, start_monitor};
 pub use process::NodeProcess;

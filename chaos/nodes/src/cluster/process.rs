@@ -92,7 +92,6 @@ impl NodeProcess {
         self.host.as_deref()
     }
 
-    /// The node's name.
     pub fn name(&self) -> &str {
         &self.node_spec().name
     }

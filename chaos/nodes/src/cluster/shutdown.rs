@@ -19,7 +19,7 @@ impl Cluster {
                 result = result.and(node.halt().await);
             }
         }
-        Ok(result?)
+        result
     }
 
     /// Kills all nodes without letting them run again, so that their data stays as it is. A node that cannot be killed is left to

@@ -29,7 +29,7 @@ impl CleanupGuard {
     }
 
     /// Cancels the command.
-    pub fn disarm(mut self) {
+    pub(crate) fn disarm(mut self) {
         // The shell is killed before its standard input is closed. If this fails, it has ended already.
         let _ = self.shell.kill();
         let _ = self.shell.wait();

@@ -3,11 +3,10 @@
 //! Nodes write to their files themselves, so a busy or killed suite neither blocks them nor loses a line. A thread polls the lengths.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use record::{LOG_FILE, LogGrowth, LogTimes, Nanos};
 use serde::{Deserialize, Serialize};

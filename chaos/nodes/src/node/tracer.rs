@@ -86,7 +86,7 @@ impl NodeTracer for LocalTracer {
 pub(crate) struct Tracers(Arc<Mutex<BTreeMap<usize, LocalTracer>>>);
 
 impl Tracers {
-    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<usize, LocalTracer>> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, BTreeMap<usize, LocalTracer>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct HostMonitor {
 }
 
 impl HostMonitor {
-    pub fn start(hosts: &Hosts, clock: RunClock) -> HostMonitor {
+    pub(crate) fn start(hosts: &Hosts, clock: RunClock) -> HostMonitor {
         let mut tasks = JoinSet::new();
         let watched = hosts.agents().iter().zip(hosts.timings());
         let watched = watched.map(|(agent, timing)| {
@@ -31,7 +31,7 @@ impl HostMonitor {
     }
 
     /// All stalls so far of the hosts and of the connections to them, including those that still last.
-    pub async fn stalls(&self) -> Vec<Stall> {
+    pub(crate) async fn stalls(&self) -> Vec<Stall> {
         let mut stalls = Vec::new();
         for (agent, progress) in &self.hosts {
             stalls.extend(progress.stalls());

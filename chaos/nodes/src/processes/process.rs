@@ -203,7 +203,7 @@ mod tests {
                 waited: std::time::Duration::ZERO,
                 log: "log".into(),
             },
-            LateStart::default().of("n2".to_owned(), "store".to_owned()).into(),
+            LateStart::default().of("n2".to_owned(), "store".to_owned()),
             ClusterError::OutOfMemory { node: "n3".to_owned() },
         ];
         let reported = worst(errors);

@@ -113,7 +113,6 @@ impl Keeper {
         !matches!(self.process.try_wait(), Ok(None))
     }
 
-    /// The namespaces of the keeper.
     pub fn namespaces(&self) -> &[Namespace] {
         &self.namespaces
     }

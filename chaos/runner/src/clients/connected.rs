@@ -37,7 +37,7 @@ impl Node {
     ///
     /// That connects lazily, and sends no keep-alive pings: the gRPC libraries of other stores close a connection that sends them more
     /// than once in five minutes.
-    pub fn new(own: Option<Box<dyn RangeClient>>, address: &str, limit: Duration) -> Node {
+    pub(crate) fn new(own: Option<Box<dyn RangeClient>>, address: &str, limit: Duration) -> Node {
         if let Some(client) = own {
             return Node::Other(client);
         }

@@ -51,7 +51,7 @@ impl ListenerCache {
 
 impl PortWatch {
     /// Begins to watch nodes that are about to start. Does nothing unless they belong to a store file, on this machine.
-    pub fn follow(&self, spec: &ClusterConfig, cluster: &Cluster) {
+    pub(crate) fn follow(&self, spec: &ClusterConfig, cluster: &Cluster) {
         let file = spec.store.user_file().filter(|_| spec.hosts.is_none());
         let Some((file, startup)) = file.zip(cluster.kind().startup()) else {
             return;

@@ -140,9 +140,10 @@ impl Examination<'_> {
             }
             if read.found() == Some(write.written()) {
                 let took = seconds(began.elapsed());
-                let returns = match is_lost {
-                    true => "a new write; it lacked the one before, which `guarantees` allows",
-                    false => "what was written before",
+                let returns = if is_lost {
+                    "a new write; it lacked the one before, which `guarantees` allows"
+                } else {
+                    "what was written before"
                 };
                 self.tell.passed(format!("{name} has restarted after {took}, and returns {returns}"));
                 return Ok(write);

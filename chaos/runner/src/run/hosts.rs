@@ -145,9 +145,14 @@ mod tests {
 
     #[test]
     fn the_nearest_and_the_farthest_hosts_are_named() {
-        let distances = [("db1", "db2", 900), ("db3", "db2", 32_500), ("db2", "db1", 400)].map(|(from, to, micros)| {
-            PeerRoundTrip { from: from.to_owned(), to: to.to_owned(), round_trip: Duration::from_micros(micros) }
-        });
+        let distances =
+            [("db1", "db2", 900), ("db3", "db2", 32_500), ("db2", "db1", 400)].map(|(from, to, micros)| {
+                PeerRoundTrip {
+                    from: from.to_owned(),
+                    to: to.to_owned(),
+                    round_trip: Duration::from_micros(micros),
+                }
+            });
         assert_eq!(
             describe_distances(&distances).unwrap(),
             "round trips between the hosts: from 0.4 ms (db2 to db1) to 32.5 ms (db3 to db2)"

@@ -113,7 +113,10 @@ async fn start_and_drive(
     let ports = PortWatch::default();
     let mut testbed = open_testbed(run, &spec, proxy, &ports, manifest).await?;
     testbed.share_cut_points(&run.steering.cut_points);
-    testbed.allow_commands(options.executable().to_owned(), Box::new(super::leftovers::CommandFiles(run.folder.clone())));
+    testbed.allow_commands(
+        options.executable().to_owned(),
+        Box::new(super::leftovers::CommandFiles(run.folder.clone())),
+    );
     let service = testbed.service();
     manifest.nodes.clone_from(&service.nodes);
     let keys = Keys::of(run);

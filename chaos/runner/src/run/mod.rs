@@ -54,8 +54,7 @@ pub use self::drive::{FAILOVERS, SLOW_FAILOVER, outcome_of_kept_state};
 pub use self::event::RunEvent;
 pub use self::finished::Finished;
 pub use self::footprint::{WriteVolume, needs_trial_restarts};
-pub use self::leftovers::heal_and_forget;
-pub use self::leftovers::{HealError, Healed, heal, unhealed};
+pub use self::leftovers::{HealError, Healed, heal, heal_and_forget, unhealed};
 pub use self::origin::{hazards, is_sealed};
 pub use self::quota::QUOTA_PERCENT_MAX;
 pub use self::store_record::Changes;
@@ -69,7 +68,6 @@ pub const SCENARIO_FILE: &str = scenario::SCENARIO_FILE;
 /// File in a run folder: a copy of the file that says where the nodes ran, if that was not this machine.
 pub const PLACE_FILE: &str = "place.yaml";
 
-/// Options of a run.
 #[derive(Debug, Clone)]
 pub struct RunOptions {
     /// Where to run.

@@ -146,10 +146,8 @@ impl Unseen {
                 }
             };
         }
-        use {
-            auxiliary::Request as A, auxiliary::Response as B, operator::Request as C,
-            operator::Response as D,
-        };
+        use auxiliary::{Request as A, Response as B};
+        use operator::{Request as C, Response as D};
         match traffic {
             Traffic::Request(Request::Client(call)) => see_one_of!(
                 call,

@@ -4,7 +4,6 @@
 
 use record::{CheckName, CheckStatus, EventKind, Function};
 use server::mutants::{Mutant, plant_here};
-use server::simulation::Bug;
 
 use super::*;
 
@@ -67,7 +66,7 @@ fn the_correct_store_passes_with_varied_arguments_and_the_operator_is_answered()
 
 #[test]
 fn a_watch_that_skips_changes_is_found_without_indexes() {
-    Bug::plant_here(&Vec::from_iter(Bug::all().filter(|bug| bug.id() == "H10")));
+    plant_here(&[Mutant::H10]);
     let restarts =
         "cluster: { with: { snapshot-entries: 20 } }\nfaults: [kill: { target: all, at: 1s, for: 300ms }]\n";
     let scenario = scenario(&[GROUPS, "  arguments: varied\n", restarts]).judged_by(EvidenceLevel::History);

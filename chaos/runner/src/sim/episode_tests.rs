@@ -3,7 +3,6 @@
 #![allow(clippy::unwrap_used)]
 
 use server::mutants::{Mutant, plant_here};
-use server::simulation::Bug;
 
 use super::*;
 
@@ -81,7 +80,7 @@ fn a_leader_that_reads_without_a_majority_is_found_from_outside() {
 
 #[test]
 fn a_node_that_panics_at_its_start_has_crashed() {
-    Bug::plant_here(Bug::all().find(|bug| bug.id() == "H23").as_slice());
+    plant_here(&[Mutant::H23]);
     let scenario = scenario(
         "- name: short-log\n  times: 4\n  steps:\n\
          \x20 - snapshot: { id: take, target: n1, offset: 1T }\n\

@@ -82,7 +82,7 @@ pub(crate) struct StopConditions {
 }
 
 impl StopConditions {
-    pub fn of(demands: &Demands, keep_going: bool) -> StopConditions {
+    pub(crate) fn of(demands: &Demands, keep_going: bool) -> StopConditions {
         let sees_all = demands.evidence() == EvidenceLevel::All;
         StopConditions { oracle: sees_all && !keep_going, indexes: sees_all }
     }

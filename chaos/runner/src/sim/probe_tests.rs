@@ -4,7 +4,7 @@
 
 use record::{Check, CheckName, EvidenceLevel, Outcome, Verdict};
 use scenario::Scenario;
-use server::simulation::Bug;
+use server::mutants::{Mutant, plant_here};
 
 use super::simulate;
 
@@ -19,7 +19,7 @@ fn verdict(services: &str, rest: &str) -> Verdict {
 }
 
 fn plant(id: &str) {
-    Bug::plant_here(&[Bug::all().find(|bug| bug.id() == id).unwrap()]);
+    plant_here(&[Mutant::named(id).unwrap()]);
 }
 
 fn serves_again(verdict: &Verdict) -> &Check {

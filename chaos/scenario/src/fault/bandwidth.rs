@@ -5,12 +5,12 @@ use std::time::Duration;
 use proxy::ToxicKind;
 use rand::RngExt;
 
+use super::fields::fields;
+use super::limits::RateBounds;
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{ByteRate, Links, Problem, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
-use super::fields::fields;
-use super::limits::RateBounds;
 
 fields! {
     /// Limits the bandwidth of the target's links.

@@ -230,13 +230,13 @@ macro_rules! fields {
             }
 
             impl $name {
-                pub fn read(self, wrap: fn(super::$name) -> Fault) -> Step {
+                pub(crate) fn read(self, wrap: fn(super::$name) -> Fault) -> Step {
                     let Self { id, target, between, with, during, after, on, within, offset, length, until, hold, $($field,)* } = self;
                     let kind = wrap(super::$name { $($field,)* $($only: None,)? });
                     Step { kind, id, target, between, with, during, after, on, within, offset, length, until, hold }
                 }
 
-                pub fn write(kind: &super::$name, step: &Step) -> Self {
+                pub(crate) fn write(kind: &super::$name, step: &Step) -> Self {
                     let Step { kind: _, id, target, between, with, during, after, on, within, offset, length, until, hold } = step.clone();
                     let super::$name { $($field,)* .. } = kind.clone();
                     Self { id, target, between, with, during, after, on, within, offset, length, until, hold, $($field,)* }

@@ -5,12 +5,12 @@ use std::time::Duration;
 use proxy::ToxicKind;
 use rand::RngExt;
 
+use super::fields::fields;
+use super::limits::{DELAY_MIN, check_min};
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Problem, Span, Spanned, Time};
 use crate::testbed::{LinkFault, Route, Symptom};
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
-use super::fields::fields;
-use super::limits::{DELAY_MIN, check_min};
 
 /// Every store must work with this much extra latency in each direction.
 pub(super) const HARMLESS_DELAY_MAX: Duration = Duration::from_millis(50);

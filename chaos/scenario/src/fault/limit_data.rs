@@ -3,11 +3,11 @@
 use proxy::ToxicKind;
 use rand::RngExt;
 
+use super::fields::fields;
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Problem, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
-use super::fields::fields;
 
 fields! {
     /// Closes each of the target's connections after a number of bytes, even in the middle of a message.

@@ -2,11 +2,11 @@
 
 use rand::seq::IndexedRandom;
 
+use super::fields::fields;
+use super::{Context, Contribution, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Mode, Problem, Shape, Spanned, Target};
 use crate::testbed::{CutMode, LinkFault, Route, Symptom};
-use super::{Context, Contribution, ExclusionGroup, FaultKind, Impact, RandomParams};
-use super::fields::fields;
 
 fields! {
     /// Cuts links between nodes, or between nodes and clients.

@@ -92,7 +92,7 @@ pub(crate) struct FaultProfile<'a> {
 
 impl<'a> FaultProfile<'a> {
     /// The profile for this seed, with faults of the `named` kinds, or else of the default ones for the store.
-    pub fn draw(nodes: u32, store: &'a Store, named: Option<&[RandomKind]>, seed: u64) -> Self {
+    pub(crate) fn draw(nodes: u32, store: &'a Store, named: Option<&[RandomKind]>, seed: u64) -> Self {
         let kinds = named.unwrap_or(RandomKind::default_kinds());
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(SCHEDULE_RNG_STREAM);
@@ -120,7 +120,7 @@ impl<'a> FaultProfile<'a> {
     }
 
     /// Random faults until `end`, and at most `count_max`. A fault starts only after all earlier faults of its group have ended.
-    pub fn faults(mut self, end: Duration, count_max: usize) -> Vec<Spanned<ListedFault>> {
+    pub(crate) fn faults(mut self, end: Duration, count_max: usize) -> Vec<Spanned<ListedFault>> {
         let mut faults = Vec::new();
         let mut free_from = [
             (ExclusionGroup::Members, WARM_UP),

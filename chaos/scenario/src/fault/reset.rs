@@ -2,11 +2,11 @@
 
 use proxy::ToxicKind;
 
+use super::fields::fields;
+use super::{ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
-use super::{ExclusionGroup, FaultKind, Impact, RandomParams};
-use super::fields::fields;
 
 fields! {
     /// Resets the target's connections (TCP RST) as soon as anything is sent over them.

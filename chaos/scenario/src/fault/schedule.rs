@@ -58,7 +58,7 @@ enum StepKind {
 
 impl<'a> Schedule<'a> {
     /// A schedule for all faults in `plan`.
-    pub fn new(plan: &'a [PlannedFault], length: Duration) -> Schedule<'a> {
+    pub(crate) fn new(plan: &'a [PlannedFault], length: Duration) -> Schedule<'a> {
         let faults = plan.iter().enumerate();
         Schedule {
             plan,
@@ -69,7 +69,7 @@ impl<'a> Schedule<'a> {
     }
 
     /// The next step at time `now`. `holds` evaluates a condition.
-    pub fn next(&mut self, now: Duration, holds: impl Fn(Condition) -> bool) -> Next {
+    pub(crate) fn next(&mut self, now: Duration, holds: impl Fn(Condition) -> bool) -> Next {
         let is_triggered = |step: &&(Duration, StepKind, usize)| self.condition(step).is_some_and(&holds);
         if let Some(&step) = self.steps.iter().find(is_triggered) {
             self.steps.remove(&step);
@@ -127,7 +127,7 @@ impl<'a> Schedule<'a> {
     }
 
     /// Faults that are still waiting for a condition.
-    pub fn waiting(&self) -> impl Iterator<Item = usize> {
+    pub(crate) fn waiting(&self) -> impl Iterator<Item = usize> {
         let waiting = self.steps.iter().filter(|(_, kind, _)| *kind == StepKind::ConditionTimeout);
         waiting.map(|(_, _, number)| *number)
     }

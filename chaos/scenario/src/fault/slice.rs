@@ -6,12 +6,12 @@ use std::time::Duration;
 use proxy::ToxicKind;
 use rand::RngExt;
 
+use super::fields::fields;
+use super::limits::check_min;
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Problem, Spanned, Time};
 use crate::testbed::{LinkFault, Route, Symptom};
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
-use super::fields::fields;
-use super::limits::check_min;
 
 /// Larger pieces would be split up anyway.
 const SLICE_BYTES_RANGE: RangeInclusive<u32> = 1..=16_384;

@@ -5,12 +5,12 @@ use std::time::Duration;
 use proxy::ToxicKind;
 use rand::RngExt;
 
+use super::fields::fields;
+use super::limits::check_min;
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Problem, Spanned, Time};
 use crate::testbed::{LinkFault, Route, Symptom};
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
-use super::fields::fields;
-use super::limits::check_min;
 
 const DELAY_MIN: Duration = Duration::from_millis(10);
 

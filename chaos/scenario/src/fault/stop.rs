@@ -1,11 +1,11 @@
 //! `stop`: stops a process gracefully (SIGTERM).
 
+use super::fields::fields;
+use super::upgrade::{self, Changes, Release, Upgrade};
+use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
 use crate::syntax::Spanned;
-use crate::testbed::{Relaunch, Injection, Result, Testbed};
-use super::{FaultKind, NodeEffects, Process, RandomParams};
-use super::fields::fields;
-use super::upgrade::{Changes, Release, Upgrade, self};
+use crate::testbed::{Injection, Relaunch, Result, Testbed};
 
 fields! {
     /// Stops the process gracefully (SIGTERM), and restarts it on the same data after `for`.

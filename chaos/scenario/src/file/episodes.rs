@@ -78,7 +78,11 @@ impl Scenario {
             kinds: self.kinds(),
             is_reference: *store == Store::Raft,
             failover_time: self.failover_time.map(|time| time.0),
-            timeout: self.workload.timeout.0.min(self.checks.recovers_within.deadline().unwrap_or(Duration::MAX)),
+            timeout: self
+                .workload
+                .timeout
+                .0
+                .min(self.checks.recovers_within.deadline().unwrap_or(Duration::MAX)),
             survives_delays,
             survives_slow_disks: store.file().is_none_or(|file| file.episodes.survives_slow_disks),
             settle_time,

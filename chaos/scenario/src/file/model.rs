@@ -66,7 +66,7 @@ pub struct Scenario {
     pub demands: Demands,
     /// A file has either the version of the generator, or the episodes that it has drawn.
     #[serde(skip)]
-    pub(crate) drawn_by: DrawnBy,
+    pub drawn_by: DrawnBy,
     /// `--max-memory`: how much memory a run may need. That is a matter of the machine, so no file says it.
     #[serde(skip)]
     pub max_memory: Option<u64>,
@@ -117,7 +117,6 @@ with_list!(with_fields_of_workloads! {
     /// The operations of the clients.
     #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
     #[serde(deny_unknown_fields, default)]
-    #[non_exhaustive]
     pub struct Workload {
         /// Relative frequency of each operation.
         pub mix: Spanned<Mix>,
@@ -218,7 +217,6 @@ pub struct Mix {
 /// What the run must satisfy.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Checks {
     /// The history is linearizable: one order of all operations explains every response and respects real time. Writing `true`
     /// demands it, whatever the store's documentation allows.

@@ -9,8 +9,8 @@ use proto::raft::{GetResponse, OpenSessionResponse, PutResponse, WatchResponse};
 use record::Event;
 use tonic::Status;
 
-use super::NodeService::{Read, Session, Watch};
-use super::{NodeService, ProbeClients, ProbePlan, Prober, Rounds};
+use super::NodeService::{self, Read, Session, Watch};
+use super::{ProbeClients, ProbePlan, Prober, Rounds};
 use crate::testbed::fake::Fake;
 use crate::testbed::run_now;
 

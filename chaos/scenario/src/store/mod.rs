@@ -19,13 +19,11 @@ pub use network::LocalNetwork;
 pub use referenced_files::referenced_files;
 pub use storefile::model::Assumption;
 pub use stores::store::{
-    Capability, Guarantees, Installation, Introduction, NodeOptions, Observer, Operators, Order,
-    ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate,
-    StoreError, StoreKind, channel, settings,
+    Capability, Feature, Guarantees, Installation, Introduction, NodeOptions, Observer, Operators, Order,
+    Placeholder, ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup,
+    ShownCertificate, StoreError, StoreKind, channel, settings,
 };
-pub use stores::store::{Feature, Placeholder};
-pub use survey::survey;
-pub use survey::{Surveyed, Visitor};
+pub use survey::{Surveyed, Visitor, survey};
 
 /// The store under test.
 #[derive(Debug, Clone, PartialEq, Eq)]

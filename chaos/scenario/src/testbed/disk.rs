@@ -5,8 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use record::Nanos;
 use server::faults::DiskFaults;
-use tracer::CrashPoint;
-use tracer::Rule;
+use tracer::{CrashPoint, Rule};
 
 /// A fault that delays or fails the calls of a node.
 #[derive(Debug, Clone)]

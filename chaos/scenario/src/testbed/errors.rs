@@ -251,7 +251,7 @@ mod tests {
         let late = LateStart::default().of("n2".to_owned(), "store".to_owned());
         // What an exit says decides nothing.
         let exit = ClusterError::OnHost { host: "db2".to_owned(), what: late.to_string(), is_crash: true };
-        for error in [late.into(), exit] {
+        for error in [late, exit] {
             errors.add_at(100, &error, "");
         }
         assert!(

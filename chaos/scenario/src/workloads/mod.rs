@@ -21,18 +21,19 @@ use record::{CheckName, CheckStatus};
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer};
 
+use self::kind::Entry;
+use crate::syntax::Spanned;
+
 pub use self::checks::Rules;
 pub use self::clients::{Clients, Start};
 pub use self::flags::WorkloadFlags;
 pub use self::keys::KeyRegistry;
-use self::kind::Entry;
 pub use self::kind::Kind;
 pub(crate) use self::plan::{Plan, Switch};
 pub use self::rehearsal::Rehearsal;
 pub use self::transactions::delete_lists;
 pub use self::trial::{Mistake, Trial};
 pub use self::workload::Workload;
-use crate::syntax::Spanned;
 
 /// Calls a macro with its own input, and then the list. Each name is that of a folder, of a field under `workload`, and of a file in the
 /// run folder.

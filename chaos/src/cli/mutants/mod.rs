@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
 use edges::output::OutputFile;
-use hunt::mutants::{Bench, Card, CardFlags, LevelBench, LevelScore, Limits, Results, cards, page};
+use hunt::mutants::{Bench, Card, LevelBench, LevelScore, Limits, Results, cards, page};
 use record::{
     EvidenceLevel, MUTANTS_FILE, MutantScore, Outcome, SCHEMA_VERSION, git_commit, rfc3339, unix_time_ms,
 };
@@ -132,12 +132,6 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
         (Ok(mutants), Ok(_)) => mutants,
         (Err(error), _) | (_, Err(error)) => return usage_error(format!("error: {error}")),
     };
-    let has_flag = |id: &str| Mutant::all().iter().any(|mutant| mutant.id() == id);
-    if let Some(id) = arguments.on_processes.iter().find(|id| !has_flag(id.as_str())) {
-        return usage_error(format!(
-            "error: `--mutant` does not know the held-out bug {id}: run `WHITEWATER_MUTANT={id} chaos run episodes`"
-        ));
-    }
     let paths = match arguments.scenarios.clone().or_else(checkout_folder) {
         Some(folder) => vec![folder],
         None => INCLUDED.iter().map(|one| PathBuf::from(one.name)).collect(),
@@ -244,14 +238,14 @@ fn run(
     if arguments.parts.contains(&Part::Processes) {
         let mut bugs = arguments.on_processes.clone();
         if bugs.is_empty() {
-            let marked = mutants.iter().filter(|card| CardFlags::of(card).also_on_processes);
+            let marked = mutants.iter().filter(|card| card.also_on_processes);
             bugs.extend(marked.map(|card| card.id.clone()));
         }
         results.processes = processes::run(session, episodes, &bugs)?;
     }
     if arguments.parts.contains(&Part::Scenarios) {
         let mut known = mutants.to_vec();
-        known.retain(|card| !CardFlags::of(card).held_out);
+        known.retain(|card| !card.held_out);
         let others = others.into_iter().map(|one| one.scenario).collect();
         let bench = Bench::new(others, GENERIC_SCENARIO, &known, arguments.everywhere);
         scenarios::run(session, bench, &mut results.scenarios);

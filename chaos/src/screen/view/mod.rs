@@ -22,7 +22,7 @@ const BAR_STEPS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '�
 
 /// The drawable view of a [`State`].
 #[derive(Debug, Clone, Default)]
-pub struct View {
+pub(crate) struct View {
     state: State,
     is_paused: bool,
 }

@@ -22,7 +22,6 @@ pub(super) fn duration(rng: &mut ChaCha8Rng, low: Duration, high: Duration) -> D
     Duration::from_micros(magnitude(rng, low.as_micros() as u64, high.as_micros() as u64))
 }
 
-/// One of these.
 pub(super) fn one_of<T: Copy>(rng: &mut ChaCha8Rng, choices: &[T]) -> T {
     choices[rng.random_range(0..choices.len())]
 }

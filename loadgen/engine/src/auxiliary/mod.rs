@@ -140,7 +140,6 @@ pub enum Report {
     Answer(Answer),
 }
 
-/// An auxiliary client.
 pub struct AuxiliaryClient {
     kind: Kind,
     /// The longest time limit of a call.

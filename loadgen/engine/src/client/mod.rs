@@ -50,7 +50,6 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// Most endpoints added by leader hints.
 const HINTED_ENDPOINTS_MAX: usize = 16;
 
-/// Options of a client.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ClientOptions {
     /// Most connections per endpoint, opened on first use. 0: two for gRPC, and up to 48 for other protocols.

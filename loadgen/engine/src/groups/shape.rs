@@ -39,7 +39,6 @@ impl Shape {
 /// The operations that have started in one shape.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ShapeCounts {
-    /// Reads.
     pub reads: u64,
     /// Writes, with the large ones.
     pub writes: u64,

@@ -13,7 +13,6 @@ const SERIES: usize = Operation::ALL.len() * OutcomeKind::ALL.len() * Measure::A
 pub struct IntervalHistograms {
     /// Start of the interval on the run's clock.
     pub start: Nanos,
-    /// Length of the interval.
     pub length: Nanos,
     /// Latency of all successful operations: response time in an open loop, service time in a closed one.
     pub all: Histogram<u64>,

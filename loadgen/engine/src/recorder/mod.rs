@@ -107,7 +107,6 @@ pub struct Recorder {
     retries: u64,
     integrity_errors: u64,
     gap: WriteGapTracker,
-    /// End of the load.
     load_ends: Nanos,
     stall: StallTracker,
     terms: TermCounter,

@@ -260,7 +260,6 @@ impl Driver {
         }
     }
 
-    /// End of the plan.
     fn plan_end(&self) -> Nanos {
         self.begins + plan_length(&self.config)
     }

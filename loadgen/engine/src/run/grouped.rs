@@ -15,7 +15,6 @@ use crate::client::{AttemptSpec, Client, FailedAttempt, is_rejected_swap};
 use crate::groups::{Group, Groups, Next, ShapeControl, Started};
 use crate::workload::Workload;
 
-/// The groups of a load.
 pub struct GroupLoad {
     /// The groups. Their node numbers are the client's endpoint numbers.
     pub groups: Vec<Group>,

@@ -45,9 +45,7 @@ pub(super) struct Pending {
 pub(super) struct ReadPart {
     /// How long the read took, with all attempts.
     pub(super) took: Nanos,
-    /// The outcome of the read.
     pub(super) outcome: OutcomeKind,
-    /// The result of the read.
     pub(super) result: OperationResult,
 }
 

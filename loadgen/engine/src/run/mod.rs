@@ -194,10 +194,7 @@ pub enum LoadError {
     Workload(#[from] WorkloadError),
     /// A setting is zero.
     #[error("{setting} must be above zero")]
-    Zero {
-        /// The setting.
-        setting: &'static str,
-    },
+    Zero { setting: &'static str },
     /// The warm-up leaves no time to measure.
     #[error("the warm-up leaves no time to measure: shorten it, or make the run longer")]
     OnlyWarmUp,
@@ -214,10 +211,7 @@ pub enum LoadError {
     SharedInserts,
     /// A duration is longer than a year.
     #[error("{setting} must be at most a year")]
-    TooLong {
-        /// The setting.
-        setting: &'static str,
-    },
+    TooLong { setting: &'static str },
     /// The intervals would need too much memory.
     #[error("intervals of {0:?} are too short: use 10ms or more")]
     ShortInterval(Duration),
@@ -232,7 +226,6 @@ pub enum LoadError {
     Unsupported {
         /// Scheme of the target.
         target: &'static str,
-        /// The operation.
         operation: Operation,
     },
     /// The records of the workload could not be written.
@@ -334,10 +327,7 @@ pub async fn run_groups(
     Box::pin(async move {
         let mut stop = pin!(stop);
         let workload = checked_workload(&config, &client)?;
-        let usage = match needs_cpu_usage(&config, &client) {
-            true => cpu_usage(&client, clock).await,
-            false => None,
-        };
+        let usage = if needs_cpu_usage(&config, &client) { cpu_usage(&client, clock).await } else { None };
         let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
         let data = driver.with_groups(groups).drive(progress, &mut stop).await?;
         Ok(set_verdict(checked_by(usage, data)))

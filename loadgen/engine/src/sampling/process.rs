@@ -39,7 +39,6 @@ pub(super) enum Missing {
     Unreadable(io::Error),
 }
 
-/// A running process.
 #[derive(Debug)]
 pub(super) struct RunningProcess {
     pub(super) pid: u32,

@@ -28,7 +28,6 @@ pub enum PlanError {
     /// A line of a plan file is invalid.
     #[error("{}:{line}: {reason}", file.display())]
     Line {
-        /// The file.
         file: PathBuf,
         /// Number of the line, from one.
         line: u64,
@@ -38,7 +37,6 @@ pub enum PlanError {
     /// A plan file cannot be read.
     #[error("cannot read the plan {}:{line}: {source}", file.display())]
     Read {
-        /// The file.
         file: PathBuf,
         /// Number of the line that could not be read, from one.
         line: u64,

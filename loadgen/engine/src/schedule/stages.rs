@@ -22,7 +22,6 @@ pub const STAGES_LENGTH_MAX: Duration = Duration::from_secs(365 * 86_400);
 /// One stage of a plan: constant if both rates are equal, otherwise a linear ramp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stage {
-    /// Length of the stage.
     #[serde(with = "crate::clock::duration_text")]
     pub length: Duration,
     /// Rate at the start.

@@ -53,7 +53,6 @@ pub enum Preset {
 }
 
 impl Preset {
-    /// All presets.
     pub const ALL: [Preset; 9] = [
         Preset::YcsbA,
         Preset::YcsbB,

@@ -57,7 +57,6 @@ pub enum AgentError {
     Port {
         /// The name of the host.
         host: String,
-        /// The port.
         port: u16,
         /// The error of the operating system.
         source: io::Error,

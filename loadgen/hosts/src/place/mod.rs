@@ -233,7 +233,6 @@ pub struct HostSystem {
 
 /// What using a place would do, as far as its file tells.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Preview {
     /// The name of each host, or a description if it has none yet.
     pub hosts: Vec<String>,

@@ -28,7 +28,6 @@ pub struct SecurityFiles {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Sources {
-    /// The files.
     #[serde(flatten)]
     pub files: SecurityFiles,
     /// What is verified of the nodes' certificates, if not everything.

@@ -40,7 +40,6 @@ pub enum WireSecurityError {
     /// A PEM file cannot be read or has other contents.
     #[error("{} is not a {what} in PEM format: {reason}", file.display())]
     File {
-        /// The file.
         file: PathBuf,
         /// The expected contents.
         what: &'static str,
@@ -50,7 +49,6 @@ pub enum WireSecurityError {
     /// A token file cannot be read or is invalid.
     #[error("{} is not a valid token file: {reason}", file.display())]
     Token {
-        /// The file.
         file: PathBuf,
         /// What is wrong.
         reason: String,

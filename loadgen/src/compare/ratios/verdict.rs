@@ -40,7 +40,6 @@ pub enum RatiosVerdict {
 /// One recorded ratio, compared with the measured one.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Judged {
-    /// The quantity.
     pub quantity: Metric,
     /// The recorded estimate.
     pub recorded: f64,

@@ -29,7 +29,6 @@ const MOUNT_ALIASES: &str = include_str!("mount_aliases.sh");
 /// A store file with its settings, on the machine on which its commands run.
 #[derive(Debug, Clone)]
 pub struct Launcher {
-    /// The file.
     pub file: &'static StoreFile,
     /// The settings that were given.
     pub settings: Settings,

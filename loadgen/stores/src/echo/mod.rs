@@ -34,7 +34,6 @@ const WRITE: u32 = 1;
 const READ: u32 = 2;
 /// Length of the answer to a write: about the size of an index and a term.
 const WRITTEN_BYTES: usize = 16;
-/// Payload of the probe.
 const PROBE_PAYLOAD: &str = "who is there";
 
 const METHOD: Method = Method::new(PATH);

@@ -37,7 +37,6 @@ pub enum EchoServerError {
     /// The port cannot be used.
     #[error("cannot listen on 127.0.0.1:{port}")]
     Listen {
-        /// The port.
         port: u16,
         /// The system's error.
         source: std::io::Error,

@@ -73,17 +73,13 @@ pub enum InvalidEndpoints {
     /// One of the addresses is invalid.
     #[error("`{address}` is not a valid node address: {reason}")]
     InvalidAddress {
-        /// The address.
         address: String,
         /// What is wrong.
         reason: &'static str,
     },
     /// An address is repeated.
     #[error("`{address}` is listed twice; list each node once")]
-    Twice {
-        /// The address.
-        address: String,
-    },
+    Twice { address: String },
     /// There are more than [`ENDPOINTS_MAX`] addresses.
     #[error("{given} nodes are too many; the limit is {ENDPOINTS_MAX}")]
     TooMany {

@@ -21,7 +21,6 @@ pub enum ClockError {
 }
 
 impl ClockError {
-    /// All errors.
     pub const ALL: &[ClockError] = &[ClockError::Jump, ClockError::Drift];
 }
 

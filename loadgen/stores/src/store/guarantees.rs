@@ -45,7 +45,6 @@ pub struct Guarantees {
 /// What a manual says, in our words, and where.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Statement {
-    /// The statement.
     pub text: &'static str,
     /// The address of the page that makes it.
     pub source: &'static str,

@@ -25,7 +25,6 @@ enum Piece<'a> {
 }
 
 impl Placeholder {
-    /// All placeholders.
     pub const ALL: [Placeholder; 5] =
         [Placeholder::Id, Placeholder::Port, Placeholder::Data, Placeholder::Peers, Placeholder::Members];
 

@@ -13,7 +13,6 @@ use super::{Installed, Plan, Startup};
 /// A cluster that has its addresses: see [`Target::for_cluster`](super::Target::for_cluster).
 #[derive(Debug, Clone)]
 pub struct ClusterView {
-    /// The nodes.
     pub nodes: Vec<NodeView>,
     /// The directory for the standard error of client programs. Without one, only its last lines are kept.
     pub folder: Option<PathBuf>,

@@ -265,7 +265,6 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
 /// A decoded response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply<'a> {
-    /// The answer.
     pub answer: Answer,
     /// Identifier of the node that answered; empty if unknown.
     pub node: &'a str,

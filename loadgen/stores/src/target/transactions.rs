@@ -60,7 +60,6 @@ impl dyn TransactionClient {
 /// What a [`TransactionClient`] is made from.
 #[derive(Clone)]
 pub struct TransactionOptions {
-    /// The timeout of a transaction.
     pub timeout: Duration,
     /// TLS and credentials.
     pub security: Security,

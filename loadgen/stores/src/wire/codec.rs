@@ -7,7 +7,6 @@ use thiserror::Error;
 
 use super::RpcStatus;
 use crate::call::Call;
-use crate::wire::text_errors::codec_error;
 
 /// What a node is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,7 +47,6 @@ pub enum Received {
 
 /// Why a codec gives up its connection. The text is for people.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum CodecError {
     /// The server refuses this client, and another credential or other TLS settings may help. The text names the options.
     #[error("{0}")]
@@ -70,7 +68,7 @@ impl CodecError {
 /// The client's side of one connection, without I/O: requests in, bytes out, and back.
 ///
 /// A request may take several messages in both directions, such as reading a version before a conditional write: then
-/// [`Codec::receive`] appends the next message to `out`, and reports a result only at the end.
+/// [`Codec::decode`] appends the next message to `out`, and reports a result only at the end.
 pub trait Codec: fmt::Debug + Send {
     /// Asks for TLS, in a protocol whose connections begin without it. `received` is all that the server has sent so
     /// far. Appends to `plain` what is sent unencrypted, and to `out` what follows the handshake. Returns whether the
@@ -78,12 +76,12 @@ pub trait Codec: fmt::Debug + Send {
     ///
     /// # Errors
     /// If the server does not agree.
-    fn start_tls(
+    fn negotiate_tls(
         &mut self,
         _received: &[u8],
         _plain: &mut Vec<u8>,
         _out: &mut Vec<u8>,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, CodecError> {
         Ok(true)
     }
 
@@ -110,7 +108,8 @@ pub trait Codec: fmt::Debug + Send {
     ///
     /// # Errors
     /// If the server does not speak this protocol, or refuses the connection. The connection is then closed.
-    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String>;
+    fn decode(&mut self, received: &[u8], out: &mut Vec<u8>)
+    -> Result<Option<(usize, Received)>, CodecError>;
 
     /// Whether nothing was sent for a request that could change the store: it has only read so far. If the connection
     /// ends now, the request was certainly not executed.
@@ -163,33 +162,6 @@ pub trait Codec: fmt::Debug + Send {
     /// socket. Returns whether it does; see [`Codec::leaves_socket`].
     fn interrupt(&mut self) -> bool {
         false
-    }
-
-    /// [`Codec::start_tls`] with a typed error. Connections call this one.
-    ///
-    /// # Errors
-    /// If the server does not agree. By default, the errors of `start_tls`, classified as in [`Codec::decode`].
-    fn negotiate_tls(
-        &mut self,
-        received: &[u8],
-        plain: &mut Vec<u8>,
-        out: &mut Vec<u8>,
-    ) -> Result<bool, CodecError> {
-        self.start_tls(received, plain, out).map_err(codec_error)
-    }
-
-    /// [`Codec::receive`] with a typed error. Connections call this one. A codec that overrides it can implement `receive`
-    /// as `self.decode(received, out).map_err(|error| error.to_string())`.
-    ///
-    /// # Errors
-    /// By default, the errors of `receive`: [`CodecError::Settings`] if the text names `--token-file` or an option that begins with
-    /// `--tls-`, otherwise [`CodecError::Protocol`].
-    fn decode(
-        &mut self,
-        received: &[u8],
-        out: &mut Vec<u8>,
-    ) -> Result<Option<(usize, Received)>, CodecError> {
-        self.receive(received, out).map_err(codec_error)
     }
 }
 

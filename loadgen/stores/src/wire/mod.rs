@@ -25,7 +25,6 @@ mod refusal;
 mod response;
 mod socket;
 mod tenure;
-pub(crate) mod text_errors;
 mod tls_check;
 mod tokens;
 
@@ -59,7 +58,6 @@ impl Method {
         Method(path)
     }
 
-    /// The path of the method.
     pub fn path(self) -> &'static str {
         self.0
     }

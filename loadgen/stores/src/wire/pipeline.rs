@@ -314,20 +314,23 @@ mod tests {
             out.extend_from_slice(format!("{number}\n").as_bytes());
         }
 
-        fn receive(
+        fn decode(
             &mut self,
             received: &[u8],
             _out: &mut Vec<u8>,
-        ) -> Result<Option<(usize, Received)>, String> {
+        ) -> Result<Option<(usize, Received)>, CodecError> {
             let Some(end) = received.iter().position(|byte| *byte == b'\n') else {
                 return Ok(None);
             };
             let line = &received[..end];
             let meaning = match std::mem::replace(&mut self.greeted, true) {
                 false if line == b"hello" => Received::Ready,
-                false => return Err("no greeting".to_owned()),
+                false => return Err(CodecError::protocol("no greeting")),
                 true => Received::Result {
-                    number: self.pending.pop_front().ok_or("an answer without a request")?,
+                    number: self
+                        .pending
+                        .pop_front()
+                        .ok_or(CodecError::protocol("an answer without a request"))?,
                     result: match line.strip_prefix(b"!") {
                         Some(error) => Err(RpcStatus::of_store(String::from_utf8_lossy(error))),
                         None => Ok(line.to_vec()),

@@ -86,7 +86,6 @@ impl Destination {
         existing.filter(|_| self.is_file()).map(|file| file.len())
     }
 
-    /// Appends to the destination.
     pub fn append(&self, content: &[u8]) -> io::Result<()> {
         match self.stream()? {
             Some(stream) => streams::ignore_closed_pipe(Blocking(&*stream).write_all(content)),

@@ -75,7 +75,6 @@ impl Entry {
 }
 
 impl IntervalLog {
-    /// An empty log.
     pub fn empty(start: SystemTime) -> IntervalLog {
         IntervalLog { start, entries: Vec::new(), comments: Vec::new(), torn: None }
     }

@@ -7,7 +7,6 @@ use super::SCHEMA_VERSION;
 
 /// A run folder that could not be created, written or read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RecordError {
     /// The directory is not empty; runs never overwrite each other.
     #[error("{} is not empty; choose another folder, or move the old run", path.display())]

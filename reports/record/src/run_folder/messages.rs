@@ -12,7 +12,6 @@ pub const MESSAGES_FILE: &str = "messages.json";
 pub struct Messages {
     /// Number of earlier messages that were dropped.
     pub earlier: u64,
-    /// The messages.
     pub messages: Vec<PassedMessage>,
 }
 

@@ -143,7 +143,6 @@ pub struct MachineUse {
     pub steal_share: Option<f64>,
     /// Share of CPU time that was idle while a disk request was pending.
     pub iowait_share: Option<f64>,
-    /// Memory in bytes.
     pub memory_bytes: Option<u64>,
     /// Minimum available memory of all samples, in bytes.
     pub memory_available_min_bytes: Option<u64>,
@@ -209,7 +208,6 @@ pub struct MachineSample {
     pub iowait: Option<Nanos>,
     /// The part of `cpu_total` that was given to other guests by the hypervisor.
     pub steal: Option<Nanos>,
-    /// Context switches.
     pub context_switches: Option<u64>,
     /// Load average over one minute.
     pub load_average: Option<f64>,
@@ -220,7 +218,6 @@ pub struct MachineSample {
 /// The bottleneck of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bottleneck {
-    /// Kind of bottleneck.
     pub kind: BottleneckKind,
     /// One sentence with the numbers that show it.
     pub sentence: String,

@@ -166,7 +166,6 @@ pub struct Statistic {
     pub name: &'static str,
     /// Human-readable name.
     pub label: &'static str,
-    /// Unit.
     pub unit: ThresholdUnit,
     /// Whether lower or higher is better.
     pub better: Better,
@@ -202,7 +201,6 @@ pub enum Source {
 pub enum Point {
     /// The smallest value.
     Min,
-    /// The mean.
     Mean,
     /// The percentile in millionths: 990,000 is the 99th.
     Percentile(u32),

@@ -49,7 +49,6 @@ pub struct SuiteRun {
     pub command: Vec<String>,
     /// Duration up to the verdict.
     pub took: Nanos,
-    /// The outcome.
     pub outcome: Outcome,
     /// The reason for the outcome, in a sentence.
     pub reason: String,

@@ -7,7 +7,6 @@ use super::{Measure, Operation, OutcomeKind};
 /// Operation, outcome and measure of a series of latencies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Tag {
-    /// The operation.
     pub operation: Operation,
     /// The operation's outcome.
     pub outcome: OutcomeKind,

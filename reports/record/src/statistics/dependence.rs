@@ -34,7 +34,6 @@ const BUCKET_BITS: u32 = 5;
 /// Effective sample size as a fraction of the sample size, for the mean and for common percentiles.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct EssRatio {
-    /// The ratio for the mean.
     pub mean: f64,
     /// The ratio for the median.
     pub p50: f64,

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 /// transaction takes effect after all that were acknowledged before it began.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "&'static str")]
-#[non_exhaustive]
 pub enum Isolation {
     /// Transactions read only committed data, and their writes do not interleave: Adya's PL-2.
     ReadCommitted,

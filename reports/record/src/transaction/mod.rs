@@ -67,14 +67,12 @@ impl TransactionEvent {
 pub enum Step {
     /// Appends an element to the list of a key.
     Append {
-        /// The key.
         key: String,
         /// The element, which no other step appends to this key.
         element: String,
     },
     /// Reads the list of a key.
     Read {
-        /// The key.
         key: String,
         /// The result; `None` until there is one. In a committed transaction, `None` is the empty list.
         list: Option<Vec<String>>,
@@ -82,7 +80,6 @@ pub enum Step {
 }
 
 impl Step {
-    /// The key of the step.
     pub fn key(&self) -> &str {
         let (Step::Append { key, .. } | Step::Read { key, .. }) = self;
         key

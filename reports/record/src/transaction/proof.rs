@@ -60,7 +60,6 @@ pub struct ProofTransaction {
 pub struct ProofStep {
     /// What the step does.
     pub action: Action,
-    /// The key.
     pub key: String,
     /// The element or value that was written, or what was read.
     pub values: Vec<String>,
@@ -76,7 +75,6 @@ pub enum Action {
     Append,
     /// Writes a register.
     Write,
-    /// Reads a list.
     ReadList,
     /// Reads a register, which has one value or none.
     ReadRegister,
@@ -91,7 +89,6 @@ pub struct Edge {
     pub from: usize,
     /// The later transaction.
     pub to: usize,
-    /// The kind of edge.
     pub kind: EdgeKind,
     /// The key of a dependency.
     pub key: Option<String>,

@@ -146,7 +146,6 @@ impl<'a> Page<'a> {
         Page { labels, text: String::new() }
     }
 
-    /// The text of the page.
     pub fn text(self) -> String {
         self.text
     }

@@ -48,11 +48,6 @@ pub fn brief_summary(run: &Run, more: &[String]) -> String {
 }
 
 impl JudgedRun<'_> {
-    /// Like [`brief_summary`].
-    pub fn brief_summary(&self) -> String {
-        self.brief_summary_in(ColorMode::Never, &[])
-    }
-
     /// The brief summary with `more` lines, and in colours if standard output is to have them.
     pub fn brief_summary_in(&self, color: ColorMode, more: &[String]) -> String {
         color.joined(&summary(self, more))

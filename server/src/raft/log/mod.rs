@@ -90,7 +90,7 @@ impl Log {
             snapshot.configuration.map(|known| (snapshot.last.index, known)).into_iter().collect();
         let offset = (snapshot.last.index - base.index) as usize;
         let found = log.entries[offset..].iter().filter_map(configuration_in);
-        if !held_out!(H04) || log.configurations.is_empty() {
+        if !mutant!(H04) || log.configurations.is_empty() {
             log.configurations.extend(found);
         }
         log

@@ -9,7 +9,6 @@ use super::missing_data::{check_nothing_is_lost, check_restore_finished};
 use super::startup::{LOG_DIR, Startup, Storage};
 use crate::clock::TICK;
 use crate::config::{Args, PeerAddress};
-use crate::disk::os_volume;
 use crate::evidence;
 use crate::identity::{Identity, IdentityError};
 use crate::kv::Store;
@@ -34,7 +33,7 @@ pub(super) struct Opened {
 pub(super) fn open_state(args: &Args, home: &DataDir, own_address: &str) -> Result<Opened, NodeError> {
     let (disk, data_dir) = (&*home.disk, &home.dir);
     check_restore_finished(home)?;
-    let startup = Startup::begin(os_volume(Arc::clone(&home.disk)), data_dir)?;
+    let startup = Startup::begin(Arc::clone(&home.disk), data_dir)?;
     let without_log = Identity::without_log(disk, data_dir).map_err(identity_unknown)?;
     if let Some(known) = &without_log {
         check_log_exists(args, home, known, &startup.store)?;

@@ -12,8 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use record::{Event, Function, Nanos, NodeSample, Role};
 use tokio::sync::Notify;
 
-pub(crate) use self::answers::Answers;
 use self::leadership::Leadership;
+
+pub(crate) use self::answers::Answers;
 pub use self::occurrence::Occurrence;
 
 /// An occurrence at a node.

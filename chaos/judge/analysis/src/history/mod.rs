@@ -22,16 +22,16 @@ use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Even
 use stores::store::{Allowance, Allows, Guarantees, Statement};
 
 use self::anomalies::Search;
+use self::operation::{Operation, history_of, witness};
+use self::weaken::weaken;
+use super::timeline::{Judged, Piece, Pieces, Rollback, Timeline, decide};
+
 pub use self::demands::Demanded;
 pub use self::first::shown_at;
-pub use self::guard::Guarded;
-pub use self::guard::judge_guarded;
+pub use self::guard::{Guarded, judge_guarded};
 pub use self::operation::FIRST_STRONG_READER;
-use self::operation::{Operation, history_of, witness};
 pub use self::origin::misplaced;
-use self::weaken::weaken;
 pub use self::weaken::without_doubted;
-use super::timeline::{Judged, Piece, Pieces, Rollback, Timeline, decide};
 
 /// The guarantees, the demands and the timeline by which a run is judged.
 #[derive(Clone, Copy)]

@@ -36,7 +36,6 @@ pub struct Observed<'a> {
 /// What one fault did to one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NodeFault<'a> {
-    /// The node.
     pub node: &'a str,
     /// What happened to the node.
     pub effect: Effect,

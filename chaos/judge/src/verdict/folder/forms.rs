@@ -32,7 +32,7 @@ pub(crate) mod totals {
         form.serialize(to)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Load, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Load, D::Error> {
         let form = Form::deserialize(from)?;
         Ok(Load {
             counts: form.counts,
@@ -67,7 +67,7 @@ pub(crate) mod latencies {
         Form { min, max, sum, counts }.serialize(to)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Latencies, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Latencies, D::Error> {
         let (form, mut histogram) = (Form::deserialize(from)?, growing());
         for (value, count) in form.counts {
             histogram.record_n(value, count).map_err(D::Error::custom)?;
@@ -113,7 +113,7 @@ pub(crate) mod requests {
         to.collect_seq(requests.iter().cloned().map(Form))
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Request>, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Request>, D::Error> {
         Ok(Vec::<Form>::deserialize(from)?.into_iter().map(|form| form.0).collect())
     }
 }

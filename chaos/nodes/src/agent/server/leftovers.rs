@@ -1,9 +1,8 @@
 //! Removes what an agent leaves behind if it is killed. The system kills its nodes then, but not the processes that they have started.
 
-use std::fs;
-use std::io;
 use std::path::Path;
 use std::process::ExitCode;
+use std::{fs, io};
 
 use hosts::process::ProcessGroups;
 

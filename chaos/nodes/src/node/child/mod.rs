@@ -90,7 +90,7 @@ pub(crate) struct ChildNode {
 
 impl ChildNode {
     /// Prepares node number `node` of `plan` without starting it.
-    pub fn prepare(
+    pub(crate) fn prepare(
         kind: &Arc<dyn StoreKind>,
         peer_ports: usize,
         plan: &Plan,
@@ -132,13 +132,17 @@ impl ChildNode {
     }
 
     /// Makes the node run in a network namespace.
-    pub fn enclose(&mut self, namespace: &Namespace) {
+    pub(crate) fn enclose(&mut self, namespace: &Namespace) {
         self.command = namespace.enclose(self.command.as_std()).into();
         self.namespace = Some(namespace.clone());
     }
 
     /// Makes the node run below a tracer, unless there is nothing to watch. `executable` has the tracer's commands.
-    pub fn trace(&mut self, executable: &Path, watch: Watch) -> Result<Option<LocalTracer>, ClusterError> {
+    pub(crate) fn trace(
+        &mut self,
+        executable: &Path,
+        watch: Watch,
+    ) -> Result<Option<LocalTracer>, ClusterError> {
         if !watch.is_empty() {
             self.tracer = Some(LocalTracer::start(
                 self.name(),
@@ -157,7 +161,7 @@ impl ChildNode {
     }
 
     /// A handle that always has the PID of the current process.
-    pub fn shared_pid(&self) -> SharedPid {
+    pub(crate) fn shared_pid(&self) -> SharedPid {
         self.pid.clone()
     }
 

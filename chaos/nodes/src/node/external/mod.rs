@@ -67,7 +67,7 @@ pub(crate) struct ExternalNode {
 impl ExternalNode {
     /// Finds the process of node number `node`, and waits until it responds at all its ports: what cannot be tested is refused before
     /// anything happens to it.
-    pub async fn prepare(
+    pub(crate) async fn prepare(
         store: ExternalStore,
         config: &NodeConfig,
         node: usize,

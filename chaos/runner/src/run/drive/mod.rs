@@ -191,9 +191,7 @@ impl Driver<'_> {
     async fn drive(self, testbed: &mut Processes) -> Result<RunRecord, Failure> {
         let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
         let monitor = match self.run.place {
-            None if !scenario.is_drill() => {
-                StallMonitor::start(self.run.folder.path(), self.clock)
-            }
+            None if !scenario.is_drill() => StallMonitor::start(self.run.folder.path(), self.clock),
             // The nodes do not use the disk here.
             _ => None,
         };

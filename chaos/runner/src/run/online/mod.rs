@@ -189,7 +189,6 @@ impl State {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use checker;
     use record::{EventKind, Function, NodeSample, Role, Value};
 
     use super::*;

@@ -20,6 +20,9 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Fault;
+use crate::syntax::{FileEvent, Spanned, Time};
+
 pub(crate) use self::load::Load;
 pub use self::nodes::NodeSelector;
 pub(crate) use self::nodes::Nodes;
@@ -27,8 +30,6 @@ pub(super) use self::order::{Faults, Order, Wakeup};
 pub(crate) use self::series::EpisodePlan;
 pub use self::series::Series;
 pub(crate) use self::trigger::Trigger;
-use super::Fault;
-use crate::syntax::{FileEvent, Spanned, Time};
 
 /// An election that needs several rounds fits into this.
 const WITHIN_DEFAULT: Time = Time::Relative(5_000);
@@ -93,6 +94,11 @@ pub enum Relation {
 }
 
 impl Episode {
+    /// Reads one episode, with the reader that is compiled for scenarios.
+    pub fn parse(text: &str) -> Result<Episode, crate::syntax::Problem> {
+        hosts::yaml::parse_yaml(text)
+    }
+
     /// How often the episode runs.
     pub fn repetitions(&self) -> u32 {
         self.times.map_or(1, |times| times.value)

@@ -15,7 +15,7 @@ use crate::workloads::KINDS;
 
 /// The line of the page after which everything is generated.
 const MARKER: &str =
-    "<!-- Generated from the declarations: UPDATE_GOLDEN=1 cargo test -p harness matrix -->\n";
+    "<!-- Generated from the declarations: UPDATE_GOLDEN=1 cargo test -p scenario matrix -->\n";
 
 /// A title, and whether a capability is offered under it to a fault or field.
 type Column<'a> = (&'a str, Box<dyn Fn(Capability, &str) -> bool + 'a>);

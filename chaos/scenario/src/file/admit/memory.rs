@@ -88,11 +88,10 @@ impl Shortage {
         let why = format!(
             "a run of {length} needs {needed} for its history and the samples of its nodes, but {but}"
         );
-        let shorter = match self.is_drill && !self.is_manual_drill {
-            true => {
-                format!("shorten it to {}m, with fewer faults or less time between them", self.minutes_max)
-            }
-            false => format!("shorten it (--duration {}m)", self.minutes_max),
+        let shorter = if self.is_drill && !self.is_manual_drill {
+            format!("shorten it to {}m, with fewer faults or less time between them", self.minutes_max)
+        } else {
+            format!("shorten it (--duration {}m)", self.minutes_max)
         };
         let ways = [
             (self.minutes_max > 0).then_some(shorter),

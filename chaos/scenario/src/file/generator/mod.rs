@@ -190,7 +190,7 @@ impl Library {
 
 /// The version of the generator that has drawn the episodes of a scenario, if one has. Scenarios that differ only in it run alike, and are equal.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct DrawnBy(Option<u32>);
+pub struct DrawnBy(Option<u32>);
 
 impl PartialEq for DrawnBy {
     fn eq(&self, _: &DrawnBy) -> bool {

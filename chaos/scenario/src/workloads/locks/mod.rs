@@ -14,16 +14,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use storefile::model::Locks as Declared;
+use stores::target::BoxFuture;
 
-pub use self::history::{LockOperation, LockOutcome, Verb};
-use super::Rehearsal;
 use super::checks::Found;
 use super::clients::Launch;
 use super::plan::lint_count;
 use super::workload::{Info, Workload};
-use super::{Plan, Rules};
+use super::{Plan, Rehearsal, Rules};
 use crate::syntax::{Problem, Share, Span, Spanned};
-use stores::target::BoxFuture;
+
+pub use self::history::{LockOperation, LockOutcome, Verb};
 
 /// The share of the grants that are renewed by default, in a store that can.
 const RENEW: Share = Share(10);

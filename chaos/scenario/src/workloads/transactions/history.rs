@@ -1,8 +1,8 @@
 //! The transactions of a run.
 
 use analysis::timeline::Span;
-use record::{EventKind, Nanos};
 use record::transaction::{Step, TransactionEvent};
+use record::{EventKind, Nanos};
 use serde::{Deserialize, Serialize};
 
 use crate::workloads::workload::{Attempt, Operation};

@@ -16,19 +16,19 @@ use record::{Check, CheckName, CheckStatus, RecordError, RunFolder};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use stores::store::Guarantees;
+use stores::target::BoxFuture;
 
-pub use self::cleanup::delete_lists;
-pub use self::history::Transaction;
 use self::history::events;
-use super::Rehearsal;
 use super::checks::Found;
 use super::clients::Launch;
 use super::plan::lint_count;
 use super::workload::{Info, Workload};
-use super::{Plan, Rules};
+use super::{Plan, Rehearsal, Rules};
 use crate::store::Capability;
 use crate::syntax::{At, Problem, Rate, Spanned};
-use stores::target::BoxFuture;
+
+pub use self::cleanup::delete_lists;
+pub use self::history::Transaction;
 
 const RATE_MAX: f64 = 10_000.0;
 

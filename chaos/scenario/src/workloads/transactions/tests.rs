@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::file::Scenario;
 use super::*;
+use crate::file::Scenario;
 
 fn parse(store: &str, rest: &str) -> Result<Scenario, String> {
     let text = format!("name: a\nduration: 30s\ncluster: {{ target: {store} }}\n{rest}\n");

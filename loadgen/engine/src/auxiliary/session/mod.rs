@@ -103,7 +103,6 @@ struct OpenWrite {
     is_in_doubt: bool,
 }
 
-/// The response to a write.
 struct WriteResponse {
     header: ResponseHeader,
     reply: StampReply,

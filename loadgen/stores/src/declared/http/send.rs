@@ -32,7 +32,6 @@ pub struct Sent {
 /// A request and its response, as they were on the wire.
 #[derive(Debug, Clone)]
 pub struct Step {
-    /// The request.
     pub request: String,
     /// As much of the response as has arrived.
     pub response: String,

@@ -176,10 +176,6 @@ impl Codec for Session {
         self.unwritable.take()
     }
 
-    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        self.decode(received, out).map_err(|error| error.to_string())
-    }
-
     fn decode(
         &mut self,
         received: &[u8],

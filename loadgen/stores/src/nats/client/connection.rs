@@ -6,7 +6,7 @@ use serde_json::json;
 use super::message::Message;
 use crate::store::connect::{DirectConnection, failed};
 use crate::store::{Attempt, Ping};
-use crate::wire::{Codec, Received, Request, Security};
+use crate::wire::{Codec, CodecError, Received, Request, Security};
 
 pub(crate) struct Connection(DirectConnection<Pings>);
 
@@ -54,14 +54,19 @@ impl Codec for Pings {
         write_ping(0, out);
     }
 
-    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
+    fn decode(
+        &mut self,
+        received: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<Option<(usize, Received)>, CodecError> {
         let Some(end) = received.iter().position(|byte| *byte == b'\n') else {
             return Ok(None);
         };
         let line = Message::read(&received[..=end]);
         let meaning = match line.ok().flatten().map(|(message, _)| message) {
             Some(Message::Info(about)) if !self.has_connected => {
-                let Info { cluster } = serde_json::from_str(about).map_err(failed)?;
+                let Info { cluster } =
+                    serde_json::from_str(about).map_err(|error| CodecError::Protocol(failed(error)))?;
                 let options =
                     json!({ "verbose": false, "pedantic": false, "name": "whitewater", "cluster": cluster });
                 out.extend_from_slice(format!("CONNECT {options}\r\n").as_bytes());
@@ -69,14 +74,14 @@ impl Codec for Pings {
                 Received::Ready
             }
             _ if !self.has_connected => {
-                return Err("the server does not speak the protocol of NATS".to_owned());
+                return Err(CodecError::protocol("the server does not speak the protocol of NATS"));
             }
             Some(Message::Pong) => Received::Result { number: 0, result: Ok(Vec::new()) },
             Some(Message::Ping) => {
                 out.extend_from_slice(b"PONG\r\n");
                 Received::Nothing
             }
-            Some(Message::Error(reason)) => return Err(format!("-ERR {reason}")),
+            Some(Message::Error(reason)) => return Err(CodecError::Protocol(format!("-ERR {reason}"))),
             // Other messages, such as the subscriptions that servers tell each other.
             _ => Received::Nothing,
         };

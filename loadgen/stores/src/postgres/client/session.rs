@@ -14,7 +14,6 @@ use super::message;
 use super::statement::{ABOUT_SESSION, SHOW_WARNINGS, Statement};
 use crate::call::Call;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, refusal};
-use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The codes with which a server refuses a login: for its user, its host or its encryption, and for its password.
@@ -219,8 +218,6 @@ impl Session {
 }
 
 impl Codec for Session {
-    with_text_error!(start_tls);
-
     fn negotiate_tls(
         &mut self,
         received: &[u8],
@@ -270,8 +267,6 @@ impl Codec for Session {
     fn call(&mut self, number: u64, call: &Call, serializable: bool, out: &mut Vec<u8>) {
         self.run(Exchange::new(number, Request::of(call, serializable)), out);
     }
-
-    with_text_error!(receive);
 
     fn decode(
         &mut self,
@@ -355,7 +350,7 @@ mod tests {
     fn receive(session: &mut Session, messages: &[Vec<u8>]) -> Option<Result<Vec<u8>, String>> {
         let (mut last, mut out) = (None, Vec::new());
         for message in messages {
-            let (length, received) = session.receive(message, &mut out).unwrap().unwrap();
+            let (length, received) = session.decode(message, &mut out).unwrap().unwrap();
             assert_eq!(length, message.len());
             if let Received::Result { result, .. } = received {
                 last = Some(result.map_err(|status| status.message));
@@ -438,11 +433,11 @@ mod tests {
             ("no such database: x", "--target"),
             ("no more connections allowed (max_client_conn)", "--connections"),
         ] {
-            let refused = session().receive(&error(text), &mut Vec::new()).unwrap_err();
+            let refused = session().decode(&error(text), &mut Vec::new()).unwrap_err().to_string();
             assert!(refused.contains(text) && refused.contains(advice), "{refused}");
         }
-        let ended = sent(put()).receive(&error("query_wait_timeout"), &mut Vec::new());
-        assert!(ended.unwrap_err().contains("query_wait_timeout"));
+        let ended = sent(put()).decode(&error("query_wait_timeout"), &mut Vec::new());
+        assert!(ended.unwrap_err().to_string().contains("query_wait_timeout"));
     }
 
     #[test]
@@ -457,7 +452,7 @@ mod tests {
         let (mut session, ready) = (sent(Call::Delete { key: "k".into() }), message(b'Z', "I"));
         let mut out = Vec::new();
         for message in [message(b'C', "DELETE 0\0"), ready.clone()] {
-            let received = session.receive(&message, &mut out).unwrap();
+            let received = session.decode(&message, &mut out).unwrap();
             assert_eq!(received, Some((message.len(), Received::Nothing)));
         }
         assert!(String::from_utf8_lossy(&out).contains("pg_logical_emit_message"));
@@ -481,22 +476,22 @@ mod tests {
 
     #[test]
     fn an_error_that_ends_the_connection_leaves_the_outcome_open() {
-        let ended = sent(put()).receive(&report(b'E', "FATAL", "57P01"), &mut Vec::new());
-        assert!(ended.unwrap_err().contains("ended the connection: FATAL 57P01"));
+        let ended = sent(put()).decode(&report(b'E', "FATAL", "57P01"), &mut Vec::new());
+        assert!(ended.unwrap_err().to_string().contains("ended the connection: FATAL 57P01"));
     }
 
     #[test]
     fn tls_begins_once_the_server_agrees() {
         let start = |received: &[u8]| {
             let mut plain = Vec::new();
-            let agreed = session().start_tls(received, &mut plain, &mut Vec::new());
+            let agreed = session().negotiate_tls(received, &mut plain, &mut Vec::new());
             (agreed, plain)
         };
         assert_eq!(start(b""), (Ok(false), vec![0, 0, 0, 8, 4, 210, 22, 47]));
         assert_eq!(start(b"S"), (Ok(true), vec![]));
-        assert!(start(b"N").0.unwrap_err().contains("does not offer TLS"));
+        assert!(start(b"N").0.unwrap_err().to_string().contains("does not offer TLS"));
         let refused = start(&report(b'E', "FATAL", "53300")).0.unwrap_err();
-        assert_eq!(refused, REFUSED_BEFORE_TLS);
+        assert_eq!(refused.to_string(), REFUSED_BEFORE_TLS);
         // Somebody else may have added what follows, because it is not encrypted.
         assert!(start(b"SR").0.is_err());
     }
@@ -513,7 +508,7 @@ mod tests {
         assert!(refused(&mut session(), "28000").unwrap().contains("--tls-ca"));
         assert_eq!(refused(&mut session(), "57P03"), None);
         let mut encrypted = session();
-        let agreed = encrypted.start_tls(b"S", &mut Vec::new(), &mut Vec::new());
+        let agreed = encrypted.negotiate_tls(b"S", &mut Vec::new(), &mut Vec::new());
         assert_eq!(agreed, Ok(true));
         assert!(refused(&mut encrypted, "28000").unwrap().contains("--tls-cert and --tls-key"));
     }
@@ -526,7 +521,7 @@ mod tests {
             let mut session = sent(put());
             for (kind, body) in messages {
                 let bytes = [&[kind, 0, 0, 0, body.len() as u8 + 4], &body[..]].concat();
-                if session.receive(&bytes, &mut Vec::new()).is_err() {
+                if session.decode(&bytes, &mut Vec::new()).is_err() {
                     break;
                 }
             }

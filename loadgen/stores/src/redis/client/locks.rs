@@ -5,7 +5,6 @@ use super::resp::{Resp, command};
 use crate::call::Call;
 use crate::outcome::Answer;
 use crate::target::{Acquisition, BoxFuture, LockClient, LockError, LockOptions, Target, turns_away};
-use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Connection, NewCodec, Received, Request};
 
 /// A script, to learn the holder at the same moment.
@@ -91,8 +90,6 @@ impl Codec for LockCodec {
         }
         self.resp.expect_write(number, out);
     }
-
-    with_text_error!(receive);
 
     fn decode(
         &mut self,

@@ -12,7 +12,6 @@ use super::cluster;
 use super::status::StatusQuery;
 use crate::call::Call;
 use crate::target::Malformed;
-use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The metadata field of the error for a write that `WAIT` does not confirm. Redis itself has no error for this.
@@ -252,8 +251,6 @@ impl Codec for Resp {
         self.is_connection_refused && self.pending.front().is_some_and(is_refused)
     }
 
-    with_text_error!(receive);
-
     fn decode(
         &mut self,
         received: &[u8],
@@ -447,7 +444,7 @@ mod tests {
     /// The results of requests after these bytes have arrived.
     fn results(codec: &mut Resp, mut bytes: &[u8]) -> Vec<(u64, Result<String, String>)> {
         let mut results = Vec::new();
-        while let Some((length, received)) = codec.receive(bytes, &mut Vec::new()).unwrap() {
+        while let Some((length, received)) = codec.decode(bytes, &mut Vec::new()).unwrap() {
             bytes = &bytes[length..];
             if let Received::Result { number, result } = received {
                 let result = result.map(|body| String::from_utf8(body).unwrap());
@@ -508,7 +505,7 @@ mod tests {
     fn a_replica_in_a_cluster_is_told_once_that_it_may_serve_reads() {
         let (mut codec, mut out) = (Resp::new(None, None), Vec::new());
         codec.request(0, &request(Call::Get { key: "k".into() }, true), &mut Vec::new());
-        codec.receive(b"-MOVED 1 a:1\r\n", &mut out).unwrap();
+        codec.decode(b"-MOVED 1 a:1\r\n", &mut out).unwrap();
         assert_eq!(out, b"*1\r\n$8\r\nREADONLY\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n");
         let elsewhere = results(&mut codec, b"+OK\r\n-MOVED 1 a:1\r\n");
         assert_eq!(elsewhere, [(0, Err("MOVED to a:1".to_owned()))]);
@@ -526,8 +523,8 @@ mod tests {
         let mut codec = Resp::new(None, None);
         codec.request(0, &put(), &mut Vec::new());
         codec.request(1, &put(), &mut Vec::new());
-        let refused = codec.receive(b"-ERR max number of clients reached\r\n", &mut Vec::new());
-        assert!(refused.unwrap_err().contains("max number of clients") && codec.has_only_read(0));
+        let refused = codec.decode(b"-ERR max number of clients reached\r\n", &mut Vec::new());
+        assert!(refused.unwrap_err().to_string().contains("max number of clients") && codec.has_only_read(0));
         assert!(!codec.has_only_read(1));
     }
 
@@ -549,8 +546,8 @@ mod tests {
         let mut out = Vec::new();
         assert!(codec.open(&mut out));
         assert_eq!(out, b"*3\r\n$4\r\nAUTH\r\n$2\r\nme\r\n$6\r\nsecret\r\n");
-        let refused = codec.receive(b"-WRONGPASS invalid\r\n", &mut out);
-        assert!(refused.unwrap_err().contains("WRONGPASS"));
+        let refused = codec.decode(b"-WRONGPASS invalid\r\n", &mut out);
+        assert!(refused.unwrap_err().to_string().contains("WRONGPASS"));
         assert!(!Resp::new(None, None).open(&mut out));
     }
 

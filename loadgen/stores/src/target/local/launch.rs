@@ -92,10 +92,8 @@ pub trait Launch: fmt::Debug + Send + Sync {
     }
 }
 
-/// The command of a node.
 #[derive(Debug, Clone)]
 pub struct NodeCommand {
-    /// The program.
     pub program: Program,
     /// The program's arguments.
     pub arguments: Vec<String>,
@@ -108,7 +106,6 @@ pub enum Program {
     Own,
     /// An installed program, found in the search path.
     Installed {
-        /// The program's name.
         name: &'static str,
         /// The package that contains the program.
         package: Package,

@@ -223,7 +223,6 @@ impl LocalCluster {
         &self.target
     }
 
-    /// The nodes.
     pub fn nodes(&self) -> &[LocalNode] {
         &self.nodes
     }

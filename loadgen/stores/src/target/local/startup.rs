@@ -16,7 +16,6 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// How the nodes of a store file start. The errors say what has failed and where the file asks for it, with the command and its output.
 pub trait Startup: fmt::Debug + Send + Sync {
-    /// The file.
     fn file(&self) -> &'static StoreFile;
 
     /// What the cluster's start has shown so far.

@@ -39,7 +39,6 @@ pub enum Addressing {
 }
 
 impl ClusterState {
-    /// Locks the state.
     pub fn lock(&self) -> MutexGuard<'_, Learnt> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -144,7 +144,6 @@ pub(super) fn read_connected(message: &[u8]) -> Result<u8, Malformed> {
     }
 }
 
-/// An answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Answer<'a> {
     /// The number of the request.

@@ -3,7 +3,7 @@
 //! A node answers such a command only as the first bytes of a connection, and then closes it. `srvr` needs no permission:
 //! ZooKeeper 3.8 answers it even if `4lw.commands.whitelist` names only others.
 
-use crate::wire::{Codec, Received, Request};
+use crate::wire::{Codec, CodecError, Received, Request};
 
 /// How the answer begins, unless the command is not allowed.
 const VERSION: &str = "Zookeeper version: ";
@@ -25,9 +25,14 @@ impl Codec for Srvr {
         out.extend_from_slice(b"srvr");
     }
 
-    fn receive(&mut self, received: &[u8], _out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
+    fn decode(
+        &mut self,
+        received: &[u8],
+        _out: &mut Vec<u8>,
+    ) -> Result<Option<(usize, Received)>, CodecError> {
         // Closes this connection, so that the next command gets one of its own.
-        let number = self.asked.ok_or("the node has answered, and accepts no more")?;
+        let number =
+            self.asked.ok_or_else(|| CodecError::protocol("the node has answered, and accepts no more"))?;
         if !is_complete(received) {
             return Ok(None);
         }
@@ -82,11 +87,11 @@ mod tests {
         let mut codec = Srvr::default();
         codec.request(7, &Request::Status, &mut out);
         assert_eq!(out, b"srvr");
-        assert_eq!(codec.receive(&answer[..60], &mut out), Ok(None));
-        let (length, received) = codec.receive(answer, &mut out).unwrap().unwrap();
+        assert_eq!(codec.decode(&answer[..60], &mut out), Ok(None));
+        let (length, received) = codec.decode(answer, &mut out).unwrap().unwrap();
         let result = Ok(answer.to_vec());
         assert_eq!((length, received), (answer.len(), Received::Result { number: 7, result }));
-        assert!(codec.receive(b"", &mut out).is_err());
+        assert!(codec.decode(b"", &mut out).is_err());
     }
 
     proptest! {
@@ -96,7 +101,7 @@ mod tests {
         fn any_bytes_are_read(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
             About::read(&bytes);
             let mut codec = Srvr { asked: Some(0) };
-            let complete = codec.receive(&bytes, &mut Vec::new()).unwrap().is_some();
+            let complete = codec.decode(&bytes, &mut Vec::new()).unwrap().is_some();
             prop_assert_eq!(complete, bytes.contains(&b'\n'));
         }
     }

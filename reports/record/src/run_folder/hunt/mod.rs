@@ -238,7 +238,6 @@ pub struct HuntRun {
     /// In a merged hunt, the index of the run's shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<u32>,
-    /// The run's seed.
     pub seed: u64,
     /// The size of the run's cluster.
     pub nodes: u32,
@@ -250,7 +249,6 @@ pub struct HuntRun {
     pub episodes: u64,
     /// The number of acknowledged operations.
     pub acknowledged: u64,
-    /// The run's outcome.
     pub outcome: Outcome,
     /// Whether the run only passes because the manual of the store allows what was found.
     pub allowed_anomaly: bool,

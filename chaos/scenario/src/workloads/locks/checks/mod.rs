@@ -7,17 +7,17 @@ mod safety;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use analysis::{Period, seconds};
 use analysis::timeline::{Excuse, Standing};
+use analysis::{Period, seconds};
 use engine::clock::nanos;
-use record::{Anomaly, AnomalyKind, Check, CheckName, Nanos, Witness};
-use record::CheckStatus::{Inconclusive, Pass, Skipped, self};
+use record::CheckStatus::{self, Inconclusive, Pass, Skipped};
 use record::format::plural;
+use record::{Anomaly, AnomalyKind, Check, CheckName, Nanos, Witness};
 use stores::store::Expiry;
 
-use crate::workloads::checks::{Found, Rules};
 use self::deadlines::Deadlines;
 use super::{LockOperation, Locks, Verb, declared};
+use crate::workloads::checks::{Found, Rules};
 
 /// With fewer grants, or fewer refusals, a run has not tested the locks.
 const ANSWERS_MIN: u64 = 5;

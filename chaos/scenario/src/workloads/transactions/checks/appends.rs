@@ -3,12 +3,12 @@
 use analysis::history::cited;
 use analysis::timeline::{Excuse, Rollback, Standing};
 use checker::transactions::History;
-use record::{Anomaly, Check, CheckName, CheckStatus};
 use record::format::plural;
+use record::{Anomaly, Check, CheckName, CheckStatus};
 
-use crate::workloads::transactions::may_read_old_snapshots;
-use super::{Found, Rules, spans};
 use super::pieces::Transactions;
+use super::{Found, Rules, spans};
+use crate::workloads::transactions::may_read_old_snapshots;
 
 pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Result<Check, Box<Found>> {
     let (Rules { context, rollbacks, .. }, losses) = (transactions.rules, history.losses());

@@ -4,12 +4,12 @@ use analysis::history::cited;
 use analysis::timeline::{Excuse, Rollback, Standing};
 use checker::transactions::History;
 use checker::transactions::internal::{Judgement, judge as judge_history};
-use record::{Check, CheckName, CheckStatus};
 use record::format::plural;
 use record::transaction::{Isolation, Phenomenon, Proof};
+use record::{Check, CheckName, CheckStatus};
 
-use super::{Found, Rules, spans};
 use super::pieces::Transactions;
+use super::{Found, Rules, spans};
 
 /// With fewer transactions that overlapped on a key, a run has not tested their isolation.
 const OVERLAPS_MIN: u64 = 5;

@@ -9,13 +9,13 @@ mod pieces;
 
 use analysis::timeline::Span;
 use checker::transactions::History;
-use record::{Check, CheckName, CheckStatus, Nanos};
 use record::format::plural;
 use record::transaction::Proof;
+use record::{Check, CheckName, CheckStatus, Nanos};
 
-use crate::workloads::checks::{Found, Rules};
 use self::pieces::Transactions;
 use super::{Transaction, events};
+use crate::workloads::checks::{Found, Rules};
 
 /// With fewer commits, a run has not tested the transactions.
 const COMMITS_MIN: usize = 20;

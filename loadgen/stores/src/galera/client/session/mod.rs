@@ -5,7 +5,6 @@ use super::packet::{self, Packet};
 use super::transaction::{Progress, Transaction};
 use super::{Galera, deadlock, statement};
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, Step};
-use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request};
 
 /// The code of the error for a key that exists already.
@@ -261,8 +260,6 @@ impl Session {
 }
 
 impl Codec for Session {
-    with_text_error!(start_tls);
-
     /// The request for TLS comes between the greeting and the login.
     fn negotiate_tls(
         &mut self,
@@ -303,8 +300,6 @@ impl Codec for Session {
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
         self.run(Exchange::new(number, request.clone()), out);
     }
-
-    with_text_error!(receive);
 
     fn decode(
         &mut self,

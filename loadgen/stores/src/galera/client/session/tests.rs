@@ -16,7 +16,7 @@ fn receive(session: &mut Session, packets: &[&[u8]]) -> (Option<Result<Vec<u8>, 
     for body in packets {
         let mut packet = Vec::new();
         packet::write(1, body, &mut packet);
-        let (length, received) = session.receive(&packet, &mut out).unwrap().unwrap();
+        let (length, received) = session.decode(&packet, &mut out).unwrap().unwrap();
         assert_eq!(length, packet.len());
         if let Received::Result { result, .. } = received {
             last = Some(result.map_err(|status| status.message));
@@ -145,7 +145,7 @@ fn the_login_follows_the_request_for_tls() {
     let start = |rest: u8| {
         let (mut greeting, mut plain, mut out) = (Vec::new(), Vec::new(), Vec::new());
         packet::write(0, &[&b"\x0a10.11\0"[..], &[rest; 60]].concat(), &mut greeting);
-        let agreed = Session::new(login(), OPTIONS).start_tls(&greeting, &mut plain, &mut out);
+        let agreed = Session::new(login(), OPTIONS).negotiate_tls(&greeting, &mut plain, &mut out);
         (agreed, plain, out)
     };
     let (agreed, request, login) = start(0xff);
@@ -153,7 +153,7 @@ fn the_login_follows_the_request_for_tls() {
     assert_eq!((request[3], login[3]), (1, 2));
     assert_eq!(request[4..], login[4..36]);
     assert!(login[36..].starts_with(b"me\0"));
-    assert!(start(1).0.unwrap_err().contains("does not offer TLS"));
+    assert!(start(1).0.unwrap_err().to_string().contains("does not offer TLS"));
 }
 
 #[test]
@@ -165,8 +165,8 @@ fn only_a_greeting_says_whether_there_is_tls() {
     ] {
         let (mut packet, mut plain) = (Vec::new(), Vec::new());
         packet::write(0, first, &mut packet);
-        let refused = Session::new(login(), OPTIONS).start_tls(&packet, &mut plain, &mut Vec::new());
-        assert!(refused.unwrap_err().starts_with(expected));
+        let refused = Session::new(login(), OPTIONS).negotiate_tls(&packet, &mut plain, &mut Vec::new());
+        assert!(refused.unwrap_err().to_string().starts_with(expected));
         assert!(plain.is_empty());
     }
 }
@@ -210,7 +210,7 @@ proptest! {
         for (first, rest) in packets {
             let mut packet = Vec::new();
             packet::write(0, &[&[first], &rest[..]].concat(), &mut packet);
-            if session.receive(&packet, &mut Vec::new()).is_err() {
+            if session.decode(&packet, &mut Vec::new()).is_err() {
                 break;
             }
         }

@@ -18,7 +18,7 @@ struct Peer {
 impl Peer {
     fn new(replicas: Option<u8>) -> Peer {
         let mut codec = Nats::new(None, replicas);
-        codec.receive(INFO.as_bytes(), &mut Vec::new()).unwrap();
+        codec.decode(INFO.as_bytes(), &mut Vec::new()).unwrap();
         let out = Vec::new();
         Peer { codec, out }
     }
@@ -50,7 +50,7 @@ impl Peer {
     }
 
     fn receive(&mut self, message: &str) -> Option<Result<Vec<u8>, RpcStatus>> {
-        let received = self.codec.receive(message.as_bytes(), &mut self.out);
+        let received = self.codec.decode(message.as_bytes(), &mut self.out);
         match received.unwrap().unwrap() {
             (length, Received::Result { result, .. }) => {
                 assert_eq!(length, message.len());
@@ -89,24 +89,24 @@ fn a_connection_begins_with_an_introduction() {
     let mut codec = Nats::new(Some("me:secret"), None);
     let mut out = Vec::new();
     assert!(codec.open(&mut out) && out.is_empty());
-    codec.receive(INFO.as_bytes(), &mut out).unwrap();
+    codec.decode(INFO.as_bytes(), &mut out).unwrap();
     let text = String::from_utf8(out).unwrap();
     assert!(text.starts_with("CONNECT {") && text.contains("\"pass\":\"secret\""), "{text}");
     assert!(text.ends_with("}\r\nSUB _INBOX.ID.5.* 1\r\nPING\r\n"), "{text}");
     let mut out = Vec::new();
-    assert_eq!(codec.receive(b"PONG\r\n", &mut out), Ok(Some((6, Received::Ready))));
-    assert_eq!(codec.receive(b"PING\r\n", &mut out), Ok(Some((6, Received::Nothing))));
+    assert_eq!(codec.decode(b"PONG\r\n", &mut out), Ok(Some((6, Received::Ready))));
+    assert_eq!(codec.decode(b"PING\r\n", &mut out), Ok(Some((6, Received::Nothing))));
     assert_eq!(out, b"PONG\r\n");
-    let refused = codec.receive(b"-ERR 'Authorization Violation'\r\n", &mut out);
-    assert!(refused.unwrap_err().contains("Authorization Violation"));
+    let refused = codec.decode(b"-ERR 'Authorization Violation'\r\n", &mut out);
+    assert!(refused.unwrap_err().to_string().contains("Authorization Violation"));
 }
 
 #[test]
 fn no_password_is_sent_if_only_one_side_wants_tls() {
     let requires = INFO.replace('}', ",\"tls_required\":true}");
     let (codec, mut out) = (|| Nats::new(Some("me:secret"), None), Vec::new());
-    let plain = codec().receive(requires.as_bytes(), &mut out);
-    assert!(plain.unwrap_err().contains("requires TLS"));
+    let plain = codec().decode(requires.as_bytes(), &mut out);
+    assert!(plain.unwrap_err().to_string().contains("requires TLS"));
     let encrypted = codec().before_tls_records(INFO.as_bytes(), &mut out);
     assert!(encrypted.unwrap_err().to_string().contains("does not offer TLS"));
     assert!(out.is_empty());
@@ -130,7 +130,7 @@ fn a_forbidden_write_is_not_executed_if_it_is_the_only_one_of_its_key() {
     assert_eq!(error.message, "Permissions Violation for Publish to \"$KV.whitewater.>\"");
     peer.request(1, put());
     peer.request(2, put());
-    assert!(peer.codec.receive(DENIED.as_bytes(), &mut Vec::new()).is_err());
+    assert!(peer.codec.decode(DENIED.as_bytes(), &mut Vec::new()).is_err());
 }
 
 #[test]

@@ -11,7 +11,6 @@ use super::message::{self, Answer, Message, PARENT};
 use super::operation::{NO_VERSION, Next, Operation};
 use super::srvr::Srvr;
 use crate::target::Malformed;
-use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, NewCodec, Received, Request, RpcStatus};
 
 /// The state of a session.
@@ -188,8 +187,6 @@ impl Codec for Session {
         };
         self.send(purpose, out);
     }
-
-    with_text_error!(receive);
 
     fn decode(
         &mut self,

@@ -41,7 +41,7 @@ fn node(value: Option<&str>, version: i32) -> Vec<u8> {
 fn open(before_read: BeforeRead) -> Session {
     let mut session = Session::new(None, before_read);
     assert!(session.open(&mut Vec::new()));
-    let ready = session.receive(&connected(), &mut Vec::new());
+    let ready = session.decode(&connected(), &mut Vec::new());
     assert_eq!(ready.unwrap().unwrap().1, Received::Ready);
     session
 }
@@ -76,7 +76,7 @@ fn check(call: &Call, steps: &[(&str, i32, Vec<u8>)], expected: Outcome) {
     for (xid, (message, error, body)) in (1..).zip(steps) {
         assert_eq!(sent(&mut out), [*message]);
         let answer = answer(xid, *error, body);
-        let (length, received) = session.receive(&answer, &mut out).unwrap().unwrap();
+        let (length, received) = session.decode(&answer, &mut out).unwrap().unwrap();
         assert_eq!(length, answer.len());
         if let Received::Result { number: 0, result: ended } = received {
             result = Some(ended.unwrap());
@@ -150,7 +150,7 @@ fn only_the_first_read_of_a_write_leaves_no_doubt() {
         (OK, node(Some("a"), 6)),
     ];
     for (xid, (error, body)) in (1..).zip(&answers) {
-        session.receive(&answer(xid, *error, body), &mut out).unwrap();
+        session.decode(&answer(xid, *error, body), &mut out).unwrap();
         has_only_read.push(session.has_only_read(0));
     }
     assert_eq!(has_only_read, [true, false, false, false]);
@@ -166,7 +166,7 @@ fn a_read_counts_only_if_the_write_before_it_was_refused_by_a_majority() {
         let (mut session, mut out) = (open(BeforeRead::RefusedWrite), Vec::new());
         session.request(0, &request(&Call::Get { key: "k".into() }, false), &mut out);
         assert_eq!(sent(&mut out), ["set -2", "get"]);
-        let mut receive = |answer: Vec<u8>| session.receive(&answer, &mut out).unwrap().unwrap().1;
+        let mut receive = |answer: Vec<u8>| session.decode(&answer, &mut out).unwrap().unwrap().1;
         assert_eq!(receive(answer(1, refusal, &[])), Received::Nothing);
         let Received::Result { result, .. } = receive(answer(2, OK, &node(Some("v"), 1))) else {
             panic!("the read has no result")
@@ -186,7 +186,7 @@ fn a_read_fails_with_its_sync() {
     let mut results = Vec::new();
     for (xid, error) in [(1, -4), (2, OK), (3, OK), (4, OK), (5, OK)] {
         let answer = answer(xid, error, &node(Some("v"), 0));
-        if let (_, Received::Result { number, result }) = session.receive(&answer, &mut out).unwrap().unwrap()
+        if let (_, Received::Result { number, result }) = session.decode(&answer, &mut out).unwrap().unwrap()
         {
             results.push((number, result.map_err(|status| status.message).err()));
         }
@@ -200,15 +200,15 @@ fn a_session_begins_with_the_password() {
         let (mut session, mut out) = (Session::new(Some("me:secret"), BeforeRead::Nothing), Vec::new());
         session.open(&mut out);
         out.clear();
-        let received = session.receive(&connected(), &mut out).unwrap().unwrap().1;
+        let received = session.decode(&connected(), &mut out).unwrap().unwrap().1;
         assert_eq!(received, Received::Nothing);
         assert!(out.ends_with(b"digest\0\0\0\x09me:secret"));
         session
     };
-    let accepted = begin().receive(&answer(-4, OK, &[]), &mut Vec::new());
+    let accepted = begin().decode(&answer(-4, OK, &[]), &mut Vec::new());
     assert_eq!(accepted.unwrap().unwrap().1, Received::Ready);
-    let refused = begin().receive(&answer(-4, -115, &[]), &mut Vec::new());
-    assert!(refused.unwrap_err().contains("refuses the password: AUTHFAILED"));
+    let refused = begin().decode(&answer(-4, -115, &[]), &mut Vec::new());
+    assert!(refused.unwrap_err().to_string().contains("refuses the password: AUTHFAILED"));
 }
 
 proptest! {
@@ -223,7 +223,7 @@ proptest! {
             session.request(number, &request(call, false), &mut out);
         }
         for (xid, (error, body)) in (1..).zip(&answers) {
-            match session.receive(&answer(xid, *error, body), &mut out) {
+            match session.decode(&answer(xid, *error, body), &mut out) {
                 Ok(Some((_, Received::Result { number, result: Ok(body) }))) => {
                     let _ = Zookeeper::default().answer(&calls[number as usize], &body);
                 }
