@@ -22,6 +22,9 @@ pub struct FaultEffect {
     pub blocks_syncs: bool,
     /// When the targets' connections may have been closed.
     pub closes: Closes,
+    /// Whether the targets may have restarted at any time from the injection on, as after a user's command, instead of at the healing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub restarts_unseen: bool,
 }
 
 /// When a fault may close connections, also in the middle of a message.

@@ -146,6 +146,7 @@ impl Fault {
             Data::Restored => OnData::Restored,
         };
         let mut effect = FaultEffect::on_node(process, data);
+        effect.restarts_unseen = deviations.contains(&Deviation::AllFellSilent);
         let carries_load = self.throughput().is_some_and(|limit| limit / UNBLOCKED_HEADROOM >= load);
         if self.impact() != Impact::None
             && !carries_load

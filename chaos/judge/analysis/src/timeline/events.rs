@@ -33,9 +33,10 @@ impl<'a> Events<'a> {
         // A node that is restored still runs when the healing begins.
         let ended =
             self.causes().filter(|cause| cause.effect.is_outage() && Ending::Restart.includes(cause.effect));
-        let restarts = ended.flat_map(|Cause { window, .. }| {
-            window.targets.iter().filter_map(|node| Some((window.healing?, node.as_str())))
-        });
+        let restarts =
+            ended.filter(|cause| !cause.effect.restarts_unseen).flat_map(|Cause { window, .. }| {
+                window.targets.iter().filter_map(|node| Some((window.healing?, node.as_str())))
+            });
         Replication::new(self.samples, restarts.collect())
     }
 
@@ -59,6 +60,15 @@ impl Cause<'_> {
 
     pub(super) fn begins(self) -> Nanos {
         self.effect.begins(self.window)
+    }
+
+    /// The earliest time at which a target that the fault has ended may run again.
+    pub(super) fn restarts(self) -> Nanos {
+        if self.effect.restarts_unseen {
+            self.window.injecting
+        } else {
+            self.window.healing.unwrap_or(Nanos::MAX)
+        }
     }
 
     pub(super) fn healed(self) -> Nanos {

@@ -19,18 +19,19 @@ mod suspects;
 use record::{Nanos, NodeSample};
 use stores::store::{Allows, Guarantees};
 
+use self::events::{Cause, named};
+use self::suspects::Suspect;
+use super::history::Demanded;
+use super::replication::{Leadership, Replication};
+
 pub use self::availability::{Availability, Impaired, Impairment, Needs, Tolerance};
 pub use self::clocks::Skew;
 pub use self::damage_log::DamageLog;
 pub use self::decision::{Judged, Terms, decide};
 pub use self::events::Events;
-use self::events::{Cause, named};
 pub use self::pieces::{Piece, Pieces, Place, Span};
 pub use self::rollbacks::Rollback;
 pub use self::standing::{Excuse, Standing};
-use self::suspects::Suspect;
-use super::history::Demanded;
-use super::replication::{Leadership, Replication};
 
 const SECOND: Nanos = 1_000_000_000;
 /// For how long a node may lag after its fault was healed, if no index shows when it has caught up.

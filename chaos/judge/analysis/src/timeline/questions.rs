@@ -36,7 +36,7 @@ impl Timeline<'_> {
             one.effect.is_outage()
                 && one.hits(node)
                 && one.window.injected < Some(period.from)
-                && one.window.healing.is_none_or(|at| period.until < at)
+                && period.until < one.restarts()
         })
     }
 

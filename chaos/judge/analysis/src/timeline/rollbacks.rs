@@ -328,7 +328,7 @@ impl<'t, 'a> Finder<'t, 'a> {
         crash: Cause<'a>,
         age: Option<Duration>,
     ) -> Vec<Rollback<'a>> {
-        let (replication, restart) = (&self.timeline.replication, crash.window.healing.unwrap_or(Nanos::MAX));
+        let (replication, restart) = (&self.timeline.replication, crash.restarts());
         let mut rollbacks = Vec::new();
         for node in &crash.window.targets {
             let caught_up = if replication.has_indexes() {
