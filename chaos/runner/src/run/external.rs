@@ -85,7 +85,7 @@ pub(super) async fn take_over(
             QuotaGuard::start(cluster.quota_gauges(), volume, &abort).await.map_err(Failure::Untouched)?;
         let tell = |what| (run.on_event)(RunEvent::Host { what });
         tell(quota.as_ref().map_or_else(
-            || "the cluster reports no limit of its size, so its room has not been checked".to_owned(),
+            || "the cluster reports no limit of its size, so the run does not watch its room".to_owned(),
             QuotaGuard::describe_start,
         ));
         let fate = if service.target.supports(Operation::Delete) {

@@ -78,6 +78,11 @@ impl QuotaGuard {
             if let Some(alarm) = describe_alarms(&usage) {
                 return Err(alarm);
             }
+            let bytes = volume.bytes().unwrap_or(volume.bytes_each);
+            if room(&usage) > bytes {
+                let tried = gauge.try_room(bytes, QUOTA_PERCENT_MAX).await;
+                tried.map_err(|why| format!("{name} has no room for {volume}: {why}"))?;
+            }
             members.extend((usage.quota.is_some() || usage.keeps_history).then_some((name, usage, gauge)));
         }
         let Some((name, usage, _)) = members.iter().min_by_key(|(_, usage, _)| room(usage)) else {
@@ -87,7 +92,7 @@ impl QuotaGuard {
             let history = if usage.keeps_history { ", and deleting its keys frees nothing" } else { "" };
             let shrink = if room(usage) > 0 { "lower the duration or the rate, or, " } else { "" };
             return Err(format!(
-                "the load would write {volume}, but there is room for only {}: {}, of which a run may fill {QUOTA_PERCENT_MAX} %{history}; \
+                "there is room for only {}, and the load would write {volume}: {}, of which a run may fill {QUOTA_PERCENT_MAX} %{history}; \
                  {shrink}{}",
                 format::bytes(room(usage)),
                 describe(name, usage),
@@ -227,7 +232,10 @@ fn describe(name: &str, usage: &QuotaUsage) -> String {
         Some(quota) => format!("of a quota of {}", format::bytes(quota)),
         None => "and no quota that it reports".to_owned(),
     };
-    format!("the database of {name} has {} {quota}", format::bytes(usage.size))
+    let buffers =
+        (usage.buffers > 0).then(|| format!(" and {} for the run's buffers", format::bytes(usage.buffers)));
+    let size = format::bytes(usage.size - usage.buffers);
+    format!("the database of {name} has {size}{} {quota}", buffers.unwrap_or_default())
 }
 
 fn describe_alarms(usage: &QuotaUsage) -> Option<String> {
@@ -254,6 +262,7 @@ mod tests {
     impl Member {
         fn new(size: u64, quota: u64) -> Member {
             Member(Arc::new(Mutex::new(Some(QuotaUsage {
+                buffers: 0,
                 size,
                 quota: Some(quota),
                 keeps_history: true,
@@ -294,7 +303,8 @@ mod tests {
         let refusal = async |writes| start(&members, writes, &Abort::default()).await.err();
         assert_eq!(refusal(Some(699)).await, None);
         let error = refusal(Some(701)).await.unwrap();
-        let expected = "room for only 6.68 MiB: the database of n2 has 1.91 MiB of a quota of 9.54 MiB";
+        assert!(error.starts_with("there is room for only 6.68 MiB"), "{error}");
+        let expected = "the database of n2 has 1.91 MiB of a quota of 9.54 MiB";
         assert!(error.contains(expected) && error.ends_with("compact"), "{error}");
         assert_eq!(refusal(None).await, None);
 

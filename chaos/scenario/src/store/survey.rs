@@ -55,6 +55,13 @@ pub struct Visitor<'a> {
     pub other_clients: u64,
 }
 
+/// A client that has been started, and what the service that names its leader has said.
+struct Connected {
+    client: Arc<dyn Target>,
+    announced: Vec<String>,
+    remarks: Remarks,
+}
+
 /// The answers at one address.
 struct Node {
     address: String,
@@ -64,12 +71,9 @@ struct Node {
 }
 
 /// Asks each address of the URL, which is that of the store `presumed`. An error says why the cluster cannot be tested.
-pub async fn survey(
-    presumed: &Store,
-    mut access: Access,
-    visitor: &Visitor<'_>,
-) -> Result<Surveyed, String> {
-    let (kind, client, following) = connect(presumed, &access, access.url.addresses(), visitor).await?;
+pub async fn survey(presumed: &Store, mut access: Access, visitor: &Visitor<'_>) -> Result<Surveyed, String> {
+    let (kind, service) = connect(presumed, &access, access.url.addresses(), visitor).await?;
+    let (client, following) = (service.client, service.remarks);
     let settings = access.all_settings();
     let contact = Contact {
         address: "",
@@ -86,9 +90,13 @@ pub async fn survey(
         );
     }
     // Each of them gets keys, or may get them after a failover.
+    let advice =
+        "the cluster announces this address; name all its nodes in the URL, by addresses that can be reached";
+    for address in &service.announced {
+        nodes.push(ask(&*kind, Contact { address, ..contact }, advice).await?);
+    }
     for announced in nodes[0].shards.clone().into_iter().flat_map(|shard| shard.nodes) {
         if nodes.iter().all(|known| known.status.node != announced.id && known.address != announced.address) {
-            let advice = "the cluster announces this address; name all its nodes in the URL, by addresses that can be reached";
             nodes.push(ask(&*kind, Contact { address: &announced.address, ..contact }, advice).await?);
         }
     }
@@ -118,10 +126,9 @@ pub async fn survey(
             .security
             .with_connection_limit((connections + PROBE_CONNECTIONS + visitor.other_clients) as usize);
     }
-    let client = match variant {
-        Some(_) => connect(&store, &access, &addresses, visitor).await?.1,
-        None => client,
-    };
+    let is_as_named = variant.is_none() && service.announced.is_empty();
+    let client =
+        if is_as_named { client } else { connect(&store, &access, &addresses, visitor).await?.1.client };
     let mut software =
         Vec::from_iter(nodes.iter().map(|node| node.status.software.clone()).filter(|name| !name.is_empty()));
     software.sort();
@@ -146,7 +153,7 @@ async fn connect(
     access: &Access,
     addresses: &[String],
     visitor: &Visitor<'_>,
-) -> Result<(Arc<dyn StoreKind>, Arc<dyn Target>, Remarks), String> {
+) -> Result<(Arc<dyn StoreKind>, Connected), String> {
     let command = vec![visitor.executable.to_string_lossy().into_owned()];
     let options = NodeOptions {
         command,
@@ -161,7 +168,7 @@ async fn connect(
     let service = client.find_leader_service(addresses, &access.security).await?;
     let client = service.client.unwrap_or(client);
     client.start_client(visitor.timeout).await?;
-    Ok((kind, client, service.remarks))
+    Ok((kind, Connected { client, announced: service.announced, remarks: service.remarks }))
 }
 
 async fn ask(kind: &dyn StoreKind, contact: Contact<'_>, advice: &str) -> Result<Node, String> {

@@ -73,8 +73,8 @@ fn assert_says(printed: &str, parts: &[&str]) {
 
 #[test]
 #[ignore = "needs redis-server"]
-fn redis_is_followed_through_a_failover_by_the_sentinels_that_it_names() {
-    let script = "drill --pause 9s -- ./fault ./cli $P4 sentinel failover main; leaves 0";
+fn redis_is_followed_through_a_failover_from_the_address_of_its_primary_alone() {
+    let script = "URL=${URL/,*\\?/?}; drill --pause 9s -- ./fault ./cli $P4 sentinel failover main; leaves 0";
     let (scratch, printed) = beside("redis; sentinels $PASSWORD", 0, script);
     assert_eq!(scratch.status_of("lost_writes"), CheckStatus::NotPromised);
     assert_says(&printed, &["3 Sentinels at localhost:", "the failover from n1"]);
@@ -167,6 +167,9 @@ fn the_owner_of_redis_is_unharmed() {
         done
         URL=${URL/:$PASSWORD/keeper:$PASSWORD} refused 'delete|NOPERM'; leaves 2
         ./cli $P1 eval \"for _, key in ipairs(redis.call('KEYS', 'whitewater*')) do redis.call('DEL', key) end\" 0
+        for port in $P1 $P2 $P3; do ./cli $port acl setuser usual on \">$PASSWORD\" '~*' +@all -@dangerous; done
+        URL=${URL/:$PASSWORD/usual:$PASSWORD} refused 'refuses .INFO'
+        URL=${URL/:$PASSWORD/usual:$PASSWORD} drill --duration 2s --with maxmemory=0
         every_ending --transactions --locks
         ./cli $P1 config set maxmemory $(($(./cli $P1 info memory | grep -oP '^used_memory:\\K\\d+') + 500000))
         for policy in noeviction volatile-lru allkeys-random; do
@@ -244,10 +247,22 @@ fn the_owner_of_mariadb_is_unharmed_also_by_a_user_who_may_write_to_the_replica(
     assert_eq!(scratch.status_of("isolation"), CheckStatus::Pass);
 }
 
+/// Both servers replicate from each other, so each has a replica.
+#[test]
+#[ignore = "needs mariadb-server"]
+fn a_replica_of_mariadb_that_has_a_replica_is_refused_and_the_primary_of_a_pair_is_not() {
+    let script = "./follow $P1 $P2; ./admin $P1 'SET GLOBAL read_only = 0'
+        until ./admin $P1 'SHOW STATUS' | grep -q 'Slaves_running.1' && ./admin $P2 'SHOW STATUS' | grep -q 'Slaves_connected.1'; do sleep 0.2; done
+        drill --duration 2s
+        ./admin $P2 'SET GLOBAL read_only = 0'
+        URL=${URL/127.0.0.1:$P1,/} refused 'replica without .read_only'";
+    beside("mariadb 28", 0, script);
+}
+
 #[test]
 #[ignore = "needs nats-server 2.10 or later"]
 fn newer_nats_has_an_owner_who_is_unharmed() {
-    beside("nats", 0, "every_ending");
+    beside("nats", 0, "refused 'max_file_store' --pause 1h; every_ending");
 }
 
 #[test]

@@ -59,7 +59,7 @@ name_that_moves() {
     URL=$(sed -E "s/@[^/?]*/@127.0.0.1:$P6/" <<<"$URL")
 }
 
-# The application of Redis. Its data takes four fifths of the memory of the servers at these ports.
+# The application of Redis. Its data takes almost four fifths of the memory of the servers at these ports.
 redis_owner() {
     local port used
     for port in a b c; do ./cli "$P1" -c setrange "app:{$port}" 11000000 x; done >>cli.log
@@ -67,7 +67,7 @@ redis_owner() {
     for port in "$@"; do
         wait_for sh -c "./cli $port keys 'app:stock-99?' | grep ."
         used=$(./cli "$port" info memory | sed -n 's/^used_memory:\([0-9]*\).*/\1/p')
-        ./cli "$port" config set maxmemory $((used * 5 / 4)) >>cli.log
+        ./cli "$port" config set maxmemory $((used * 5 / 4 + 1000000)) >>cli.log
     done
     script hold <<<"exec ./cli \$1 subscribe news"
     is_asynchronous=yes
@@ -157,6 +157,8 @@ ssl_cert_file = '$PWD/cert.pem'
 ssl_key_file = '$PWD/key.pem'
 max_connections = $((POOL_SIZE + $1 + 3))
 wal_level = logical
+# Transactions deadlock several times a second, and the drills here are short.
+deadlock_timeout = 50ms
 END
     printf 'local all all trust\nlocal replication all trust\nhostssl shop shop 127.0.0.1/32 scram-sha-256\n' >pg1/pg_hba.conf
     script admin <<<"exec psql -qX -v ON_ERROR_STOP=1 -h '$PWD' -U owner -p \"\$@\""
@@ -263,7 +265,11 @@ etcd() {
     script ctl <<<"exec etcdctl --endpoints \"\${AT:-$nodes}\" --cacert ca.pem --command-timeout 20s \"\$@\""
     wait_for ./ctl user add "root:$PASSWORD"
     {
-        for node in $(seq 23); do printf %01000000d 0 | ./ctl put "stock/$node"; done
+        for node in $(seq 23); do
+            printf %01000000d 0 | ./ctl put "stock/$node"
+            # A put copies the values beside it, whose old pages would fill the quota.
+            [ "$node" -lt 16 ] || ./ctl defrag
+        done
         for node in $(seq 8); do ./ctl put "app/stock-$node" 1; done
         # Without its free pages, the database has the same size in every run.
         ./ctl defrag

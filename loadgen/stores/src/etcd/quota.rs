@@ -81,7 +81,14 @@ impl StatusResponse {
         } else {
             "repair the member that `etcdctl alarm list` names, and run `etcdctl alarm disarm`".to_owned()
         };
-        QuotaUsage { size: self.db_size.cast_unsigned(), quota, keeps_history: true, alarms, remedy }
+        QuotaUsage {
+            size: self.db_size.cast_unsigned(),
+            buffers: 0,
+            quota,
+            keeps_history: true,
+            alarms,
+            remedy,
+        }
     }
 }
 

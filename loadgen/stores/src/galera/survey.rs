@@ -17,6 +17,12 @@ const APPLIERS: [&str; 2] = [
 const OWN_CONNECTIONS: &str =
     "SELECT count(*) FROM information_schema.processlist WHERE user = substring_index(user(), '@', 1)";
 
+/// Whether the server has made changes of its own: in MariaDB the last one of its domain, and in MySQL any.
+const IS_ORIGIN: [&str; 2] = [
+    "SELECT locate(concat(',', @@gtid_domain_id, '-', @@server_id, '-'), concat(',', @@gtid_binlog_pos))",
+    "SELECT locate(@@server_uuid, @@global.gtid_executed)",
+];
+
 pub(super) async fn ask(contact: Contact<'_>) -> Result<Survey, String> {
     let mut server =
         Server(Connection::open_as(contact.address, &as_client(contact.security), contact.settings).await?);
@@ -55,16 +61,18 @@ impl Server {
         self.text(query).await?.parse().ok()
     }
 
-    /// Of two servers that replicate from each other, the one without `read_only` is the primary.
+    /// The largest answer to these queries.
+    async fn most(&mut self, queries: [&str; 2]) -> u64 {
+        self.number(queries[0]).await.max(self.number(queries[1]).await).unwrap_or(0)
+    }
+
+    /// Of two servers that replicate from each other, the one without `read_only` is the primary. One in the middle of a chain has a replica
+    /// too, but only passes on the changes of another.
     async fn is_writable_replica(&mut self) -> bool {
-        let mut appliers = None;
-        for query in APPLIERS {
-            appliers = appliers.max(self.number(query).await);
-        }
         let senders = "SELECT count(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'";
-        let replicas =
-            self.number(&lookup("status", "Slaves_connected")).await.max(self.number(senders).await);
-        appliers > Some(0) && replicas <= Some(0) && self.number("SELECT @@read_only").await == Some(0)
+        let has_replicas = self.most([&lookup("status", "Slaves_connected"), senders]).await > 0;
+        let is_primary = has_replicas && self.most(IS_ORIGIN).await > 0;
+        self.most(APPLIERS).await > 0 && !is_primary && self.number("SELECT @@read_only").await == Some(0)
     }
 
     /// The least room under the limits of the server and the user. The connection that asks is about to be closed.

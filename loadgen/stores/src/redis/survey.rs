@@ -13,10 +13,16 @@ use crate::target::NodeConnection;
 /// What a server allocates for the connections of a run, and for its statistics of their commands.
 const CLIENTS_BYTES: u64 = 1 << 20;
 
+const HIDDEN_MEMORY: &str = "it refuses `INFO`, so nobody can tell whether the run would fill its memory and evict keys; allow that \
+    command, as with `ACL SETUSER NAME +info`, or add `--with maxmemory=0` if you know that there is room";
+
 pub(super) async fn ask(contact: Contact<'_>) -> Result<Survey, String> {
     let mut connection = Connection::open(contact.address, &as_client(contact.security)).await?;
     let info = connection.ask(&["INFO"], text).await.ok().flatten();
-    let mut survey = of_info(&info.unwrap_or_default());
+    let mut survey = of_info(info.as_deref().unwrap_or_default());
+    if info.is_none() && contact.settings.get("maxmemory").is_none_or(|limit| limit != "0") {
+        survey.harm = Some(HIDDEN_MEMORY.to_owned());
+    }
     for name in PERSISTENCE {
         // Clouds forbid this command.
         let Ok(setting) = connection.ask(&["CONFIG", "GET", name], fields).await else {
@@ -66,6 +72,7 @@ fn usage(info: &str) -> QuotaUsage {
     };
     QuotaUsage {
         size: of("used_memory").saturating_sub(of("mem_not_counted_for_evict")) + backlog + CLIENTS_BYTES,
+        buffers: backlog + CLIENTS_BYTES,
         quota: limit("maxmemory").or(limit("total_system_memory")),
         remedy,
         ..QuotaUsage::default()

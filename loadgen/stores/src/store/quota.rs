@@ -11,6 +11,11 @@ pub(crate) const GAUGE_TIMEOUT: Duration = Duration::from_secs(2);
 pub trait QuotaGauge: Send {
     /// Reads the usage. An error is the node's own, or says why the node has not responded.
     fn read(&mut self) -> Attempt<'_, QuotaUsage>;
+
+    /// Fails if so many more bytes would fill more than `percent` of a limit that the node does not report. The error has the remedy.
+    fn try_room(&mut self, _bytes: u64, _percent: u64) -> Attempt<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// What a node reports about its quota.
@@ -18,6 +23,8 @@ pub trait QuotaGauge: Send {
 pub struct QuotaUsage {
     /// The size of the node's database, in bytes.
     pub size: u64,
+    /// The part of `size` that the node has yet to allocate for a run.
+    pub buffers: u64,
     /// The quota in bytes; `None` if the node has none, or does not report it.
     pub quota: Option<u64>,
     /// Whether deleting keys frees nothing.

@@ -9,6 +9,8 @@ use super::Target;
 pub struct LeaderService<C = Arc<dyn Target>> {
     /// The client that follows the service.
     pub client: Option<C>,
+    /// The addresses of further nodes that the service may name as the leader. The client does not know them.
+    pub announced: Vec<String>,
     /// What the user is told.
     pub remarks: Remarks,
 }
@@ -24,7 +26,7 @@ pub struct Remarks {
 
 impl<C> Default for LeaderService<C> {
     fn default() -> Self {
-        LeaderService { client: None, remarks: Remarks::default() }
+        LeaderService { client: None, announced: Vec::new(), remarks: Remarks::default() }
     }
 }
 
@@ -32,6 +34,7 @@ impl<C> LeaderService<C> {
     /// The same, with the client inside a target.
     pub(crate) fn within<T: Target>(self, target: impl FnOnce(C) -> T) -> LeaderService {
         LeaderService {
+            announced: self.announced,
             client: self.client.map(|client| Arc::new(target(client)) as _),
             remarks: self.remarks,
         }

@@ -197,12 +197,12 @@ set_ups! {
         servers: &[POSTGRES],
         prepare: &[POSTGRES_ROLES],
         loads: &[
-            ("postgres://127.0.0.1:$P0 --tls-ca cert.pem", "clear:s3cret", Works),
+            ("postgres://127.0.0.1:$P0/postgres --tls-ca cert.pem", "clear:s3cret", Works),
             ("postgres://127.0.0.1:$P0", "clear:s3cret", Refused(&["clear text", "--tls-ca"])),
-            ("postgres://127.0.0.1:$P0", "hashed:s3cret", Works),
-            ("postgres://127.0.0.1:$P0?user=quiet", "", Works),
-            ("postgres://127.0.0.1:$P0?user=few --connections 4 --retries 0", "", Works),
-            ("postgres://127.0.0.1:$P0?user=none_left", "", Refused(&["too many connections for role", "--connections"])),
+            ("postgres://127.0.0.1:$P0/postgres", "hashed:s3cret", Works),
+            ("postgres://127.0.0.1:$P0/postgres?user=quiet", "", Works),
+            ("postgres://127.0.0.1:$P0/postgres?user=few --connections 4 --retries 0", "", Works),
+            ("postgres://127.0.0.1:$P0/postgres?user=none_left", "", Refused(&["too many connections for role", "--connections"])),
             ("postgres://127.0.0.1:$P0?database=other", "", Refused(&["\"other\" does not exist", "name another one"])),
         ],
     };

@@ -80,7 +80,7 @@ impl Sentinels {
         };
         let advice = format!("name them in the URL, as in ?{ADDRESSES}=HOST:PORT,HOST:PORT&{PASSWORD}=WORD");
         match asked {
-            Ok((sentinels, primary)) => Ok(followed(servers, sentinels, &primary)),
+            Ok((sentinels, others)) => Ok(followed(servers, sentinels, others)),
             Err(why) if self.are_asked.is_some() => Err(format!("no Sentinel can be asked: {why}; {advice}")),
             Err(why) => {
                 let note = Some(format!(
@@ -88,17 +88,17 @@ impl Sentinels {
                      run: {why}; {advice}"
                 ));
                 let remarks = Remarks { news: None, note };
-                Ok(LeaderService { client: None, remarks })
+                Ok(LeaderService { remarks, ..LeaderService::default() })
             }
         }
     }
 
-    /// The Sentinels that know the primary of these servers, and what one of them says of it. An error is that of one Sentinel.
+    /// The Sentinels that know these servers, and the further servers that one of them knows. An error is that of one Sentinel.
     async fn ask_all(
         &self,
         addresses: Vec<String>,
         servers: &Servers,
-    ) -> Result<(Vec<Sentinel>, Primary), String> {
+    ) -> Result<(Vec<Sentinel>, Vec<String>), String> {
         let mut anonymous = servers.security.clone();
         (anonymous.credential, anonymous.renewal) = (None, None);
         let logins = match &self.login {
@@ -114,9 +114,9 @@ impl Sentinels {
         let (mut sentinels, mut said) = (Vec::new(), Err("none has announced itself".to_owned()));
         for answer in asked.join_all().await {
             match answer {
-                Ok((sentinel, primary)) => {
+                Ok((sentinel, others)) => {
                     sentinels.push(sentinel);
-                    said = Ok(primary);
+                    said = Ok(others);
                 }
                 Err(why) => said = said.or(Err(why)),
             }
@@ -134,10 +134,8 @@ fn with_port(address: &str) -> Result<String, String> {
     }
 }
 
-fn followed(servers: Servers, sentinels: Vec<Sentinel>, primary: &Primary) -> LeaderService<Following> {
+fn followed(servers: Servers, sentinels: Vec<Sentinel>, announced: Vec<String>) -> LeaderService<Following> {
     let addresses = Vec::from_iter(sentinels.iter().map(|sentinel| sentinel.address.as_str()));
-    let replicas = primary.get("num-slaves").and_then(|number| number.parse().ok());
-    let (known, named) = (replicas.unwrap_or(0_usize) + 1, servers.addresses.len());
     let remarks = Remarks {
         news: Some(format!(
             "following the primary of `{}` as drivers do, by {} at {}",
@@ -145,14 +143,10 @@ fn followed(servers: Servers, sentinels: Vec<Sentinel>, primary: &Primary) -> Le
             count(addresses.len(), "Sentinel"),
             addresses.join(", ")
         )),
-        note: (known > named).then(|| {
-            format!(
-                "the Sentinels know {known} servers, and the URL names {named}; a failover can only be followed to an address of the URL"
-            )
-        }),
+        note: None,
     };
     let client = Some(Following::new(servers, sentinels));
-    LeaderService { client, remarks }
+    LeaderService { client, announced, remarks }
 }
 
 /// The addresses of the Sentinels that watch these servers. Fails if there are some, and the servers do not say where.
@@ -219,7 +213,7 @@ fn last(list: Value<'_>) -> Option<Value<'_>> {
     }
 }
 
-/// The address of a Sentinel beside a server, with the host as the URL has it. Sentinels announce IP addresses, and certificates have names.
+/// An address on the machine of a server, with the host as the URL has it. Sentinels announce IP addresses, and certificates have names.
 async fn with_host_of_server(sentinel: &str, servers: &Servers) -> Option<String> {
     let (_, port) = sentinel.rsplit_once(':')?;
     for server in &servers.addresses {
@@ -231,42 +225,65 @@ async fn with_host_of_server(sentinel: &str, servers: &Servers) -> Option<String
     None
 }
 
-/// Asks a Sentinel for the primary of these servers, with the first of the logins that it takes.
+/// Asks a Sentinel for the cluster of these servers, with the first of the logins that it takes. Returns the addresses of the other servers
+/// that are or may become its primary.
 async fn ask(
     address: String,
     logins: Vec<Security>,
     servers: Servers,
-) -> Result<(Sentinel, Primary), String> {
+) -> Result<(Sentinel, Vec<String>), String> {
     let mut why = String::new();
     for security in logins {
-        let primaries = timeout(ANSWER_TIMEOUT, primaries(&address, &security)).await;
-        let primaries = match primaries.map_err(|_| format!("{address} does not answer"))? {
-            Ok(primaries) => primaries,
+        let clusters = timeout(ANSWER_TIMEOUT, clusters(&address, &security)).await;
+        let clusters = match clusters.map_err(|_| format!("{address} does not answer"))? {
+            Ok(clusters) => clusters,
             Err(error) => {
                 // The advice of a refused login is for the servers.
                 why = error.split("; ").next().unwrap_or_default().to_owned();
                 continue;
             }
         };
-        for primary in primaries {
-            if let (Some(_), Some(name)) = (servers.position(&primary).await, primary.get("name")) {
-                let sentinel = Sentinel { cluster: name.clone(), address, security };
-                return Ok((sentinel, primary));
+        for (name, members) in clusters {
+            let (mut is_named, mut others) = (false, Vec::new());
+            for member in members {
+                if servers.position(&member).await.is_some() {
+                    is_named = true;
+                } else if let Some(other) = address_of_candidate(&member, &address) {
+                    others.push(with_host_of_server(&other, &servers).await.unwrap_or(other));
+                }
+            }
+            if is_named {
+                return Ok((Sentinel { cluster: name, address, security }, others));
             }
         }
-        return Err(format!("{address} knows no primary at an address of the URL"));
+        return Err(format!("{address} knows no server at an address of the URL"));
     }
     Err(format!("{address}: {why}"))
 }
 
-/// The primaries of all clusters that a Sentinel watches.
-async fn primaries(address: &str, security: &Security) -> Result<Vec<Primary>, String> {
-    let mut sentinel = Connection::open(address, security).await?;
-    let primaries = sentinel.ask(&["SENTINEL", "MASTERS"], |answer| match answer {
-        Value::Array(primaries) => primaries.into_iter().map(fields).collect(),
+/// The address of a server that a Sentinel describes, unless it is down or is never promoted.
+fn address_of_candidate(server: &Primary, sentinel: &str) -> Option<String> {
+    let field = |name| server.get(name).map_or("", String::as_str);
+    let is_down = field("flags").split(',').any(|flag| ["s_down", "disconnected"].contains(&flag));
+    let host = Some(field("ip")).filter(|host| !host.contains(char::is_control))?;
+    cluster::address(host, field("port").parse().ok()?, sentinel)
+        .filter(|_| !is_down && field("slave-priority") != "0")
+}
+
+/// The name of each cluster that a Sentinel watches, with its primary and its replicas.
+async fn clusters(address: &str, security: &Security) -> Result<Vec<(String, Vec<Primary>)>, String> {
+    let servers = |answer: Value<'_>| match answer {
+        Value::Array(servers) => servers.into_iter().map(fields).collect(),
         _ => Vec::new(),
-    });
-    primaries.await
+    };
+    let (mut sentinel, mut all) = (Connection::open(address, security).await?, Vec::new());
+    for primary in sentinel.ask(&["SENTINEL", "MASTERS"], servers).await? {
+        let name = primary.get("name").cloned().unwrap_or_default();
+        // A user may have only the rights that drivers need.
+        let replicas = sentinel.ask(&["SENTINEL", "REPLICAS", &name], servers).await.unwrap_or_default();
+        all.push((name, [primary].into_iter().chain(replicas).collect()));
+    }
+    Ok(all)
 }
 
 #[cfg(test)]

@@ -18,7 +18,6 @@ use super::jetstream::{
 };
 use super::message::{Message, publish};
 use crate::call::Call;
-use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The metadata field of an error after which a write was certainly not executed. Its value says why.
@@ -102,9 +101,9 @@ impl Nats {
         Nats { purges, ..self }
     }
 
-    /// Sends any request without a body to JetStream.
-    pub(super) fn ask_api(&mut self, subject: &str, out: &mut Vec<u8>) {
-        self.send(0, Step::Api, subject, "", b"", out);
+    /// Sends any request to JetStream.
+    pub(super) fn ask_api(&mut self, subject: &str, body: &str, out: &mut Vec<u8>) {
+        self.send(0, Step::Api, subject, "", body.as_bytes(), out);
     }
 }
 
@@ -173,8 +172,6 @@ impl Codec for Nats {
             },
         }
     }
-
-    with_text_error!(receive);
 
     fn decode(
         &mut self,
