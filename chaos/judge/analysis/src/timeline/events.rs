@@ -1,7 +1,7 @@
 //! The faults of a run with their effects, and what the nodes have reported.
 
 use record::effects::FaultEffect;
-use record::{FaultWindow, Nanos, NodeSample};
+use record::{FaultWindow, Nanos, NodeSample, Role};
 use stores::store::Ending;
 
 use crate::replication::Replication;
@@ -33,11 +33,21 @@ impl<'a> Events<'a> {
         // A node that is restored still runs when the healing begins.
         let ended =
             self.causes().filter(|cause| cause.effect.is_outage() && Ending::Restart.includes(cause.effect));
-        let restarts =
-            ended.filter(|cause| !cause.effect.restarts_unseen).flat_map(|Cause { window, .. }| {
-                window.targets.iter().filter_map(|node| Some((window.healing?, node.as_str())))
-            });
-        Replication::new(self.samples, restarts.collect())
+        let mut restarts = Vec::new();
+        for cause in ended {
+            if cause.effect.restarts_unseen {
+                let silences = self.samples.iter().filter(|sample| {
+                    sample.role == Role::Unreachable
+                        && cause.hits(&sample.node)
+                        && (cause.restarts()..=cause.healed()).contains(&sample.time)
+                });
+                restarts.extend(silences.map(|sample| (sample.time, sample.node.as_str())));
+            } else {
+                let targets = cause.window.targets.iter();
+                restarts.extend(targets.filter_map(|node| Some((cause.window.healing?, node.as_str()))));
+            }
+        }
+        Replication::new(self.samples, restarts)
     }
 
     pub(super) fn causes(self) -> impl Iterator<Item = Cause<'a>> {
