@@ -183,7 +183,8 @@ impl QuotaMeter {
                     Alarm::Late(alarm)
                 });
             }
-            state.growth = state.growth.max(usage.size.saturating_sub(size_before));
+            // The room was measured with the buffers, so what they have taken since is no growth.
+            state.growth = state.growth.max((usage.size - usage.buffers).saturating_sub(size_before));
             state.writes.1 = state.writes.1.max(included);
             state.remedy = usage.remedy;
             self.check(&state);
@@ -295,6 +296,18 @@ mod tests {
 
     fn invocation(function: Function) -> Event {
         Event::bare(0, EventKind::Invoke, function, "k".to_owned(), Value::Absent, 0)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn buffers_count_once() {
+        let (members, abort) = ([Member::new(8 * MB, 10 * MB)], Abort::default());
+        members[0].change(|usage| usage.buffers = 2 * MB);
+        let guard = start(&members, Some(1), &abort).await.unwrap();
+        for (size, has_room) in [(10 * MB, true), (11 * MB + 1, false)] {
+            members[0].change(|usage| usage.size = size);
+            sleep(2 * POLL_INTERVAL).await;
+            assert_eq!(guard.meter().count(&invocation(Function::Write)), has_room, "{size}");
+        }
     }
 
     #[tokio::test(start_paused = true)]

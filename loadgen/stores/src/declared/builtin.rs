@@ -80,7 +80,7 @@ mod tests {
         let wrong = client(file("{ builtin: redis, with: { save: 1 } }"), "redis", &Settings::new());
         assert_eq!(
             wrong.unwrap_err(),
-            "the client `redis` has no setting `save` (a.yaml:5); it has wait, db, ask-sentinels, sentinels, sentinel-user, sentinel-password"
+            "the client `redis` has no setting `save` (a.yaml:5); it has wait, db, ask-sentinels, sentinels, sentinel-user, sentinel-password, has-room"
         );
     }
 }

@@ -13,14 +13,18 @@ use crate::target::NodeConnection;
 /// What a server allocates for the connections of a run, and for its statistics of their commands.
 const CLIENTS_BYTES: u64 = 1 << 20;
 
-const HIDDEN_MEMORY: &str = "it refuses `INFO`, so nobody can tell whether the run would fill its memory and evict keys; allow that \
-    command, as with `ACL SETUSER NAME +info`, or add `--with maxmemory=0` if you know that there is room";
+/// The setting with which a user vouches for a server that hides its memory.
+pub(super) const HAS_ROOM: &str = "has-room";
+const HIDDEN_MEMORY: &str = "it refuses `INFO`, which tells whether there is room; the run might evict keys, so allow that \
+    command, as with `ACL SETUSER NAME +info`, or add `--with has-room=yes` if you know that there is room";
 
 pub(super) async fn ask(contact: Contact<'_>) -> Result<Survey, String> {
     let mut connection = Connection::open(contact.address, &as_client(contact.security)).await?;
     let info = connection.ask(&["INFO"], text).await.ok().flatten();
     let mut survey = of_info(info.as_deref().unwrap_or_default());
-    if info.is_none() && contact.settings.get("maxmemory").is_none_or(|limit| limit != "0") {
+    if info.is_none()
+        && contact.settings.get(HAS_ROOM).is_none_or(|said| !["yes", "true"].contains(&said.as_str()))
+    {
         survey.harm = Some(HIDDEN_MEMORY.to_owned());
     }
     for name in PERSISTENCE {

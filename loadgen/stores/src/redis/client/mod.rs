@@ -100,7 +100,15 @@ impl Target for Redis {
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[WAIT, DB, sentinels::ASK, sentinels::ADDRESSES, sentinels::USER, sentinels::PASSWORD]
+        &[
+            WAIT,
+            DB,
+            sentinels::ASK,
+            sentinels::ADDRESSES,
+            sentinels::USER,
+            sentinels::PASSWORD,
+            super::survey::HAS_ROOM,
+        ]
     }
 
     fn for_cluster(&self, cluster: &ClusterView) -> Option<Arc<dyn Target>> {
