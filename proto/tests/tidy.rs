@@ -264,8 +264,10 @@ const TRACER: &str = "chaos/tracer";
 #[test]
 fn no_crate_opts_out_of_the_lints() {
     // The fuzzer is a workspace of its own.
-    for manifest in
-        files("toml").into_iter().filter(|path| !path.starts_with("server/fuzz") && !path.starts_with(TRACER))
+    for manifest in files("toml")
+        .into_iter()
+        .filter(|path| path.ends_with("Cargo.toml"))
+        .filter(|path| !path.starts_with("server/fuzz") && !path.starts_with(TRACER))
     {
         assert!(read(&manifest).contains("[lints]\nworkspace = true"), "{}", manifest.display());
     }

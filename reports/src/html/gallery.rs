@@ -113,7 +113,7 @@ mod tests {
             GalleryCell { missing: Some("apt-get install valkey-server".into()), ..GalleryCell::default() };
         let page = render_gallery(
             &Gallery { started_at: "2026-01-02T03:04:05Z".into(), cells: vec![found, missing] },
-            &[GalleryJudgement::default(), GalleryJudgement::default()],
+            &[Some(true), None].map(|as_expected| GalleryJudgement { as_expected, ..Default::default() }),
         );
         for text in [
             "redis 7.0.15",

@@ -5,8 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use analysis::history::CheckContext;
-use analysis::timeline::{Excuse, Standing};
+use analysis::timeline::{CheckContext, Excuse, Standing};
 use engine::clock::nanos;
 use record::format::{count, count_all};
 use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Nanos, NodeSample};

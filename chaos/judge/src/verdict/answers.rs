@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use analysis::history::{CheckContext, without_doubted};
+use analysis::history::without_doubted;
 use analysis::seconds;
-use analysis::timeline::{Judged, Terms, decide};
+use analysis::timeline::{CheckContext, Judged, Terms, decide};
 use checker::history::History;
 use checker::internal::{Basis, Indexes, check_answers};
 use record::answers::{Answer, OperatorReply, Refused};

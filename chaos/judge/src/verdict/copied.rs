@@ -1,8 +1,8 @@
 //! A run folder without all facts: one of an earlier release, of a run that was killed, or with a truncated file. Its histories are judged,
 //! and the other checks are copied from its verdict.
 
-use analysis::history::{Demanded, is_violation};
-use analysis::timeline::Judged;
+use analysis::history::is_violation;
+use analysis::timeline::{Demanded, Judged};
 use record::effects::FaultEffect;
 use record::{Anomaly, Check, CheckName, CheckStatus, Outcome, Verdict};
 use scenario::{Demands, workloads};

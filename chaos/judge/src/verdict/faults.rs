@@ -3,9 +3,8 @@
 use std::collections::{BTreeSet, HashSet};
 
 use analysis::cost::{Loss, Observed};
-use analysis::history::CheckContext;
 use analysis::recovery::{self, Leaders};
-use analysis::timeline::{Availability, Events, Layout, Skew, Span, Timeline};
+use analysis::timeline::{Availability, CheckContext, Events, Layout, Skew, Span, Timeline};
 use analysis::writes::{AckedWrite, Writes};
 use record::cost::FaultCost;
 use record::{

@@ -40,8 +40,8 @@ mod transaction_tests;
 
 use std::time::Duration;
 
-use analysis::history::{self, CheckContext, Guarded, corrupt_reads};
-use analysis::timeline::Judged;
+use analysis::history::{self, Guarded, corrupt_reads};
+use analysis::timeline::{CheckContext, Judged};
 use analysis::writes::Writes;
 use analysis::{Period, coverage};
 use checker::Options;

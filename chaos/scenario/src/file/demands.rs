@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use analysis::history::Demanded;
+use analysis::timeline::Demanded;
 use record::{CheckName, EvidenceLevel, Manifest, RunFolder};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! The workloads beside the load, as fields of a scenario.
 
-use analysis::history::Demanded;
+use analysis::timeline::Demanded;
 use record::CheckName;
 use record::transaction::Isolation;
 

@@ -1,8 +1,7 @@
 //! Holds any workload to the three rules.
 
 use analysis::attempts::Attempts;
-use analysis::history::CheckContext;
-use analysis::timeline::{Excuse, Judged, Rollback, Standing, decide};
+use analysis::timeline::{CheckContext, Excuse, Judged, Rollback, Standing, decide};
 use analysis::writes::Writes;
 use analysis::{Period, seconds};
 use record::{Anomaly, CheckName, CheckStatus, Nanos};

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use hosts::place::HostPipe;
-use hosts::place::connection::AGENT_LINE;
+use ::hosts::place::HostPipe;
+use ::hosts::place::connection::AGENT_LINE;
 use loadgen::agents::HostAgents;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

@@ -4,7 +4,6 @@
 //! check that fails both times is a violation; one that only fails the first time has found an allowed anomaly.
 
 mod anomalies;
-mod demands;
 mod first;
 mod guard;
 mod operation;
@@ -18,30 +17,19 @@ use std::collections::HashSet;
 
 use checker::Options;
 use checker::history::History;
-use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Event, Function, Witness};
-use stores::store::{Allowance, Allows, Guarantees, Statement};
+use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Event, Function, Witness};
+use stores::store::{Allowance, Allows, Guarantees};
 
 use self::anomalies::Search;
 use self::operation::{Operation, history_of, witness};
 use self::weaken::weaken;
-use super::timeline::{Judged, Piece, Pieces, Rollback, Timeline, decide};
+use super::timeline::{CheckContext, Judged, Piece, Pieces, Rollback, cited, decide};
 
-pub use self::demands::Demanded;
 pub use self::first::shown_at;
 pub use self::guard::{Guarded, judge_guarded};
 pub use self::operation::FIRST_STRONG_READER;
 pub use self::origin::misplaced;
 pub use self::weaken::without_doubted;
-
-/// The guarantees, the demands and the timeline by which a run is judged.
-#[derive(Clone, Copy)]
-pub struct CheckContext<'a> {
-    /// What the store documents.
-    pub guarantees: &'a Guarantees,
-    /// What the user demands beyond that.
-    pub demands: &'a dyn Demanded,
-    pub timeline: &'a Timeline<'a>,
-}
 
 /// Runs the checks of `options`, and the checks for what a weaker store still guarantees.
 pub fn judge(history: &History, options: &Options, context: CheckContext<'_>) -> Judged {
@@ -174,10 +162,6 @@ pub fn corrupt_reads(history: &History) -> Vec<Event> {
 /// Whether a check has found a violation.
 pub fn is_violation(check: &Check) -> bool {
     check.status == CheckStatus::Violation
-}
-
-pub fn cited(statement: Statement) -> Option<Citation> {
-    Some(Citation::new(statement.text, statement.source))
 }
 
 /// A history, with the options and guarantees against which it is checked.

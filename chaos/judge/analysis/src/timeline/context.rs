@@ -1,7 +1,9 @@
-//! What the user demands of a store, as far as a history is concerned.
+//! What a run is held to: the guarantees of its store, and what the user demands beyond them.
 
-use record::CheckName;
-use stores::store::{Allows, Guarantees};
+use record::{CheckName, Citation};
+use stores::store::{Allows, Guarantees, Statement};
+
+use super::Timeline;
 
 /// The checks that fail a run even if the manual of the store allows what they find.
 pub trait Demanded {
@@ -20,4 +22,18 @@ pub trait Demanded {
         guarantees.allowances.retain(|allowance| self.against(allowance.allows).is_none());
         guarantees
     }
+}
+
+/// The guarantees, the demands and the timeline by which a run is judged.
+#[derive(Clone, Copy)]
+pub struct CheckContext<'a> {
+    /// What the store documents.
+    pub guarantees: &'a Guarantees,
+    /// What the user demands beyond that.
+    pub demands: &'a dyn Demanded,
+    pub timeline: &'a Timeline<'a>,
+}
+
+pub fn cited(statement: Statement) -> Option<Citation> {
+    Some(Citation::new(statement.text, statement.source))
 }

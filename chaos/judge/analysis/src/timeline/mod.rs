@@ -6,6 +6,7 @@
 
 mod availability;
 mod clocks;
+mod context;
 mod damage_log;
 mod decision;
 mod events;
@@ -21,11 +22,11 @@ use stores::store::{Allows, Guarantees};
 
 use self::events::{Cause, named};
 use self::suspects::Suspect;
-use super::history::Demanded;
 use super::replication::{Leadership, Replication};
 
 pub use self::availability::{Availability, Impaired, Impairment, Needs, Tolerance};
 pub use self::clocks::Skew;
+pub use self::context::{CheckContext, Demanded, cited};
 pub use self::damage_log::DamageLog;
 pub use self::decision::{Judged, Terms, decide};
 pub use self::events::Events;

@@ -3,8 +3,7 @@
 use record::{Anomaly, CheckStatus};
 use stores::store::Statement;
 
-use super::{Rollback, Span};
-use crate::history::{CheckContext, cited};
+use super::{CheckContext, Rollback, Span, cited};
 
 /// The words of the manual that allow an anomaly.
 pub struct Excuse {

@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
-use analysis::history::{CheckContext, FIRST_STRONG_READER, is_violation, judge};
-use analysis::timeline::{Events, Judged, Timeline};
+use analysis::history::{FIRST_STRONG_READER, is_violation, judge};
+use analysis::timeline::{CheckContext, Events, Judged, Timeline};
 use checker::Options;
 use checker::history::History;
 use record::effects::FaultEffect;

@@ -199,8 +199,8 @@ async fn what_would_harm_the_store_for_ever_is_refused() {
     for (result, expected) in [
         (node.kill().await.map(drop), "add `restart:`"),
         (node.stop().await.map(drop), "add `restart:`"),
-        (node.await_power_off().await.map(drop), "does not support `await_power_off`"),
-        (node.copy_data().await.map(drop), "does not support `copy_data`"),
+        (node.await_power_off().await.map(drop), "cannot do `await_power_off`"),
+        (node.copy_data().await.map(drop), "cannot do `copy_data`"),
     ] {
         let error = result.unwrap_err();
         assert!(error.to_string().contains(expected) && !error.is_crash(), "{error}");

@@ -4,8 +4,8 @@ use record::{FaultWindow, Function, MISMATCH, Recovery, Value};
 use stores::declared::answer::Claim;
 use stores::store::{Allows, Guarantees};
 
-use super::super::Demanded;
 use super::*;
+use crate::timeline::Demanded;
 use crate::timeline::{Events, Timeline};
 
 struct Lenient;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use analysis::history::Demanded;
+use analysis::timeline::Demanded;
 use engine::ReadBack;
 use engine::workload::Workload;
 use judge::RunRecord;

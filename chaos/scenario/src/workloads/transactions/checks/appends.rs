@@ -1,7 +1,6 @@
 //! `lost_appends`: the final reads have every acknowledged append.
 
-use analysis::history::cited;
-use analysis::timeline::{Excuse, Rollback, Standing};
+use analysis::timeline::{Excuse, Rollback, Standing, cited};
 use checker::transactions::History;
 use record::format::plural;
 use record::{Anomaly, Check, CheckName, CheckStatus};

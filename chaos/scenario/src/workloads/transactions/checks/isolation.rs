@@ -1,7 +1,6 @@
 //! `isolation`: the history is strictly serializable, or satisfies the model that the user demands.
 
-use analysis::history::cited;
-use analysis::timeline::{Excuse, Rollback, Standing};
+use analysis::timeline::{Excuse, Rollback, Standing, cited};
 use checker::transactions::History;
 use checker::transactions::internal::{Judgement, judge as judge_history};
 use record::format::plural;
