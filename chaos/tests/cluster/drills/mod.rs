@@ -169,7 +169,7 @@ fn the_owner_of_redis_is_unharmed() {
         ./cli $P1 eval \"for _, key in ipairs(redis.call('KEYS', 'whitewater*')) do redis.call('DEL', key) end\" 0
         for port in $P1 $P2 $P3; do ./cli $port acl setuser usual on \">$PASSWORD\" '~*' +@all -@dangerous; done
         URL=${URL/:$PASSWORD/usual:$PASSWORD} refused 'refuses .INFO'
-        URL=${URL/:$PASSWORD/usual:$PASSWORD} drill --duration 2s --with has-room=yes
+        URL=${URL/:$PASSWORD/usual:$PASSWORD}\\&has-room=yes drill --duration 2s
         every_ending --transactions --locks
         ./cli $P1 config set maxmemory $(($(./cli $P1 info memory | grep -oP '^used_memory:\\K\\d+') + 500000))
         for policy in noeviction volatile-lru allkeys-random; do

@@ -16,7 +16,7 @@ const CLIENTS_BYTES: u64 = 1 << 20;
 /// The setting with which a user vouches for a server that hides its memory.
 pub(super) const HAS_ROOM: &str = "has-room";
 const HIDDEN_MEMORY: &str = "it refuses `INFO`, which tells whether there is room; the run might evict keys, so allow that \
-    command, as with `ACL SETUSER NAME +info`, or add `--with has-room=yes` if you know that there is room";
+    command, as with `ACL SETUSER NAME +info`, or add `has-room=yes` to the URL if you know that there is room";
 
 pub(super) async fn ask(contact: Contact<'_>) -> Result<Survey, String> {
     let mut connection = Connection::open(contact.address, &as_client(contact.security)).await?;
