@@ -6,7 +6,7 @@
 //! * [`events`]: what a running cluster has done that a fault can wait for.
 //! * [`attempts`]: when clients tried to use a service in vain; [`lag`]: when a node stayed behind.
 //! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
-//! * [`replication`]: who led when, and how far the followers had copied that leader.
+//! * `replication`: who led when, and how far the followers had copied that leader.
 //! * [`situations`]: which of the situations in which stores go wrong a run has reached.
 //!
 //! This module knows no scenario and no kind of fault.

@@ -15,7 +15,7 @@ use crate::node::{ExternalStore, NodeConfig, NodeRequest, NodeResponse};
 /// A request to a host, with the type of its result.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Request {
-    /// Opens the gateway, through which the other hosts reach the ports of this one: [`Gateway`].
+    /// Opens the gateway, through which the other hosts reach the ports of this one: `Gateway`.
     OpenGateway {
         /// The shared secret that authenticates callers.
         token: String,
@@ -38,7 +38,7 @@ pub enum Request {
     /// Locks the store at these ports against other runs until the agent exits, and admits no other users of the host to its forwarded
     /// ports and proxies. `holder` describes this run to the runs that are refused.
     Lock { ports: Vec<u16>, holder: String },
-    /// Finds the external node on this host, and checks that its owner allows tests: [`FoundStore`].
+    /// Finds the external node on this host, and checks that its owner allows tests: `FoundStore`.
     FindStore(ExternalStore),
     /// Redirects the connections of the store on this host to others through proxies, and resets existing connections. This
     /// replaces the redirects of earlier requests; an empty list only ends them. [`Request::EndNodes`] does so as well.
@@ -47,9 +47,9 @@ pub enum Request {
     Upload(Piece),
     /// The version that the file of this store reports here with these settings: `Option<String>`.
     ReadVersion(Store, Settings),
-    /// Prepares node number `node` without starting it: [`NodeReport`].
+    /// Prepares node number `node` without starting it: `NodeReport`.
     PrepareNode { node: usize, config: Box<NodeConfig> },
-    /// An operation on a prepared node: [`NodeReport`]. The operations of all nodes are handled one after the other.
+    /// An operation on a prepared node: `NodeReport`. The operations of all nodes are handled one after the other.
     Node { node: usize, request: NodeRequest },
     /// A request to the tracer of a node, which does not wait for its operations: [`tracer::Report`].
     Tracer { node: usize, request: tracer::Request },

@@ -1,14 +1,14 @@
 //! What can be done to one node, wherever it runs.
 //!
-//! [`Node`] has three implementations:
+//! `Node` has three implementations:
 //!
 //! | type | the node is |
 //! |---|---|
-//! | [`ChildNode`] | a child process of this one: of `chaos`, or of its agent on another host |
-//! | [`ExternalNode`] | a member of an external cluster, which outlives the run; it is controlled by the agent on its host |
+//! | `ChildNode` | a child process of this one: of `chaos`, or of its agent on another host |
+//! | `ExternalNode` | a member of an external cluster, which outlives the run; it is controlled by the agent on its host |
 //! | `agent::RemoteNode` | one of these two behind an agent; it forwards every operation |
 //!
-//! A cluster holds each of them in a [`SharedNode`], so that a task can wait for a start or a stop while faults go on.
+//! A cluster holds each of them in a `SharedNode`, so that a task can wait for a start or a stop while faults go on.
 //!
 //! To add an operation, declare it in `operations.rs`, and implement it for the nodes that support it. Its request, its response, and
 //! both ends of the agent's connection follow from the declaration. The other nodes return `ClusterError::Unsupported`.

@@ -1,6 +1,6 @@
 //! Checks a store file against its store, so that a wrong adapter is never taken for a wrong store.
 //!
-//! [`examine`] is `chaos doctor`: seven [`Step`]s on the cluster, the clients and the testbed that runs use. [`guard`] is the part that
+//! [`examine`] is `chaos doctor`: seven [`Step`]s on the cluster, the clients and the testbed that runs use. `guard` is the part that
 //! needs no fault, before the load of every run. Neither judges the store: where a bug of the store would explain a finding too, it
 //! says so.
 //!

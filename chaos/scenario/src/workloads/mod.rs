@@ -4,7 +4,7 @@
 //! the schema, admission, hunts, the doctor, the record and the three rules pick it up from the list below, as a [`Kind`].
 //! `chaos/docs/extending.md` has the recipe.
 //!
-//! This module knows no scenario: what it needs of one is in the [`Plan`].
+//! This module knows no scenario: what it needs of one is in the `Plan`.
 
 mod checks;
 mod clients;

@@ -23,7 +23,7 @@ macro_rules! either {
 }
 
 impl<R> Machine<R> {
-    /// Prepares the TLS handshake: see [`super::Codec::start_tls`].
+    /// Prepares the TLS handshake: see [`super::Codec::negotiate_tls`].
     pub(super) fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>) -> Result<bool, CodecError> {
         match self {
             Machine::Grpc(_) => Ok(true),

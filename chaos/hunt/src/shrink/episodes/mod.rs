@@ -1,7 +1,7 @@
 //! Shrinks a scenario with episodes: first its episodes, then their steps, the background, the groups of clients, and the lengths.
 //!
 //! Whether an episode shows a bug is a matter of timing, and starting a cluster takes longer than an episode. So an episode is tried several
-//! times in one run: see [`alone`].
+//! times in one run: see `alone`.
 
 #[cfg(test)]
 mod tests;
@@ -22,7 +22,7 @@ const TIMES: u32 = 5;
 /// The time that is allowed for the recovery after an episode, in multiples of `T`. The run does not use what it does not need.
 const RECOVERY: u32 = 10;
 
-/// The scenarios with which a search may begin, in order: the `suspect` [`alone`], and then all episodes up to the `last` that matters.
+/// The scenarios with which a search may begin, in order: the `suspect` `alone`, and then all episodes up to the `last` that matters.
 pub fn starting_points(scenario: &Scenario, suspect: Option<usize>, last: Option<usize>) -> Vec<Scenario> {
     let mut prefix = scenario.clone();
     prefix.episodes.truncate(last.map_or(usize::MAX, |last| last + 1));

@@ -1,7 +1,7 @@
 //! What the faults of a run did to its nodes. No check sees a fault: it asks the [`Timeline`]. `chaos/docs/rules.md` is the manual.
 //!
 //! 1. A workload cuts its history into [`Pieces`] at each [`Rollback`] that the manual of the store allows, and checks each strictly.
-//! 2. [`decide`] says what a finding is worth, which may need the answer of a [`Suspect`].
+//! 2. [`decide`] says what a finding is worth, which may need the answer of a `Suspect`.
 //! 3. The [`Availability`] says when requests are due.
 
 mod availability;

@@ -27,7 +27,7 @@ pub enum NodeSelector {
     Rest,
     /// The node of the event in the step's `on`.
     Source,
-    /// In `roles`: a node that had this role in the episode before, or as [`LAST_TARGET`], the one that was hit last there.
+    /// In `roles`: a node that had this role in the episode before, or as `LAST_TARGET`, the one that was hit last there.
     Previous(String),
     /// A key of `roles`.
     Role(String),

@@ -42,7 +42,7 @@ pub struct EpisodePlan {
     pub seed: u64,
 }
 
-/// The progress of an [`EpisodePlan`].
+/// The progress of an `EpisodePlan`.
 pub struct Series {
     pub plan: EpisodePlan,
     /// While it is set, no episode begins but the first.
