@@ -7,7 +7,7 @@
 //! when it loses its coordinator.
 //!
 //! There are two ways to reach an agent:
-//! - [`HostAgents`] starts one on each host of a [place](hosts::place), through the login that the user has there. Its
+//! - [`HostAgents`] starts one on each host of a [place](::hosts::place), through the login that the user has there. Its
 //!   standard input and output are the connection: it opens no port, so no other user can reach it. `ssh` and `kubectl`
 //!   encrypt what they carry.
 //! - [`coordinate`] connects to agents that were started with a port ([`serve`]). They have neither encryption nor

@@ -35,7 +35,7 @@ pub struct Info {
     pub if_errors: &'static str,
     /// Why it cannot run with `clock_rate`.
     pub(crate) needs_real_clock: Option<&'static str>,
-    /// The first version of the generator that draws it. Released versions keep their runs, so a new workload begins a new one.
+    /// The first version of the generator that draws it. A new workload begins a new one.
     pub since: u32,
     /// Which of so many runs of a hunt have it.
     pub(crate) drawn_in: &'static [bool],

@@ -7,8 +7,7 @@
 //! This is swarm testing (Groce et al., ISSTA 2012): a run has only some of the patterns and faults. They are [dealt](Topic::deal), not
 //! drawn, so that a few consecutive seeds have them all.
 //!
-//! A seed of a released version keeps drawing the same run. A new entry in the data therefore names a later version in `since`, and one that
-//! is replaced names its last in `through`.
+//! A new entry in the data names a later version in `since`, and one that is replaced names its last in `through`.
 
 mod choice;
 mod draft;
