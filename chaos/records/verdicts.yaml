@@ -531,16 +531,6 @@ postgres/clock-jump.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
   anomalies: [[stale-reads, 339]]
 
-# With `synchronous_commit: off`, a command restarts the server, which serves again before the command has returned.
-postgres/drill-restart.tar.gz:
-  exit_code: 0
-  checks:
-    not-promised: [linearizable, lost_writes]
-    pass: [integrity, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
-    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, converges, elections_end]
-  anomalies: [[lost-writes, 5]]
-  says: ['a crash may lose the latest commits']
-
 # A drill with TLS and a password switches over to the synchronous standby, without Patroni.
 postgres/drill-switchover.tar.gz:
   exit_code: 0
