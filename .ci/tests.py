@@ -58,7 +58,7 @@ class Repository(unittest.TestCase):
         variables = {"GITHUB_SERVER_URL": "http://127.0.0.1", "GITHUB_REPOSITORY": "owner/name"}
         variables["PATH"] = f"{self.root}/bin:{os.environ['PATH']}"
         done = subprocess.run(
-            [f".ci/{command[0]}", *command[1:]], cwd=self.root, env={**os.environ, **variables}, capture_output=True, text=True
+            [f".ci/{command[0]}", *command[1:]], cwd=self.root, env={**os.environ, **variables}, capture_output=True, text=True, check=False
         )
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr

@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 75
     container:
       # Debian, whose packages the script installs.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The SSH hosts of the tests are network and mount namespaces.
       options: --privileged --init
     steps:
@@ -34,7 +34,7 @@ jobs:
   advisories:
     runs-on: ubuntu-latest
     timeout-minutes: 20
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v6
         with: { persist-credentials: false }

@@ -23,7 +23,7 @@ fn certified() -> (ServerConfig, tempfile::NamedTempFile) {
     let authority = tempfile::NamedTempFile::new().unwrap();
     fs::write(&authority, issued.cert.pem()).unwrap();
     let key = PrivateKeyDer::try_from(issued.signing_key.serialize_der()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(hosts::security::provider());
     let config = ServerConfig::builder_with_provider(provider);
     let config = config.with_safe_default_protocol_versions().unwrap();
     let config = config.with_no_client_auth();

@@ -24,7 +24,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * The loop of a client program for Whitewater, in Java 17 or later. Copy this file next to your client:
+ * The loop of a client program for Whitewater, in Java 25 or later. Copy this file next to your client:
  *
  * <pre>
  * public class Client implements Whitewater.Client {

@@ -1,4 +1,4 @@
-// The loop of a client program for Whitewater, in Go 1.18 or later. Copy this file next to your client:
+// The loop of a client program for Whitewater, in Go 1.27 or later. Copy this file next to your client:
 //
 //	func main() { Serve(connect) }
 //
@@ -254,8 +254,7 @@ func (pool *loopPool) run(call *loopCall, held *loopHeld) {
 	answer := loopAnswer{Type: "ok"}
 	if err := loopGuard(func() error { return loopExecute(held.client, call.loopRequest, &answer) }); err != nil {
 		answer = loopAnswer{Type: "unknown", Error: fmt.Sprint(err)}
-		var failure loopFailure
-		if errors.As(err, &failure) {
+		if failure, ok := errors.AsType[loopFailure](err); ok {
 			answer.Type = failure.kind
 		}
 	}

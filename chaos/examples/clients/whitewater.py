@@ -1,4 +1,4 @@
-"""The loop of a client program for Whitewater, in Python 3.9 or later. Copy this file next to your client:
+"""The loop of a client program for Whitewater, in Python 3.14 or later. Copy this file next to your client:
 
     from whitewater import Fail, Node, serve
 
@@ -211,7 +211,7 @@ class _Pool:
             answer = {"type": "disconnected" if isinstance(error, Disconnected) else "fail", "error": str(error)}
         except _MISTAKES:
             raise
-        except BaseException as error:
+        except BaseException as error:  # noqa: BLE001
             answer = {"type": "unknown", "error": f"{type(error).__name__}: {error}"}
         with self.lock:
             self.is_silent = False
@@ -224,7 +224,7 @@ class _Pool:
             return _Held(self.connect(self.node))
         except _MISTAKES:
             raise
-        except BaseException as error:
+        except BaseException as error:  # noqa: BLE001
             return f"cannot connect: {error!r}"
 
     def refuse(self, call: _Call, why: str) -> None:
@@ -336,7 +336,7 @@ def _start_thread(work: Callable[[], None]) -> None:
     def guarded() -> None:
         try:
             work()
-        except BaseException:
+        except BaseException:  # noqa: BLE001
             _quit(traceback.format_exc())
 
     threading.Thread(target=guarded, daemon=True).start()

@@ -296,7 +296,7 @@ impl Entry {
             folder: first.map_or(String::new(), |run| run.folder.clone()),
             missing: self
                 .obstacle(scenario, version.as_deref())
-                .or_else(|| Some(runs.first()?.verdict.reason.clone()).filter(|_| checks.is_empty())),
+                .or_else(|| checks.is_empty().then_some(runs.first()?.verdict.reason.clone())),
             version,
         }
     }

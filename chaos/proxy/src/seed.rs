@@ -26,7 +26,7 @@ impl ConnectionSeed {
         );
         let mut seed = [0; 32];
         for (word, bytes) in
-            [self.seed, self.proxy, self.connection, toxic].into_iter().zip(seed.chunks_exact_mut(8))
+            [self.seed, self.proxy, self.connection, toxic].into_iter().zip(seed.as_chunks_mut::<8>().0)
         {
             bytes.copy_from_slice(&word.to_le_bytes());
         }

@@ -4,6 +4,7 @@ import csv
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
+from typing import ClassVar
 
 import h2load
 from programs import VALUE_BYTES, Failed, Programs, Store, run, version
@@ -146,7 +147,7 @@ class RedisBenchmark(Peer):
 class Pgbench(Peer):
     program = "pgbench"
     # The statements of `loadgen/stores/src/postgres/client/statement.rs`.
-    STATEMENTS = {
+    STATEMENTS: ClassVar[dict[str, str]] = {
         "put": "INSERT INTO whitewater VALUES (:k, :v) ON CONFLICT (k) DO UPDATE SET v = excluded.v",
         "get": "SELECT (SELECT v FROM whitewater WHERE k = :k) WHERE current_setting('transaction_read_only') = 'off'",
     }

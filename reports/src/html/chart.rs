@@ -5,7 +5,7 @@
 //! Without the style sheet, a drawing is a black area. So drawings are marked as hidden (`display="none"`) and legends too
 //! (`hidden`), which the style sheet overrides.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{FaultWindow, Nanos, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, ValueAxis, WIDTH, px};
@@ -23,14 +23,14 @@ pub(super) struct Figure {
     pub(super) heading: &'static str,
     /// Summary of the data, in one or two sentences.
     pub(super) summary: String,
-    pub(super) legend: Markup,
+    pub(super) legend: Html,
     /// Top and bottom of the plot.
     pub(super) plot: (f64, f64),
     /// Parts that do not move: value axis, row names.
-    pub(super) frame: Markup,
+    pub(super) frame: Html,
     /// Parts that are positioned by time.
-    pub(super) content: Markup,
-    pub(super) how_to_read: Markup,
+    pub(super) content: Html,
+    pub(super) how_to_read: Html,
     pub(super) table: Table,
 }
 
@@ -70,7 +70,7 @@ impl Column<'_> {
 }
 
 /// A table, which scrolls if it is too wide for the screen. `class` sets its style.
-pub(super) fn table(class: &str, columns: &[Column], rows: &Markup) -> Markup {
+pub(super) fn table(class: &str, columns: &[Column], rows: &Html) -> Html {
     html! { div.scroll { table.(class) { (head(columns)) tbody { (rows) } } } }
 }
 
@@ -79,7 +79,7 @@ pub(super) fn or_dash<T>(value: Option<T>, text: impl FnOnce(T) -> String) -> St
     value.map_or_else(|| "–".into(), text)
 }
 
-fn head(columns: &[Column]) -> Markup {
+fn head(columns: &[Column]) -> Html {
     html! {
         thead { tr { @for column in columns { th.(column.class()) scope="col" { (column.name()) } } } }
     }
@@ -89,7 +89,7 @@ fn head(columns: &[Column]) -> Markup {
 pub(super) type Row = ((Nanos, Nanos), Vec<String>);
 
 impl Figure {
-    pub(super) fn markup(&self, time: &TimeAxis) -> Markup {
+    pub(super) fn markup(&self, time: &TimeAxis) -> Html {
         let (title_id, desc_id) = (format!("{}-title", self.id), format!("{}-desc", self.id));
         let (top, bottom) = self.plot;
         let clip = format!("{}-clip", self.id);
@@ -122,7 +122,7 @@ impl Figure {
 }
 
 /// Heading, sentence and legend of a chart.
-pub(super) fn caption(heading: &str, summary: &str, legend: &Markup) -> Markup {
+pub(super) fn caption(heading: &str, summary: &str, legend: &Html) -> Html {
     html! {
         figcaption {
             h3 { (heading) }
@@ -133,7 +133,7 @@ pub(super) fn caption(heading: &str, summary: &str, legend: &Markup) -> Markup {
 }
 
 impl Table {
-    fn markup(&self, id: &str) -> Markup {
+    fn markup(&self, id: &str) -> Html {
         html! {
             div.scroll {
                 table.data id=(id) {
@@ -153,7 +153,7 @@ impl Table {
 }
 
 /// Horizontal grid lines with labels on the left.
-pub(super) fn value_grid(axis: &ValueAxis) -> Markup {
+pub(super) fn value_grid(axis: &ValueAxis) -> Html {
     html! {
         g.grid {
             @for (value, label) in &axis.ticks {
@@ -166,7 +166,7 @@ pub(super) fn value_grid(axis: &ValueAxis) -> Markup {
 }
 
 /// Vertical grid lines from `top` to `bottom` with labels below.
-pub(super) fn time_grid(axis: &TimeAxis, top: f64, bottom: f64) -> Markup {
+pub(super) fn time_grid(axis: &TimeAxis, top: f64, bottom: f64) -> Html {
     let ticks: Vec<(f64, String)> =
         axis.ticks().into_iter().map(|(time, label)| (axis.x(time), label)).collect();
     html! {
@@ -207,7 +207,7 @@ impl Spanned {
     }
 
     /// A bar over this time range.
-    pub(super) fn bar(&self, class: &str, top: f64, height: f64, title: Markup) -> Markup {
+    pub(super) fn bar(&self, class: &str, top: f64, height: f64, title: Html) -> Html {
         html! {
             rect.(class) data-a=(self.from / 1000) data-b=(self.to / 1000) x=(px(self.x)) y=(px(top)) width=(px(self.width))
                 height=(px(height)) { (title) }
@@ -216,7 +216,7 @@ impl Spanned {
 }
 
 /// A vertical line at a point in time.
-pub(super) fn mark(class: &str, axis: &TimeAxis, at: Nanos, top: f64, bottom: f64) -> Markup {
+pub(super) fn mark(class: &str, axis: &TimeAxis, at: Nanos, top: f64, bottom: f64) -> Html {
     let x = px(axis.x(at).min(RIGHT - 1.0));
     html! { line.(class) data-a=(at / 1000) x1=(x) x2=(x) y1=(px(top)) y2=(px(bottom)) {} }
 }
@@ -244,7 +244,7 @@ impl FaultSpan {
 const NAMED_BANDS_MAX: usize = 100;
 
 /// Shaded areas of faults in a chart.
-pub(super) fn fault_bands(faults: &[FaultWindow], axis: &TimeAxis, top: f64, height: f64) -> Markup {
+pub(super) fn fault_bands(faults: &[FaultWindow], axis: &TimeAxis, top: f64, height: f64) -> Html {
     if faults.len() > NAMED_BANDS_MAX {
         return html! {
             g.bands {
@@ -292,7 +292,7 @@ pub(super) fn window(fault: &FaultWindow) -> String {
 }
 
 /// A legend entry with a coloured box.
-pub(super) fn key(class: &str, text: &str) -> Markup {
+pub(super) fn key(class: &str, text: &str) -> Html {
     html! {
         span.key hidden {
             svg viewBox="0 0 14 10" aria-hidden="true" { rect.(class) x="0" y="0" width="14" height="10" rx="2" {} }
@@ -302,7 +302,7 @@ pub(super) fn key(class: &str, text: &str) -> Markup {
 }
 
 /// A legend entry with a line.
-pub(super) fn line_key(class: &str, text: &str) -> Markup {
+pub(super) fn line_key(class: &str, text: &str) -> Html {
     html! {
         span.key hidden {
             svg viewBox="0 0 14 10" aria-hidden="true" { line.(class) x1="0" x2="14" y1="5" y2="5" {} }
@@ -312,7 +312,7 @@ pub(super) fn line_key(class: &str, text: &str) -> Markup {
 }
 
 /// Hatch patterns for all charts.
-pub(super) fn patterns() -> Markup {
+pub(super) fn patterns() -> Html {
     html! {
         svg.patterns width="0" height="0" aria-hidden="true" {
             defs {

@@ -2,7 +2,7 @@
 //!
 //! Runs with different conditions get an explanation and no numbers. Verdicts come from [`crate::compare`].
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::format;
 
 use super::axis::px;
@@ -192,7 +192,7 @@ fn performance(comparison: &Comparison) -> (&'static str, &'static str, &'static
 }
 
 /// Results of every check on both sides.
-fn checks(all: &[CheckComparison]) -> Markup {
+fn checks(all: &[CheckComparison]) -> Html {
     html! {
         @if !all.is_empty() {
             section id="checks" {
@@ -207,7 +207,7 @@ fn checks(all: &[CheckComparison]) -> Markup {
     }
 }
 
-fn tally(tally: &Tally) -> Markup {
+fn tally(tally: &Tally) -> Html {
     let (class, icon, count, word) = match tally {
         Tally { broken: 1.., .. } => ("bad", "✗", tally.broken, "failed"),
         Tally { undecided: 1.., .. } => ("warning", "?", tally.undecided, "inconclusive"),
@@ -224,7 +224,7 @@ fn of_runs(count: u64, tally: &Tally) -> String {
     }
 }
 
-fn metrics(comparison: &Comparison, noise: f64) -> Markup {
+fn metrics(comparison: &Comparison, noise: f64) -> Html {
     let scale = Scale::of(comparison, noise);
     html! {
         section id="metrics" {
@@ -254,7 +254,7 @@ fn metrics(comparison: &Comparison, noise: f64) -> Markup {
     }
 }
 
-fn result(change: Change) -> Markup {
+fn result(change: Change) -> Html {
     let (class, icon, word) = match change {
         Change::Improved => ("good", "✓", "improved"),
         Change::Regressed => ("bad", "✗", "regressed"),
@@ -305,7 +305,7 @@ impl Scale {
         CELL.0 / 2.0 * (1.0 + part)
     }
 
-    fn drawing(&self, metric: &MetricComparison) -> Markup {
+    fn drawing(&self, metric: &MetricComparison) -> Html {
         let (low, high) = (self.x(1.0 / (1.0 + self.noise)), self.x(1.0 + self.noise));
         let at = self.x(metric.ratio);
         let text = interval_text(metric);
@@ -324,7 +324,7 @@ impl Scale {
 }
 
 /// Percentile curves of all runs, one colour per side.
-fn curves(compared: &ComparedRuns<'_>) -> Option<Markup> {
+fn curves(compared: &ComparedRuns<'_>) -> Option<Html> {
     let sides = [("of-base", &compared.base), ("of-new", &compared.new)];
     let totals: Vec<(&str, &String, Buckets)> = sides
         .into_iter()
@@ -350,7 +350,7 @@ fn curves(compared: &ComparedRuns<'_>) -> Option<Markup> {
     })
 }
 
-fn differences(all: &[(String, Difference)]) -> Markup {
+fn differences(all: &[(String, Difference)]) -> Html {
     html! {
         section id="differences" {
             h2 { "Differences in conditions" }

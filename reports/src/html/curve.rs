@@ -3,7 +3,7 @@
 //! The axis is that of HdrHistogram's plotter: 90 %, 99 %, 99.9 % and so on have equal distances, so that the tail has
 //! enough space. Lines end where fewer than ten values lie beyond a percentile, because further points would be chance.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::statistics::BEYOND_MIN;
 use record::{Measure, Nanos, format};
 
@@ -25,7 +25,7 @@ pub(super) struct Line<'a> {
 }
 
 /// The section with the percentile curves of a load.
-pub(super) fn section(slices: &Slices) -> Option<Markup> {
+pub(super) fn section(slices: &Slices) -> Option<Html> {
     let totals: Vec<(&Series, Buckets)> =
         slices.series.iter().map(|series| (series, series.total())).collect();
     let main = slices.series.first()?.measure;
@@ -58,7 +58,7 @@ pub(super) fn section(slices: &Slices) -> Option<Markup> {
     })
 }
 
-fn legend(lines: &[Line<'_>]) -> Markup {
+fn legend(lines: &[Line<'_>]) -> Html {
     html! { div.legend { @for line in lines { (chart::line_key(&line.class, &line.name)) } } }
 }
 
@@ -78,7 +78,7 @@ fn summary(slices: &Slices, main: Measure) -> String {
 }
 
 /// The chart; `None` without values.
-pub(super) fn drawing(id: &str, lines: &[Line<'_>]) -> Option<Markup> {
+pub(super) fn drawing(id: &str, lines: &[Line<'_>]) -> Option<Html> {
     let count_max = lines.iter().map(|line| line.values.count()).max().filter(|count| *count > 0)?;
     let decades = (count_max as f64 / BEYOND_MIN as f64).log10().ceil().clamp(1.0, 9.0) as u32;
     let low = lines.iter().filter_map(|line| line.values.at_rank(1)).min()?;

@@ -1,6 +1,6 @@
 //! The episodes of a run, with the nodes in their roles and their steps.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{EpisodeRun, Episodes, FaultWindow, LoadChange, ServiceWait, StepRun, format};
 
 use super::chart::{
@@ -12,7 +12,7 @@ use super::record_files::RecordFiles;
 const ROWS_MAX: usize = 200;
 
 /// One row for each episode that began; `None` for a run without episodes. `faults` are those of the timeline.
-pub(super) fn section(episodes: &Episodes, faults: &[FaultWindow], files: RecordFiles) -> Option<Markup> {
+pub(super) fn section(episodes: &Episodes, faults: &[FaultWindow], files: RecordFiles) -> Option<Html> {
     let head = [Number("#"), Text("episode"), Text("window"), Text("roles"), Text("steps")];
     (!episodes.is_empty()).then(|| html! {
         section id="episodes" {
@@ -30,7 +30,7 @@ pub(super) fn section(episodes: &Episodes, faults: &[FaultWindow], files: Record
     })
 }
 
-fn row(number: usize, run: &EpisodeRun, faults: &[FaultWindow]) -> Markup {
+fn row(number: usize, run: &EpisodeRun, faults: &[FaultWindow]) -> Html {
     html! {
         tr {
             td.number { (number) }
@@ -55,7 +55,7 @@ fn row(number: usize, run: &EpisodeRun, faults: &[FaultWindow]) -> Markup {
     }
 }
 
-fn steps(steps: &[StepRun], faults: &[FaultWindow]) -> Markup {
+fn steps(steps: &[StepRun], faults: &[FaultWindow]) -> Html {
     html! {
         @for step in steps {
             @if let Some(fault) = faults.get(step.fault) {

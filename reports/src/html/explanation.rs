@@ -3,13 +3,13 @@
 //!
 //! Every sentence is true for any record with this outcome. A record that contradicts itself gets none.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Check, CheckName, CheckStatus, FaultWindow, LoopKind, Outcome, Run, Verdict, format};
 
 use crate::view::{self, Course, Traffic};
 
 /// The explanation of a verdict; `None` without a verdict.
-pub(super) fn section(run: &Run, traffic: Option<&Traffic<'_>>, course: Option<&Course>) -> Option<Markup> {
+pub(super) fn section(run: &Run, traffic: Option<&Traffic<'_>>, course: Option<&Course>) -> Option<Html> {
     let (topic, property, meaning) = match (&run.verdict, &run.load) {
         (Some(verdict), _) => {
             let property = property(verdict).map(str::to_owned);
@@ -263,7 +263,7 @@ mod tests {
         let checks = checks.map(|(name, status)| Check::new(name, *status, String::new()));
         let verdict = Verdict { outcome, reason: String::new(), checks: checks.collect() };
         let run = Run { verdict: Some(verdict), ..Run::default() };
-        section(&run, None, None).map(Markup::into_string)
+        section(&run, None, None).map(Html::into_string)
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! A bar is solid only while the fault was confirmed to be active.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{FaultWindow, Nanos, Phase, Timeline, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
@@ -100,7 +100,7 @@ fn fault_bar(
     next_x: f64,
     time: &TimeAxis,
     top: f64,
-) -> Markup {
+) -> Html {
     let span = FaultSpan::of(fault, time.end);
     let whole = Spanned::new(time, span.from, span.to);
     let (x, end) = (whole.x, whole.end());
@@ -119,7 +119,7 @@ fn fault_bar(
     }
 }
 
-fn phases(phases: &[Phase], time: &TimeAxis, top: f64) -> Markup {
+fn phases(phases: &[Phase], time: &TimeAxis, top: f64) -> Html {
     html! {
         @for phase in phases {
             @let span = Spanned::new(time, phase.start, phase.end);

@@ -1,6 +1,6 @@
 //! The lane of the findings, and the marks that the gravest one leaves in every chart.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{CheckStatus, Nanos, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
@@ -53,7 +53,7 @@ pub(super) fn figure(marks: &[Mark], time: &TimeAxis) -> Option<Figure> {
 }
 
 /// Names the findings without a time; empty if there are none.
-pub(super) fn unmarked(marks: &[Mark]) -> Markup {
+pub(super) fn unmarked(marks: &[Mark]) -> Html {
     let untimed = marks.iter().filter(|mark| mark.extent().is_none());
     let names: Vec<&str> = untimed.map(|mark| mark.check.as_str()).collect();
     html! {
@@ -71,7 +71,7 @@ pub(super) fn overlay(figure: &mut Figure, marks: &[Mark], time: &TimeAxis) {
 }
 
 /// The bars of some periods.
-pub(super) fn bars(class: &str, periods: &[Period], time: &TimeAxis, top: f64, height: f64) -> Markup {
+pub(super) fn bars(class: &str, periods: &[Period], time: &TimeAxis, top: f64, height: f64) -> Html {
     html! {
         @for bar in periods.chunks(periods.len().div_ceil(BARS_MAX).max(1)) {
             (Spanned::new(time, bar[0].from, bar[bar.len() - 1].until).bar(class, top, height, html! {}))
@@ -79,7 +79,7 @@ pub(super) fn bars(class: &str, periods: &[Period], time: &TimeAxis, top: f64, h
     }
 }
 
-fn shapes(mark: &Mark, time: &TimeAxis, top: f64, height: f64) -> Markup {
+fn shapes(mark: &Mark, time: &TimeAxis, top: f64, height: f64) -> Html {
     html! {
         (bars("finding-period", &mark.periods, time, top, height))
         @if let Some(at) = mark.proved_at { (chart::mark("finding-moment", time, at, top, top + height)) }
@@ -94,7 +94,7 @@ fn kind(mark: &Mark) -> &'static str {
     }
 }
 
-fn row(mark: &Mark, (from, until): (Nanos, Nanos), time: &TimeAxis, top: f64) -> Markup {
+fn row(mark: &Mark, (from, until): (Nanos, Nanos), time: &TimeAxis, top: f64) -> Html {
     let (whole, long) = (Spanned::new(time, from, until), &mark.headline);
     // The label keeps clear of the line of a proof, which is wider than its time.
     let (start, end) = (whole.x - 2.0, whole.end() + 2.0);

@@ -1,9 +1,9 @@
 //! Parts of a page that take one line until the reader opens them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A folded part; `hint` says what it holds. The `id` is inside, because a browser opens only the folds around the target of a link.
-pub(super) fn section(id: &str, title: &str, hint: &str, content: &Markup) -> Markup {
+pub(super) fn section(id: &str, title: &str, hint: &str, content: &Html) -> Html {
     html! {
         details.fold {
             summary { strong { (title) } " " span { (hint) } }

@@ -1,6 +1,6 @@
 //! The page of a gallery.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Gallery, GalleryCell, REPORT_FILE, format};
 use serde::Serialize;
 
@@ -43,7 +43,7 @@ pub fn render_gallery(gallery: &Gallery, judgements: &[GalleryJudgement]) -> Str
     shell::page("Gallery", &body, "")
 }
 
-fn row(cell: &GalleryCell, judgement: &GalleryJudgement) -> Markup {
+fn row(cell: &GalleryCell, judgement: &GalleryJudgement) -> Html {
     let expected = if cell.expected { "found" } else { "nothing found" };
     html! {
         tr {
@@ -74,7 +74,7 @@ fn settings(cell: &GalleryCell) -> String {
     }
 }
 
-fn detail(cell: &GalleryCell, judgement: &GalleryJudgement) -> Markup {
+fn detail(cell: &GalleryCell, judgement: &GalleryJudgement) -> Html {
     html! {
         section id=(cell.scenario) {
             h2 { (cell.scenario) }

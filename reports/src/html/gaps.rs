@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{CellRow, HuntCounts};
 
 use super::chart::{self, Column::Text};
@@ -10,7 +10,7 @@ use super::verdict::with_code;
 use crate::view::hunt as view;
 
 /// `None` for a hunt that has counted neither.
-pub(super) fn section(counts: &HuntCounts) -> Option<Markup> {
+pub(super) fn section(counts: &HuntCounts) -> Option<Html> {
     let rows = counts.cells.rows();
     (!rows.is_empty() || !counts.exclusions.is_empty()).then(|| {
         html! {
@@ -28,7 +28,7 @@ pub(super) fn section(counts: &HuntCounts) -> Option<Markup> {
 }
 
 /// A row for each fault and role, and a column for each size.
-fn cells(rows: &[CellRow<'_>]) -> Markup {
+fn cells(rows: &[CellRow<'_>]) -> Html {
     let sizes: BTreeSet<u32> = rows.iter().map(|row| row.nodes).collect();
     let titles: Vec<String> = sizes.iter().map(|nodes| record::format::count(nodes, "node")).collect();
     let columns: Vec<_> = ["fault"].into_iter().chain(titles.iter().map(String::as_str)).map(Text).collect();
@@ -50,7 +50,7 @@ fn cells(rows: &[CellRow<'_>]) -> Markup {
     }
 }
 
-fn entry(row: &CellRow<'_>) -> Markup {
+fn entry(row: &CellRow<'_>) -> Html {
     let empty: Vec<&str> = row.empty.iter().map(|other| other.unwrap_or("no other fault")).collect();
     html! {
         @if row.reached == 0 {

@@ -89,7 +89,7 @@ fn paint(slice: &Option<&Buckets>, axis: &ValueAxis, mut point: impl FnMut(usize
 }
 
 impl Spanned {
-    fn image(&self, address: &str, top: f64, height: f64) -> maud::Markup {
+    fn image(&self, address: &str, top: f64, height: f64) -> maud::Html {
         let (a, b) = self.micros();
         html! {
             image.map data-a=(a) data-b=(b) x=(px(self.x)) y=(px(top)) width=(px(self.width)) height=(px(height))

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{
     Find, Hunt, HuntRun, MergedShard, Outcome, REPORT_FILE, Reproduction, Run, RunFolder, ShardState, format,
 };
@@ -31,7 +31,7 @@ pub(crate) enum Links<'a> {
 }
 
 impl Links<'_> {
-    fn run(&self, folder: &str, text: &str) -> Markup {
+    fn run(&self, folder: &str, text: &str) -> Html {
         match self {
             Links::Folder(way) => link(&way.join(folder).join(REPORT_FILE), text),
             Links::Site { page, .. } => link(&Path::new(folder).join(page), text),
@@ -39,7 +39,7 @@ impl Links<'_> {
         }
     }
 
-    fn file(&self, path: &str) -> Markup {
+    fn file(&self, path: &str) -> Html {
         match self {
             Links::Folder(way) => link(&way.join(path), path),
             Links::Site { .. } | Links::None => html! { code { (path) } },
@@ -47,7 +47,7 @@ impl Links<'_> {
     }
 }
 
-fn link(path: &Path, text: &str) -> Markup {
+fn link(path: &Path, text: &str) -> Html {
     html! { a href=(format::relative_url(path)) { (text) } }
 }
 
@@ -115,7 +115,7 @@ pub(crate) fn hunt_page(hunt: &Hunt, directory: Option<&Path>, links: &Links<'_>
     shell::page(&format!("{}: {}", headline.word, view::name(hunt)), &body, "")
 }
 
-fn key_numbers(hunt: &Hunt) -> Markup {
+fn key_numbers(hunt: &Hunt) -> Html {
     let operations = format::plural(hunt.counts.acknowledged, "acknowledged operation");
     let numbers = [
         ("Runs", format::grouped(hunt.counts.runs()), view::outcomes(hunt)),
@@ -141,23 +141,23 @@ fn key_numbers(hunt: &Hunt) -> Markup {
     }
 }
 
-fn badge_of(headline: &Headline) -> Markup {
+fn badge_of(headline: &Headline) -> Html {
     toned(headline.tone, &headline.word.to_lowercase())
 }
 
-fn toned(tone: Tone, word: &str) -> Markup {
+fn toned(tone: Tone, word: &str) -> Html {
     badge(tone_class(tone), icon(tone), word)
 }
 
 /// The proof of a find on single keys, if its run can be read.
-fn proof(find: &Find, directory: &Path) -> Option<Markup> {
+fn proof(find: &Find, directory: &Path) -> Option<Html> {
     let folder = RunFolder::open(directory.join(&find.folder)).ok()?;
     let run = Run::read(&folder).ok()?;
     let judged = JudgedRun::new(&run, folder.read_anomalies().unwrap_or_default());
     verdict::proof_on_keys(judged.page_verdict_view().leading.as_ref()?)
 }
 
-fn find(number: usize, find: &Find, directory: Option<&Path>, links: &Links<'_>) -> Markup {
+fn find(number: usize, find: &Find, directory: Option<&Path>, links: &Links<'_>) -> Html {
     html! {
         h3 id=(format!("find-{number}")) { (number) ". " (find.reason) " " (badge_of(&view::of_find(find))) }
         dl.facts {
@@ -183,7 +183,7 @@ fn find(number: usize, find: &Find, directory: Option<&Path>, links: &Links<'_>)
     }
 }
 
-fn shards(shards: &[MergedShard]) -> Markup {
+fn shards(shards: &[MergedShard]) -> Html {
     let columns = [
         Text("shard"),
         Text("state"),
@@ -220,7 +220,7 @@ fn shards(shards: &[MergedShard]) -> Markup {
     }
 }
 
-fn situations(hunt: &Hunt) -> Markup {
+fn situations(hunt: &Hunt) -> Html {
     html! {
         section #situations {
             h2 { "Situations" }
@@ -246,7 +246,7 @@ fn situations(hunt: &Hunt) -> Markup {
     }
 }
 
-fn crash_points(hunt: &Hunt) -> Markup {
+fn crash_points(hunt: &Hunt) -> Html {
     let columns = [Text("operation"), Text("files"), Number("cuts before"), Number("cuts after")];
     html! {
         section #crash-points {
@@ -265,7 +265,7 @@ fn crash_points(hunt: &Hunt) -> Markup {
     }
 }
 
-fn runs(hunt: &Hunt, links: &Links<'_>) -> Markup {
+fn runs(hunt: &Hunt, links: &Links<'_>) -> Html {
     let columns = [
         Number(if hunt.is_merged() { "shard-run" } else { "#" }),
         Text("verdict"),
@@ -291,7 +291,7 @@ fn runs(hunt: &Hunt, links: &Links<'_>) -> Markup {
     }
 }
 
-fn run(run: &HuntRun, links: &Links<'_>) -> Markup {
+fn run(run: &HuntRun, links: &Links<'_>) -> Html {
     let headline = view::of_run(run);
     let settings: Vec<String> = run.with.iter().map(|(name, value)| format!("{name}: {value}")).collect();
     html! {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{RunKind, format};
 
 use super::axis::px;
@@ -50,7 +50,7 @@ pub(crate) fn index_page(index: &Index, all_hunts: &[IndexedHunt], name: &str) -
     shell::page(&format!("Runs: {name}"), &body, SCRIPT)
 }
 
-fn hunts(hunts: &[IndexedHunt]) -> Markup {
+fn hunts(hunts: &[IndexedHunt]) -> Html {
     let columns = [
         Text("hunt"),
         Text("result"),
@@ -84,7 +84,7 @@ fn hunts(hunts: &[IndexedHunt]) -> Markup {
     }
 }
 
-fn runs(runs: &[IndexedRun]) -> Markup {
+fn runs(runs: &[IndexedRun]) -> Html {
     html! {
         section id="runs" {
             h2 { "All runs, newest first" }
@@ -99,7 +99,7 @@ fn runs(runs: &[IndexedRun]) -> Markup {
     }
 }
 
-fn row(run: &IndexedRun) -> Markup {
+fn row(run: &IndexedRun) -> Html {
     let manifest = &run.manifest;
     let commit = manifest.commit.as_deref().unwrap_or("–");
     let short: String = commit.chars().take(10).collect();
@@ -131,7 +131,7 @@ fn row(run: &IndexedRun) -> Markup {
 }
 
 /// Trends of each scenario, from the oldest run to the newest.
-fn trends(runs: &[IndexedRun]) -> Markup {
+fn trends(runs: &[IndexedRun]) -> Html {
     let mut by_name: BTreeMap<&str, Vec<&IndexedRun>> = BTreeMap::new();
     for run in runs {
         let of_name = by_name.entry(&run.manifest.name).or_default();
@@ -167,7 +167,7 @@ fn trends(runs: &[IndexedRun]) -> Markup {
     }
 }
 
-fn results(runs: &[&IndexedRun]) -> Markup {
+fn results(runs: &[&IndexedRun]) -> Html {
     let width = (CELL.0 / runs.len() as f64).min(14.0);
     html! {
         svg.trend display="none" viewBox=(format!("0 0 {} {}", px(CELL.0), px(CELL.1))) role="img"
@@ -202,7 +202,7 @@ fn trend(
     runs: &[&IndexedRun],
     value: impl Fn(&IndexedRun) -> Option<f64>,
     text: impl Fn(f64) -> String,
-) -> Markup {
+) -> Html {
     let values: Vec<Option<f64>> =
         runs.iter().map(|run| value(run).filter(|value| value.is_finite())).collect();
     let known: Vec<f64> = values.iter().copied().flatten().collect();
@@ -245,7 +245,7 @@ fn trend(
     }
 }
 
-fn benchmarks(all: &[Benchmark]) -> Markup {
+fn benchmarks(all: &[Benchmark]) -> Html {
     let percent = |part: f64| format!("{:+.1} %", part * 100.0);
     html! {
         @if !all.is_empty() {

@@ -1,6 +1,6 @@
 //! Latency percentiles and outcomes by operation. Missing numbers have an explanation.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::statistic::{self, Output, Point};
 use record::statistics::supported_rank;
 use record::{Counts, OperationLoad, Percentiles, format};
@@ -12,7 +12,7 @@ use super::chart::{
 use crate::view::Traffic;
 
 /// Two tables: percentiles by operation and measure, and counts by outcome.
-pub(super) fn section(traffic: &Traffic<'_>) -> Markup {
+pub(super) fn section(traffic: &Traffic<'_>) -> Html {
     let mut head = vec![Text("operation"), Text("measured"), Number("samples")];
     head.extend(statistic::latencies(Output::Page).map(|(statistic, _)| Number(statistic.label)));
     html! {
@@ -60,7 +60,7 @@ fn measures(operation: &OperationLoad) -> Vec<(&'static str, &Percentiles)> {
 }
 
 /// `scheduled` has the counts if the sample includes operations that did not succeed.
-fn percentile_cells(p: &Percentiles, scheduled: Option<&Counts>) -> Markup {
+fn percentile_cells(p: &Percentiles, scheduled: Option<&Counts>) -> Html {
     let is_infinite = |statistic, point| {
         p.is_infinite(statistic) || scheduled.is_some_and(|counts| is_among_failed(point, counts))
     };
@@ -90,7 +90,7 @@ fn is_among_failed(point: Point, counts: &Counts) -> bool {
     rank.is_some_and(|rank| rank > counts.ok)
 }
 
-fn count_row(name: &str, counts: &Counts) -> Markup {
+fn count_row(name: &str, counts: &Counts) -> Html {
     html! {
         tr {
             th scope="row" { (name) }

@@ -4,7 +4,7 @@
 //! a column, counts are added, and each percentile is the highest one and labelled so, because percentiles cannot be
 //! averaged.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::statistic::{self, Output, Point, Statistic};
 use record::{FaultWindow, Interval, Measure, Nanos, Percentiles, format};
 
@@ -314,7 +314,7 @@ fn latency_table(slots: &Slots) -> Table {
     Table { head, rows: rows.collect(), left_out: Some("–: too few samples in this interval.".into()) }
 }
 
-fn columns_note(slots: &Slots) -> Markup {
+fn columns_note(slots: &Slots) -> Html {
     html! {
         @if slots.merged > 1 {
             " Each column combines " (slots.merged) " intervals: counts are added, and each percentile is the highest one."

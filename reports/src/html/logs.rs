@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Nanos, format};
 
 use super::fold;
@@ -15,10 +15,10 @@ use crate::view::logs::{Excerpt, LogLine, time_text};
 struct Row<'a> {
     steps: Vec<&'a Step>,
     /// The lines, by column.
-    cells: BTreeMap<usize, Vec<Markup>>,
+    cells: BTreeMap<usize, Vec<Html>>,
 }
 
-pub(super) fn section(logs: &[Excerpt], course: Option<&Course>) -> Markup {
+pub(super) fn section(logs: &[Excerpt], course: Option<&Course>) -> Html {
     let resolution = logs.iter().filter_map(|log| log.resolution).max();
     let course = course.filter(|_| resolution.is_some());
     let has_lines = |log: &&Excerpt| log.selection.as_ref().is_ok_and(|shown| !shown.lines.is_empty());
@@ -58,7 +58,7 @@ pub(super) fn section(logs: &[Excerpt], course: Option<&Course>) -> Markup {
     )
 }
 
-fn heading(log: &Excerpt) -> Markup {
+fn heading(log: &Excerpt) -> Html {
     html! {
         strong { (log.node) } " "
         @if let Some(folder) = &log.folder {
@@ -91,7 +91,7 @@ fn rows<'a>(logs: &[Excerpt], course: Option<&'a Course>) -> BTreeMap<Option<Nan
     rows
 }
 
-fn entry(node: &str, line: &LogLine) -> Markup {
+fn entry(node: &str, line: &LogLine) -> Html {
     html! {
         div title=(format!("line {}", line.number)) {
             samp { b { (node) } " " @for piece in &line.pieces { @if piece.differs { mark { (piece.text) } } @else { (piece.text) } } }

@@ -2,7 +2,7 @@
 //!
 //! Processes that were not sampled throughout have no totals.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{FaultWindow, Nanos, ProcessUse, Resources, format};
 
 use super::axis::{TimeAxis, ValueAxis};
@@ -90,7 +90,7 @@ fn summary(resources: &Resources) -> String {
 }
 
 /// Totals by process.
-pub(super) fn section(resources: &Resources) -> Markup {
+pub(super) fn section(resources: &Resources) -> Html {
     let used = |process: &ProcessUse| process.cpu.is_some();
     let cell = |value: Option<f64>, digits: usize| chart::or_dash(value, |value| format!("{value:.digits$}"));
     html! {

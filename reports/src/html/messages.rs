@@ -3,7 +3,7 @@
 //! Every message has its own row, by send time. The vertical axis is not to scale: the times are next to the rows. An
 //! arrow that ends in a cross is a message that has not arrived.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Messages, PassedMessage, format};
 
 use super::axis::px;
@@ -17,7 +17,7 @@ const ROW: f64 = 17.0;
 const TOP: f64 = 26.0;
 
 /// The diagram; `None` without messages.
-pub(super) fn section(messages: &Messages) -> Option<Markup> {
+pub(super) fn section(messages: &Messages) -> Option<Html> {
     let all = &messages.messages;
     let drawn = &all[all.len().saturating_sub(DRAWN_MAX)..];
     let mut nodes: Vec<&str> =
@@ -70,7 +70,7 @@ fn summary(drawn: &[PassedMessage], earlier: u64) -> String {
     text + "."
 }
 
-fn arrow(message: &PassedMessage, from: f64, to: f64, top: f64) -> Markup {
+fn arrow(message: &PassedMessage, from: f64, to: f64, top: f64) -> Html {
     let (start, end) = (top + 3.0, top + ROW - 3.0);
     // A message that has not arrived is drawn for two thirds of the way.
     let to = if message.arrived.is_some() { to } else { from + (to - from) * 0.66 };
@@ -93,7 +93,7 @@ fn arrow(message: &PassedMessage, from: f64, to: f64, top: f64) -> Markup {
     }
 }
 
-fn table(drawn: &[PassedMessage]) -> Markup {
+fn table(drawn: &[PassedMessage]) -> Html {
     use chart::Column::{Number, Text};
     html! {
         (chart::table("data", &[Number("sent"), Number("arrived"), Text("from"), Text("to"), Text("message")], &html! {

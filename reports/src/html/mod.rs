@@ -42,7 +42,7 @@ mod transactions;
 mod verdict;
 mod witness;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Anomaly, Check, CheckName, Label, Outcome, Run, RunKind, Timeline, Verdict, format};
 
 pub(crate) use self::compare::comparison_page;
@@ -110,19 +110,14 @@ pub fn render_check(name: &str, verdict: &Verdict, anomalies: Vec<Anomaly>) -> S
     shell::page(&format!("{}: {name}", verdict_view.headline.word), &content, "")
 }
 
-fn page(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, navigation: &Markup) -> String {
+fn page(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, navigation: &Html) -> String {
     let (run, verdict_view) = (judged.run, judged.page_verdict_view());
     let title = format!("{}: {}", verdict_view.headline.word, run.name());
     let content = html! { (navigation) (body(judged, detail, files, &verdict_view)) };
     shell::page(&title, &content, SCRIPT)
 }
 
-fn body(
-    judged: &JudgedRun<'_>,
-    detail: &Detail,
-    files: RecordFiles,
-    verdict_view: &VerdictView<'_>,
-) -> Markup {
+fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, verdict_view: &VerdictView<'_>) -> Html {
     let run = judged.run;
     let traffic = Traffic::of(run);
     let no_timeline = Timeline::default();
@@ -168,7 +163,7 @@ fn body(
     }
 }
 
-fn title(run: &Run) -> Markup {
+fn title(run: &Run) -> Html {
     let label = run.manifest.as_ref().and_then(Label::of);
     html! {
         header {
@@ -199,7 +194,7 @@ fn tone_class(tone: Tone) -> &'static str {
     }
 }
 
-fn banner_of(class: &str, icon: &str, word: &str, reason: &str) -> Markup {
+fn banner_of(class: &str, icon: &str, word: &str, reason: &str) -> Html {
     html! {
         section.banner.(class) aria-label="Verdict" {
             span.icon aria-hidden="true" { (icon) }
@@ -209,12 +204,12 @@ fn banner_of(class: &str, icon: &str, word: &str, reason: &str) -> Markup {
 }
 
 /// Warnings about the data below.
-fn caveats(notes: &[String]) -> Markup {
+fn caveats(notes: &[String]) -> Html {
     notes::section(notes::CAVEATS, &notes::unnamed(notes))
 }
 
 /// The key numbers, at most eight.
-fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>) -> Markup {
+fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>) -> Html {
     let mut numbers: Vec<view::KeyNumber> = view::key_numbers(judged, traffic);
     numbers.truncate(8);
     html! {
@@ -231,7 +226,7 @@ fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>) -> Markup 
 }
 
 /// The diagram of the last messages, only if the run did not pass; they are in the run folder anyway.
-fn last_messages(run: &Run) -> Option<Markup> {
+fn last_messages(run: &Run) -> Option<Html> {
     let passed = run.verdict.as_ref().is_some_and(|verdict| verdict.outcome == Outcome::Pass);
     run.messages.as_ref().filter(|_| !passed).and_then(messages::section)
 }
@@ -239,13 +234,13 @@ fn last_messages(run: &Run) -> Option<Markup> {
 /// The sections with proofs.
 struct Proofs {
     /// The transactions, if they decide the verdict. Its headline means little without them, so they follow at once.
-    leading: Markup,
+    leading: Html,
     /// The other proofs, folded.
-    others: Markup,
+    others: Html,
 }
 
 impl Proofs {
-    fn joined(&self) -> Markup {
+    fn joined(&self) -> Html {
         html! { (self.leading) (self.others) }
     }
 }
@@ -257,10 +252,11 @@ fn proofs(
     files: RecordFiles,
     timeline: &Timeline,
 ) -> Proofs {
+    let is_empty = |section: &Html| section.clone().into_string().is_empty();
     let of_operations = leading.filter(|finding| finding.proofs.is_empty());
     let witnesses = witnesses(judged, of_operations, detail, files, timeline);
     // The table of checks links every witness to this id.
-    let anchor = witnesses.0.is_empty().then_some("witness");
+    let anchor = is_empty(&witnesses).then_some("witness");
     let transactions = transactions::section(&judged.anomalies, &timeline.faults, files, anchor);
     if leading.is_some() && of_operations.is_none() {
         Proofs { leading: transactions, others: witnesses }
@@ -269,7 +265,7 @@ fn proofs(
             leading: html! {},
             others: html! {
                 (witnesses)
-                @if !transactions.0.is_empty() { (fold::section("other-proofs", "Proofs of transactions", "", &transactions)) }
+                @if !is_empty(&transactions) { (fold::section("other-proofs", "Proofs of transactions", "", &transactions)) }
             },
         }
     }
@@ -282,7 +278,7 @@ fn witnesses(
     detail: &Detail,
     files: RecordFiles,
     timeline: &Timeline,
-) -> Markup {
+) -> Html {
     let is_replaced = |check: &Check| {
         let mut proved = judged.anomalies.iter().filter(|anomaly| !anomaly.proofs.is_empty());
         proved.any(|anomaly| anomaly.checks.contains(&check.name))

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::statistics::told_share;
 use record::{Aim, MutantRuns, MutantScore, MutantTrials, format};
 
@@ -14,7 +14,7 @@ use super::chart::{
 };
 
 /// The section of an index.
-pub(super) fn section(score: &MutantScore) -> Markup {
+pub(super) fn section(score: &MutantScore) -> Html {
     let names = |list: &dyn Fn(&MutantTrials) -> Vec<String>| -> Vec<String> {
         let all = score.mutants.iter().flat_map(|mutant| &mutant.scenarios);
         all.flat_map(list).collect::<BTreeSet<_>>().into_iter().collect()
@@ -57,7 +57,7 @@ pub(super) fn section(score: &MutantScore) -> Markup {
     }
 }
 
-fn row(mutant: &MutantRuns) -> Markup {
+fn row(mutant: &MutantRuns) -> Html {
     let generic = mutant.trials(Aim::Generic).any(|trials| trials.runs > 0);
     let aim = if generic { Aim::Generic } else { Aim::Aimed };
     let trials: Vec<&MutantTrials> = mutant.trials(aim).collect();
@@ -101,7 +101,7 @@ fn matrix(
     mutants: &[MutantRuns],
     cell: fn(&MutantRuns, &str) -> Cell,
     missed: &str,
-) -> Markup {
+) -> Html {
     html! {
         h3 { (title) }
         div.scroll { table.data.matrix {
@@ -120,7 +120,7 @@ fn matrix(
 }
 
 /// A cell whose colour shows the share of detections; `missed` is the class for none.
-fn shaded(cell: Cell, missed: &str) -> Markup {
+fn shaded(cell: Cell, missed: &str) -> Html {
     let Some((caught, runs)) = cell else {
         return html! { td.number { span.muted { "–" } } };
     };

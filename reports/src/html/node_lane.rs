@@ -2,7 +2,7 @@
 //!
 //! Only times with a sample are coloured.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{NodeInfo, NodeSample, Role, Timeline, format};
 
 use super::axis::{TimeAxis, px};
@@ -59,7 +59,7 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
     })
 }
 
-fn role_bar(segment: &Segment, earlier: &[Segment], rivals: &[u64], time: &TimeAxis, top: f64) -> Markup {
+fn role_bar(segment: &Segment, earlier: &[Segment], rivals: &[u64], time: &TimeAxis, top: f64) -> Html {
     let before = earlier.last();
     let span = Spanned::new(time, segment.from, segment.to);
     let responded = !matches!(segment.role, Role::Down | Role::Unreachable);

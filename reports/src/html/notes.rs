@@ -1,6 +1,6 @@
 //! The notes of a page. A repeated note stands once, with its count.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::format;
 
 use super::verdict::with_code;
@@ -18,7 +18,7 @@ pub(super) fn unnamed(notes: &[String]) -> Vec<Note<'_>> {
 }
 
 /// A box of notes; empty without any.
-pub(super) fn section(heading: &str, notes: &[Note<'_>]) -> Markup {
+pub(super) fn section(heading: &str, notes: &[Note<'_>]) -> Html {
     html! {
         @if !notes.is_empty() {
             section.caveats aria-label=(heading) {
@@ -30,7 +30,7 @@ pub(super) fn section(heading: &str, notes: &[Note<'_>]) -> Markup {
 }
 
 /// Each note with its count. Repeats that differ from it are folded below it.
-pub(super) fn merged(notes: &[Note<'_>]) -> Vec<Markup> {
+pub(super) fn merged(notes: &[Note<'_>]) -> Vec<Html> {
     let text = |(run, rest): &Note<'_>| html! { (run.unwrap_or_default()) (with_code(rest)) };
     let groups = repeats::grouped(notes, |(run, rest)| (run.is_some(), repeats::pattern(rest)));
     let merged = groups.iter().map(|group| {
@@ -65,6 +65,6 @@ mod tests {
              <ul><li>b waited 900 ms</li></ul></details>",
             "no p99 <span class=\"repeats\">(2 times)</span>",
         ];
-        assert_eq!(Vec::from_iter(merged(&notes).into_iter().map(Markup::into_string)), expected);
+        assert_eq!(Vec::from_iter(merged(&notes).into_iter().map(Html::into_string)), expected);
     }
 }

@@ -1,6 +1,6 @@
 //! All operations, or a sample of them, on a canvas that the script draws: there are too many for an SVG.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Function, format};
 
 use super::axis::TimeAxis;
@@ -14,7 +14,7 @@ const ROW: f64 = 9.0;
 const HEIGHT: (f64, f64) = (60.0, 420.0);
 
 /// The canvas with the data for the script.
-pub(super) fn figure(operations: &Operations, time: &TimeAxis, files: RecordFiles) -> Markup {
+pub(super) fn figure(operations: &Operations, time: &TimeAxis, files: RecordFiles) -> Html {
     let height = (f64::from(operations.rows) * ROW).clamp(HEIGHT.0, HEIGHT.1);
     let names = |all: &[String]| serde_json::to_string(all).unwrap_or_default();
     let functions: Vec<&str> = Function::ALL.iter().map(|f| f.as_str()).collect();

@@ -1,6 +1,6 @@
 //! Latencies before, during and after the faults.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::statistic::{self, Output, Point};
 use record::statistics::supported_rank;
 use record::{Phase, format};
@@ -12,7 +12,7 @@ use super::chart::{
 use crate::detail::{Buckets, Slices};
 
 /// One row per phase; `None` if there is only one.
-pub(super) fn section(phases: &[Phase], slices: &Slices) -> Option<Markup> {
+pub(super) fn section(phases: &[Phase], slices: &Slices) -> Option<Html> {
     let series = slices.series.first().filter(|_| phases.len() > 1)?;
     let rows = phases.iter().map(|phase| (phase, slices.between(series, phase.start, phase.end)));
     let rows: Vec<(&Phase, Buckets)> = rows.collect();

@@ -1,6 +1,6 @@
 //! Mentions of the files in the run folder. They only help readers who have the folder.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::format;
 
 /// Whether the readers of a page have the files of its run.
@@ -22,7 +22,7 @@ impl RecordFiles {
     }
 
     /// A note on rows that the page omits, with the file that has them; empty if it omits none.
-    pub(super) fn omitted(self, rows: usize, name: &str, place: &str) -> Markup {
+    pub(super) fn omitted(self, rows: usize, name: &str, place: &str) -> Html {
         html! { @if rows > 0 { p.muted { (format::plural(rows as u64, name)) (self.mention(place)) "." } } }
     }
 }

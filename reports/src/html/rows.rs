@@ -1,6 +1,6 @@
 //! Dimensions and names of rows of bars.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::axis::{LEFT, px};
 
@@ -12,7 +12,7 @@ pub(super) const ROW: f64 = 24.0;
 pub(super) const BAR: f64 = 17.0;
 
 /// The name left of a row, truncated to the margin.
-pub(super) fn row_name(name: &str, top: f64) -> Markup {
+pub(super) fn row_name(name: &str, top: f64) -> Html {
     const CHARS_MAX: usize = 12;
     let truncated: String = if name.chars().count() > CHARS_MAX {
         // Keep the end, which distinguishes nodes: a port, a number.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Outcome, format};
 
 use super::chart::{
@@ -34,12 +34,12 @@ impl RunLinks<'_> {
         Some(format::relative_url(&way_from(self.0?, &run.page())?))
     }
 
-    fn around(self, run: &Measured, title: &str, content: &Markup) -> Markup {
+    fn around(self, run: &Measured, title: &str, content: &Html) -> Html {
         html! { @if let Some(url) = self.to(run) { a href=(url) title=(title) { (content) } } @else { span title=(title) { (content) } } }
     }
 
     /// A value that leads to its run, and its interval.
-    fn figure(self, estimate: Option<Estimate<'_>>, what: &str) -> Markup {
+    fn figure(self, estimate: Option<Estimate<'_>>, what: &str) -> Html {
         html! {
             @if let Some(one) = estimate {
                 (self.around(one.run, &one.basis(), &html! { strong { (one.value()) } })) " " (what)
@@ -87,7 +87,7 @@ fn page(all: &SideBySide, path: Option<&Path>) -> String {
 }
 
 /// What each store promises, whether that held, and the two numbers of each fault.
-fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
+fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Html {
     let columns = figures.columns;
     let headings = Vec::from_iter(
         [Text("median (interval)")].into_iter().chain(columns.iter().map(|column| Text(&column.name))),
@@ -116,7 +116,7 @@ fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
     }
 }
 
-fn fault_row(figures: &Figures<'_>, row: &FaultRow<'_>, links: RunLinks<'_>) -> Markup {
+fn fault_row(figures: &Figures<'_>, row: &FaultRow<'_>, links: RunLinks<'_>) -> Html {
     // With many columns, the words of a measure stand once.
     let is_narrow = figures.columns.len() > WIDE_COLUMNS_MAX;
     let (outage, lost) = if is_narrow {
@@ -137,7 +137,7 @@ fn fault_row(figures: &Figures<'_>, row: &FaultRow<'_>, links: RunLinks<'_>) -> 
     }
 }
 
-fn settings(column: &Column, columns: usize) -> Markup {
+fn settings(column: &Column, columns: usize) -> Html {
     let (all, count) = (column.label.settings.join(", "), column.label.settings.len());
     let room = if columns > WIDE_COLUMNS_MAX { NARROW_CHARACTERS } else { WIDE_CHARACTERS };
     html! {
@@ -147,7 +147,7 @@ fn settings(column: &Column, columns: usize) -> Markup {
     }
 }
 
-fn promises(column: &Column) -> Markup {
+fn promises(column: &Column) -> Html {
     html! {
         @if let Some(promises) = column.promises() {
             (promises.holds)
@@ -159,7 +159,7 @@ fn promises(column: &Column) -> Markup {
     }
 }
 
-fn verdicts(column: &Column, links: RunLinks<'_>) -> Markup {
+fn verdicts(column: &Column, links: RunLinks<'_>) -> Html {
     let verdicts = column.verdicts();
     // The passes matter only if there is nothing else.
     let shown = verdicts.iter().filter(|same| same.headline.tone != Tone::Good || verdicts.len() == 1);
@@ -182,7 +182,7 @@ fn verdicts(column: &Column, links: RunLinks<'_>) -> Markup {
 }
 
 /// All measures of each fault.
-pub(super) fn costs(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
+pub(super) fn costs(figures: &Figures<'_>, links: RunLinks<'_>) -> Html {
     let measures = MEASURES.iter().map(|measure| Text(measure.heading));
     let headings = Vec::from_iter([Text("fault"), Text("store")].into_iter().chain(measures));
     html! {
@@ -204,7 +204,7 @@ pub(super) fn costs(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
     }
 }
 
-fn speeds(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
+fn speeds(figures: &Figures<'_>, links: RunLinks<'_>) -> Html {
     let headings = [Text("store"), Number("offered"), Text("throughput"), Text("p50"), Text("p99")];
     let rows = html! {
         @for (column, speed) in figures.columns.iter().zip(&figures.speeds) {
@@ -217,10 +217,11 @@ fn speeds(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
             }
         }
     };
-    html! { @if !rows.0.is_empty() { section #rates { h2 { "Latency at each rate" } (chart::table("data", &headings, &rows)) } } }
+    let has_rows = figures.speeds.iter().any(|speed| !speed.points.is_empty());
+    html! { @if has_rows { section #rates { h2 { "Latency at each rate" } (chart::table("data", &headings, &rows)) } } }
 }
 
-fn method(all: &SideBySide) -> Markup {
+fn method(all: &SideBySide) -> Html {
     let runs = all.columns.iter().flat_map(|column| &column.runs);
     let mut manifests = runs.filter_map(|run| run.conditions.manifest.as_ref());
     let syncs = manifests.clone().filter_map(|manifest| Some(manifest.machine.fsync_p50? as f64));

@@ -2,7 +2,7 @@
 //!
 //! Missing numbers have an explanation.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::cost::FaultCost;
 use record::{
     Check, CheckStatus, Evidence, FaultWindow, HostInfo, Manifest, Nanos, Recovery, Verdict, format,
@@ -23,7 +23,7 @@ const FAULT_ROWS_MAX: usize = 200;
 const FAULTS_OF_KIND_MIN: usize = 3;
 
 /// The result of every check. Those that have passed or were skipped are folded.
-pub(super) fn checks(verdict: &Verdict) -> Markup {
+pub(super) fn checks(verdict: &Verdict) -> Html {
     let folds = [(CheckStatus::Pass, "passed"), (CheckStatus::Skipped, "skipped")];
     let is_open = |check: &&Check| folds.iter().all(|(status, _)| check.status != *status);
     let open: Vec<&Check> = verdict.checks.iter().filter(is_open).collect();
@@ -40,7 +40,7 @@ pub(super) fn checks(verdict: &Verdict) -> Markup {
     }
 }
 
-fn check_table(checks: &[&Check]) -> Markup {
+fn check_table(checks: &[&Check]) -> Html {
     let rows = html! {
         @for check in checks {
             tr {
@@ -56,7 +56,7 @@ fn check_table(checks: &[&Check]) -> Markup {
     chart::table("checks", &[Text("check"), Text("result"), Text("details")], &rows)
 }
 
-fn status(status: CheckStatus) -> Markup {
+fn status(status: CheckStatus) -> Html {
     let (class, icon) = match status {
         CheckStatus::Pass => ("good", "✓"),
         CheckStatus::Violation | CheckStatus::Liveness => ("bad", "✗"),
@@ -67,12 +67,12 @@ fn status(status: CheckStatus) -> Markup {
     badge(class, icon, format::check_status(status))
 }
 
-pub(super) fn badge(class: &str, icon: &str, word: &str) -> Markup {
+pub(super) fn badge(class: &str, icon: &str, word: &str) -> Html {
     html! { span.badge.(class) { span aria-hidden="true" { (icon) } " " (word) } }
 }
 
 /// What each fault has cost; empty for an older run.
-pub(super) fn costs(faults: &[FaultWindow], costs: &[FaultCost], files: RecordFiles) -> Markup {
+pub(super) fn costs(faults: &[FaultWindow], costs: &[FaultCost], files: RecordFiles) -> Html {
     let measures = cost::MEASURES.iter().map(|measure| Number(measure.heading));
     let columns = Vec::from_iter([Number("#"), Text("fault")].into_iter().chain(measures));
     html! {
@@ -92,7 +92,7 @@ pub(super) fn costs(faults: &[FaultWindow], costs: &[FaultCost], files: RecordFi
 }
 
 /// Every fault, with its measured effect and the recovery from it.
-pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
+pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Html {
     let cell = |time: Option<Nanos>| chart::or_dash(time, format::duration);
     html! {
         section id="faults" {
@@ -151,7 +151,7 @@ pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
     }
 }
 
-fn effect(fault: &FaultWindow) -> Markup {
+fn effect(fault: &FaultWindow) -> Html {
     if fault.evidence.is_empty() {
         badge("warning", "?", "not measured")
     } else if view::effective(fault) {
@@ -162,7 +162,7 @@ fn effect(fault: &FaultWindow) -> Markup {
 }
 
 /// What was measured of each fault, folded.
-fn evidence(faults: &[FaultWindow]) -> Markup {
+fn evidence(faults: &[FaultWindow]) -> Html {
     let content = html! {
         @for (n, fault) in faults.iter().enumerate().take(FAULT_ROWS_MAX) {
             h3 id=(format!("evidence-{}", n + 1)) { "#" (n + 1) " " (fault.label) " " (effect(fault)) }
@@ -189,7 +189,7 @@ fn sign(evidence: &Evidence) -> &'static str {
 }
 
 /// Distribution of recovery times for repeated kinds of fault.
-fn distributions(faults: &[FaultWindow]) -> Markup {
+fn distributions(faults: &[FaultWindow]) -> Html {
     let mut kinds: Vec<&str> = faults.iter().map(|f| f.kind.as_str()).collect();
     kinds.sort_unstable();
     kinds.dedup();
@@ -234,7 +234,7 @@ fn distributions(faults: &[FaultWindow]) -> Markup {
 }
 
 /// Each error once, with the operations that had it; `None` if there were none.
-pub(super) fn errors(traffic: &Traffic<'_>, files: RecordFiles) -> Option<Markup> {
+pub(super) fn errors(traffic: &Traffic<'_>, files: RecordFiles) -> Option<Html> {
     let mut rows: Vec<(u64, &str, &str)> = Vec::new();
     for (f, operation) in traffic.operations {
         rows.extend(operation.errors.iter().map(|(text, n)| (*n, f.as_str(), text.as_str())));
@@ -261,7 +261,7 @@ pub(super) fn errors(traffic: &Traffic<'_>, files: RecordFiles) -> Option<Markup
 }
 
 /// The command to repeat the run, and its environment.
-pub(super) fn environment(manifest: &Manifest) -> Markup {
+pub(super) fn environment(manifest: &Manifest) -> Html {
     let m = &manifest.machine;
     let fsync = m.fsync_p50.map(|p50| {
         let p99 = m.fsync_p99.map(|p99| format!(", p99 {}", format::duration(p99))).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Latency against throughput, with a line for each store. Both axes are logarithmic, since stores differ by factors.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Nanos, format};
 
 use super::axis::{LEFT, RIGHT, ValueAxis, WIDTH, px};
@@ -35,7 +35,7 @@ impl Rates {
 }
 
 /// `None` if no store has a latency.
-pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Markup> {
+pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Html> {
     let points = || figures.speeds.iter().flat_map(|speed| &speed.points);
     // A short probe at a low rate has no p99.
     let has_tails = points().any(|point| point.p99.is_some());
@@ -101,7 +101,7 @@ fn line(
     rates: &Rates,
     axis: &ValueAxis,
     links: RunLinks<'_>,
-) -> Markup {
+) -> Html {
     let at = |point: &Point<'_>, latency: &Estimate<'_>| {
         format!("{} {}", px(rates.x(point.throughput.median)), px(axis.y(latency.median)))
     };

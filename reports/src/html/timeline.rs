@@ -1,6 +1,6 @@
 //! The timeline of a run: all charts over its time, with one axis and one zoom.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::statistic::{self, Output, Point};
 use record::statistics::QUANTILE_SCALE;
 use record::{CheckName, Timeline};
@@ -19,7 +19,7 @@ pub(super) fn section(
     files: RecordFiles,
     traffic: Option<&Traffic<'_>>,
     timeline: &Timeline,
-) -> Markup {
+) -> Html {
     let (run, marks) = (judged.run, judged.marks());
     let ends = marks.iter().filter_map(|mark| Some(mark.extent()?.1));
     // A mark at the very end would be cut in half.
@@ -66,7 +66,7 @@ pub(super) fn section(
 }
 
 /// Zoom buttons and the latencies of the visible range, both filled in by the script.
-fn zoom_controls(latencies: Option<&Slices>) -> Markup {
+fn zoom_controls(latencies: Option<&Slices>) -> Html {
     let names = |slices: &Slices| slices.series.iter().map(Series::name).collect::<Vec<_>>().join("|");
     html! {
         div #zoom hidden data-packed=[latencies.map(Slices::packed)] data-series=[latencies.map(names)]

@@ -1,6 +1,6 @@
 //! The top of a page: the headline, one proof, its cause and what the store guarantees. Further findings are folded.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{CheckName, Witness, format};
 
 use super::chart::{self, Column};
@@ -12,7 +12,7 @@ use crate::view::{self, Course, ExplainCommand, Finding, PROOF_COLUMNS, Tone, Ve
 /// Maximum number of folded findings; the table of checks has all.
 const OTHERS_MAX: usize = 20;
 
-pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
+pub(super) fn section(verdict_view: &VerdictView<'_>) -> Html {
     let headline = &verdict_view.headline;
     let leading = verdict_view.leading.as_ref();
     let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some());
@@ -40,7 +40,7 @@ pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
     }
 }
 
-pub(super) fn explain(command: &ExplainCommand) -> Markup {
+pub(super) fn explain(command: &ExplainCommand) -> Html {
     html! { p.muted { "For the meaning of this verdict, and what to do, run " code { (command) } } }
 }
 
@@ -54,7 +54,7 @@ pub(super) fn icon(tone: Tone) -> &'static str {
     }
 }
 
-fn finding(finding: &Finding<'_>) -> Markup {
+fn finding(finding: &Finding<'_>) -> Html {
     html! {
         dl.facts {
             @if let Some((lost, all)) = finding.lost {
@@ -79,13 +79,13 @@ fn finding(finding: &Finding<'_>) -> Markup {
 }
 
 /// The proof of a finding, unless it is one of transactions, which needs a drawing.
-pub(super) fn proof_on_keys(finding: &Finding<'_>) -> Option<Markup> {
+pub(super) fn proof_on_keys(finding: &Finding<'_>) -> Option<Html> {
     let witness = finding.witness.filter(|_| finding.proofs.is_empty())?;
     Some(proof(witness, finding.telling_operation()))
 }
 
 /// The events around the proof, folded.
-pub(super) fn events(course: &Course) -> Markup {
+pub(super) fn events(course: &Course) -> Html {
     let content = html! {
         (chart::table("data events", &[Column::Number("seen at"), Column::Text("kind"), Column::Text("event")], &html! {
             @for step in &course.steps {
@@ -100,7 +100,7 @@ pub(super) fn events(course: &Course) -> Markup {
 }
 
 /// The share of the acknowledged writes that was lost, as a bar. `rest` describes the others.
-fn lost_writes(lost: u64, all: u64, rest: &str) -> Markup {
+fn lost_writes(lost: u64, all: u64, rest: &str) -> Html {
     // A single lost write has to be visible.
     let width = (100.0 * lost as f64 / all.max(1) as f64).clamp(0.5, 100.0);
     html! {
@@ -116,7 +116,7 @@ fn lost_writes(lost: u64, all: u64, rest: &str) -> Markup {
 }
 
 /// Text in which names of settings stand between backticks.
-pub(super) fn with_code(text: &str) -> Markup {
+pub(super) fn with_code(text: &str) -> Html {
     // A store's own text may have a lone backtick.
     if text.matches('`').count() % 2 == 1 {
         return html! { (text) };
@@ -125,7 +125,7 @@ pub(super) fn with_code(text: &str) -> Markup {
 }
 
 /// The sentence, and the operations as a table.
-fn proof(witness: &Witness, telling: Option<&Operation>) -> Markup {
+fn proof(witness: &Witness, telling: Option<&Operation>) -> Html {
     let order = |(invoke, _): &Operation| (invoke.time, invoke.process);
     let telling_row =
         telling.map(|telling| witness.operations.iter().filter(|one| order(one) < order(telling)).count());

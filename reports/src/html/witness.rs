@@ -2,7 +2,7 @@
 //!
 //! An operation without a known end is drawn open-ended.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Event, EventKind, FaultWindow, Nanos, Witness, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
@@ -31,7 +31,7 @@ pub(super) fn witness(
     number: usize,
     faults: &[FaultWindow],
     files: RecordFiles,
-) -> Markup {
+) -> Html {
     let mut own: Vec<&Operation> = witness.operations.iter().collect();
     own.sort_by_key(|(invoke, _)| (invoke.time, invoke.process));
     let hidden = own.len().saturating_sub(OPERATIONS_MAX);
@@ -68,7 +68,7 @@ fn drawing(
     others: &[Operation],
     number: usize,
     faults: &[FaultWindow],
-) -> Markup {
+) -> Html {
     let time = time_axis(own);
     let mut rows: Vec<(&Operation, bool)> = own.iter().map(|operation| (*operation, true)).collect();
     rows.extend(others.iter().map(|operation| (operation, false)));
@@ -122,7 +122,7 @@ fn time_axis(operations: &[&Operation]) -> TimeAxis {
     TimeAxis::new(start.saturating_sub(margin), end.saturating_add(margin))
 }
 
-fn bar(key: &str, invoke: &Event, end: Option<&Event>, time: &TimeAxis, top: f64) -> Markup {
+fn bar(key: &str, invoke: &Event, end: Option<&Event>, time: &TimeAxis, top: f64) -> Html {
     let (class, to) = match end {
         Some(e) if e.kind == EventKind::Ok => ("op-ok", e.time),
         Some(e) if e.kind == EventKind::Fail => ("op-fail", e.time),
@@ -165,7 +165,7 @@ fn truncated(text: &str, room: f64) -> String {
     text.chars().take(fits - 1).chain(['…']).collect()
 }
 
-fn table(operations: &[&Operation]) -> Markup {
+fn table(operations: &[&Operation]) -> Html {
     let exact_time = |time: Nanos| format!("{}.{:09} s", time / 1_000_000_000, time % 1_000_000_000);
     html! {
         (chart::table("data", &[

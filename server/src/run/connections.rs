@@ -164,7 +164,7 @@ mod tests {
             taken.push(incoming.next().await.unwrap().unwrap());
         }
         let mut third = TcpStream::connect(address).await.unwrap();
-        let refused = async { third.read(&mut [0; 1]).await.map_or(0, |bytes| bytes) };
+        let refused = async { third.read(&mut [0; 1]).await.unwrap_or(0) };
         tokio::select! {
             _ = incoming.next() => panic!("the limit is reached"),
             bytes = refused => assert_eq!(bytes, 0),

@@ -216,11 +216,15 @@ impl Files {
         let expiry = validity::expiry(&chain, &authorities);
         roots.add_parsable_certificates(authorities);
         let roots = Arc::new(roots);
-        let clients = WebPkiClientVerifier::builder(Arc::clone(&roots));
+        #[expect(deprecated, reason = "the provider with post-quantum algorithms takes minutes to build")]
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let clients =
             if self.client_auth { clients.build() } else { clients.allow_unauthenticated().build() };
         let clients = clients.map_err(|why| format!("{} makes no TLS: {why}", self.ca.display()))?;
-        let server = ServerConfig::builder().with_client_cert_verifier(Arc::clone(&clients));
+        let server = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let server =
+            server.expect("ring has TLS 1.2 and 1.3").with_client_cert_verifier(Arc::clone(&clients));
         let server = server.with_single_cert(chain.clone(), key).map_err(|why| {
             let (cert, key) = (self.cert.display(), self.key.display());
             match why {

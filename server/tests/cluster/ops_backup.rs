@@ -116,7 +116,7 @@ async fn a_backup_under_load_while_the_leader_dies_becomes_a_cluster_with_all_th
     let acknowledged = Arc::new(AtomicU64::new(0));
     let (mut cluster_client, count) = (cluster.cluster_client(), Arc::clone(&acknowledged));
     let load = tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..=u64::MAX {
             cluster_client.put(&format!("load{number}"), &number.to_string()).await;
             count.store(number + 1, SeqCst);
         }

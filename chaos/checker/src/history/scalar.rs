@@ -121,8 +121,8 @@ pub(super) fn is_sequence(marked: &str) -> bool {
 
 /// Marks a map, from its marked keys and values in turn. Their order does not count.
 pub(super) fn map(entries: &[Cow<'_, str>]) -> String {
-    let entry = |entry: &[Cow<'_, str>]| format!("{} {}", spelling(&entry[0]), spelling(&entry[1]));
-    let mut entries: Vec<String> = entries.chunks_exact(2).map(entry).collect();
+    let entry = |[key, value]: &[Cow<'_, str>; 2]| format!("{} {}", spelling(key), spelling(value));
+    let mut entries: Vec<String> = entries.as_chunks().0.iter().map(entry).collect();
     entries.sort_unstable();
     literal(&format!("{{{}}}", entries.join(", ")))
 }

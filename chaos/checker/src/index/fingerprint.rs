@@ -27,7 +27,7 @@ impl Fingerprint {
                 text.len() as u8
             }
             _ => {
-                for (half, salt) in packed.chunks_exact_mut(8).zip(0..) {
+                for (half, salt) in packed.as_chunks_mut::<8>().0.iter_mut().zip(0..) {
                     let mut hasher = DefaultHasher::new();
                     hasher.write_u8(salt);
                     hasher.write(text.as_bytes());

@@ -103,7 +103,7 @@ impl Descendants {
 /// The length of the common prefix. Compares block by block, since results are long.
 fn common<T: Eq>(a: &[T], b: &[T]) -> usize {
     const BLOCK: usize = 64;
-    let blocks = a.chunks_exact(BLOCK).zip(b.chunks_exact(BLOCK));
+    let blocks = a.as_chunks::<BLOCK>().0.iter().zip(b.as_chunks::<BLOCK>().0);
     let same = blocks.take_while(|(a, b)| a == b).count() * BLOCK;
     same + a[same..].iter().zip(&b[same..]).take_while(|(a, b)| a == b).count()
 }

@@ -1,6 +1,11 @@
 """Carries the messages of a Maelstrom node over TCP. The name of a client ends with the number of its node."""
-import asyncio, contextlib, json, shlex, sys  # noqa: E401
+import asyncio
+import contextlib
+import json
+import shlex
+import sys
 from subprocess import PIPE
+
 
 async def main(me: str, ports: dict[str, int], directory: str, command: str) -> None:
     node = await asyncio.create_subprocess_exec(*shlex.split(command), cwd=directory, stdin=PIPE, stdout=PIPE, limit=1 << 30)

@@ -1,5 +1,9 @@
-import hashlib, json, random, socket  # noqa: E401
+import hashlib
+import json
+import random
+import socket
 from typing import Any
+
 from whitewater import Fail, Node, serve
 
 texts: dict[int, str] = {}

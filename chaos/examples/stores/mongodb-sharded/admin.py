@@ -1,7 +1,9 @@
 """`initiate NAME MEMBERS` forms a replica set, and `add-shard NAME MEMBERS ROUTERS` also makes it a shard. Both may be repeated."""
 import sys
 from typing import Any
+
 from pymongo import MongoClient
+
 
 def admin(addresses: str) -> Any:
     client: MongoClient[Any] = MongoClient(addresses.split(",")[0], directConnection=True)

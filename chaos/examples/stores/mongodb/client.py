@@ -1,6 +1,8 @@
 from typing import Any
+
 from pymongo import MongoClient, errors
 from whitewater import Fail, Node, serve
+
 
 class Client:
     def __init__(self, node: Node) -> None:

@@ -1,4 +1,5 @@
 from typing import Any
+
 import tarantool
 from whitewater import Fail, Node, serve
 

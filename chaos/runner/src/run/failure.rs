@@ -56,7 +56,7 @@ pub(crate) enum Failure {
         "cannot measure the failover time T: {0}; write it into the scenario, for example `failover_time: 1s`"
     )]
     FailoverTime(String),
-    #[error("{0}\nnothing was done to the cluster")]
+    #[error("{0}\nno load was sent, and no fault was injected")]
     Untouched(String),
     #[error(transparent)]
     Panicked(#[from] Panic),

@@ -47,7 +47,7 @@ impl ClientKind {
                 files: &[
                     ("client.go", include_str!("templates/client.go")),
                     ("whitewater.go", include_str!("../../../examples/clients/whitewater.go")),
-                    ("go.mod", "module client\n\ngo 1.18\n"),
+                    ("go.mod", "module client\n\ngo 1.27\n"),
                 ],
                 command: "['{here}/DIRECTORY/client']",
                 build: Some("(cd DIRECTORY && go build)"),

@@ -73,12 +73,7 @@ impl Verifier {
     }
 
     fn new(verify: Verify, trusted: Trusted, is_own: bool) -> Verifier {
-        Verifier {
-            verify,
-            trusted,
-            is_own,
-            algorithms: crypto::ring::default_provider().signature_verification_algorithms,
-        }
+        Verifier { verify, trusted, is_own, algorithms: super::provider().signature_verification_algorithms }
     }
 
     fn check_name(

@@ -90,7 +90,7 @@ impl Security {
         } else {
             Verifier::with_certificates(certificates(ca)?, verify)?
         };
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(super::provider());
         let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()?
             .dangerous()

@@ -68,8 +68,6 @@ fn parse_file<T: DeserializeOwned>(text: &str) -> Result<T, Box<YamlError>> {
 fn parse_as<T: DeserializeOwned>(text: &str) -> Result<T, Box<YamlError>> {
     let options = serde_saphyr::options! {
         with_snippet: false,
-        // Otherwise, the parser refuses more than 32 comments in a row.
-        emit_comments: false,
         // One anchor may have hundreds of aliases. The limits on values and their depth still bound what they expand to.
         budget: serde_saphyr::budget! { enforce_alias_anchor_ratio: false },
     };

@@ -259,19 +259,21 @@ impl Value {
         let mut open: Vec<Open> = Vec::new();
         let mut events = Parser::new_from_str(text)
             .map_while(Result::ok)
-            .filter(|(event, _)| !matches!(event, Event::Comment(..)))
+            .filter(|(event, _)| !matches!(event, Event::Anchor { .. }))
             .map(|(event, span)| (event, (span.start.line(), span.start.col() + 1)))
             .peekable();
         while let Some((event, start)) = events.next() {
             let found = match event {
-                Event::Scalar(text, ScalarStyle::Plain, ..) if ["", "~", "null"].contains(&&*text) => {
+                Event::Scalar { value: text, style: ScalarStyle::Plain { .. }, .. }
+                    if ["", "~", "null"].contains(&&*text) =>
+                {
                     Found::Nothing
                 }
-                Event::Scalar(text, ..) => Found::Text(text.into_owned()),
-                Event::SequenceStart(..) => Found::List,
-                Event::MappingStart(..) => Found::Pairs,
-                Event::Alias(_) => Found::Alias,
-                Event::SequenceEnd | Event::MappingEnd => {
+                Event::Scalar { value, .. } => Found::Text(value.into_owned()),
+                Event::SequenceStart { .. } => Found::List,
+                Event::MappingStart { .. } => Found::Pairs,
+                Event::Alias { .. } => Found::Alias,
+                Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                     open.pop();
                     end_value(&mut open);
                     continue;

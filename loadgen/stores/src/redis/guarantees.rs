@@ -117,7 +117,13 @@ fn snapshot_age(settings: &Settings) -> Option<Duration> {
     const SAVING: Duration = Duration::from_secs(2);
     let numbers = unquoted(settings.get("save")?).split_whitespace().map(|number| number.parse().ok());
     let numbers: Vec<u64> = numbers.collect::<Option<_>>()?;
-    let seconds = numbers.chunks_exact(2).filter(|rule| rule[1] <= 1).map(|rule| rule[0]).min()?;
+    let seconds = numbers
+        .as_chunks()
+        .0
+        .iter()
+        .filter(|[_, changes]| *changes <= 1)
+        .map(|[seconds, _]| *seconds)
+        .min()?;
     Some(Duration::from_secs(seconds.min(u32::MAX.into())) + SAVING)
 }
 

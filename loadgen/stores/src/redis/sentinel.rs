@@ -60,6 +60,5 @@ pub(super) fn fields(value: Value<'_>) -> HashMap<String, String> {
         return HashMap::new();
     };
     let texts: Vec<String> = values.into_iter().filter_map(text).collect();
-    let pairs = texts.chunks_exact(2);
-    pairs.map(|pair| (pair[0].clone(), pair[1].clone())).collect()
+    texts.as_chunks().0.iter().map(|[name, value]| (name.clone(), value.clone())).collect()
 }

@@ -6,7 +6,6 @@ use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, verify_server_name};
-use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::CertifiedKey;
@@ -34,7 +33,7 @@ impl ShownCertificate {
 
     /// Begins a handshake, and breaks it off as soon as the certificate is there. An error if the server does not speak TLS.
     pub async fn of(address: &str) -> Result<ShownCertificate, String> {
-        let provider = ring::default_provider();
+        let provider = hosts::security::provider();
         let recorder = Arc::new(CertificateRecorder {
             seen: OnceLock::new(),
             was_asked: AtomicBool::new(false),
@@ -168,7 +167,7 @@ mod tests {
     async fn serve(clients: usize, is_mutual: bool, server: &mut JoinSet<()>) -> (String, Security) {
         let issued = rcgen::generate_simple_self_signed(["db1".to_owned()]).unwrap();
         let key = PrivateKeyDer::try_from(issued.signing_key.serialize_der()).unwrap();
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(hosts::security::provider());
         let config = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .unwrap();

@@ -3,7 +3,7 @@
 //! Arrows run down the right side. The one that closes a cycle goes round the bottom and up the left side. The drawing is narrow enough
 //! for a phone.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::EventKind;
 use record::transaction::{Edge, EdgeKind, Proof, ProofTransaction};
 
@@ -48,7 +48,7 @@ impl Card<'_> {
     }
 }
 
-pub(super) fn drawing(proof: &Proof) -> Markup {
+pub(super) fn drawing(proof: &Proof) -> Html {
     let mut cards: Vec<Card<'_>> = Vec::new();
     let gap = if proof.edges.is_empty() { 2.0 * PADDING } else { GAP };
     for transaction in proof.transactions.iter().take(TRANSACTIONS_MAX) {
@@ -71,7 +71,7 @@ pub(super) fn drawing(proof: &Proof) -> Markup {
     }
 }
 
-fn card(number: usize, card: &Card<'_>) -> Markup {
+fn card(number: usize, card: &Card<'_>) -> Html {
     let (top, transaction) = (card.top, card.transaction);
     let tone = match transaction.outcome {
         EventKind::Ok => "good",
@@ -107,7 +107,7 @@ fn shortened(text: &str) -> String {
     beginning(text, STEP_CHARS_MAX / 2).chars().chain(end).collect()
 }
 
-fn arrow(number: usize, edge: &Edge, cards: &[Card<'_>]) -> Markup {
+fn arrow(number: usize, edge: &Edge, cards: &[Card<'_>]) -> Html {
     let (from, to) = (&cards[edge.from], &cards[edge.to]);
     // An arrow may arrive at the step from which the next one leaves, and two in a row may pass the same steps.
     let start = from.anchor(edge.steps.map(|steps| steps.0)) + 4.0;

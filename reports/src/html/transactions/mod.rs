@@ -3,7 +3,7 @@
 mod cards;
 mod times;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::transaction::{Edge, EdgeKind, Isolation, Proof};
 use record::{Anomaly, EventKind, FaultWindow, format};
 
@@ -20,7 +20,7 @@ pub(super) fn section(
     faults: &[FaultWindow],
     files: RecordFiles,
     anchor: Option<&str>,
-) -> Markup {
+) -> Html {
     let proved = anomalies.iter().filter_map(|anomaly| Some((anomaly, anomaly.proofs.split_first()?)));
     let proved: Vec<_> = proved.collect();
     html! {
@@ -41,7 +41,7 @@ pub(super) fn section(
     }
 }
 
-fn proof(proof: &Proof, faults: &[FaultWindow], files: RecordFiles) -> Markup {
+fn proof(proof: &Proof, faults: &[FaultWindow], files: RecordFiles) -> Html {
     let omitted = proof.transactions.len().saturating_sub(TRANSACTIONS_MAX);
     html! {
         p.meaning { (proof.explanation()) }
@@ -59,7 +59,7 @@ fn proof(proof: &Proof, faults: &[FaultWindow], files: RecordFiles) -> Markup {
 }
 
 /// A numbered clause for each edge, and what follows from them.
-fn argument(proof: &Proof) -> Markup {
+fn argument(proof: &Proof) -> Html {
     let is_order = proof.phenomenon.is_cycle();
     let shown = proof.transactions.iter().enumerate().take(TRANSACTIONS_MAX);
     let unknown = shown.filter(|(_, transaction)| transaction.outcome == EventKind::Info);
@@ -91,7 +91,7 @@ fn sentence(clause: &str) -> String {
     first.into_iter().chain(characters).chain(['.']).collect()
 }
 
-fn facts(proof: &Proof) -> Markup {
+fn facts(proof: &Proof) -> Html {
     let model = |model: Isolation| html! { code { (model) } ": " (model.demand()) };
     let noun = if proof.phenomenon.is_cycle() { "group" } else { "transaction" };
     html! {
@@ -109,7 +109,7 @@ fn facts(proof: &Proof) -> Markup {
     }
 }
 
-fn table(proof: &Proof) -> Markup {
+fn table(proof: &Proof) -> Html {
     let is_time = |column: usize| (2..=3).contains(&column);
     let column = |(n, title)| {
         if is_time(n) { Column::Number(title) } else { Column::Text(title) }

@@ -1,6 +1,6 @@
 //! The transactions of a proof as bars on a time axis, with the faults of that time.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::transaction::{Proof, ProofTransaction};
 use record::{EventKind, FaultWindow, Nanos};
 
@@ -17,7 +17,7 @@ const RIGHT: f64 = WIDTH - 8.0;
 /// Maximum number of faults that are drawn and named.
 const FAULTS_MAX: usize = 8;
 
-pub(super) fn figure(proof: &Proof, faults: &[FaultWindow]) -> Markup {
+pub(super) fn figure(proof: &Proof, faults: &[FaultWindow]) -> Html {
     let transactions = &proof.transactions[..proof.transactions.len().min(TRANSACTIONS_MAX)];
     let times = transactions.iter().flat_map(|one| [one.start, one.end]).flatten();
     let Some((first, last)) = times.clone().min().zip(times.max()) else {
@@ -71,14 +71,14 @@ fn x(time: &TimeAxis, at: Nanos) -> f64 {
     LEFT + (time.x(at) - axis::LEFT) / (axis::RIGHT - axis::LEFT) * (RIGHT - LEFT)
 }
 
-fn bar(class: &str, time: &TimeAxis, span: (Nanos, Nanos), top: f64, height: f64) -> Markup {
+fn bar(class: &str, time: &TimeAxis, span: (Nanos, Nanos), top: f64, height: f64) -> Html {
     const WIDTH_MIN: f64 = 3.0;
     let (left, right) = (x(time, span.0), x(time, span.1));
     html! { rect.(class) x=(px(left)) y=(px(top)) width=(px((right - left).max(WIDTH_MIN))) height=(px(height)) {} }
 }
 
 /// Grid lines, with as many labels as fit.
-fn grid(time: &TimeAxis, has_clock: bool, bottom: f64) -> Markup {
+fn grid(time: &TimeAxis, has_clock: bool, bottom: f64) -> Html {
     let ticks = time.ticks().into_iter();
     let ticks = ticks.map(|(at, label)| (x(time, at), if has_clock { label } else { at.to_string() }));
     let mut free_from = 0.0;

@@ -70,7 +70,7 @@ impl Story {
 
     /// Another key is written at this time, and the final read finds it or not.
     fn other_key(mut self, at: u64, survives: bool) -> Story {
-        let other = Story::default().write(at, "x").in_the_end(Some("x").filter(|_| survives));
+        let other = Story::default().write(at, "x").in_the_end(survives.then_some("x"));
         self.events.extend(other.events.into_iter().map(|event| Event {
             key: format!("other-{at}"),
             process: event.process + at * 1000,

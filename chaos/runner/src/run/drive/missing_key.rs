@@ -33,7 +33,7 @@ impl Driver<'_> {
                 );
                 (self.run.on_event)(RunEvent::Host { what });
                 self.ended_for.send_replace(Some(missing));
-                return std::future::pending().await;
+                std::future::pending::<()>().await;
             }
         }
     }

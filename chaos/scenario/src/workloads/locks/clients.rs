@@ -119,7 +119,7 @@ struct Client {
 
 impl Client {
     async fn compete(mut self, locks: Locks, mut rng: ChaCha8Rng) {
-        for attempt in 1_u64.. {
+        for attempt in 1..=u64::MAX {
             sleep(Duration::from_millis(rng.random_range(PAUSE_MS))).await;
             self.make_due_requests().await;
             self.nodes.roam(ROAMING, &mut rng);

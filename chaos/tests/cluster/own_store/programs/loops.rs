@@ -19,7 +19,7 @@ async fn the_loop_in_python_conforms() {
 }
 
 #[tokio::test]
-#[ignore = "needs Go (Debian: golang-go)"]
+#[ignore = "needs Go 1.27"]
 async fn the_loop_in_go_conforms() {
     let bench = Bench::new(&["client.go", "whitewater.go"], "[./client]");
     build(&bench, "go", &["vet", "client.go", "whitewater.go"]);
@@ -29,7 +29,7 @@ async fn the_loop_in_go_conforms() {
 }
 
 #[tokio::test]
-#[ignore = "needs Java (Debian: default-jdk-headless)"]
+#[ignore = "needs Java 25"]
 async fn the_loop_in_java_conforms() {
     let bench = Bench::new(&["Client.java", "Whitewater.java"], "[java, -cp, ., Client]");
     build(&bench, "javac", &["-Xlint", "-Werror", "Client.java", "Whitewater.java"]);
@@ -38,7 +38,7 @@ async fn the_loop_in_java_conforms() {
 }
 
 #[test]
-#[ignore = "needs Go and Java (Debian: golang-go, default-jdk-headless)"]
+#[ignore = "needs Go 1.27 and Java 25"]
 fn the_clients_that_chaos_new_writes_compile() {
     for (language, build) in [("go", "go vet && go build"), ("java", "javac -Xlint -Werror *.java")] {
         let scratch = Scratch::new();

@@ -141,7 +141,7 @@ impl Journal {
 
     /// A file outside of the data directory is written.
     pub(super) fn write_outside(&mut self, target: &Target, is_synchronous: bool) {
-        let at = Some(self.next()).filter(|_| !is_synchronous);
+        let at = (!is_synchronous).then_some(self.next());
         self.unseen.add_outside("writes to", &target.name, inode(&target.about), at);
     }
 

@@ -468,7 +468,7 @@ impl Session {
         match answer.reply {
             StampReply::Done(index) => {
                 // As in the load: the delete of an absent key may be no change.
-                event.index = Some(index).filter(|_| answer.existed != Some(false));
+                event.index = (answer.existed != Some(false)).then_some(index);
                 self.known_value = Some(stamped.write.new_value());
             }
             StampReply::Mismatch(index) => {

@@ -115,7 +115,7 @@ fn issue(here: &Path, number: usize, description: &str) -> String {
 
 #[test]
 fn a_chain_is_judged_as_openssl_judges_it() {
-    let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms.all;
+    let algorithms = crate::security::provider().signature_verification_algorithms.all;
     let read =
         |text: &str| Vec::from_iter(CertificateDer::pem_slice_iter(text.as_bytes()).map(Result::unwrap));
     let mut wrong = Vec::new();

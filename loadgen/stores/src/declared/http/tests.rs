@@ -56,7 +56,7 @@ impl Server {
         let requests = Arc::clone(&server.requests);
         let mut responses: Vec<String> = responses.iter().rev().map(|text| (*text).to_owned()).collect();
         tokio::spawn(async move {
-            for socket in 0.. {
+            for socket in 0..=usize::MAX {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 let mut request = Vec::new();
                 while stream.read_buf(&mut request).await.is_ok_and(|bytes| bytes > 0) {

@@ -152,7 +152,7 @@ fn shard_line(range: &Value<'_>, asked: &str) -> Option<String> {
 /// The answer to `HELLO`, in the format of `INFO`.
 fn from_hello(fields: &[Value<'_>], address: &str) -> String {
     let of = |name: &str| {
-        let pair = fields.chunks_exact(2).find(|pair| text(&pair[0]) == name);
+        let pair = fields.as_chunks().0.iter().find(|[field, _]| text(field) == name);
         pair.map(|pair| text(&pair[1])).unwrap_or_default()
     };
     let [server, version, mode, role] = ["server", "version", "mode", "role"].map(of);
