@@ -127,7 +127,8 @@ pub(super) trait Read {
 
 impl Read for Value {
     fn read<T: DeserializeOwned>(&self) -> Result<T, String> {
-        T::deserialize(self)
+        // A fault is a map with one entry, where the library expects a tag.
+        serde_yaml::with::singleton_map_recursive::deserialize(self)
             .map_err(|error| format!("{error} in {}", serde_json::to_string(self).unwrap_or_default()))
     }
 }
