@@ -180,7 +180,7 @@ fn saved_variants(text: &str) -> [(&'static str, Vec<u8>); 7] {
     [
         ("a byte order mark", format!("\u{feff}{text}").into_bytes()),
         ("PowerShell's `>`", utf16(&format!("\u{feff}{windows}"), u16::to_le_bytes)),
-        ("UTF-16 without a mark", utf16(text, u16::to_be_bytes)),
+        ("UTF-16 BE", utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
         ("Windows line ends", windows.into_bytes()),
         ("old Mac line ends", text.replace('\n', "\r").into_bytes()),
         ("no last line end", text.trim_end().as_bytes().to_vec()),

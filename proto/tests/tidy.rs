@@ -341,9 +341,9 @@ fn crates(options: &[&str]) -> BTreeSet<String> {
 
 /// It is the one library for strangers, who build all that it needs.
 #[test]
-fn the_checker_builds_at_most_26_crates() {
+fn the_checker_builds_at_most_33_crates() {
     let crates = crates(&["--package=checker", "--edges=normal,build"]);
-    assert!((2..=26).contains(&crates.len()), "{} crates: {crates:?}", crates.len());
+    assert!((2..=33).contains(&crates.len()), "{} crates: {crates:?}", crates.len());
 }
 
 /// A crate that gets further features from the tests is compiled again, and with it everything above it.

@@ -19,14 +19,13 @@ const FILES: [(&str, &str); 6] = [
 /// A name, and how text is saved.
 type Variant = (&'static str, fn(&str) -> Vec<u8>);
 
-const ENCODINGS: [Variant; 7] = [
+const ENCODINGS: [Variant; 6] = [
     ("a byte order mark", |text| format!("\u{feff}{text}").into_bytes()),
     ("Windows line ends", |text| text.replace('\n', "\r\n").into_bytes()),
     ("old Mac line ends", |text| text.replace('\n', "\r").into_bytes()),
     ("mixed line ends", mixed),
     ("PowerShell's `>`", |text| utf16(&format!("\u{feff}{}", text.replace('\n', "\r\n")), u16::to_le_bytes)),
     ("UTF-16 BE with a mark", |text| utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
-    ("UTF-16 LE without a mark", |text| utf16(text, u16::to_le_bytes)),
 ];
 
 const SPELLINGS: [Variant; 2] = [
@@ -85,6 +84,16 @@ fn every_variant_has_the_events_of_the_clean_file() {
                 let found = read(&save(text.trim_end()));
                 assert_eq!(found.as_ref(), Ok(&clean), "{name} with {variant}, without its last line end");
             }
+        }
+    }
+}
+
+#[test]
+fn utf_16_without_a_mark_is_refused_by_name() {
+    for (name, text) in FILES {
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let error = read(&utf16(text, order)).unwrap_err();
+            assert!(error.contains("UTF-16 with a byte order mark"), "{name}: {error}");
         }
     }
 }

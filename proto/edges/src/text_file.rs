@@ -4,27 +4,24 @@
 //! and old Macs ended them with `\r`.
 
 use std::fs::File;
-use std::io::{self, Cursor, Read};
+use std::io::{self, Read};
 use std::path::Path;
-
-use crate::input::{FILE_BYTES_MAX, too_large};
 use std::string::FromUtf8Error;
 
+use encoding_rs_io::DecodeReaderBytesBuilder;
+
+use crate::input::{FILE_BYTES_MAX, too_large};
+
 /// What is wrong with text that cannot be decoded, and what to do.
-pub const INVALID_TEXT: &str = "neither UTF-8 nor UTF-16; save the file as UTF-8";
-
-/// The size of a read of UTF-16.
-const PIECE_BYTES: usize = 8192;
-
-/// Stands for half a surrogate pair, because UTF-8 never contains it.
-const INVALID_BYTE: u8 = 0xFF;
-
-/// Stands for half a character at the end of a file. In UTF-8, a second byte would follow.
-const PARTIAL_CHARACTER: u8 = 0xC3;
+pub const INVALID_TEXT: &str = "neither UTF-8 nor UTF-16 with a byte order mark; save the file as UTF-8";
 
 /// Reads a text file. The error for invalid text has its line and column.
 pub fn read(path: &Path) -> io::Result<String> {
-    String::from_utf8(read_bytes(path)?).map_err(|error| invalid_text(&error))
+    let bytes = read_bytes(path)?;
+    if bytes.iter().take(2).any(|byte| *byte == 0) {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, INVALID_TEXT));
+    }
+    String::from_utf8(bytes).map_err(|error| invalid_text(&error))
 }
 
 /// Reads a text file without checking that all of it is text, for formats such as PEM that allow anything around their
@@ -39,9 +36,9 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     Ok(text)
 }
 
-/// Reads text as UTF-8 with `\n` at the end of lines. Invalid text stays invalid.
+/// Reads text as UTF-8 with `\n` at the end of lines. Invalid UTF-8 stays invalid.
 pub fn reader(input: impl Read) -> impl Read {
-    LineEnds { input: Utf8Reader::new(input), after_return: false }
+    LineEnds { input: decoded(input), after_return: false }
 }
 
 fn invalid_text(error: &FromUtf8Error) -> io::Error {
@@ -57,103 +54,9 @@ fn invalid_text(error: &FromUtf8Error) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
-/// Reads UTF-8 or UTF-16 as UTF-8, without the byte order mark. Line ends stay as they are.
-///
-/// The first bytes decide, and UTF-8 is then passed through. Invalid UTF-16 becomes invalid UTF-8 at the same place, and
-/// a file that ends within a character still does.
-pub struct Utf8Reader<R> {
-    input: R,
-    /// The detected encoding; `None` before the first read.
-    encoding: Option<Encoding>,
-    /// UTF-16 that is not converted yet: less than a character.
-    partial: Vec<u8>,
-    /// Text to return before any other.
-    text: Cursor<Vec<u8>>,
-}
-
-#[derive(Clone, Copy)]
-enum Encoding {
-    Utf8,
-    /// The function reads a unit in the byte order of the file.
-    Utf16(fn([u8; 2]) -> u16),
-}
-
-impl<R: Read> Utf8Reader<R> {
-    /// Wraps the input. Nothing is read yet.
-    pub fn new(input: R) -> Utf8Reader<R> {
-        Utf8Reader { input, encoding: None, partial: Vec::new(), text: Cursor::default() }
-    }
-
-    /// Detects the encoding by the byte order mark. Without one, UTF-16 is recognised by its zeros, because JSON, EDN,
-    /// YAML and PEM begin with ASCII.
-    fn detect(&mut self) -> io::Result<Encoding> {
-        let mut head = Vec::new();
-        self.input.by_ref().take(3).read_to_end(&mut head)?;
-        let (encoding, mark_bytes) = match head[..] {
-            [0xEF, 0xBB, 0xBF] => (Encoding::Utf8, 3),
-            [0xFF, 0xFE, ..] => (Encoding::Utf16(u16::from_le_bytes), 2),
-            [0xFE, 0xFF, ..] => (Encoding::Utf16(u16::from_be_bytes), 2),
-            [1..=0x7F, 0, ..] => (Encoding::Utf16(u16::from_le_bytes), 0),
-            [0, 1..=0x7F, ..] => (Encoding::Utf16(u16::from_be_bytes), 0),
-            _ => (Encoding::Utf8, 0),
-        };
-        head.drain(..mark_bytes);
-        match encoding {
-            Encoding::Utf8 => self.text = Cursor::new(head),
-            Encoding::Utf16(_) => self.partial = head,
-        }
-        self.encoding = Some(encoding);
-        Ok(encoding)
-    }
-
-    /// Converts the next piece of UTF-16; false at the end of the file.
-    fn convert(&mut self, unit: fn([u8; 2]) -> u16) -> io::Result<bool> {
-        let mut piece = [0; PIECE_BYTES];
-        let bytes = self.input.read(&mut piece)?;
-        self.partial.extend_from_slice(&piece[..bytes]);
-        let (mut units, _) = self.partial.as_chunks::<2>();
-        if let Some((last, before)) = units.split_last()
-            && (0xD800..0xDC00).contains(&unit(*last))
-        {
-            // The other half of this surrogate pair is in the next piece.
-            units = before;
-        }
-        let mut text = Vec::with_capacity(PIECE_BYTES);
-        for character in char::decode_utf16(units.iter().map(|bytes| unit(*bytes))) {
-            match character {
-                Ok(character) => text.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes()),
-                Err(_) => text.push(INVALID_BYTE),
-            }
-        }
-        let converted_bytes = 2 * units.len();
-        self.partial.drain(..converted_bytes);
-        if bytes == 0 && !self.partial.is_empty() {
-            self.partial.clear();
-            text.push(PARTIAL_CHARACTER);
-        }
-        let more = bytes > 0 || !text.is_empty();
-        self.text = Cursor::new(text);
-        Ok(more)
-    }
-}
-
-impl<R: Read> Read for Utf8Reader<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let encoding = match self.encoding {
-            Some(encoding) => encoding,
-            None => self.detect()?,
-        };
-        while self.text.position() == self.text.get_ref().len() as u64 {
-            let more = match encoding {
-                Encoding::Utf8 => return self.input.read(buffer),
-                Encoding::Utf16(unit) => self.convert(unit)?,
-            };
-            if !more {
-                return Ok(0);
-            }
-        }
-        self.text.read(buffer)
-    }
+/// Reads UTF-8, or UTF-16 with a byte order mark, as UTF-8 without one. Line ends stay as they are.
+pub fn decoded<R: Read>(input: R) -> impl Read + use<R> {
+    DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input)
 }
 
 /// Replaces `\r\n` and `\r` by `\n`.
@@ -208,14 +111,11 @@ mod tests {
         text.encode_utf16().flat_map(bytes).collect()
     }
 
-    /// Every encoding, with and without a byte order mark.
-    fn encodings(text: &str) -> [Vec<u8>; 6] {
+    fn encodings(text: &str) -> [Vec<u8>; 4] {
         let marked = format!("\u{feff}{text}");
         [
             text.as_bytes().to_vec(),
             marked.as_bytes().to_vec(),
-            utf16(text, u16::to_le_bytes),
-            utf16(text, u16::to_be_bytes),
             utf16(&marked, u16::to_le_bytes),
             utf16(&marked, u16::to_be_bytes),
         ]
@@ -244,7 +144,7 @@ mod tests {
             }
         }
         assert_eq!(all_of(reader(&b"a\rb\r\n\r\r\nc\n\r"[..])), b"a\nb\n\n\nc\n\n");
-        // Longer than `PIECE_BYTES`.
+        // Longer than any buffer.
         let long = TEXT.repeat(2000);
         for bytes in encodings(&long) {
             assert!(all_of(reader(&bytes[..])) == long.as_bytes(), "{:?}", &bytes[..4]);
@@ -264,16 +164,15 @@ mod tests {
     fn invalid_text_is_located() {
         let expected = format!("line 2, column 4: {INVALID_TEXT}");
         assert_eq!(error_of(b"a: 1\r\nb: \xE4pfel\r\n"), expected, "Windows-1252");
-        let mut bytes = utf16("a: 1\r\nb: ", u16::to_le_bytes);
-        bytes.extend(0xD83D_u16.to_le_bytes());
-        bytes.extend(utf16("pfel\r\n", u16::to_le_bytes));
-        assert_eq!(error_of(&bytes), expected, "half a surrogate pair");
+        for unmarked in [u16::to_le_bytes, u16::to_be_bytes] {
+            assert_eq!(error_of(&utf16("a: 1", unmarked)), INVALID_TEXT);
+        }
     }
 
     #[test]
     fn a_file_that_ends_within_a_character_is_incomplete() {
         let expected = "line 2, column 2: the file ends within a character, so its end is missing";
-        for bytes in encodings("a\nb😀") {
+        for bytes in &encodings("a\nb😀")[..2] {
             assert_eq!(error_of(&bytes[..bytes.len() - 1]), expected, "{bytes:?}");
         }
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use record::text_file::Utf8Reader;
+use record::text_file::decoded;
 
 use super::zstd::ZstdDecoder;
 
@@ -24,7 +24,7 @@ const _: () = assert!(LIST_BYTES_MAX + CHUNK_BYTES < u32::MAX as usize);
 
 /// The input of one history.
 pub(super) struct Input {
-    input: Utf8Reader<Box<dyn Read + Send>>,
+    input: Box<dyn Read + Send>,
     progress: Progress,
     /// The start of a line whose end has not been read yet.
     partial_line: Vec<u8>,
@@ -63,7 +63,7 @@ impl Input {
         let read = Arc::new(AtomicU64::new(0));
         let progress = Progress { read: read.clone(), total: bytes_total };
         Ok(Input {
-            input: Utf8Reader::new(decompressed(Counted { input, bytes: read })?),
+            input: Box::new(decoded(decompressed(Counted { input, bytes: read })?)),
             progress,
             partial_line: Vec::new(),
             failed: None,

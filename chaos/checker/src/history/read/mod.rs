@@ -266,12 +266,10 @@ impl Reader {
     ) -> Result<(), E> {
         let number = self.lines.number();
         let text = self.lines.line();
-        if self.lines.has_invalid_text() {
-            self.events.interpreter.has_invalid_text = true;
-            // A binary file, which need not be read to its end.
-            if text.contains('\0') {
-                return Err(self.malformed(ParseError::new(0, INVALID_TEXT)).into());
-            }
+        self.events.interpreter.has_invalid_text |= self.lines.has_invalid_text();
+        // A binary file, which need not be read to its end.
+        if (self.lines.has_invalid_text() || number == 1) && text.contains('\0') {
+            return Err(self.malformed(ParseError::new(0, INVALID_TEXT)).into());
         }
         let message = self.format.is_none_or(|format| format == Format::Log);
         let message = message.then(|| log::from_json(text)).flatten();
