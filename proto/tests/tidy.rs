@@ -50,6 +50,7 @@ fn the_top_level_holds_nothing_else() {
         ".git-blame-ignore-revs",
         ".github",
         ".gitignore",
+        ".python-version",
         ".rustfmt.toml",
         "Cargo.lock",
         "Cargo.toml",

@@ -66,8 +66,8 @@ pub(crate) async fn a_redirected_proxy_keeps_its_toxics(rig: &Rig) {
     let (mut server, _) = other.upstream.accept().await.unwrap();
     expect_delivery(&mut client, &mut server, b"to the new upstream").await;
 
-    // This port was free a moment ago.
-    let free = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+    // No connection begins at this address, so the port stays free.
+    let free = TcpListener::bind("127.0.0.2:0").await.unwrap().local_addr().unwrap();
     rig.proxy.set_enabled(&link.name, false).await.unwrap();
     let listen = free.to_string();
     rig.proxy.redirect(&link.name, Some(&listen), &upstream).await.unwrap();

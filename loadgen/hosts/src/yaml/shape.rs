@@ -27,6 +27,10 @@ pub(super) fn wrong_shape(
     let wanted = match error {
         YamlError::SerdeInvalidType { unexpected, expected, .. }
         | YamlError::SerdeInvalidValue { unexpected, expected, .. } => {
+            let word = location.filter(|_| unexpected == "unit variant");
+            if let Some(problem) = word.and_then(|location| without_fields(location, text, error_of)) {
+                return Some(problem);
+            }
             let message = format!(
                 "found {}, expected {}",
                 translate_serde_term(unexpected),
@@ -46,10 +50,7 @@ pub(super) fn wrong_shape(
         | YamlError::UnexpectedValueForUnitEnumVariant { .. } => Wanted::Single,
         _ => return None,
     };
-    if let Some(problem) = location.and_then(|location| without_fields(location, text, error_of)) {
-        return Some(problem);
-    }
-    let value = location.and_then(|location| Value::at(location, text));
+    let value = location.and_then(|location| Value::at(location, text, |_| true));
     let probe = Probe { path: value.as_ref().map(|value| &value.path[..]), error_of };
     let (expected, notes) = match wanted {
         Wanted::Pairs => probe.pairs(value.as_ref()),
@@ -63,15 +64,13 @@ pub(super) fn wrong_shape(
     Some(Problem { notes, ..Problem::error(location, message) })
 }
 
-/// A word that needs fields, as in `faults: [kill]`. The parser only notices at whatever follows it.
+/// A word that needs fields, as in `faults: [kill]`.
 fn without_fields(location: Location, text: &str, error_of: ErrorOf<'_>) -> Option<Problem> {
-    let at = (location.line, location.column);
-    let mut value = Value::find(text, |start, next| start < at && at <= next)?;
+    let mut value = Value::at(location, text, |found| matches!(found, Found::Text(_)))?;
     let word = value.text()?.to_owned();
     value.path.push(Step::Field(word.clone()));
     let probe = Probe { path: Some(&value.path), error_of };
     let allowed = probe.allowed(format!("{{ '{UNKNOWN}': 0 }}"))?;
-    let location = Location { line: value.start.0, column: value.start.1, length: word.chars().count() };
     let problem = Problem::error(Some(location), format!("`{word}` has no fields"));
     Some(problem.note(allowed).note(format!("write `{word}: {{ field: value, … }}`")))
 }
@@ -93,7 +92,8 @@ fn translate_serde_term(text: &str) -> String {
         (_, Some("")) => "an empty text".to_owned(),
         (_, Some(quoted)) => format!("`{quoted}`"),
         ("sequence" | "a sequence", _) => LIST.to_owned(),
-        ("map" | "a map", _) => PAIRS.to_owned(),
+        ("map" | "a map" | "newtype variant" | "struct variant", _) => PAIRS.to_owned(),
+        ("unit variant", _) => "a single word".to_owned(),
         ("unit value" | "Option value" | "null", _) => NOTHING.to_owned(),
         ("a string", _) => "a text".to_owned(),
         _ if text.starts_with("struct ") => PAIRS.to_owned(),
@@ -221,11 +221,7 @@ struct Value {
     /// The path from the top of the file.
     path: Vec<Step>,
     found: Found,
-    start: Position,
 }
-
-/// Line and column.
-type Position = (usize, usize);
 
 enum Step {
     Field(String),
@@ -249,20 +245,10 @@ enum Open {
 }
 
 impl Value {
-    /// The outermost value that begins at this location.
-    fn at(location: Location, text: &str) -> Option<Value> {
-        Value::find(text, |start, _| start == (location.line, location.column))
-    }
-
-    /// The first value that `is_meant` accepts, given its start and the start of whatever follows it.
-    fn find(text: &str, is_meant: impl Fn(Position, Position) -> bool) -> Option<Value> {
+    /// The outermost value of a wanted kind that begins at this location. A list may begin where its first entry does.
+    fn at(location: Location, text: &str, is_wanted: fn(&Found) -> bool) -> Option<Value> {
         let mut open: Vec<Open> = Vec::new();
-        let mut events = Parser::new_from_str(text)
-            .map_while(Result::ok)
-            .filter(|(event, _)| !matches!(event, Event::Anchor { .. }))
-            .map(|(event, span)| (event, (span.start.line(), span.start.col() + 1)))
-            .peekable();
-        while let Some((event, start)) = events.next() {
+        for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
             let found = match event {
                 Event::Scalar { value: text, style: ScalarStyle::Plain { .. }, .. }
                     if ["", "~", "null"].contains(&&*text) =>
@@ -286,12 +272,14 @@ impl Value {
                 *key = Some(name);
                 continue;
             }
-            if is_meant(start, events.peek().map_or(start, |(_, next)| *next)) {
+            if is_wanted(&found)
+                && (span.start.line(), span.start.col() + 1) == (location.line, location.column)
+            {
                 let path = open.into_iter().map(|open| match open {
                     Open::List => Step::Entry,
                     Open::Pairs(key) => Step::Field(key.unwrap_or_default()),
                 });
-                return Some(Value { path: path.collect(), found, start });
+                return Some(Value { path: path.collect(), found });
             }
             match found {
                 Found::List => open.push(Open::List),

@@ -267,8 +267,15 @@ impl Reader {
         let number = self.lines.number();
         let text = self.lines.line();
         self.events.interpreter.has_invalid_text |= self.lines.has_invalid_text();
-        // A binary file, which need not be read to its end.
-        if (self.lines.has_invalid_text() || number == 1) && text.contains('\0') {
+        // A binary file or UTF-16 without its mark, which need not be read to its end.
+        let suspect = if self.lines.has_invalid_text() {
+            text.len()
+        } else if number == 1 {
+            2
+        } else {
+            0
+        };
+        if text.bytes().take(suspect).any(|byte| byte == 0) {
             return Err(self.malformed(ParseError::new(0, INVALID_TEXT)).into());
         }
         let message = self.format.is_none_or(|format| format == Format::Log);
