@@ -61,11 +61,19 @@ def read(name: str) -> str:
     return Path(name).read_text()
 
 
+def wait_for_semaphore(seconds: float) -> None:
+    """Until a deadline on the monotonic clock. Some builds of Python give their locks one on the wall clock, which a healing moves."""
+    libc, semaphore = ctypes.CDLL(None), (ctypes.c_long * 4)()
+    libc.sem_init(semaphore, 0, 0)
+    deadline = divmod(time.monotonic_ns() + round(seconds * 1e9), 10**9)
+    libc.sem_clockwait(semaphore, time.CLOCK_MONOTONIC, (ctypes.c_long * 2)(*deadline))
+
+
 def waits_fully(seconds: float) -> bool:
     """Waits in several ways at once. None may end early on the clock of this process."""
     ways: list[Callable[[float], object]] = [
         time.sleep,
-        threading.Event().wait,
+        wait_for_semaphore,
         select.epoll().poll,
         lambda seconds: select.select([], [], [], seconds),
         lambda seconds: select.poll().poll(seconds * 1000),
