@@ -95,9 +95,11 @@ pub async fn survey(presumed: &Store, mut access: Access, visitor: &Visitor<'_>)
     for address in &service.announced {
         nodes.push(ask(&*kind, Contact { address, ..contact }, advice).await?);
     }
-    for announced in nodes[0].shards.clone().into_iter().flat_map(|shard| shard.nodes) {
-        if nodes.iter().all(|known| known.status.node != announced.id && known.address != announced.address) {
-            nodes.push(ask(&*kind, Contact { address: &announced.address, ..contact }, advice).await?);
+    let of_shards = nodes[0].shards.clone().into_iter().flat_map(|shard| shard.nodes);
+    for (id, address) in of_shards.map(|node| (node.id, node.address)).chain(nodes[0].survey.members.clone())
+    {
+        if nodes.iter().all(|known| known.status.node != id && known.address != address) {
+            nodes.push(ask(&*kind, Contact { address: &address, ..contact }, advice).await?);
         }
     }
 

@@ -182,9 +182,8 @@ fn the_owner_of_redis_is_unharmed() {
 #[test]
 #[ignore = "needs redis-server"]
 fn the_owner_of_a_cluster_of_redis_is_unharmed() {
-    let script =
-        "drill --pause 5s -- ./fault ./cli $P4 cluster failover; leaves 0; rm fault.began; every_ending";
-    beside("redis_cluster", 0, script);
+    let script = "URL=${URL/127.0.0.1/localhost}; drill --pause 5s -- ./fault ./cli $P4 cluster failover; leaves 0; rm fault.began; every_ending";
+    assert_says(&beside("redis_cluster", 0, script).1, &["external cluster with 6 nodes"]);
 }
 
 #[test]

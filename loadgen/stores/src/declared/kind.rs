@@ -218,9 +218,9 @@ impl StoreKind for DeclaredStore {
                 (None, Some(borrowed)) if self.file.is_built_in() => borrowed.survey(contact).await,
                 // The file says how the store is built and what it guarantees, and its server may speak only a part of the protocol.
                 (None, Some(borrowed)) => {
-                    let Survey { harm, free_connections, .. } =
+                    let Survey { harm, free_connections, members, .. } =
                         borrowed.survey(contact).await.unwrap_or_default();
-                    Ok(Survey { harm, free_connections, ..Survey::default() })
+                    Ok(Survey { harm, free_connections, members, ..Survey::default() })
                 }
                 (None, None) => Ok(Survey::default()),
             }

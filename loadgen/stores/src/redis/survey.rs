@@ -2,6 +2,7 @@
 //!
 //! At `maxmemory`, a server evicts keys or refuses writes, whoever has filled it.
 
+use super::client::cluster;
 use super::client::connection::Connection;
 use super::guarantees::PERSISTENCE;
 use super::observe::{field, text};
@@ -26,6 +27,10 @@ pub(super) async fn ask(contact: Contact<'_>) -> Result<Survey, String> {
         && contact.settings.get(HAS_ROOM).is_none_or(|said| !["yes", "true"].contains(&said.as_str()))
     {
         survey.harm = Some(HIDDEN_MEMORY.to_owned());
+    }
+    if info.as_deref().is_some_and(|info| number(info, "cluster_enabled") == Some(1)) {
+        let nodes = connection.ask(&["CLUSTER", "NODES"], text).await.ok().flatten();
+        survey.members = cluster::members(&nodes.unwrap_or_default(), contact.address);
     }
     for name in PERSISTENCE {
         // Clouds forbid this command.

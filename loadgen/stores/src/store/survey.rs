@@ -44,6 +44,8 @@ pub struct Survey {
     pub free_connections: Option<u64>,
     /// Set if the cluster is not built as the store file says.
     pub topology: Option<Topology>,
+    /// The ID and the address of each node that it knows, if its shards may leave some out.
+    pub members: Vec<(String, String)>,
 }
 
 /// How a running cluster is built, where servers with one protocol may differ.

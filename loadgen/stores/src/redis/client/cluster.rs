@@ -67,6 +67,19 @@ pub(super) fn address(host: &str, port: u16, asked: &str) -> Option<String> {
     }
 }
 
+/// The ID and the address of each working node in the answer to `CLUSTER NODES`. `CLUSTER SLOTS` omits a replica until its offset is known.
+pub(in crate::redis) fn members(nodes: &str, asked: &str) -> Vec<(String, String)> {
+    let member = |line: &str| {
+        let [id, endpoint, flags, ..] = Vec::from_iter(line.split(' '))[..] else { return None };
+        let is_away = flags.split(',').any(|flag| ["fail", "fail?", "handshake", "noaddr"].contains(&flag));
+        let (ip, port) = endpoint.split_once('@')?.0.rsplit_once(':')?;
+        let host = endpoint.split(',').nth(1).filter(|name| !name.is_empty()).unwrap_or(ip);
+        let address = address(host, port.parse().ok()?, asked)?;
+        (!is_away && !address.contains(char::is_control)).then(|| (status::short(id), address))
+    };
+    nodes.lines().filter_map(member).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -97,5 +110,15 @@ mod tests {
             let found = error.as_ref().and_then(|error| Redis::REDIS.redirect(error));
             assert_eq!(found, expected, "{message}");
         }
+    }
+
+    #[test]
+    fn members_are_the_nodes_that_work() {
+        let nodes = "a :7000@17000 myself,master - 0 0 1 connected 0-16383\n\
+                     b 10.0.0.2:7001@17001,db2 slave a 0 0 1 connected\n\
+                     c ::1:7002@17002,,tls-port=0 slave a 0 0 1 connected\n\
+                     d 10.0.0.4:7003@17003 slave,fail a 0 0 1 disconnected\n";
+        let expected = [("a", "db1:7000"), ("b", "db2:7001"), ("c", "[::1]:7002")];
+        assert_eq!(members(nodes, "db1:7000"), expected.map(|(id, at)| (id.to_owned(), at.to_owned())));
     }
 }

@@ -12,7 +12,7 @@
 //!
 //! `?db=N` selects a database. Any other setting is one of the server's configuration file, for a local cluster: `?appendonly=yes`.
 
-mod cluster;
+pub(super) mod cluster;
 pub(super) mod connection;
 mod following;
 mod locks;

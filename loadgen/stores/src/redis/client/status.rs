@@ -181,7 +181,7 @@ fn field<'a>(info: &'a str, name: &str) -> &'a str {
     value.unwrap_or_default()
 }
 
-fn short(id: &str) -> String {
+pub(super) fn short(id: &str) -> String {
     id.chars().take(NODE_CHARS).collect()
 }
 
