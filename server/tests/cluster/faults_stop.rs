@@ -11,7 +11,7 @@ use clap::Parser as _;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use proto::metadata;
-use proto::raft::PutResponse;
+use proto::raft::{GetClusterStatusRequest, PutResponse};
 use server::config::Args;
 use server::faults::{self, DiskFaults};
 use tempfile::TempDir;
@@ -94,11 +94,22 @@ async fn hanging_node(
     let stall = true;
     node.tell(faults::Command::Disk(DiskFaults { stall, ..DiskFaults::default() }));
     node.says("\"stall\":true").await;
+    let mut observer = writer.clone();
+    let mut last_index = async || {
+        let status = observer.get_cluster_status(timed(GetClusterStatusRequest {})).await;
+        status.unwrap().into_inner().last_index
+    };
+    let acknowledged = last_index().await;
     let writing = tokio::spawn(async move { writer.put(put("other", "v")).await });
-    eventually("the write to reach the disk", async || {
+    // The number of held syncs does not tell: the thread that prepares the next segment syncs too.
+    eventually("the write to be in the log", async || {
+        (last_index().await > acknowledged).then_some(()).ok_or(acknowledged)
+    })
+    .await;
+    eventually("a sync to be held", async || {
         node.tell(faults::Command::Look);
         let output = fs::read_to_string(&node.output).unwrap();
-        let held = output.contains("\"syncs_held\":1");
+        let held = output.split("\"syncs_held\":").skip(1).any(|count| !count.starts_with('0'));
         held.then_some(()).ok_or(output)
     })
     .await;
