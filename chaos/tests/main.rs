@@ -8,7 +8,6 @@ mod built_in_scenarios;
 mod check_command;
 mod commands;
 mod controls;
-mod everyday_mistakes;
 mod exit_codes;
 mod explain;
 mod first_hour;
@@ -39,3 +38,7 @@ mod short_run;
 mod simulator;
 mod unattended;
 mod wrong_files;
+
+mod transcripts {
+    testkit::transcripts!("chaos": everyday_mistakes);
+}
