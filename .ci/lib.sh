@@ -415,9 +415,19 @@ install_peers() {
     install_etcd
 }
 
-# Where `.ci/build-static` puts the programs.
-# shellcheck disable=SC2034 # for the scripts that read this file
-static=target/$(rustc --print host-tuple)/release
+# Sets `packed` to the folder of the downloads, and `programs` to that of the programs in their archive. The downloads are those in
+# `WHITEWATER_PACKED`, or else are made from the checkout.
+shipped() {
+    packed=${WHITEWATER_PACKED:-$scratch/packed}
+    if [ ! -e "$packed/SHA256SUMS" ]; then
+        packages dpkg-dev binutils
+        .ci/build-static
+        .ci/package "$packed" "target/$(rustc --print host-tuple)/release"
+    fi
+    tar --extract --gzip --file "$packed"/whitewater-*-linux.tar.gz --directory "$scratch"
+    # shellcheck disable=SC2034 # for the scripts that read this file
+    programs=$scratch/whitewater-$(version_of_checkout)/lib/whitewater
+}
 
 # What the tests of hosts, containers and pods need.
 prepare_places() {
@@ -429,11 +439,10 @@ prepare_places() {
     build_tests
 }
 
-prepare_controls() {
+install_controls() {
     install_stores
     install_nats
     install_examples
-    cargo build --locked --release
 }
 
 # The ignored tests that `.ci/run` has, and that `.ci/release` leaves out. Their stores have each kind of client: built in, declared HTTP,

@@ -33,7 +33,7 @@ jobs:
           - { runner: ubuntu-24.04, architecture: amd64 }
           - { runner: ubuntu-24.04-arm, architecture: arm64 }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 30
     container:
       image: rust:1.100-bookworm
       # `.ci/try` starts containers.
@@ -42,11 +42,14 @@ jobs:
       - uses: actions/checkout@v6
         with: { persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/build-static
-      - run: .ci/package target/static "target/$(rustc --print host-tuple)/release"
-      - run: .ci/try target/static
+      - run: WHITEWATER_PACKED=target/static .ci/release downloads
       - uses: actions/upload-artifact@v7
         with: { name: "packed-${{ matrix.architecture }}", path: target/static, if-no-files-found: error }
+
+  checks:
+    needs: build
+    uses: ./.github/workflows/steps.yml
+    with: { script: .ci/release, minutes: 30 }
 
   # The action with the new archive, directly on a runner, as a store's repository uses it.
   action:
@@ -78,7 +81,7 @@ jobs:
           artifact: action-${{ matrix.architecture }}
 
   publish:
-    needs: [ci, action]
+    needs: [ci, checks, action]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -79,8 +79,8 @@ fn manuals() -> impl Iterator<Item = PathBuf> {
     files("md").into_iter().chain([PathBuf::from("README.md")])
 }
 
-/// The scripts of the two tiers of tests, and of the measurements.
-const TIERS: [&str; 3] = [".ci/run", ".ci/release", ".ci/measure"];
+/// The scripts of the tiers of tests, and of the measurements.
+const TIERS: [&str; 4] = [".ci/run", ".ci/release", ".ci/nightly", ".ci/measure"];
 /// Commands of the manuals that do a part of what a step does.
 const PARTS_OF_STEPS: [&str; 2] = ["cargo test -p checker", "chaos run --gallery --target redis"];
 

@@ -8,7 +8,7 @@
 set -eu
 [ $$ = 1 ] || { echo "error: start this with \`unshare --net --mount --uts --ipc --pid --fork --mount-proc\`" >&2; exit 2; }
 for program in kube-apiserver kube-controller-manager kube-scheduler kubelet kubectl coredns containerd crun etcd busybox nft openssl; do
-    command -v "$program" >/dev/null || { echo "error: $program is not in PATH; \`.ci/release kubernetes\` installs it" >&2; exit 2; }
+    command -v "$program" >/dev/null || { echo "error: $program is not in PATH; \`.ci/nightly kubernetes\` installs it" >&2; exit 2; }
 done
 here=$(cd "$(dirname "$0")" && pwd)
 lab=$1

@@ -1,5 +1,5 @@
 //! The manual, followed on a real Kubernetes cluster with one node, with no more rights than it names. The head of `kubernetes/cluster.sh` lists
-//! the programs that this needs. `.ci/release kubernetes` runs it.
+//! the programs that this needs. `.ci/nightly kubernetes` runs it.
 
 mod cluster;
 

@@ -275,7 +275,7 @@ fn try_list(folder: &Path, mount: &Mount, calls: &[String]) -> Result<bool, Stri
 }
 
 #[test]
-#[ignore = "needs root, a loop device and mkfs.ext4; `.ci/release disks` runs it"]
+#[ignore = "needs root, a loop device and mkfs.ext4; `.ci/release file-systems` runs it"]
 fn the_model_can_give_whatever_a_real_ext4_leaves() {
     let (seed, folder) = (testkit::seed(), tempfile::tempdir().unwrap());
     let (folder, mut rng) = (folder.path(), ChaCha8Rng::seed_from_u64(seed));
