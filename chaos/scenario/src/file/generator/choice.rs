@@ -123,6 +123,11 @@ impl Weighted {
 /// Reads a value whose choices are made. Such a value has the syntax of scenarios.
 pub(super) trait Read {
     fn read<T: DeserializeOwned>(&self) -> Result<T, String>;
+
+    /// For what is drawn from a checked library. To pass over a mistake would leave a run without faults, and nobody would know.
+    fn drawn<T: DeserializeOwned>(&self) -> T {
+        self.read().unwrap_or_else(|error| panic!("the generator cannot read what it has drawn: {error}"))
+    }
 }
 
 impl Read for Value {

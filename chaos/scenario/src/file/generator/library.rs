@@ -102,12 +102,11 @@ pub(super) struct Steps {
     pub(super) starts: Vec<Weighted>,
     pub(super) common: Vec<Weighted>,
     pub(super) faults: Vec<Weighted>,
-    #[serde(default)]
     pub(super) follow_up: FollowUp,
 }
 
 /// [`Steps::follow_up`].
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct FollowUp {
     pub(super) node: Value,
@@ -206,12 +205,14 @@ impl Library {
         })
     }
 
-    /// Checks the syntax of what the entries stand for. A run would pass over such a mistake, as over a choice that it cannot make.
+    /// Checks the syntax of what the entries stand for.
     pub(super) fn check(&self) -> Result<(), String> {
         let (runs, steps) = (&self.runs, &self.steps);
         for sample in 0..SAMPLES {
             let rng = &mut Topic::Episode.rng(0, sample);
             decide(&runs.auxiliary, rng).read::<Auxiliary>()?;
+            decide(&steps.length, rng).read::<u64>()?;
+            decide(&steps.follow_up.length, rng).read::<usize>()?;
             for load in &runs.loads {
                 load.decide(rng).read::<Load>()?;
             }

@@ -86,26 +86,24 @@ impl Scenario {
     pub(super) fn draw_load(&mut self, runs: &Runs, store: &Episodes, has_operator: bool, seed: u64) {
         let (rng, default) = (&mut Topic::Load.rng(seed, 0), Workload::default());
         let workload = &mut self.workload;
-        if let Ok(Auxiliary { watches, scans, sessions, arguments, operator, vary_nodes }) =
-            decide(&runs.auxiliary, rng).read()
-        {
-            workload.arguments =
-                workload.arguments.or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
-            if has_operator && workload.operator.is_none() {
-                workload.operator = operator.map(Spanned::from);
-            }
-            if has_operator && workload.arguments == Some(Arguments::Varied) {
-                workload.vary_nodes = workload.vary_nodes.or(vary_nodes);
-            }
-            // The counts are 0 already for clients that are not offered.
-            for (count, default, drawn) in [
-                (&mut workload.watches, &default.watches, watches),
-                (&mut workload.scans, &default.scans, scans),
-                (&mut workload.sessions, &default.sessions, sessions),
-            ] {
-                if is_open(count, default) {
-                    *count = drawn.into();
-                }
+        let Auxiliary { watches, scans, sessions, arguments, operator, vary_nodes } =
+            decide(&runs.auxiliary, rng).drawn();
+        workload.arguments =
+            workload.arguments.or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
+        if has_operator && workload.operator.is_none() {
+            workload.operator = operator.map(Spanned::from);
+        }
+        if has_operator && workload.arguments == Some(Arguments::Varied) {
+            workload.vary_nodes = workload.vary_nodes.or(vary_nodes);
+        }
+        // The counts are 0 already for clients that are not offered.
+        for (count, default, drawn) in [
+            (&mut workload.watches, &default.watches, watches),
+            (&mut workload.scans, &default.scans, scans),
+            (&mut workload.sessions, &default.sessions, sessions),
+        ] {
+            if is_open(count, default) {
+                *count = drawn.into();
             }
         }
         let has_no_load = workload.groups.is_empty()
@@ -119,9 +117,7 @@ impl Scenario {
             return;
         }
         for load in Topic::Load.deal(&Weighted::copies(&runs.loads), 1, seed, 0) {
-            let Ok(Load { groups, value_size, key_size }) = load.decide(rng).read() else {
-                continue;
-            };
+            let Load { groups, value_size, key_size } = load.decide(rng).drawn();
             let mut loaded = self.clone();
             (loaded.workload.groups, loaded.workload.rate) = (groups, None);
             if is_open(&loaded.workload.value_size, &default.value_size) {

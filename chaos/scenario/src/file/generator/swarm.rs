@@ -121,7 +121,7 @@ impl<'a> Swarm<'a> {
         let (mut draft, mut episode) = (Draft::following(&rule.roles, node, rng), None);
         let again = [Weighted::copies(&rule.again), self.faults.clone()].concat();
         let needed = Weighted::copies(&rule.needed);
-        let length = decide(&rule.length, rng).read::<usize>().unwrap_or(0);
+        let length = decide(&rule.length, rng).drawn::<usize>();
         for step in 0..=length {
             let longer = (0..ATTEMPTS).find_map(|_| {
                 let mut longer = draft.clone();
@@ -164,7 +164,7 @@ impl<'a> Swarm<'a> {
 
     fn free(&self, rng: &mut ChaCha8Rng) -> Option<(Draft, Episode)> {
         let steps = &self.library.steps;
-        let length = decide(&steps.length, rng).read::<u64>().unwrap_or(1);
+        let length = decide(&steps.length, rng).drawn::<u64>();
         let mut chain = self.extended(&Draft::free(&steps.roles, rng), &self.faults, rng)?;
         for _ in 1..length {
             chain = self.extended(&chain.0, &self.faults, rng).unwrap_or(chain);
@@ -187,7 +187,7 @@ impl<'a> Swarm<'a> {
     }
 
     fn accepted(&self, draft: Draft) -> Option<(Draft, Episode)> {
-        let episode = draft.episode(self.limits.scenario.cluster.nodes.value).read().ok()?;
+        let episode = draft.episode(self.limits.scenario.cluster.nodes.value).drawn();
         self.limits.allow(&episode, &[]).then_some((draft, episode))
     }
 
@@ -195,7 +195,7 @@ impl<'a> Swarm<'a> {
     pub(super) fn background(&self, episode: &Episode) -> Vec<Spanned<Step>> {
         let (all, rng) = (&self.library.runs.backgrounds, &mut Topic::Background.rng(self.seed, 0));
         let dealt = Topic::Background.deal(&Weighted::copies(all), 1, self.seed, 0);
-        let backgrounds = dealt.into_iter().filter_map(|one| one.decide(rng).read::<Background>().ok());
+        let backgrounds = dealt.into_iter().map(|one| one.decide(rng).drawn());
         let mut steps = backgrounds.map(|Background { mut steps }| {
             if self.limits.spares_disks() {
                 steps.retain(|step| !step.kind.capabilities().contains(&Capability::SlowSyncs));

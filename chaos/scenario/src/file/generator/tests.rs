@@ -36,7 +36,6 @@ fn a_drawn_scenario_is_valid_for_every_store_and_needs_no_generator() {
 }
 
 /// A recorded seed must keep drawing the same run. A new entry in the data needs `since` with a later version.
-/// `chaos/tests/releases.rs` pins the seeds of version 2.
 #[test]
 fn a_hundred_seeds_keep_drawing_the_same_runs() {
     let scenario = Scenario::parse("a.yaml", "name: a\nduration: 2s\nfaults: { episodes: 1 }").unwrap();
