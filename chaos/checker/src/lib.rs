@@ -58,14 +58,8 @@ pub use data_type::{TypeMismatch, data_type};
 pub use index::{IndexFault, IndexOrder};
 pub use invariants::{BrokenInvariant, Invariants};
 pub use lost::{LostWrites, lost_writes};
-pub use observed::check_observations;
+pub use observed::{Basis, Indexes, check_answers, check_observations};
 pub use record::{Check, CheckStatus, Outcome, Verdict, Witness};
-
-/// For the other packages of the workspace. No release promises it.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::observed::{Basis, Indexes, check_answers};
-}
 
 /// The data types that a key can have.
 pub const DATA_TYPES: &[&str] = models::NAMES;

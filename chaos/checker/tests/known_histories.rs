@@ -55,7 +55,6 @@ fn valid_histories_pass() {
 fn violations_have_the_expected_descriptions() {
     let files = histories("bad");
     assert!(files.len() >= 15, "only {} histories", files.len());
-    let mut different = Vec::new();
     for file in files {
         let checks = check(&file);
         let found = report(&checks);
@@ -68,16 +67,8 @@ fn violations_have_the_expected_descriptions() {
                 file.display()
             );
         }
-        let golden = file.with_extension("txt");
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&golden, &found).unwrap();
-        }
-        let stored = std::fs::read_to_string(&golden).unwrap_or_default();
-        if stored != found {
-            different.push(format!("--- {}, stored:\n{stored}--- found:\n{found}", file.display()));
-        }
+        testkit::golden(file.with_extension("txt"), &found);
     }
-    assert!(different.is_empty(), "{}", different.join("\n"));
 }
 
 #[test]

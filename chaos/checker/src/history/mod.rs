@@ -132,7 +132,6 @@ impl History {
     }
 
     /// Removes the indexes of all responses, as if the store had none. Returns whether there were any.
-    #[doc(hidden)]
     pub fn forget_indexes(&mut self) -> bool {
         let mut had_any = false;
         for operation in &mut self.operations {

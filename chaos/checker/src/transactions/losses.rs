@@ -1,13 +1,12 @@
-//! Appends that the final reads lack, and what remains to be checked once their loss is excused.
+//! Appends that the final reads lack.
 //!
 //! A lost append is serializable, as its transaction just moves to the end. So this check is independent of the model.
 
-use hashbrown::HashSet;
 use record::transaction::{EdgeKind, Phenomenon, Proof};
 use record::{EventKind, Nanos};
 
 use super::proof::{Draft, Place};
-use crate::history::transactions::{Action, History, Lists, NONE};
+use crate::history::transactions::{History, NONE};
 
 /// What the final reads show.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,9 +15,6 @@ pub struct Losses {
     pub acknowledged: u64,
     /// Those of them that are missing, in order of acknowledgement.
     pub lost: Vec<LostAppend>,
-    /// Appends of unknown outcome that a read returned, and that are missing too. They break no promise to their client, but make the
-    /// same anomalies of isolation as those in `lost`.
-    pub seen_and_lost: Vec<LostAppend>,
     /// The keys that have an append which may have committed, but no final read.
     pub unread_keys: Vec<String>,
 }
@@ -36,7 +32,7 @@ pub struct LostAppend {
     pub node: Option<String>,
     /// When the transaction was invoked.
     pub invoked: Nanos,
-    /// When it was acknowledged. For an unknown outcome, when the first transaction that read the element was.
+    /// When it was acknowledged.
     pub acknowledged: Nanos,
     append: Place,
     final_read: Place,
@@ -76,10 +72,8 @@ impl FinalState {
 
 impl History {
     /// Looks for every acknowledged append in the final read of its key. Of several final reads, the one that began last counts.
-    #[doc(hidden)]
     pub fn losses(&self) -> Losses {
         let state = FinalState::of(self);
-        let first_seen = self.first_seen();
         let (mut losses, mut is_unread) = (Losses::default(), vec![false; self.keys.len()]);
         for (append, key, write) in self.appends() {
             let transaction = self.transaction(append.transaction);
@@ -87,113 +81,47 @@ impl History {
                 is_unread[key as usize] |= transaction.outcome != EventKind::Fail;
                 continue;
             };
-            let (acknowledged, list) = match transaction.outcome {
-                EventKind::Ok => (transaction.end, &mut losses.lost),
-                EventKind::Info => (first_seen[write as usize], &mut losses.seen_and_lost),
-                EventKind::Fail | EventKind::Invoke => continue,
-            };
-            if acknowledged >= self.transaction(final_read.transaction).start {
+            if !transaction.is_acknowledged()
+                || transaction.end >= self.transaction(final_read.transaction).start
+            {
                 continue;
             }
-            losses.acknowledged += u64::from(transaction.is_acknowledged());
+            losses.acknowledged += 1;
             if !state.is_kept[write as usize] {
-                list.push(LostAppend {
+                losses.lost.push(LostAppend {
                     transaction: append.transaction as usize,
                     key: self.key_name(key),
                     element: self.name(self.write(write).value),
                     node: (transaction.node != NONE).then(|| self.symbols.characters(transaction.node)),
                     invoked: transaction.start,
-                    acknowledged,
+                    acknowledged: transaction.end,
                     append,
                     final_read,
                 });
             }
         }
         losses.lost.sort_by_key(|lost| lost.acknowledged);
-        losses.seen_and_lost.sort_by_key(|lost| lost.acknowledged);
         let unread = self.key_numbers().filter(|key| is_unread[*key as usize]);
         losses.unread_keys = unread.map(|key| self.key_name(key)).collect();
         losses
     }
 
-    /// The proof of a loss that [`History::losses`] has found in this history, before any was excused.
-    #[doc(hidden)]
+    /// The proof of a loss that [`History::losses`] has found in this history.
     pub fn proof_of_loss(&self, lost: &LostAppend) -> Proof {
         let (append, read) = (lost.append, lost.final_read);
         let mut draft = Draft::new(self, Phenomenon::LostAppend);
         let writer = draft.name(append.transaction);
-        if self.transaction(append.transaction).is_acknowledged() {
-            draft.follow_in_time(append.transaction, read.transaction);
-        }
+        draft.follow_in_time(append.transaction, read.transaction);
         let clause = draft.missed(read, append);
         draft.depend(EdgeKind::Rw, read, append, clause);
         let conclusion = format!("that was the final read, so the append of {writer} is lost");
         draft.conclude(conclusion).with_sources().finish(None, 1)
     }
 
-    /// Removes all that the loss of these transactions explains, so that a check finds only other anomalies. It never adds one.
-    ///
-    /// The outcome of a lost transaction becomes unknown, and so do its reads. So do the reads of every transaction that saw a lost
-    /// element, which counts as lost itself if the final reads lack one of its appends. Keys without a final read may have lost appends
-    /// unnoticed, so their reads go too. A transaction that is lost only in part still shows as an anomaly.
-    #[doc(hidden)]
-    pub fn excuse_losses(&mut self, transactions: impl IntoIterator<Item = usize>) {
-        let known = transactions.into_iter().filter(|number| *number < self.len());
-        let mut lost: Vec<u32> = known.map(|number| number as u32).collect();
-        if lost.is_empty() {
-            return;
-        }
-        let state = FinalState::of(self);
-        // For each transaction, those that read an append of it which the final reads lack.
-        let mut witnesses = vec![Vec::new(); self.len()];
-        for read in self.places() {
-            for write in self.writes_read(read).filter(|write| !state.is_kept[*write as usize]) {
-                witnesses[self.write(write).transaction as usize].push(read.transaction);
-            }
-        }
-        let incomplete = self.appends().filter(|(_, _, write)| !state.is_kept[*write as usize]);
-        let incomplete: HashSet<u32> = incomplete.map(|(append, ..)| append.transaction).collect();
-        let mut is_forgotten = vec![false; self.len()];
-        while let Some(number) = lost.pop() {
-            let transaction = &mut self.transactions[number as usize];
-            if transaction.is_acknowledged() {
-                transaction.outcome = EventKind::Info;
-            }
-            is_forgotten[number as usize] = true;
-            for witness in std::mem::take(&mut witnesses[number as usize]) {
-                is_forgotten[witness as usize] = true;
-                lost.extend(incomplete.get(&witness));
-            }
-        }
-        self.forget_reads(|transaction, key| {
-            is_forgotten[transaction] || state.reads[key as usize].is_none()
-        });
-    }
-
     /// Makes the outcome of every failed transaction unknown, for a client whose failures may be wrong. No G1a remains.
-    #[doc(hidden)]
     pub fn doubt_failures(&mut self) {
         let failed = self.transactions.iter_mut().filter(|one| one.outcome == EventKind::Fail);
         failed.for_each(|transaction| transaction.outcome = EventKind::Info);
-    }
-
-    /// Makes some reads unknown, by their transaction and key. The longest lists and the order of processes follow from what remains.
-    fn forget_reads(&mut self, is_forgotten: impl Fn(usize, u32) -> bool) {
-        let mut lists = Lists::default();
-        for number in 0..self.len() {
-            let previous = self.transactions.get(self.transactions[number].previous as usize);
-            if let Some(previous) = previous.filter(|previous| !previous.is_acknowledged()) {
-                self.transactions[number].previous = previous.previous;
-            }
-            for step in &mut self.steps[self.transactions[number].step_range()] {
-                step.action = match self.lists.result(step) {
-                    _ if step.written().is_none() && is_forgotten(number, step.key) => Action::ReadUnknown,
-                    Some(list) => lists.add(step.key, list),
-                    None => step.action,
-                };
-            }
-        }
-        self.lists = lists;
     }
 
     fn places(&self) -> impl Iterator<Item = Place> {
@@ -215,16 +143,5 @@ impl History {
         let step = &self.steps_of(place.transaction)[place.step];
         let elements = self.lists.result(step).unwrap_or_default().iter();
         elements.filter_map(|element| self.find_write(step.key, *element))
-    }
-
-    /// For each write, the first acknowledgement of a transaction that read it.
-    fn first_seen(&self) -> Vec<Nanos> {
-        let mut times = vec![Nanos::MAX; self.writes.items().len()];
-        for read in self.places() {
-            for write in self.writes_read(read) {
-                times[write as usize] = times[write as usize].min(self.transaction(read.transaction).end);
-            }
-        }
-        times
     }
 }

@@ -36,23 +36,16 @@ mod versions;
 use record::Check;
 pub use record::transaction::{Isolation, UnknownIsolation};
 
-pub use crate::history::load::load_transactions as load;
-pub use crate::history::transactions::History;
-
-/// For the other packages of the workspace. No release promises it.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::counts::Counts;
-    pub use super::judgement::{Judgement, judge};
-    pub use super::losses::{Losses, LostAppend};
-    pub use crate::history::load::{Loaded, load_either};
-    pub use crate::history::transactions::InvalidEvent;
-}
+pub use crate::history::load::{Loaded, load_either, load_transactions as load};
+pub use crate::history::transactions::{History, InvalidEvent};
+pub use counts::Counts;
+pub use judgement::{Judgement, judge};
+pub use losses::{Losses, LostAppend};
 
 /// Checks whether a history satisfies a model.
 ///
 /// A pass and a violation are proved. The detail names the anomaly as Elle does, the weakest model that is broken and the strongest that
 /// holds. The witness of a cycle has a clause for each edge, and the steps that make the edges as its operations.
 pub fn check(history: &History, model: Isolation) -> Check {
-    judgement::judge(history, model).check
+    judge(history, model).check
 }

@@ -2,7 +2,7 @@
 
 use checker::CheckStatus;
 use checker::transactions::Isolation::*;
-use checker::transactions::internal::judge;
+use checker::transactions::judge;
 use checker::transactions::{History, Isolation, check};
 
 use super::loaded;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use checker::CheckStatus;
 use checker::transactions::Isolation;
-use checker::transactions::internal::judge;
+use checker::transactions::judge;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use record::EventKind;

@@ -3,8 +3,8 @@
 use std::io::Write;
 
 use checker::CheckStatus;
-use checker::transactions::internal::{Loaded, judge, load_either};
 use checker::transactions::{Isolation, check, load};
+use checker::transactions::{Loaded, judge, load_either};
 
 use super::{loaded, try_load};
 

@@ -1,10 +1,7 @@
-//! The histories of runs: lost appends, their excuse, and failures that are in doubt.
+//! The histories of runs: lost appends, and failures that are in doubt.
 
-use checker::CheckStatus;
-use checker::transactions::internal::judge;
+use checker::transactions::judge;
 use checker::transactions::{History, Isolation};
-use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use record::EventKind::{self, Fail, Info, Invoke, Ok as Done};
 use record::transaction::{Step, TransactionEvent};
 
@@ -47,12 +44,6 @@ impl Run {
     }
 }
 
-fn excused(mut history: History) -> History {
-    let losses = history.losses();
-    history.excuse_losses(losses.lost.iter().chain(&losses.seen_and_lost).map(|lost| lost.transaction));
-    history
-}
-
 fn anomaly(history: &History) -> Option<String> {
     judge(history, Isolation::StrictSerializable).anomaly()
 }
@@ -74,78 +65,15 @@ fn the_final_reads_show_what_is_lost_in_events_and_in_their_file() {
     assert_eq!(of_file.losses(), losses);
     assert_eq!(judge(&of_file, Isolation::default()), judge(&history, Isolation::default()));
     assert_eq!((losses.acknowledged, &losses.unread_keys[..]), (2, &["unread".to_owned()][..]));
-    let ([lost], [seen]) = (&losses.lost[..], &losses.seen_and_lost[..]) else { panic!("{losses:?}") };
+    let [lost] = &losses.lost[..] else { panic!("{losses:?}") };
     let facts =
         (lost.transaction, &*lost.key, &*lost.element, lost.node.as_deref(), lost.invoked, lost.acknowledged);
     assert_eq!(facts, (1, "x", "2", Some("n1"), 2, 3));
-    assert_eq!((&*seen.element, seen.acknowledged), ("3", 7));
     assert_eq!(
         history.proof_of_loss(lost).sentence(),
         "T1 was acknowledged at 0.000000003 s, before T2 began at 0.000000012 s; T2 read key x as [1], without the 2 that T1 appended; \
          that was the final read, so the append of T1 is lost; T3 appended values that were read"
     );
-}
-
-#[test]
-fn an_excuse_leaves_other_anomalies_and_a_partial_loss() {
-    let lost = || Run::default().then(Done, &[append("x", 1), append("y", 1)]);
-    let stale = lost().then(Done, &[append("z", 1)]).then(Done, &[read("z", &[])]);
-    let stale = stale.finally(&[read("x", &[]), read("y", &[]), read("z", &[1])]);
-    let judgement = judge(&excused(stale.history()), Isolation::StrictSerializable);
-    assert_eq!(judgement.proofs[0].keys(), ["z"]);
-    assert_eq!(judgement.strongest, Some(Isolation::Serializable));
-    let partial = lost().finally(&[read("x", &[]), read("y", &[1])]);
-    assert_eq!(anomaly(&excused(partial.history())).unwrap(), "G-single-item");
-}
-
-#[test]
-fn an_excuse_extends_to_lost_transactions_that_saw_the_loss() {
-    let run = Run::default()
-        .then(Done, &[append("x", 1)])
-        .then(Done, &[read("x", &[1]), append("y", 1)])
-        .then(Done, &[read("y", &[1])])
-        .finally(&[read("x", &[]), read("y", &[])]);
-    let mut history = run.history();
-    history.excuse_losses([0]);
-    assert_eq!(anomaly(&history), None);
-}
-
-/// A serial store that now and then forgets its latest commits, as after a failover.
-#[test]
-fn a_failover_leaves_no_anomaly_once_its_losses_are_excused() {
-    const KEYS: [&str; 3] = ["x", "y", "z"];
-    let mut random = ChaCha8Rng::seed_from_u64(testkit::seed());
-    let mut anomalous = 0;
-    for _ in 0..testkit::rounds(300) {
-        let (mut run, mut states) = (Run::default(), vec![[const { Vec::new() }; 3]]);
-        for number in 0..20 {
-            if random.random_bool(0.1) {
-                states.truncate(random.random_range(1..=states.len()));
-            }
-            let (mut state, mut steps) = (states.last().unwrap().clone(), Vec::new());
-            for element in 3 * number..3 * number + random.random_range(1..=3) {
-                let key = random.random_range(0..KEYS.len());
-                if random.random() {
-                    state[key].push(element);
-                    steps.push(append(KEYS[key], element));
-                } else {
-                    steps.push(read(KEYS[key], &state[key]));
-                }
-            }
-            states.push(state);
-            run = run.then(if random.random_bool(0.2) { Info } else { Done }, &steps);
-        }
-        let last = KEYS.iter().zip(states.last().unwrap()).map(|(key, list)| read(key, list));
-        let reads: Vec<Step> = last.take(random.random_range(2..=3)).collect();
-        let history = run.finally(&reads).history();
-        let losses = history.losses();
-        if losses.unread_keys.is_empty() || !losses.lost.is_empty() {
-            anomalous += u32::from(anomaly(&history).is_some());
-            let check = judge(&excused(history), Isolation::StrictSerializable).check;
-            assert_eq!(check.status, CheckStatus::Pass, "{}", check.detail);
-        }
-    }
-    assert!(anomalous > 0);
 }
 
 #[test]

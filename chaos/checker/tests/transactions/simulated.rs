@@ -1,7 +1,7 @@
 //! Long histories, on which searches have to stay within their budgets.
 
 use checker::CheckStatus;
-use checker::transactions::internal::judge;
+use checker::transactions::judge;
 use checker::transactions::{Isolation, check};
 
 use super::loaded;

@@ -6,7 +6,7 @@ use analysis::history::without_doubted;
 use analysis::seconds;
 use analysis::timeline::{CheckContext, Judged, Terms, decide};
 use checker::history::History;
-use checker::internal::{Basis, Indexes, check_answers};
+use checker::{Basis, Indexes, check_answers};
 use record::answers::{Answer, OperatorReply, Refused};
 use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, Observation};
 use scenario::{Reads, Scenario};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use checker::history::read::{Format, ReadError, locate};
 use checker::history::{History, LoadError, export, is_same_file};
 use checker::transactions::Isolation;
-use checker::transactions::internal::{Loaded, load_either};
+use checker::transactions::{Loaded, load_either};
 use checker::{self, Options};
 use clap::Args;
 use edges::output::Destination;

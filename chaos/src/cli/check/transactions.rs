@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use checker::transactions::History;
-use checker::transactions::internal::judge;
+use checker::transactions::judge;
 use edges::output::Destination;
 use record::{Anomaly, CheckStatus, Verdict};
 use reports::{proof_lines, render_check};

@@ -135,7 +135,6 @@ impl History {
     }
 
     /// Pairs the events of a run. Those of each process must be in order; different processes may be interleaved in any way.
-    #[doc(hidden)]
     pub fn of_events(events: &[TransactionEvent]) -> Result<History, InvalidEvent> {
         let (mut builder, mut event) = (Builder::default(), Event::default());
         builder.set_of_run();
@@ -165,7 +164,6 @@ impl History {
     }
 
     /// Makes every register start with this value. An error says why the history does not allow that.
-    #[doc(hidden)]
     pub fn set_initial(&mut self, value: &str) -> Result<(), String> {
         if !self.has_registers {
             return Err(

@@ -11,7 +11,7 @@ use record::{
 
 use super::BY_VALUES;
 use crate::history::History;
-use crate::internal::{Basis, Indexes, check_answers};
+use crate::{Basis, Indexes, check_answers};
 
 /// A record, from lines that each begin with two times. `a=1` is a value of a key, and `a=` its absence.
 #[derive(Default)]

@@ -2,7 +2,7 @@
 
 use analysis::timeline::{Excuse, Rollback, Standing, cited};
 use checker::transactions::History;
-use checker::transactions::internal::{Judgement, judge as judge_history};
+use checker::transactions::{Judgement, judge as judge_history};
 use record::format::plural;
 use record::transaction::{Isolation, Phenomenon, Proof};
 use record::{Check, CheckName, CheckStatus};
