@@ -35,10 +35,10 @@ pub enum LoadError {
 pub fn load(
     path: &Path,
     format: Option<Format>,
-    progress: impl FnMut(u64, Option<u64>),
+    mut progress: impl FnMut(u64, Option<u64>),
 ) -> Result<(History, Summary), LoadError> {
     let path = &read::locate(path)?;
-    operations(&mut read::open(path, format)?, path, progress)
+    operations(&mut read::open(path, format)?, path, &mut progress)
 }
 
 /// Reads a history of transactions from a file, from standard input for `-`, or from a directory: its `transactions.jsonl`, or else the
@@ -70,11 +70,11 @@ pub enum Loaded {
 pub fn load_either(
     path: &Path,
     format: Option<Format>,
-    progress: impl FnMut(u64, Option<u64>),
+    mut progress: impl FnMut(u64, Option<u64>),
 ) -> Result<(Loaded, Summary), LoadError> {
     let path = &read::locate(path)?;
     let mut reader = read::open(path, format)?.with_transactions(Content::Unknown);
-    let (history, summary) = operations(&mut reader, path, progress)?;
+    let (history, summary) = operations(&mut reader, path, &mut progress)?;
     let loaded = match reader.into_transactions()? {
         Some(transactions) => Loaded::Transactions(Box::new(transactions)),
         None => Loaded::Operations(Box::new(history)),
@@ -86,7 +86,7 @@ pub fn load_either(
 fn operations(
     reader: &mut Reader,
     path: &Path,
-    mut progress: impl FnMut(u64, Option<u64>),
+    progress: &mut dyn FnMut(u64, Option<u64>),
 ) -> Result<(History, Summary), LoadError> {
     let mut builder = Builder::default();
     let read = Cell::new((0, None));

@@ -17,12 +17,13 @@ mod task;
 use std::future::Future;
 use std::io;
 use std::num::NonZeroU64;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
 use record::{Counts, Interval, Nanos, Operation};
 use serde::{Deserialize, Deserializer, Serialize};
+use stores::target::BoxFuture;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
@@ -261,9 +262,7 @@ pub async fn run(
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
     let load = LimitedLoad { config, operations_max: None, ends_at_stop: false };
-    // Boxed, because the future holds the whole driver.
-    let measured = Box::pin(measure(load, client, clock, outputs, None, &mut progress, stop)).await?;
-    Ok(set_verdict(measured))
+    measure(load, client, clock, outputs, None, &mut progress, stop).await.map(set_verdict)
 }
 
 /// A load that may be limited to a number of operations.
@@ -290,26 +289,7 @@ pub async fn measure(
     progress: &mut OnProgress<'_>,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
-    let LimitedLoad { config, operations_max, ends_at_stop } = load;
-    // Boxed, because the driver would overflow the stack of a thread in a debug build.
-    Box::pin(async move {
-        let mut stop = pin!(stop);
-        let workload = checked_workload(&config, &client)?;
-        let usage = match sampler {
-            None if needs_cpu_usage(&config, &client) => cpu_usage(&client, clock).await,
-            _ => None,
-        };
-        let mut driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
-        driver.operations_max = operations_max.map(NonZeroU64::get);
-        driver.ends_at_stop = ends_at_stop;
-        if let Some(sampler) = sampler.or(usage.as_ref()) {
-            // Exclude the preload.
-            sampler.restart();
-        }
-        let data = driver.drive(progress, &mut stop).await?;
-        Ok(checked_by(usage, data))
-    })
-    .await
+    drive(Job { load, groups: None, sampler }, client, clock, outputs, progress, pin!(stop)).await
 }
 
 /// Like [`run()`], with groups as the clients of a closed loop without a warm-up. The workload has their shared keys, and all their
@@ -323,16 +303,47 @@ pub async fn run_groups(
     progress: &mut OnProgress<'_>,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
-    // Boxed, because the driver would overflow the stack of a thread in a debug build.
+    let load = LimitedLoad { config, operations_max: None, ends_at_stop: false };
+    let job = Job { load, groups: Some(groups), sampler: None };
+    drive(job, client, clock, outputs, progress, pin!(stop)).await.map(set_verdict)
+}
+
+struct Job<'a> {
+    load: LimitedLoad,
+    groups: Option<GroupLoad>,
+    sampler: Option<&'a Sampler>,
+}
+
+/// Boxed, because the driver would overflow the stack of a thread in a debug build. And an `async fn` would be compiled again for each
+/// caller, with the optimisation of the caller's package.
+fn drive<'a>(
+    Job { load, groups, sampler }: Job<'a>,
+    client: Client,
+    clock: RunClock,
+    outputs: Outputs,
+    progress: &'a mut OnProgress<'_>,
+    mut stop: Pin<&'a mut (dyn Future<Output = ()> + Send + 'a)>,
+) -> BoxFuture<'a, Result<RunData, LoadError>> {
+    let LimitedLoad { config, operations_max, ends_at_stop } = load;
     Box::pin(async move {
-        let mut stop = pin!(stop);
         let workload = checked_workload(&config, &client)?;
-        let usage = if needs_cpu_usage(&config, &client) { cpu_usage(&client, clock).await } else { None };
-        let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
-        let data = driver.with_groups(groups).drive(progress, &mut stop).await?;
-        Ok(set_verdict(checked_by(usage, data)))
+        let usage = match sampler {
+            None if needs_cpu_usage(&config, &client) => cpu_usage(&client, clock).await,
+            _ => None,
+        };
+        let mut driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
+        driver.operations_max = operations_max.map(NonZeroU64::get);
+        driver.ends_at_stop = ends_at_stop;
+        if let Some(groups) = groups {
+            driver = driver.with_groups(groups);
+        }
+        if let Some(sampler) = sampler.or(usage.as_ref()) {
+            // Exclude the preload.
+            sampler.restart();
+        }
+        let data = driver.drive(progress, &mut stop).await?;
+        Ok(checked_by(usage, data))
     })
-    .await
 }
 
 /// Receives the progress of a run.
@@ -445,7 +456,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use std::future::poll_fn;
-    use std::pin::pin;
+    use std::pin::{Pin, pin};
     use std::sync::mpsc::channel;
     use std::task::Poll;
 
