@@ -30,20 +30,20 @@ const CUTS_IN_RECOVERY: [usize; 2] = [2, 8];
 const MANY_POINTS: usize = 20;
 
 #[derive(Default)]
-pub struct CrashPoints {
+pub(crate) struct CrashPoints {
     /// By operation and pattern of files.
     points: BTreeMap<(Operation, String), CrashPointCount>,
     /// The points that were cut, also in runs that are under way.
     cut: BTreeSet<CrashPoint>,
     /// Whether a run with one node, and one with several, has been unable to try any crash state. Later ones do not try again.
-    pub lacks_states: [bool; 2],
+    pub(crate) lacks_states: [bool; 2],
     /// The classes of the crash states that were tried.
-    pub tried_states: BTreeSet<String>,
+    pub(crate) tried_states: BTreeSet<String>,
 }
 
 impl CrashPoints {
     /// The points of a record.
-    pub fn of(counts: &[CrashPointCount]) -> CrashPoints {
+    pub(crate) fn of(counts: &[CrashPointCount]) -> CrashPoints {
         let points = counts.iter().filter_map(|count| {
             let operation = Operation::deserialize(json!(count.operation)).ok()?;
             Some(((operation, count.files.clone()), count.clone()))
@@ -59,7 +59,7 @@ impl CrashPoints {
     }
 
     /// Exchanges the cut points with a run that is under way.
-    pub fn share(&mut self, run: &CutPoints) {
+    pub(crate) fn share(&mut self, run: &CutPoints) {
         let mut run = run.lock();
         if *run != self.cut {
             self.cut.append(&mut run);
@@ -96,7 +96,7 @@ impl CrashPoints {
     }
 
     /// Puts aimed episodes between those of a scenario.
-    pub fn aim(&self, scenario: &mut Scenario, model: Model) {
+    pub(crate) fn aim(&self, scenario: &mut Scenario, model: Model) {
         // A store that may lose what all nodes have acknowledged need not form again either.
         let guarantees = scenario.guarantees(&scenario.cluster.settings());
         let may_forget =
@@ -115,13 +115,13 @@ impl CrashPoints {
         }
     }
 
-    pub fn counts(&self) -> Vec<CrashPointCount> {
+    pub(crate) fn counts(&self) -> Vec<CrashPointCount> {
         self.points.values().cloned().collect()
     }
 }
 
 /// Gives the drawn power cuts of a scenario a model.
-pub fn set_model(scenario: &mut Scenario, model: Model) {
+pub(crate) fn set_model(scenario: &mut Scenario, model: Model) {
     for step in scenario.episodes.iter_mut().flat_map(|episode| &mut episode.steps) {
         step.value.kind.default_to_model(model);
     }

@@ -12,7 +12,7 @@ const TIMEOUTS: &str = "timeouts";
 
 /// The measured times, in ascending order.
 #[derive(Default)]
-pub struct FailoverTimes(BTreeMap<Conditions, Vec<Duration>>);
+pub(crate) struct FailoverTimes(BTreeMap<Conditions, Vec<Duration>>);
 
 /// What a failover time depends on.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -38,14 +38,14 @@ impl Conditions {
 }
 
 impl FailoverTimes {
-    pub fn add(&mut self, scenario: &Scenario, measured: Duration) {
+    pub(crate) fn add(&mut self, scenario: &Scenario, measured: Duration) {
         let times = self.0.entry(Conditions::of(scenario)).or_default();
         times.push(measured);
         times.sort_unstable();
     }
 
     /// The median of what runs like this one have measured, once that rests on enough failovers.
-    pub fn of(&self, scenario: &Scenario) -> Option<Duration> {
+    pub(crate) fn of(&self, scenario: &Scenario) -> Option<Duration> {
         let times = self.0.get(&Conditions::of(scenario))?;
         // A run repeats only a quick failover.
         let is_certain = times.len() >= FAILOVERS || times.iter().all(|time| *time < SLOW_FAILOVER);

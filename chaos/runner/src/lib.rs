@@ -4,9 +4,11 @@
 //! * [`sim`]: the same scenario on the server's own code in one thread, deterministic for each seed.
 //! * [`doctor`]: checks a store file against its store, step by step and before the load of every run.
 //! * [`clients`]: watches, scans and sessions that run beside the load.
+//! * [`pack`]: a run in one file, with its paths, names and secrets masked.
 
 pub mod clients;
 pub mod doctor;
+pub mod pack;
 mod run;
 pub mod sim;
 

@@ -90,10 +90,13 @@ impl RunDisplay {
         }
         kind.event(event, &mut self.printed.lock().unwrap_or_else(PoisonError::into_inner));
     }
+}
 
-    /// Restores the terminal before it returns.
-    pub(super) fn finish(self) {
-        finish(self.kind.into_inner().unwrap_or_else(PoisonError::into_inner));
+/// Restores the terminal.
+impl Drop for RunDisplay {
+    fn drop(&mut self) {
+        let kind = self.kind.get_mut().unwrap_or_else(PoisonError::into_inner);
+        finish(std::mem::replace(kind, DisplayKind::Lines));
     }
 }
 

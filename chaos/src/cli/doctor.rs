@@ -8,13 +8,14 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use clap::Args;
+use hunt::directory::new_folder_error;
+use hunt::scheduler::Interruptible;
 use nodes::cluster::{self, ClusterConfig};
 use record::format::{count, printable};
 use record::{Outcome, default_run_path, unix_time_ms};
 use runner::doctor::{Event, Finding, Halt, ProgressSink, Step, examine};
 use scenario::store::{Settings, Store};
 
-use super::outputs::new_folder_error;
 use super::store_args::parse_setting;
 use super::{print_stdout, usage_error};
 
@@ -75,12 +76,11 @@ pub(super) fn main(arguments: &DoctorArgs) -> ExitCode {
     if let Some(error) = arguments.out.as_deref().and_then(new_folder_error) {
         return usage_error(error);
     }
-    let runtime = hunt::scheduler::runtime().map_err(Into::into);
-    super::exit_code(runtime.and_then(|runtime| runtime.block_on(doctor(arguments, store, settings))))
+    super::exit_code(doctor(arguments, store, settings))
 }
 
-async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Result<Outcome, Box<dyn Error>> {
-    let interrupt = super::watch_for_interrupt_with("stopping the nodes")?;
+fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Result<Outcome, Box<dyn Error>> {
+    let Interruptible { runtime, interrupt } = super::interruptible("stopping the nodes")?;
     let folder = match &arguments.out {
         Some(out) => out.clone(),
         None => default_run_path(Path::new(DEFAULT_ROOT), &store.to_string(), unix_time_ms())?,
@@ -91,7 +91,7 @@ async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Res
         nodes: arguments.size(&store) as usize,
         folder: folder.clone(),
         store,
-        command: super::node_command()?,
+        command: hunt::program::node_command()?,
         node_arguments: Vec::new(),
         obedient: false,
         watch: Default::default(),
@@ -104,7 +104,7 @@ async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Res
     let shared = Arc::clone(&printer);
     let tell =
         ProgressSink::new(move |event| shared.lock().unwrap_or_else(PoisonError::into_inner).event(event));
-    let ended = examine(&spec, interrupt, &tell).await;
+    let ended = runtime.block_on(examine(&spec, interrupt, &tell));
     cluster::mask_files(&folder);
     if ended.is_ok() {
         for node in (0..spec.nodes).map(stores::target::node_name) {
@@ -202,7 +202,7 @@ fn marked(mut mark: &str, finding: &Finding) -> String {
 
 /// A first run with the same file and settings.
 fn next_command(arguments: &DoctorArgs) -> String {
-    let mut words = vec![super::program()];
+    let mut words = vec![hunt::program::name()];
     words.extend(["run", "leader-isolated", "--target"].map(str::to_owned));
     words.push(arguments.file().display().to_string());
     for (name, value) in &arguments.with {

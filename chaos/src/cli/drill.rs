@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use clap::Args;
 use hosts::security::client::SecurityFiles;
+use hunt::directory::new_folder_error;
+use hunt::selection::{ScenarioSource, SelectedScenario};
+use hunt::suite::PlannedRuns;
 use record::MANIFEST_FILE;
 use reports::ResultArgs;
 use scenario::workloads::WorkloadFlags;
@@ -13,10 +16,7 @@ use scenario::{Rate, Refusal, Span};
 use serde_json::{Value, json};
 
 use super::display::DisplayArgs;
-use super::outputs::new_folder_error;
-use super::recorded_run::plain_arguments;
-use super::run::{RunArgs, planned_runs};
-use super::selection::{Conditions, ScenarioSource, SelectedScenario};
+use super::run::RunArgs;
 use super::store_args::{DrillAccessArgs, StoreArgs, parse_setting};
 use super::{scale_args, session, usage_error};
 
@@ -144,20 +144,20 @@ pub(super) fn main(drill: DrillArgs) -> ExitCode {
     };
     let DrillArgs { url, with, access, strict, out, show, json, results, .. } = drill;
     let store = StoreArgs::of_url(url, with);
-    let mut arguments = RunArgs { store, access, strict, out, show, json, results, ..plain_arguments() };
-    let mut selected =
-        match Conditions::of(&arguments, None, None).select_one("drill", ScenarioSource::Flags(text)) {
-            Ok(selected) => selected,
-            Err(error) => return usage_error(error),
-        };
+    let mut arguments = RunArgs { store, access, strict, out, show, json, results, ..RunArgs::plain() };
+    let mut selected = match arguments.conditions(None, None).select_one("drill", ScenarioSource::Flags(text))
+    {
+        Ok(selected) => selected,
+        Err(error) => return usage_error(error),
+    };
     selected.scenario.has_private_commands = true;
     let error =
         obstacle(&arguments, &selected).or_else(|| arguments.out.as_deref().and_then(new_folder_error));
     if let Some(error) = error.or_else(|| arguments.results.open().err()) {
         return usage_error(error);
     }
-    let entries = vec![planned_runs(&arguments, selected)];
-    let result = session::run(&arguments, None, "drill".to_owned(), entries);
+    let entries = [PlannedRuns::new(selected, None, 1)];
+    let result = session::run(&arguments, &arguments.flags(), None, "drill".to_owned(), &entries);
     super::exit_code(result.map(|result| result.outcome))
 }
 

@@ -18,11 +18,3 @@ pub(super) fn parser() -> impl TypedValueParser<Value = EvidenceLevel> {
     let names = PossibleValuesParser::new(EvidenceLevel::LEVELS.map(EvidenceLevel::as_str));
     names.map(|name| EvidenceLevel::parse(&name).expect("only the names of levels are possible"))
 }
-
-impl EvidenceArgs {
-    /// The option as it was given.
-    pub(super) fn words(self) -> Vec<String> {
-        let words = self.level.iter().flat_map(|level| ["--evidence", level.as_str()]);
-        words.map(str::to_owned).collect()
-    }
-}

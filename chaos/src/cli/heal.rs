@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use edges::say;
 use record::DEFAULT_RUNS_ROOT;
 use record::format::count;
-use runner::{HealError, Healed, heal, heal_and_forget, unhealed};
+use runner::{Healed, heal, heal_and_forget, unhealed};
 
 use super::{EXIT_FAILED, print_stdout, usage_error};
 
@@ -60,16 +60,6 @@ fn runs_in(folder: PathBuf) -> Vec<PathBuf> {
     runs.filter(|runs| !runs.is_empty()).unwrap_or_else(|| vec![folder])
 }
 
-/// Ends what the runs in the directory of a killed hunt or benchmark have left running, and says what only the user can undo.
-pub(super) async fn heal_all_in(directory: &Path) -> Result<(), HealError> {
-    for run in unhealed(directory) {
-        for line in heal(&run).await?.left {
-            say!("warning: {}: {line}", run.display());
-        }
-    }
-    Ok(())
-}
-
 fn print_line(line: &str) {
     print_stdout(format!("{line}\n"));
 }
@@ -92,7 +82,8 @@ fn lines_of(run: &Path, healed: &Healed) -> Vec<String> {
     if lines.is_empty() {
         lines.push("nothing to remove".to_owned());
     } else if !healed.left.is_empty() {
-        let words = [&super::program(), "heal", "--forget", &run.display().to_string()].map(str::to_owned);
+        let words =
+            [&hunt::program::name(), "heal", "--forget", &run.display().to_string()].map(str::to_owned);
         lines.push(format!("when that is done: {}", record::format::command(&words)));
     }
     lines

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use hunt::gallery;
+use hunt::selection::{ScenarioSource, checkout_folder, scenario_files};
 use record::format::count;
 use scenario::{Faults, INCLUDED, Overrides, ScenarioError};
 
-use super::selection::{ScenarioSource, checkout_folder, scenario_files};
 use super::{print_stdout, usage_error};
 
 /// The scenarios to begin with, one for each of the usual kinds of faults.

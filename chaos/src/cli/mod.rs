@@ -3,7 +3,6 @@
 mod bench;
 mod check;
 mod controls;
-mod directory_lock;
 mod display;
 mod doctor;
 mod drill;
@@ -14,19 +13,15 @@ mod heal;
 mod hunt;
 mod list;
 mod manifests;
+mod meter;
 mod mutants;
 mod new;
 mod next_steps;
-mod outputs;
 mod pack;
-mod parallel;
-mod place;
 mod planted;
-mod recorded_run;
 mod replay;
 mod run;
 mod scale_args;
-mod selection;
 mod session;
 mod shrink;
 mod store_args;
@@ -42,6 +37,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use ::hunt::program;
+use ::hunt::scheduler::{self, Interruptible};
 use clap::{CommandFactory, Parser, Subcommand};
 use edges::say;
 use edges::signals::{Copies, watch_for_stop};
@@ -224,9 +221,10 @@ const EXIT_FAILED: u8 = 5;
 
 /// Runs the program from the process's own arguments.
 pub fn main() -> ExitCode {
-    if std::env::var_os(bench::AS_LOADGEN).is_some() {
+    if std::env::var_os(::hunt::bench::AS_LOADGEN).is_some() {
         return loadgen::cli::main();
     }
+    program::declare();
     stores::arguments::main(|cli: Cli| match cli.command {
         // The panic of a node is a finding about the store, and keeps its exit code.
         node @ Command::Node(_) => dispatch(node),
@@ -265,7 +263,7 @@ fn dispatch(command: Command) -> ExitCode {
         Command::NodeTraced(arguments) => helper_exit_code(tracer::exec_traced(&arguments)),
         Command::KeepNamespaces(arguments) => proxy::netns::keep(&arguments),
         Command::EnterNamespace(arguments) => proxy::netns::enter(&arguments),
-        Command::Agent { folder, allowed } => match node_command() {
+        Command::Agent { folder, allowed } => match program::node_command() {
             Ok(command) => nodes::agent::main(command, folder, allowed, nodes::proxy::for_agent),
             Err(error) => exit_code(Err(error.into())),
         },
@@ -273,7 +271,7 @@ fn dispatch(command: Command) -> ExitCode {
         Command::Run(arguments) => run::main(arguments),
         Command::Drill(arguments) => drill::main(arguments),
         Command::Hunt(arguments) => hunt::main(arguments),
-        Command::Bench(arguments) => bench::main(&arguments),
+        Command::Bench(arguments) => bench::main(arguments),
         Command::Validate(arguments) => validate::main(&arguments),
         Command::Replay(arguments) => replay::main(arguments),
         Command::Shrink(arguments) => shrink::main(arguments),
@@ -327,11 +325,6 @@ fn usage_error(error: impl Display) -> ExitCode {
     ExitCode::from(EXIT_USAGE)
 }
 
-/// The program name from the command line.
-fn program() -> String {
-    record::format::command_line().into_iter().next().unwrap_or_else(|| "chaos".to_owned())
-}
-
 fn print_stderr(line: &str) {
     streams::say(line);
 }
@@ -362,28 +355,14 @@ fn start_logging() {
         .init();
 }
 
-/// This executable; an empty path if the system does not tell it.
-fn executable() -> PathBuf {
-    // The program of the unit tests has no hidden commands, so it must not be tried as a tracer or as the keeper of namespaces.
-    if cfg!(test) {
-        return PathBuf::new();
-    }
-    std::env::current_exe().unwrap_or_default()
-}
+/// What most commands do after a signal.
+const WINDING_UP: &str = "healing faults and writing a partial report";
 
-/// The command that runs this executable as a node.
-fn node_command() -> std::io::Result<Vec<String>> {
-    Ok(vec![std::env::current_exe()?.display().to_string(), "node".to_owned()])
-}
-
-/// Turns true at the first SIGINT, SIGTERM or SIGHUP, or at a panic. A second signal exits this process at once, and its nodes exit
-/// with it.
-fn watch_for_interrupt() -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
-    watch_for_interrupt_with("healing faults and writing a partial report")
-}
-
-/// Like `watch_for_interrupt`. `doing` tells the user what the command does after the signal.
-fn watch_for_interrupt_with(doing: &'static str) -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
+/// A runtime whose interrupt turns true at the first SIGINT, SIGTERM or SIGHUP, or at a panic. `doing` tells the user what the command
+/// does then. A second signal exits this process at once, and its nodes exit with it.
+fn interruptible(doing: &'static str) -> Result<Interruptible, Box<dyn Error>> {
+    let runtime = scheduler::runtime().map_err(|error| format!("cannot start the runtime: {error}"))?;
     let message = format!("interrupted: {doing}; interrupt again to quit now");
-    watch_for_stop(Copies::All, message, || {}).map(panics::or_interrupt)
+    let watch = async { watch_for_stop(Copies::All, message, || {}).map(panics::or_interrupt) };
+    Ok(Interruptible { interrupt: runtime.block_on(watch)?, runtime })
 }

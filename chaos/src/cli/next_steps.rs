@@ -1,17 +1,17 @@
 //! Suggestions after a failed run.
 
 use edges::secrets::{mask_options, mask_setting};
+use hunt::flags::RunFlags;
+use hunt::program;
 use record::Outcome;
 use runner::Finished;
 use scenario::Scenario;
 
-use super::run::RunArgs;
-
 /// The flags that `replay` and `shrink` need beside the run folder, with `***` for what the user has to fill in.
-fn unrecorded_flags(arguments: &RunArgs, scenario: &Scenario) -> Vec<String> {
+fn unrecorded_flags(given: &RunFlags, scenario: &Scenario) -> Vec<String> {
     let mut flags = Vec::new();
     // Without the user's own file, these commands would ask whether to trust the copy in the directory.
-    if let Some(file) = &arguments.on {
+    if let Some(file) = &given.on {
         flags.extend(["--on".to_owned(), file.display().to_string()]);
     }
     for (name, value) in scenario.cluster.settings() {
@@ -20,15 +20,15 @@ fn unrecorded_flags(arguments: &RunArgs, scenario: &Scenario) -> Vec<String> {
             flags.extend(["--with".to_owned(), format!("{name}={shown}")]);
         }
     }
-    let shown = mask_options(&arguments.node_arguments);
-    if shown != arguments.node_arguments {
+    let shown = mask_options(&given.node_arguments);
+    if shown != given.node_arguments {
         flags.extend(shown.iter().map(|argument| format!("--node-arg={argument}")));
     }
     flags
 }
 
 /// Commands and files for further analysis, one per line. Empty for a run that found nothing.
-pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scenario) -> String {
+pub(super) fn describe(finished: &Finished, given: &RunFlags, scenario: &Scenario) -> String {
     if !matches!(finished.verdict().outcome, Outcome::Violation | Outcome::Liveness) {
         return String::new();
     }
@@ -37,13 +37,13 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
         return String::new();
     }
     let path = finished.folder.path().display().to_string();
-    let flags = unrecorded_flags(arguments, scenario);
+    let flags = unrecorded_flags(given, scenario);
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
     let command = |words: &[&str]| {
-        let program = super::program();
-        let words = [&[program.as_str()], words, &flags].concat();
+        let name = program::name();
+        let words = [&[name.as_str()], words, &flags].concat();
         let words = words.into_iter().map(str::to_owned).collect();
-        record::format::command(&super::planted::with_variable(words))
+        record::format::command(&program::with_planted_bugs(words))
     };
     let is_external = finished.manifest().is_external();
     let is_paused = !is_external && finished.halt().is_some();
@@ -66,18 +66,17 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::super::recorded_run::plain_arguments;
     use super::*;
 
     #[test]
     fn the_hints_name_the_secrets_that_the_record_lacks() {
         let text = "{ name: a, duration: 5s, cluster: { with: { password: word, save: 1 } } }";
-        let (mut arguments, scenario) = (plain_arguments(), Scenario::unchecked(text).unwrap());
-        arguments.node_arguments = vec!["--verbose".to_owned()];
-        assert_eq!(unrecorded_flags(&arguments, &scenario), ["--with", "password=***"]);
-        arguments.node_arguments.push("--token=word".to_owned());
+        let (mut given, scenario) = (RunFlags::default(), Scenario::unchecked(text).unwrap());
+        given.node_arguments = vec!["--verbose".to_owned()];
+        assert_eq!(unrecorded_flags(&given, &scenario), ["--with", "password=***"]);
+        given.node_arguments.push("--token=word".to_owned());
         assert_eq!(
-            unrecorded_flags(&arguments, &scenario)[2..],
+            unrecorded_flags(&given, &scenario)[2..],
             ["--node-arg=--verbose", "--node-arg=--token=***"]
         );
     }

@@ -4,19 +4,19 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
+use hunt::directory::new_folder_error;
+use hunt::recorded_run::RecordedRun;
+use hunt::suite::PlannedRuns;
 use judge::symptom::{Rate, Symptom};
 use runner::outcome_of_kept_state;
 use serde_json::json;
 
 use super::display::DisplayArgs;
 use super::evidence::EvidenceArgs;
-use super::outputs::new_folder_error;
-use super::recorded_run::RecordedRun;
-use super::run::RunArgs;
-use super::session::{self, PlannedRuns};
+use super::run::{RunArgs, parse_flags};
 use super::store_args::SecretArgs;
 use super::trust::TrustArgs;
-use super::{print_stdout, usage_error};
+use super::{print_stderr, print_stdout, session, usage_error};
 
 #[derive(Debug, Args)]
 pub(super) struct ReplayArgs {
@@ -64,13 +64,15 @@ pub(super) fn main(arguments: ReplayArgs) -> ExitCode {
         || arguments.run.clone(),
         |_| arguments.run.join("../..").canonicalize().unwrap_or_default(),
     );
-    let mut recorded = secrets.and_then(|secrets| RecordedRun::read(&run, arguments.on.as_deref(), secrets));
+    let mut recorded = secrets.and_then(|secrets| {
+        RecordedRun::read(&run, arguments.on.as_deref(), secrets, parse_flags, &print_stderr)
+    });
     if let (Some(outcome), Ok(recorded)) = (state, &mut recorded) {
         recorded.scenario.scenario.try_only(arguments.run.clone());
         recorded.symptom =
             Some(Symptom { outcome, checks: vec![record::CheckName::CrashStates.to_string()] });
     }
-    let recorded = recorded.map(|recorded| recorded.judged_by(arguments.evidence));
+    let recorded = recorded.map(|recorded| recorded.judged_by(arguments.evidence.level));
     match recorded.and_then(|recorded| arguments.trust.confirm(recorded)) {
         Ok(recorded) => replay(arguments, recorded),
         Err(error) => usage_error(error),
@@ -80,14 +82,10 @@ pub(super) fn main(arguments: ReplayArgs) -> ExitCode {
 fn replay(arguments: ReplayArgs, recorded: RecordedRun) -> ExitCode {
     let ReplayArgs { times, out, json, show, .. } = arguments;
     let name = format!("{}-replay", recorded.scenario.label);
-    let entry = PlannedRuns {
-        selected: recorded.scenario,
-        seeds: vec![recorded.seed; times as usize],
-        expects_missed_deadline: false,
-    };
-    let run = RunArgs { out, json, show, ..recorded.arguments };
+    let entry = PlannedRuns::with_seeds(recorded.scenario, vec![recorded.seed; times as usize]);
+    let run = RunArgs { out, json, show, ..RunArgs::plain() };
     let symptom = recorded.symptom;
-    let result = session::run(&run, recorded.place.as_ref(), name, vec![entry]);
+    let result = session::run(&run, &recorded.flags, recorded.place.as_ref(), name, &[entry]);
     super::exit_code(result.map(|result| {
         let rate = symptom.as_ref().map(|symptom| {
             let mut rate = Rate::default();

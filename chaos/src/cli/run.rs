@@ -1,24 +1,24 @@
 //! `chaos run`.
 
-use std::fmt::Display;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Args;
+use clap::{Args, Parser};
+use hosts::place::Inventory;
+use hunt::directory::new_folder_error;
+use hunt::flags::RunFlags;
 use hunt::scheduler::Jobs;
-use record::drawn_seed;
+use hunt::selection::{Conditions, select_scenarios, suite_name};
+use hunt::suite::PlannedRuns;
 use reports::ResultArgs;
-use runner::{Engine, RunOptions};
+use runner::{Engine, SCENARIO_FILE};
+use scenario::{RunOption, Store};
 
 use super::display::DisplayArgs;
 use super::evidence::EvidenceArgs;
-use super::outputs::new_folder_error;
-use super::place::load_place;
 use super::scale_args::ScaleArgs;
-use super::selection::{Conditions, SelectedScenario, select_scenarios, suite_name};
-use super::session::{self, PlannedRuns};
 use super::store_args::{DrillAccessArgs, StoreArgs, UpgradeArgs};
-use super::{drill, gallery, sweep, usage_error};
+use super::{Cli, Command, drill, gallery, print_stderr, session, sweep, usage_error};
 
 const RECORDED_RUNS_MAX: u32 = 1000;
 
@@ -179,29 +179,68 @@ pub(super) struct RunArgs {
 }
 
 impl RunArgs {
-    /// Whether the runs need no host, server or address that serves only one at a time.
-    fn is_local(&self) -> bool {
-        self.store.url().is_none()
-            && self.on.is_none()
-            && self.toxiproxy.is_none()
-            && self.proxy_api.is_none()
+    fn parse(command: &[String]) -> Option<RunArgs> {
+        match Cli::try_parse_from(command).ok()?.command {
+            Command::Run(arguments) => Some(arguments),
+            _ => None,
+        }
     }
 
-    /// The jobs of a suite.
-    pub(super) fn suite_jobs(&self) -> Jobs {
-        // The medians of `--repeat` are a measurement.
-        let may_overlap = self.is_local()
-            && !self.show.demands_screen()
-            && self.engine == Engine::Process
-            && self.repeat == 1
-            && !self.fail_fast;
-        self.jobs.unwrap_or(if may_overlap { Jobs::Auto } else { Jobs::ONE })
+    /// The options of a run that was given none.
+    pub(super) fn plain() -> RunArgs {
+        RunArgs::parse(&["chaos", "run", SCENARIO_FILE].map(str::to_owned))
+            .expect("a scenario is all that `chaos run` needs")
+    }
+
+    pub(super) fn flags(&self) -> RunFlags {
+        RunFlags {
+            store_words: [self.store.words(), self.upgrade.words()].concat(),
+            engine: self.engine,
+            url_files: self.access.files(),
+            allow_faults: self.access.allow_faults,
+            scale: self.scale.scale(),
+            on: self.on.clone(),
+            toxiproxy: self.toxiproxy.clone(),
+            proxy_api: self.proxy_api,
+            strict: self.strict,
+            evidence: self.evidence.level,
+            keep_going: self.keep_going,
+            keep_data: self.keep_data,
+            node_arguments: self.node_arguments.clone(),
+        }
+    }
+
+    /// What the scenarios are to run on, with the store and the place that the options name.
+    pub(super) fn conditions<'a>(
+        &'a self,
+        store: Option<&'a Store>,
+        place: Option<&'a Inventory>,
+    ) -> Conditions<'a> {
+        Conditions {
+            url: self.store.url(),
+            settings: &self.store.with,
+            upgrade: self.upgrade.release(),
+            ..Conditions::of(&self.flags(), store, place)
+        }
+    }
+
+    fn load_place(&self) -> Result<Option<Inventory>, String> {
+        let others = [
+            self.counted_runs().map(|_| RunOption::Seeds),
+            self.results.is_set().then_some(RunOption::ResultFiles),
+        ];
+        self.flags().load_place(&Vec::from_iter(others.into_iter().flatten()))
     }
 
     /// The number of runs of each scenario, if their verdicts are only counted.
-    pub(super) fn counted_runs(&self) -> Option<u64> {
+    fn counted_runs(&self) -> Option<u64> {
         self.seeds.or(self.count_only.then_some(self.repeat.into()))
     }
+}
+
+/// The flags of a recorded command line.
+pub(super) fn parse_flags(command: &[String]) -> Option<RunFlags> {
+    RunArgs::parse(command).map(|arguments| arguments.flags())
 }
 
 pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
@@ -211,7 +250,9 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
             "error: --repeat records at most {RECORDED_RUNS_MAX} runs; for more, use --engine sim --count-only, or `chaos hunt`"
         ));
     }
-    if !arguments.is_local() && arguments.suite_jobs() != Jobs::ONE {
+    let flags = arguments.flags();
+    let is_local = flags.is_local() && arguments.store.url().is_none();
+    if !is_local && arguments.jobs.is_some_and(|jobs| jobs != Jobs::ONE) {
         return usage_error(
             "error: a URL, --on, --toxiproxy and --proxy-api serve one run at a time; leave --jobs out",
         );
@@ -219,22 +260,18 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
     // Checks everything before the first run, so that an error in the last file does not waste the time of the
     // others.
     let (place, store) = match (
-        load_place(&arguments),
+        arguments.load_place(),
         if arguments.gallery { arguments.store.store() } else { arguments.store.store_unless_url() },
     ) {
         (Ok(place), Ok(store)) => (place, store),
         (Err(error), _) | (_, Err(error)) => return usage_error(error),
     };
-    let conditions = Conditions::of(&arguments, store.as_ref(), place.as_ref());
+    let conditions = arguments.conditions(store.as_ref(), place.as_ref());
     let (selected, mut errors) = if arguments.gallery {
-        (Vec::new(), gallery::name_errors(&arguments))
+        (Vec::new(), hunt::gallery::name_errors(arguments.store.named(), &arguments.scenarios))
     } else {
-        select_scenarios(&arguments.scenarios, &conditions)
+        select_scenarios(&arguments.scenarios, &conditions, &print_stderr)
     };
-    if selected.iter().any(|one| one.scenario.is_drill()) {
-        // Two drills would disturb each other.
-        arguments.jobs = Some(Jobs::ONE);
-    }
     errors.extend(selected.iter().filter_map(|one| drill::obstacle(&arguments, one)));
     errors.extend(arguments.out.as_deref().and_then(new_folder_error));
     if errors.is_empty() {
@@ -250,70 +287,87 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
         return super::exit_code(sweep::run(&arguments, &selected, seeds));
     }
     let name = suite_name(&arguments.scenarios, &selected);
-    let entries = selected.into_iter().map(|selected| planned_runs(&arguments, selected));
-    let result = session::run(&arguments, place.as_ref(), name, entries.collect());
+    let entries =
+        selected.into_iter().map(|selected| PlannedRuns::new(selected, arguments.seed, arguments.repeat));
+    let result = session::run(&arguments, &flags, place.as_ref(), name, &Vec::from_iter(entries));
     super::exit_code(result.map(|result| result.outcome))
 }
 
-/// A scenario with the seeds of its runs.
-pub(super) fn planned_runs(arguments: &RunArgs, selected: SelectedScenario) -> PlannedRuns {
-    let first = arguments.seed.or(selected.scenario.seed).unwrap_or_else(drawn_seed);
-    PlannedRuns {
-        seeds: (0..arguments.repeat.into()).map(|run| first.wrapping_add(run)).collect(),
-        selected,
-        expects_missed_deadline: false,
-    }
-}
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
 
-/// Options of one run, with the command that repeats it. That command must contain everything that affects the run,
-/// because `replay` reads it from the record. `scenario` is the argument that selects the scenario.
-pub(super) fn options(
-    arguments: &RunArgs,
-    scenario: impl Display,
-    folder: PathBuf,
-    seed: u64,
-) -> std::io::Result<RunOptions> {
-    let mut command = vec![super::program(), "run".to_owned(), scenario.to_string()];
-    command.extend(["--seed".to_owned(), seed.to_string()]);
-    if arguments.engine != Engine::default() {
-        command.extend(["--engine".to_owned(), arguments.engine.to_string()]);
+    use std::path::Path;
+
+    use super::*;
+
+    fn parse(arguments: &[&str]) -> Result<RunArgs, clap::Error> {
+        let command = ["chaos", "run"].iter().chain(arguments);
+        match Cli::try_parse_from(command)?.command {
+            Command::Run(arguments) => Ok(arguments),
+            other => panic!("{other:?}"),
+        }
     }
-    command.extend(arguments.store.words());
-    command.extend(arguments.upgrade.words());
-    command.extend(arguments.access.words());
-    command.extend(arguments.access.allow_faults.then(|| "--allow-faults".to_owned()));
-    command.extend(arguments.scale.scale().words());
-    if let Some(file) = &arguments.on {
-        command.extend(["--on".to_owned(), file.display().to_string()]);
+
+    #[test]
+    fn only_real_processes_run_elsewhere() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("lab.yaml");
+        std::fs::write(&file, "ssh: { hosts: [db1, db2] }").unwrap();
+        let on = ["leader-kill", "--on", file.to_str().unwrap()];
+        assert!(parse(&on).unwrap().load_place().unwrap().is_some());
+        assert!(parse(&on[..1]).unwrap().load_place().unwrap().is_none());
+        let simulated = parse(&[&on[..], &["--engine", "sim"]].concat()).unwrap();
+        let error = simulated.load_place().unwrap_err();
+        assert!(error.contains("--on is not possible with --engine sim"), "{error}");
     }
-    if let Some(url) = &arguments.toxiproxy {
-        command.extend(["--toxiproxy".to_owned(), url.clone()]);
+
+    #[test]
+    fn a_sweep_writes_no_result_files() {
+        let junit = ["leader-kill", "--engine", "sim", "--junit", "junit.xml"];
+        assert!(parse(&junit).unwrap().load_place().is_ok());
+        let sweep = parse(&[&junit[..], &["--seeds", "2"]].concat()).unwrap();
+        assert_eq!(
+            sweep.load_place().unwrap_err(),
+            "error: --junit and --summary do not support --count-only or --seeds; use --repeat alone"
+        );
     }
-    if let Some(address) = arguments.proxy_api {
-        command.extend(["--proxy-api".to_owned(), address.to_string()]);
+
+    #[test]
+    fn an_external_cluster_gets_no_arguments() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("lab.yaml");
+        std::fs::write(&file, "ssh: { hosts: [db1], running: {} }").unwrap();
+        let on = ["leader-kill", "--on", file.to_str().unwrap()];
+        assert!(parse(&on).unwrap().load_place().is_ok());
+        let with_argument = parse(&[&on[..], &["--node-arg=--quiet"]].concat()).unwrap();
+        let error = with_argument.load_place().unwrap_err();
+        assert!(error.starts_with("error: --node-arg has no effect"), "{error}");
     }
-    if arguments.strict {
-        command.push("--strict".to_owned());
+
+    #[test]
+    fn the_command_that_repeats_a_run_names_the_file() {
+        let arguments = parse(&["leader-kill", "--on", "lab.yaml"]).unwrap();
+        let command = arguments.flags().command("leader-kill", 7);
+        assert_eq!(parse_flags(&command).unwrap().on.as_deref(), Some(Path::new("lab.yaml")), "{command:?}");
+        assert_eq!(RunArgs::parse(&command).unwrap().seed, Some(7));
     }
-    command.extend(arguments.evidence.words());
-    if arguments.keep_going {
-        command.push("--keep-going".to_owned());
+
+    #[test]
+    fn a_recorded_command_has_every_flag_that_affects_its_run() {
+        let given = "leader-kill --seed 7 --engine sim --target etcd --with a=b --upgrade-to new --token-file token \
+                     --tls-ca ca --tls-cert cert --tls-key key --allow-faults --nodes 5 --toxiproxy http://proxy --strict \
+                     --evidence service --keep-going --node-arg=--quiet";
+        let given = Vec::from_iter(given.split(' '));
+        assert_eq!(parse(&given).unwrap().flags().command("leader-kill", 7)[2..], given);
     }
-    command.extend(
-        edges::secrets::mask_options(&arguments.node_arguments)
-            .iter()
-            .map(|argument| format!("--node-arg={argument}")),
-    );
-    Ok(RunOptions {
-        engine: arguments.engine,
-        folder,
-        seed,
-        command: super::planted::with_variable(command),
-        node_command: super::node_command()?,
-        node_arguments: arguments.node_arguments.clone(),
-        toxiproxy: arguments.toxiproxy.clone(),
-        proxy_api: arguments.proxy_api,
-        keep_data: arguments.keep_data,
-        keep_going: arguments.keep_going,
-    })
+
+    #[test]
+    fn options_that_need_this_machine_are_refused() {
+        for other in [&["--toxiproxy=localhost"][..], &["--proxy-api=127.0.0.1:0"], &["--seeds=5"]] {
+            let arguments = [&["leader-kill", "--on", "lab.yaml"][..], other].concat();
+            assert!(parse(&arguments).is_err(), "{other:?}");
+        }
+        assert!(parse(&["--gallery", "--on", "lab.yaml"]).is_err());
+    }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use edges::secrets::mask_option;
 use hosts::security::client::SecurityFiles;
+use hunt::recorded_run::Secrets;
 use scenario::{NewRelease, Store, masked_url, names_nodes};
 
 /// The flags with which a recorded run gets its secrets again.
@@ -17,6 +18,12 @@ pub(super) struct SecretArgs {
     /// The extra arguments of the nodes again, if one of them has a password or token; may be repeated.
     #[arg(long = "node-arg", value_name = "ARG", allow_hyphen_values = true, hide_short_help = true)]
     pub(super) node_arguments: Vec<String>,
+}
+
+impl SecretArgs {
+    pub(super) fn secrets(&self) -> Result<Secrets<'_>, String> {
+        Secrets::only(&self.with, &self.node_arguments)
+    }
 }
 
 #[derive(Debug, Clone, Default, Args)]
@@ -142,20 +149,6 @@ impl DrillAccessArgs {
             key: self.tls_key.clone(),
             token: self.token_file.clone(),
         }
-    }
-
-    /// The flags with files, as they were given.
-    pub(super) fn words(&self) -> Vec<String> {
-        let flags = [
-            ("--token-file", &self.token_file),
-            ("--tls-ca", &self.tls_ca),
-            ("--tls-cert", &self.tls_cert),
-            ("--tls-key", &self.tls_key),
-        ];
-        let given = flags
-            .into_iter()
-            .filter_map(|(flag, file)| Some([flag.to_owned(), file.as_ref()?.display().to_string()]));
-        given.flatten().collect()
     }
 }
 

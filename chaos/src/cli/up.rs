@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use hunt::scheduler::Interruptible;
 use nodes::cluster::{Cluster, ClusterConfig};
 use nodes::proxy::FaultProxy;
 use record::{MANIFEST_FILE, Outcome};
@@ -73,14 +74,14 @@ pub(super) fn main(arguments: UpArgs) -> ExitCode {
         Ok(store) => store,
         Err(error) => return usage_error(format!("error: {error}")),
     };
-    if let Some(error) = arguments.out.as_deref().and_then(super::outputs::folder_error) {
+    if let Some(error) = arguments.out.as_deref().and_then(hunt::directory::folder_error) {
         return usage_error(error);
     }
     if let Some(error) = store.as_deref().and_then(|store| arguments.local_options().settings_error(store)) {
         return usage_error(format!("error: {error}"));
     }
-    let runtime = hunt::scheduler::runtime().map_err(Into::into);
-    let ended = runtime.and_then(|runtime| runtime.block_on(up(&arguments, store)));
+    let ended = super::interruptible(super::WINDING_UP)
+        .and_then(|Interruptible { runtime, interrupt }| runtime.block_on(up(&arguments, store, interrupt)));
     super::exit_code(ended.map(|()| Outcome::Pass))
 }
 
@@ -110,8 +111,11 @@ impl UpArgs {
     }
 }
 
-async fn up(arguments: &UpArgs, store: Option<Arc<dyn Target>>) -> Result<(), Box<dyn Error>> {
-    let interrupt = super::watch_for_interrupt()?;
+async fn up(
+    arguments: &UpArgs,
+    store: Option<Arc<dyn Target>>,
+    interrupt: watch::Receiver<bool>,
+) -> Result<(), Box<dyn Error>> {
     match store {
         None => up_raft(arguments, interrupt).await,
         Some(store) => {
@@ -140,7 +144,7 @@ async fn up_raft(arguments: &UpArgs, mut interrupt: watch::Receiver<bool>) -> Re
         nodes: usize::from(arguments.nodes.unwrap_or(3)),
         folder: folder.unwrap_or_default(),
         store: Store::Raft,
-        command: super::node_command()?,
+        command: hunt::program::node_command()?,
         node_arguments: Vec::new(),
         obedient: false,
         watch: Default::default(),

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hosts::place::Inventory;
+use hunt::selection::{Conditions, SelectedScenario, select_scenarios};
 use record::drawn_seed;
 use record::format::{count, printable};
 use runner::{Engine, QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
@@ -16,7 +17,6 @@ use scenario::{RunOption, Scenario, Target, admit_options};
 use serde::Serialize;
 
 use super::scale_args::ScaleArgs;
-use super::selection::{Conditions, SelectedScenario, select_scenarios};
 use super::session::print_warnings;
 use super::store_args::{StoreArgs, UpgradeArgs};
 use super::{print_stdout, usage_error};
@@ -114,7 +114,7 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
         place: place.as_ref(),
         ..Conditions::default()
     };
-    let (selected, more_errors) = select_scenarios(&arguments.scenarios, &conditions);
+    let (selected, more_errors) = select_scenarios(&arguments.scenarios, &conditions, &super::print_stderr);
     errors.extend(more_errors);
     if !errors.is_empty() {
         return usage_error(errors.join("\n"));
@@ -140,7 +140,7 @@ impl Preview {
     fn new(selected: &SelectedScenario, place: Option<&Inventory>, arguments: &ValidateArgs) -> Preview {
         let given = &selected.scenario;
         let seed = arguments.seed.or(given.seed).unwrap_or_else(drawn_seed);
-        let scenario = given.clone().within_network(place, &super::executable()).for_run_up_to(
+        let scenario = given.clone().within_network(place, &hunt::program::executable()).for_run_up_to(
             place,
             seed,
             FAULTS_MAX + 1,

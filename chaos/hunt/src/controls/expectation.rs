@@ -38,7 +38,7 @@ impl Expectation<'_> {
     }
 
     /// The finding that explains all accusations of a verdict.
-    pub fn known_bug(&self, seen: &Signature) -> Option<&str> {
+    pub(crate) fn known_bug(&self, seen: &Signature) -> Option<&str> {
         let accuses = matches!(seen.outcome(), Outcome::Violation | Outcome::Liveness);
         let explains_all = |bug: &&&KnownBug| seen.accusations().all(|term| bug.explains.contains(term));
         let bug = self.bugs.iter().find(explains_all).filter(|_| accuses)?;

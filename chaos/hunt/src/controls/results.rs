@@ -65,14 +65,14 @@ impl CellRun {
     }
 
     /// The packed record, in the directory of its cell.
-    pub fn record(&self, cell: &Path) -> PathBuf {
+    pub(crate) fn record(&self, cell: &Path) -> PathBuf {
         cell.join(format!("{}.tar.gz", self.number))
     }
 }
 
 impl Results {
     /// Reads the results in the directory of a cell, which need not exist.
-    pub fn read(cell: &Path) -> io::Result<Results> {
+    pub(crate) fn read(cell: &Path) -> io::Result<Results> {
         match edges::input::read_document(&cell.join(RESULTS_FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Results::default()),
             read => Results::parse(&read?),
@@ -94,7 +94,7 @@ impl Results {
 
     /// The run that stands for the cell: the last one with these inputs, unless the same build has also given a mismatch. So trying
     /// again cannot turn a mismatch into a match. An unconfirmed run decides nothing, and neither does an earlier one until it is repeated.
-    pub fn deciding(&self, inputs: &Inputs, expected: &Expectation<'_>) -> Option<&CellRun> {
+    pub(crate) fn deciding(&self, inputs: &Inputs, expected: &Expectation<'_>) -> Option<&CellRun> {
         let mut runs = self.runs.iter().rev().filter(|run| run.inputs == *inputs).peekable();
         let last = *runs.peek().filter(|last| !last.is_unconfirmed)?;
         runs.find(|run| run.build == last.build && !run.is_unconfirmed && !expected.accepts(&run.verdict))
@@ -104,14 +104,14 @@ impl Results {
 
 /// The directory of a cell, locked against other processes.
 #[derive(Debug)]
-pub struct CellFolder {
+pub(super) struct CellFolder {
     path: PathBuf,
     _lock: File,
 }
 
 impl CellFolder {
     /// Creates and locks the directory; `None` if another process holds the lock.
-    pub fn lock(path: &Path) -> io::Result<Option<CellFolder>> {
+    pub(super) fn lock(path: &Path) -> io::Result<Option<CellFolder>> {
         fs::create_dir_all(path)?;
         let lock = File::create(path.join(LOCK_FILE))?;
         match lock.try_lock() {
@@ -122,7 +122,7 @@ impl CellFolder {
     }
 
     /// The number of the next run. An interrupted run has a folder but no result, and a pass has a result but no folder.
-    pub fn next_number(&self, results: &Results) -> usize {
+    pub(super) fn next_number(&self, results: &Results) -> usize {
         let mut number = results.runs.last().map_or(1, |run| run.number + 1);
         while self.path.join(number.to_string()).exists() {
             number += 1;
@@ -131,7 +131,7 @@ impl CellFolder {
     }
 
     /// Replaces the results of the cell atomically.
-    pub fn write(&self, results: &Results) -> io::Result<()> {
+    pub(super) fn write(&self, results: &Results) -> io::Result<()> {
         OutputFile::write(
             &self.path.join(RESULTS_FILE),
             &serde_json::to_vec_pretty(&Versioned { format: Some(FORMAT), content: results })?,

@@ -26,7 +26,7 @@ pub(crate) struct Pattern {
 }
 
 impl Signature {
-    pub fn of(verdict: &Verdict, anomalies: &[Anomaly]) -> Signature {
+    pub(crate) fn of(verdict: &Verdict, anomalies: &[Anomaly]) -> Signature {
         let checks = verdict.checks.iter().filter(|check| is_listed(check.status));
         let checks = checks.map(|check| format!("{}={}", check.name, word(check.status)));
         let anomalies = anomalies.iter().map(|anomaly| {
@@ -44,7 +44,7 @@ impl Signature {
     }
 
     /// An allowed anomaly is a pass.
-    pub fn outcome(&self) -> Outcome {
+    pub(crate) fn outcome(&self) -> Outcome {
         Outcome::deserialize(serde_json::json!(self.outcome)).unwrap_or(Outcome::Pass)
     }
 
@@ -54,7 +54,7 @@ impl Signature {
     }
 
     /// Whether nothing at all was found or left undecided.
-    pub fn is_pass(&self) -> bool {
+    pub(crate) fn is_pass(&self) -> bool {
         Pattern::pass().matches(self)
     }
 }

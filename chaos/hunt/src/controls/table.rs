@@ -154,7 +154,7 @@ impl Table {
 
 impl Row {
     /// What the table expects of a scenario with this version of the store.
-    pub fn expectation(&self, scenario: &str, version: Option<&str>) -> Expectation<'_> {
+    pub(crate) fn expectation(&self, scenario: &str, version: Option<&str>) -> Expectation<'_> {
         let is_installed = |versions: &Versions| version.is_some_and(|version| versions.contains(version));
         let entries = self.entries.iter().filter(|entry| {
             entry.scenarios.contains(&scenario) && entry.versions.as_ref().is_none_or(is_installed)

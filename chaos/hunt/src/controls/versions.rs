@@ -12,7 +12,7 @@ pub struct Versions {
 
 impl Versions {
     /// No range contains a version that does not begin with a number.
-    pub fn contains(&self, version: &str) -> bool {
+    pub(crate) fn contains(&self, version: &str) -> bool {
         let mut numbers: Vec<u32> = version.split('.').map_while(|number| number.parse().ok()).collect();
         if numbers.is_empty() {
             return false;
@@ -22,7 +22,7 @@ impl Versions {
     }
 
     /// An error message if the installed version is outside the range.
-    pub fn obstacle(&self, installed: &str) -> Option<String> {
+    pub(crate) fn obstacle(&self, installed: &str) -> Option<String> {
         (!self.contains(installed)).then(|| format!("needs version {self}, and {installed} is installed: put the folder of such a version first in PATH"))
     }
 }

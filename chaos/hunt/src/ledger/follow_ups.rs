@@ -18,17 +18,17 @@ const SHRINKING_MIN: Duration = Duration::from_secs(1);
 const REPEATING_DIVISOR: u64 = 4;
 
 /// How the shrinking of a find has ended.
-pub struct Search {
-    pub reproduction: Reproduction,
+pub(crate) struct Search {
+    pub(crate) reproduction: Reproduction,
     /// What [`Ledger::begin_shrinking`] has reserved.
-    pub budget: Duration,
-    pub took: Duration,
-    pub is_interrupted: bool,
+    pub(crate) budget: Duration,
+    pub(crate) took: Duration,
+    pub(crate) is_interrupted: bool,
 }
 
 /// What a job does next about a failed run.
 #[derive(Debug, PartialEq, Eq)]
-pub enum FollowUp {
+pub(crate) enum FollowUp {
     /// It shrinks the find with this index, or tries it on the real clock, until [`Ledger::end_follow_up`].
     Examine(usize),
     /// It repeats the run with this number alone, until [`Ledger::end_repetition`].
@@ -41,28 +41,28 @@ fn waits_for(find: &Find, number: u64) -> bool {
 }
 
 impl Ledger {
-    pub fn find(&self, index: usize) -> &Find {
+    pub(crate) fn find(&self, index: usize) -> &Find {
         &self.hunt.finds[index]
     }
 
     /// Whether a find accuses the store.
-    pub fn has_violation(&self) -> bool {
+    pub(crate) fn has_violation(&self) -> bool {
         self.hunt.finds.iter().any(accuses)
     }
 
     /// Whether the shrinking of a find has not come to its end.
-    pub fn is_to_shrink(&self, find: usize) -> bool {
+    pub(crate) fn is_to_shrink(&self, find: usize) -> bool {
         self.checkpoint.to_shrink.contains(&self.find(find).folder)
     }
 
     /// Whether a find is the first that accuses the store. It is worth a run even after the end of the hunt.
-    pub fn is_first_to_shrink(&self, find: usize) -> bool {
+    pub(crate) fn is_first_to_shrink(&self, find: usize) -> bool {
         self.hunt.finds.iter().position(accuses) == Some(find)
     }
 
     /// Gives a job its next task, unless another job is in the way. Until a find accuses the store, a repetition may decide the
     /// hunt, and comes first. One for which the jobs would idle long is put off while `more_runs_follow`.
-    pub fn next_follow_up(&mut self, left: Duration, more_runs_follow: bool) -> Option<FollowUp> {
+    pub(crate) fn next_follow_up(&mut self, left: Duration, more_runs_follow: bool) -> Option<FollowUp> {
         if self.is_repeating {
             return None;
         }
@@ -103,7 +103,7 @@ impl Ledger {
     }
 
     /// Counts the run of this number towards a find of its check, if the hunt has made one since. Returns whether it has.
-    pub fn confirm_by_earlier_find(&mut self, number: u64, symptom: &Symptom) -> bool {
+    pub(crate) fn confirm_by_earlier_find(&mut self, number: u64, symptom: &Symptom) -> bool {
         let Some(find) = self.find_like(symptom) else {
             return false;
         };
@@ -113,7 +113,7 @@ impl Ledger {
     }
 
     /// Takes what the run of this number has given `alone`, if it could run. Until then, a resumed hunt would repeat it.
-    pub fn close_repetition(&mut self, number: u64, alone: Option<&Symptom>) {
+    pub(crate) fn close_repetition(&mut self, number: u64, alone: Option<&Symptom>) {
         self.checkpoint.to_repeat.retain(|other| *other != number);
         if !Doubt::MissedDeadline.remains(alone.map(|alone| alone.outcome)) {
             self.hunt.counts.unconfirmed = self.hunt.counts.unconfirmed.saturating_sub(1);
@@ -127,7 +127,7 @@ impl Ledger {
         }
     }
 
-    pub fn end_repetition(&mut self, took: Duration) {
+    pub(crate) fn end_repetition(&mut self, took: Duration) {
         self.is_repeating = false;
         self.hunt.counts.times.repeating += to_nanos(took);
     }
@@ -147,7 +147,7 @@ impl Ledger {
 
     /// Whether a find is to be tried on the real clock now: once, and again when it `is_shrunk`. The first find is worth one time even
     /// if its tries no longer fit into the hunt.
-    pub fn is_to_try_on_real_clock(&self, find: usize, fits: bool, is_shrunk: bool) -> bool {
+    pub(crate) fn is_to_try_on_real_clock(&self, find: usize, fits: bool, is_shrunk: bool) -> bool {
         let is_from_fast_clock = |find: &Find| find.outcome != Outcome::Pass && find.fast_clock.is_some();
         let is_first = self.hunt.finds.iter().position(is_from_fast_clock) == Some(find);
         let find = self.find(find);
@@ -160,25 +160,25 @@ impl Ledger {
     }
 
     /// Whether a try of a find counts only without other clusters: it is a missed deadline, and no find of its check is confirmed.
-    pub fn needs_run_alone(&self, find: usize) -> bool {
+    pub(crate) fn needs_run_alone(&self, find: usize) -> bool {
         let mut finds = self.hunt.finds.iter();
         !finds.any(|other| accuses(other) && have_same_check(other, self.find(find)))
     }
 
     /// Offers a new find to the jobs, once its run is on the disk.
-    pub fn offer_to_shrink(&mut self, find: usize) {
+    pub(crate) fn offer_to_shrink(&mut self, find: usize) {
         let Find { outcome, check, .. } = &self.hunt.finds[find];
         self.left_to_shrink
             .extend((*outcome != Outcome::Pass && *check != record::CheckName::CrashStates).then_some(find));
     }
 
     /// Whether a find has this failure: on the real clock, unless the failure `is_on_fast_clock` itself.
-    pub fn knows(&self, symptom: &Symptom, is_on_fast_clock: bool) -> bool {
+    pub(crate) fn knows(&self, symptom: &Symptom, is_on_fast_clock: bool) -> bool {
         self.finds_with(symptom).any(|(_, find)| is_on_fast_clock || !find.needs_fast_clock())
     }
 
     /// Takes the find of a run that was made to shrink or to confirm another. Like all those runs, it is not counted.
-    pub fn add_find_of_try(&mut self, run: &Ended<'_>) {
+    pub(crate) fn add_find_of_try(&mut self, run: &Ended<'_>) {
         let Some(mut find) = run.find() else { return };
         find.reason += " (in a try to reproduce another find)";
         if let Some(find) = self.add_find(find) {
@@ -187,7 +187,7 @@ impl Ledger {
     }
 
     /// A name for a directory, which no other find has.
-    pub fn name_of(&self, find: usize) -> String {
+    pub(crate) fn name_of(&self, find: usize) -> String {
         let Find { check, folder, .. } = &self.hunt.finds[find];
         format!("{}-{check}", folder.rsplit('/').next().unwrap_or_default())
     }
@@ -195,7 +195,7 @@ impl Ledger {
     /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds,
     /// and three quarters if it may be due to a fast clock. If there is no time, the find gets the reason, or keeps the result of a search
     /// that was cut short. The first run needs no time `left`, since it has `first_run_max`.
-    pub fn begin_shrinking(
+    pub(crate) fn begin_shrinking(
         &mut self,
         find: usize,
         left: Duration,
@@ -231,7 +231,7 @@ impl Ledger {
     }
 
     /// Takes the result of a search. One that the user has interrupted is repeated if the hunt is resumed, with the same time.
-    pub fn end_shrinking(&mut self, find: usize, search: Search) {
+    pub(crate) fn end_shrinking(&mut self, find: usize, search: Search) {
         let find = &mut self.hunt.finds[find];
         find.reproduction = search.reproduction;
         self.time_for_shrinking += search.budget.saturating_sub(search.took);
@@ -243,7 +243,13 @@ impl Ledger {
     }
 
     /// Takes the number of `tries` of a find on the real clock, and the directory of the one that has `failed`.
-    pub fn note_real_clock(&mut self, find: usize, tries: u32, failed: Option<String>, took: Duration) {
+    pub(crate) fn note_real_clock(
+        &mut self,
+        find: usize,
+        tries: u32,
+        failed: Option<String>,
+        took: Duration,
+    ) {
         self.hunt.counts.times.shrinking += to_nanos(took);
         if let Some(fast) = &mut self.hunt.finds[find].fast_clock {
             fast.tries += tries;
@@ -252,14 +258,14 @@ impl Ledger {
     }
 
     /// Takes a `run` that has missed the deadline of a find on the real clock, but beside other clusters. Its repetition decides the find.
-    pub fn note_miss_beside_others(&mut self, find: usize, run: &str) {
+    pub(crate) fn note_miss_beside_others(&mut self, find: usize, run: &str) {
         if let Some(fast) = &mut self.hunt.finds[find].fast_clock {
             fast.beside_others = Some(run.to_owned());
         }
     }
 
     /// A job is done with its find.
-    pub fn end_follow_up(&mut self, find: usize) {
+    pub(crate) fn end_follow_up(&mut self, find: usize) {
         self.examined.retain(|other| *other != find);
     }
 }

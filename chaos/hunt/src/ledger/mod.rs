@@ -23,9 +23,9 @@ use super::failover_times::FailoverTimes;
 use crate::scheduler::doubted_proofs;
 
 /// Subdirectories of the runs, and of the scenarios of the finds.
-pub const RUNS: &str = "runs";
+pub(crate) const RUNS: &str = "runs";
 
-pub use self::follow_ups::{FollowUp, Search};
+pub(crate) use self::follow_ups::{FollowUp, Search};
 
 /// The hunt ends after this many errors in a row, since the next run would end the same way.
 const ERRORS_IN_A_ROW_MAX: usize = 3;
@@ -33,7 +33,7 @@ const ERRORS_IN_A_ROW_MAX: usize = 3;
 const LOAD_MIN: u32 = 8;
 const PACES_MAX: usize = 5;
 
-pub struct Ledger {
+pub(crate) struct Ledger {
     /// The record of the hunt. Its finds keep their places.
     hunt: Hunt,
     /// Its `open_runs` are those that wait to be repeated.
@@ -42,8 +42,8 @@ pub struct Ledger {
     under_way: BTreeMap<u64, Duration>,
     /// The finds that wait for a job to shrink them.
     left_to_shrink: Vec<usize>,
-    pub crash_points: CrashPoints,
-    pub failover_times: FailoverTimes,
+    pub(crate) crash_points: CrashPoints,
+    pub(crate) failover_times: FailoverTimes,
     /// What [`Ledger::learn_pace`] has taken, the latest first.
     paces: Vec<(Nanos, Nanos)>,
     /// When each of the last runs ended, if they have ended with errors one after the other.
@@ -62,23 +62,23 @@ pub struct Ledger {
 }
 
 /// A run with its verdict.
-pub struct Ended<'a> {
-    pub number: u64,
-    pub seed: u64,
-    pub scenario: &'a Scenario,
-    pub verdict: &'a Verdict,
-    pub exploration: &'a Exploration,
+pub(crate) struct Ended<'a> {
+    pub(crate) number: u64,
+    pub(crate) seed: u64,
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) verdict: &'a Verdict,
+    pub(crate) exploration: &'a Exploration,
     /// The run folder, relative to the directory of the hunt. Only used if the run is kept.
-    pub folder: &'a str,
-    pub times: HuntTimes,
-    pub confirmation: Confirmation,
+    pub(crate) folder: &'a str,
+    pub(crate) times: HuntTimes,
+    pub(crate) confirmation: Confirmation,
     /// The time from the start of the hunt to the end of the run.
-    pub after: Duration,
+    pub(crate) after: Duration,
 }
 
 /// What stands behind a deadline that a run has missed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Confirmation {
+pub(crate) enum Confirmation {
     /// The run has missed none, or was alone, or had a fast clock.
     NotNeeded,
     /// It ran beside other clusters, and counts towards an earlier find of its check.
@@ -90,18 +90,18 @@ pub enum Confirmation {
 }
 
 /// What to keep of a run, and whether it found something new.
-pub struct Entry {
+pub(crate) struct Entry {
     /// Whether the record of the hunt refers to the run folder.
-    pub is_kept: bool,
+    pub(crate) is_kept: bool,
     /// Whether the run is the first to violate its check. The data of nodes is large, so only such a run keeps it.
-    pub keeps_data: bool,
+    pub(crate) keeps_data: bool,
     /// The index of the find, if this run is the first to show it.
-    pub new_find: Option<usize>,
+    pub(crate) new_find: Option<usize>,
 }
 
 impl Ledger {
     /// Goes on from a record, which may be new.
-    pub fn new(mut hunt: Hunt, time_for_shrinking: Duration) -> Ledger {
+    pub(crate) fn new(mut hunt: Hunt, time_for_shrinking: Duration) -> Ledger {
         let checkpoint = hunt.checkpoint.take().unwrap_or_default();
         let finds = 0..hunt.finds.len();
         let is_left = |find: &Find| {
@@ -126,7 +126,7 @@ impl Ledger {
     }
 
     /// The number and the seed of a run that starts `now`, unless the hunt has ended. Those that a stop has cut short come first.
-    pub fn next_run(&mut self, now: Duration) -> Option<(u64, u64)> {
+    pub(crate) fn next_run(&mut self, now: Duration) -> Option<(u64, u64)> {
         if self.hunt.end != HuntEnd::Unfinished {
             return None;
         }
@@ -140,13 +140,13 @@ impl Ledger {
     }
 
     /// A number that no run has had.
-    pub fn new_number(&mut self) -> u64 {
+    pub(crate) fn new_number(&mut self) -> u64 {
         self.checkpoint.started_runs += 1;
         self.checkpoint.started_runs
     }
 
     /// The part of the time that is left for the load of a run on processes, if that is worth a run.
-    pub fn time_for_load(&self, left: Duration) -> Option<Duration> {
+    pub(crate) fn time_for_load(&self, left: Duration) -> Option<Duration> {
         let Some((overhead, failover_time)) = self.checkpoint.pace else {
             return (!left.is_zero()).then(|| left * 2 / 3);
         };
@@ -165,7 +165,7 @@ impl Ledger {
     }
 
     /// Takes the name and version that a run reports. Returns an error message if the store was replaced while the hunt was stopped.
-    pub fn name_store(&mut self, store: String) -> Result<(), String> {
+    pub(crate) fn name_store(&mut self, store: String) -> Result<(), String> {
         if self.hunt.counts.resumed > 0 && self.hunt.has_other_version_than(&store) {
             let before = &self.hunt.store;
             return Err(format!(
@@ -179,7 +179,7 @@ impl Ledger {
     }
 
     /// Ends the hunt. Only the first reason is recorded.
-    pub fn end(&mut self, end: HuntEnd) {
+    pub(crate) fn end(&mut self, end: HuntEnd) {
         if self.hunt.end == HuntEnd::Unfinished {
             self.hunt.end = end;
         }
@@ -193,7 +193,7 @@ impl Ledger {
     }
 
     /// Ends the hunt with an error.
-    pub fn fail(&mut self, error: String) {
+    pub(crate) fn fail(&mut self, error: String) {
         self.end(HuntEnd::Error);
         self.hunt.error.get_or_insert(error);
     }
@@ -207,7 +207,7 @@ impl Ledger {
     }
 
     /// The index of the first find that accuses the store of this symptom.
-    pub fn find_like(&self, symptom: &Symptom) -> Option<usize> {
+    pub(crate) fn find_like(&self, symptom: &Symptom) -> Option<usize> {
         self.finds_with(symptom).find_map(|(index, find)| accuses(find).then_some(index))
     }
 
@@ -221,7 +221,7 @@ impl Ledger {
     }
 
     /// Whether the record would refer to the directory of this run. If not, it never will.
-    pub fn would_keep(&self, run: &Ended<'_>) -> bool {
+    pub(crate) fn would_keep(&self, run: &Ended<'_>) -> bool {
         let is_new = |find: Find| {
             let known = self.hunt.finds.iter().find(|known| known.is_same(&find));
             known.is_none_or(|known| known.needs_fast_clock() && find.fast_clock.is_none())
@@ -236,7 +236,7 @@ impl Ledger {
             || self.find_of(run).into_iter().chain(run.finds_of_states()).any(is_new)
     }
 
-    pub fn add(&mut self, run: &Ended<'_>) -> Entry {
+    pub(crate) fn add(&mut self, run: &Ended<'_>) -> Entry {
         let (verdict, exploration) = (run.verdict, run.exploration);
         let is_kept = self.would_keep(run);
         let began = self.under_way.remove(&run.number);
@@ -314,7 +314,7 @@ impl Ledger {
     }
 
     /// `12 runs, 9 of 11 situations, 1 find`.
-    pub fn status(&self) -> String {
+    pub(crate) fn status(&self) -> String {
         let (reached, missed) = (self.hunt.counts.reached().count(), self.hunt.counts.missed().count());
         let examining = if self.examined.is_empty() { "" } else { ", reproducing" };
         format!(
@@ -326,7 +326,7 @@ impl Ledger {
     }
 
     /// The record, with the verdict and the checkpoint if the hunt ended now.
-    pub fn record(&self, elapsed: Duration) -> Hunt {
+    pub(crate) fn record(&self, elapsed: Duration) -> Hunt {
         let mut checkpoint = self.checkpoint.clone();
         checkpoint.open_runs.extend(self.under_way.keys());
         checkpoint.open_runs.sort_unstable();
@@ -472,7 +472,7 @@ impl Ended<'_> {
 }
 
 /// Whether a find accuses the store. A deadline that was missed only on a fast clock does not.
-pub fn accuses(find: &Find) -> bool {
+pub(crate) fn accuses(find: &Find) -> bool {
     find.standing() >= Outcome::Liveness
 }
 

@@ -23,7 +23,7 @@ pub enum Class {
 
 impl Class {
     /// The name in `cards.yaml`.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Class::Safety => "safety",
             Class::Durability => "durability",
@@ -88,17 +88,17 @@ pub struct Card {
 
 impl Card {
     /// The planted bug, if this build contains it.
-    pub fn mutant(&self) -> Option<Mutant> {
+    pub(crate) fn mutant(&self) -> Option<Mutant> {
         Mutant::named(&self.id)
     }
 
     /// Whether checks, rather than a benchmark, have to find the bug.
-    pub fn is_for_checks(&self) -> bool {
+    pub(crate) fn is_for_checks(&self) -> bool {
         self.class != Class::Performance
     }
 
     /// Whether simulated runs can find the bug.
-    pub fn is_simulated(&self) -> bool {
+    pub(crate) fn is_simulated(&self) -> bool {
         self.is_for_checks() && self.left_out.is_none() && !self.on_processes && self.test.is_none()
     }
 }

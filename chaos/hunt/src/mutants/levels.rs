@@ -13,20 +13,20 @@ use super::card::{Card, Class};
 
 /// The seeds, numbers of runs and levels of evidence to score.
 #[derive(Debug, Clone, Copy, Serialize)]
-pub struct Limits {
-    pub first_seed: u64,
+pub(super) struct Limits {
+    pub(super) first_seed: u64,
     /// The number of runs that the first score counts, and the most that a harmless change gets.
-    pub first_runs: u64,
+    pub(super) first_runs: u64,
     /// The maximum number of runs per bug.
-    pub runs: u64,
+    pub(super) runs: u64,
     /// The number of runs of the correct store.
     #[serde(skip)]
-    pub controls: u64,
+    pub(super) controls: u64,
     /// The lowest level that is scored. The runs of a bug end when this level has found it.
     #[serde(serialize_with = "by_name")]
-    pub evidence: EvidenceLevel,
+    pub(super) evidence: EvidenceLevel,
     /// Whether the runs of a bug continue after it was found.
-    pub keeps_going: bool,
+    pub(super) keeps_going: bool,
 }
 
 fn by_name<S: serde::Serializer>(level: &EvidenceLevel, serializer: S) -> Result<S::Ok, S::Error> {
@@ -36,7 +36,7 @@ fn by_name<S: serde::Serializer>(level: &EvidenceLevel, serializer: S) -> Result
 /// Bugs whose scores are added up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Set {
+pub(super) enum Set {
     /// The patterns were written with these bugs in view.
     Known,
     /// See [`Card::studied`].
@@ -47,42 +47,42 @@ pub enum Set {
 
 /// The result of all runs.
 #[derive(Debug, Serialize)]
-pub struct LevelScore {
-    pub scenario: String,
+pub(super) struct LevelScore {
+    pub(super) scenario: String,
     /// The version of the generator; absent if the scenario has its own episodes.
-    pub generator: Option<u32>,
+    pub(super) generator: Option<u32>,
     #[serde(flatten)]
-    pub limits: Limits,
-    pub bugs: Vec<BugRuns>,
+    pub(super) limits: Limits,
+    pub(super) bugs: Vec<BugRuns>,
     /// The runs without a bug.
-    pub controls: u64,
+    pub(super) controls: u64,
     /// The control runs that failed at any level, one line each.
-    pub alarms: Vec<String>,
+    pub(super) alarms: Vec<String>,
     /// The seeds of the control runs that were inconclusive at the level `service`.
-    pub inconclusive: Vec<u64>,
+    pub(super) inconclusive: Vec<u64>,
 }
 
 /// The runs of one bug.
 #[derive(Debug, Serialize)]
-pub struct BugRuns {
-    pub id: String,
-    pub bug: String,
-    pub set: Set,
-    pub runs: u64,
+pub(super) struct BugRuns {
+    pub(super) id: String,
+    pub(super) bug: String,
+    pub(super) set: Set,
+    pub(super) runs: u64,
     /// How each level found the bug, by the name of the level.
-    pub found: BTreeMap<&'static str, Found>,
+    pub(super) found: BTreeMap<&'static str, Found>,
 }
 
 /// How a level has found a bug.
 #[derive(Debug, Serialize)]
-pub struct Found {
+pub(super) struct Found {
     /// The first run that found the bug, counted from 1.
-    pub run: u64,
-    pub seed: u64,
+    pub(super) run: u64,
+    pub(super) seed: u64,
     /// The checks that failed in that run.
-    pub checks: Vec<String>,
+    pub(super) checks: Vec<String>,
     /// The number of runs that found the bug.
-    pub times: u64,
+    pub(super) times: u64,
 }
 
 /// What one run has shown.
@@ -103,7 +103,7 @@ struct Subject {
 }
 
 /// Runs one scenario on all stores. Any number of threads may share it: the score does not depend on their order.
-pub struct LevelBench {
+pub(super) struct LevelBench {
     scenario: Scenario,
     limits: Limits,
     subjects: Vec<Subject>,
@@ -115,7 +115,7 @@ pub struct LevelBench {
 }
 
 impl LevelBench {
-    pub fn new(scenario: Scenario, cards: &[Card], limits: Limits) -> LevelBench {
+    pub(super) fn new(scenario: Scenario, cards: &[Card], limits: Limits) -> LevelBench {
         let subject = |mutant, set, runs_max| Subject { mutant, set, runs_max, shown: Mutex::default() };
         let mut subjects = vec![subject(None, None, limits.controls)];
         // A rare bug needs a fault that is never drawn.
@@ -155,12 +155,12 @@ impl LevelBench {
     }
 
     /// The number of tasks. Most need no run.
-    pub fn tasks(&self) -> u64 {
+    pub(super) fn tasks(&self) -> u64 {
         self.tasks.len() as u64
     }
 
     /// Executes the run of this number on this thread, unless an earlier one has found its bug.
-    pub fn run(&self, task: u64) {
+    pub(super) fn run(&self, task: u64) {
         let (subject, run, evidence) = self.tasks[task as usize];
         let subject = &self.subjects[subject];
         let last = subject.last_needed(Limits { evidence, ..self.limits });
@@ -183,7 +183,7 @@ impl LevelBench {
         subject.shown().insert(run, shown);
     }
 
-    pub fn score(self) -> LevelScore {
+    pub(super) fn score(self) -> LevelScore {
         let limits = self.limits;
         let mut score = LevelScore {
             generator: self.scenario.generator_version(),
@@ -262,7 +262,7 @@ impl Subject {
 
 impl Limits {
     /// The levels that are scored, with the headline first.
-    pub fn levels(self) -> impl Iterator<Item = EvidenceLevel> {
+    pub(super) fn levels(self) -> impl Iterator<Item = EvidenceLevel> {
         let levels = [EvidenceLevel::Service, EvidenceLevel::History, EvidenceLevel::All];
         levels.into_iter().filter(move |level| *level >= self.evidence)
     }
@@ -286,7 +286,7 @@ impl LevelScore {
     }
 
     /// The bugs that had fewer than `runs` runs, because the time ran out.
-    pub fn cut_short_of(&self, runs: u64) -> impl Iterator<Item = &BugRuns> {
+    pub(super) fn cut_short_of(&self, runs: u64) -> impl Iterator<Item = &BugRuns> {
         let lowest = self.limits.evidence.as_str();
         let bugs = self.bugs.iter();
         bugs.filter(move |bug| bug.runs < runs && !bug.found.contains_key(lowest))

@@ -12,12 +12,20 @@
 
 mod card;
 mod levels;
+mod measure;
+mod processes;
 mod results;
+mod scenarios;
 mod score;
+mod select;
 mod table;
 
 pub use card::{Card, Class, cards};
-pub use levels::{LevelBench, LevelScore, Limits};
-pub use results::{ProcessRuns, Results};
-pub use score::{Bench, Ended, Task};
-pub use table::{page, table};
+pub use measure::{Event, Options, measure};
+pub use results::Results;
+pub use select::{select_mutants, select_scenarios};
+pub use table::page;
+
+/// The scenarios that are not aimed at any particular bug.
+const GENERIC_SCENARIO: &str = "random-mix";
+const EPISODES_SCENARIO: &str = "episodes";

@@ -15,25 +15,25 @@ use super::levels::{BugRuns, LevelScore, Set};
 pub struct Results {
     /// The score of the random mix and the designed scenarios.
     #[serde(flatten)]
-    pub scenarios: MutantScore,
+    pub(super) scenarios: MutantScore,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub episodes: Option<LevelScore>,
+    pub(super) episodes: Option<LevelScore>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub processes: Vec<ProcessRuns>,
+    pub(super) processes: Vec<ProcessRuns>,
 }
 
 /// The runs of `episodes` on real processes with one bug, at the level `service`. They end with the first that finds it.
 #[derive(Debug, Default, Serialize)]
-pub struct ProcessRuns {
-    pub id: String,
-    pub runs: u64,
+pub(super) struct ProcessRuns {
+    pub(super) id: String,
+    pub(super) runs: u64,
     /// The total duration of the runs.
-    pub seconds: u64,
+    pub(super) seconds: u64,
     /// The checks that failed in the last run.
-    pub checks: Vec<String>,
+    pub(super) checks: Vec<String>,
     /// The folder of the last run, if a check failed in it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub folder: Option<PathBuf>,
+    pub(super) folder: Option<PathBuf>,
 }
 
 impl Results {
@@ -53,6 +53,12 @@ impl Results {
             text += &super::table::summary(&self.scenarios);
         }
         text
+    }
+
+    /// A line for each bug that was found late, not at all, or not as its card says.
+    pub fn shortcomings(&self) -> String {
+        let late = self.episodes.as_ref().map(LevelScore::late_finds);
+        late.unwrap_or_default() + &super::scenarios::complaints(&self.scenarios)
     }
 }
 
@@ -114,7 +120,7 @@ impl LevelScore {
     }
 
     /// A line for each bug that the first runs did not find at the headline's level; or for each bug, if the runs kept going.
-    pub fn late_finds(&self) -> String {
+    pub(super) fn late_finds(&self) -> String {
         let (mut text, limits) = (String::new(), self.limits);
         let level = limits.evidence.max(EvidenceLevel::Service);
         for bug in &self.bugs {

@@ -30,21 +30,21 @@ struct Trials {
 }
 
 /// All stores under test, and the results so far.
-pub struct Bench {
+pub(super) struct Bench {
     scenarios: Vec<Scenario>,
     subjects: Vec<Subject>,
 }
 
 /// A scheduled run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Task {
+pub(super) struct Task {
     subject: usize,
     trials: usize,
     seed: u64,
 }
 
 /// The result of a run.
-pub struct Ended {
+pub(super) struct Ended {
     task: Task,
     /// The checks that failed, if any did.
     found: Option<Vec<String>>,
@@ -56,7 +56,7 @@ pub struct Ended {
 impl Bench {
     /// Plans the runs. Each bug is tried with the scenario on its card and with the one called `generic`, which is not designed for any
     /// bug. The correct store and correct changes are tried with all of these. With `everywhere`, all stores get all scenarios.
-    pub fn new(scenarios: Vec<Scenario>, generic: &str, cards: &[Card], everywhere: bool) -> Bench {
+    pub(super) fn new(scenarios: Vec<Scenario>, generic: &str, cards: &[Card], everywhere: bool) -> Bench {
         let aims = |card: Option<&Card>, name: &str| -> &[Aim] {
             let names_it = |card: &Card| card.scenario.as_deref() == Some(name);
             let is_bug = card.is_some_and(|card| card.class != Class::Equivalent);
@@ -89,7 +89,7 @@ impl Bench {
 
     /// Schedules the next runs. The first round has `seeds` runs for each bug and scenario. Later rounds double the runs of scenarios that
     /// should find a bug and have not. Scenarios designed for other bugs get only a few runs, once. Seeds start at `first`.
-    pub fn next_round(&mut self, first: u64, seeds: u64, controls: u64) -> Vec<Task> {
+    pub(super) fn next_round(&mut self, first: u64, seeds: u64, controls: u64) -> Vec<Task> {
         let mut tasks = Vec::new();
         for (subject_index, subject) in self.subjects.iter_mut().enumerate() {
             let is_bug = subject.is_bug();
@@ -116,7 +116,7 @@ impl Bench {
     }
 
     /// Executes a run on this thread.
-    pub fn run(&self, task: Task) -> Ended {
+    pub(super) fn run(&self, task: Task) -> Ended {
         let subject = &self.subjects[task.subject];
         let trials = &subject.trials[task.trials];
         let scenario = &self.scenarios[trials.scenario];
@@ -134,7 +134,7 @@ impl Bench {
     }
 
     /// Adds the result of a run. Returns a description if it was a false alarm.
-    pub fn note(&mut self, ended: Ended) -> Option<String> {
+    pub(super) fn note(&mut self, ended: Ended) -> Option<String> {
         let subject = &mut self.subjects[ended.task.subject];
         let is_bug = subject.is_bug();
         let trials = &mut subject.trials[ended.task.trials];
@@ -159,7 +159,7 @@ impl Bench {
     }
 
     /// Runs without a bug, and the false alarms among them.
-    pub fn controls(&self) -> (u64, u64) {
+    pub(super) fn controls(&self) -> (u64, u64) {
         let controls = self.subjects.iter().filter(|subject| !subject.is_bug());
         let trials = controls.flat_map(|subject| &subject.trials);
         trials
@@ -167,7 +167,7 @@ impl Bench {
     }
 
     /// The results for each bug.
-    pub fn runs(&self) -> Vec<MutantRuns> {
+    pub(super) fn runs(&self) -> Vec<MutantRuns> {
         let bugs = self.subjects.iter().filter(|subject| subject.is_bug());
         bugs.map(Subject::runs).collect()
     }

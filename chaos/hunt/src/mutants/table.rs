@@ -29,12 +29,6 @@ const SCENARIOS: &str = "The random mix and the scenario designed for a bug run 
     gets more while the budget lasts, and its rate is then only an order of magnitude.";
 
 /// The complete page for a score and the cards of its bugs.
-pub fn table(score: &MutantScore, cards: &[Card]) -> String {
-    let results = Results { scenarios: score.clone(), episodes: None, processes: Vec::new() };
-    page(&results, cards)
-}
-
-/// Like [`table`], with all parts of the score.
 pub fn page(results: &Results, cards: &[Card]) -> String {
     let score = &results.scenarios;
     let command = score.command.iter().skip(1).map(String::as_str);
@@ -241,10 +235,6 @@ mod tests {
             assert!(starts.iter().any(|start| line.starts_with(start)), "{line}");
         }
         let expected = format!("{HEAD}{score}{}", unmeasured(&super::super::card::cards()));
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(path, &expected).expect("the page can be written");
-        } else {
-            assert!(page == expected, "{path} differs; if that is meant, run with UPDATE_GOLDEN=1");
-        }
+        testkit::golden(path, &expected);
     }
 }

@@ -6,7 +6,7 @@ use runner::Finished;
 
 /// Why a run beside other clusters does not stand by itself. A command that needs its verdict repeats it alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Doubt {
+pub(crate) enum Doubt {
     /// It accuses the store only if a run alone fails too. Otherwise it is inconclusive, since a rare outage need not come again.
     MissedDeadline,
     /// It says nothing about the store, so a run alone takes its place.
@@ -21,12 +21,16 @@ pub(crate) fn doubted_proofs(verdict: &Verdict) -> impl Iterator<Item = &str> {
 }
 
 impl Doubt {
-    pub fn of(run: &Finished) -> Option<Doubt> {
+    pub(crate) fn of(run: &Finished) -> Option<Doubt> {
         Doubt::of_verdict(run.verdict(), &run.exploration, run.company)
     }
 
     /// A proof in the history is not due to other clusters, and neither is a crash.
-    pub fn of_verdict(verdict: &Verdict, exploration: &Exploration, company: Company) -> Option<Doubt> {
+    pub(crate) fn of_verdict(
+        verdict: &Verdict,
+        exploration: &Exploration,
+        company: Company,
+    ) -> Option<Doubt> {
         match verdict.outcome {
             _ if company == Company::Alone || exploration.has_crash => None,
             Outcome::Pass | Outcome::Interrupted | Outcome::Violation => None,
@@ -41,7 +45,7 @@ impl Doubt {
     }
 
     /// Whether the result is inconclusive after a run `alone` with this outcome, or without one.
-    pub fn remains(self, alone: Option<Outcome>) -> bool {
+    pub(crate) fn remains(self, alone: Option<Outcome>) -> bool {
         self == Doubt::MissedDeadline && alone < Some(Outcome::Liveness)
     }
 }

@@ -21,17 +21,18 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use runner::{self, Engine, Executed, RunEvent, RunOptions, Steering};
 use scenario::Scenario;
 use tokio::runtime::Runtime;
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use self::usage::{Meter, Usage};
 
-pub use self::doubt::Doubt;
+pub(crate) use self::doubt::Doubt;
 pub(crate) use self::doubt::doubted_proofs;
 
 /// The most jobs that a user may ask for.
-pub const JOBS_MAX: u32 = 1024;
+pub(crate) const JOBS_MAX: u32 = 1024;
 /// As much as a main thread has. Without optimisation, a run within a search overflows the default of 2 MiB.
-pub const JOB_STACK_BYTES: usize = 8 << 20;
+pub(crate) const JOB_STACK_BYTES: usize = 8 << 20;
 /// Clusters also share a disk, which is not measured.
 const AUTOMATIC_JOBS_MAX: u32 = 16;
 const AUTOMATIC_JOBS_PER_CORE: u32 = 4;
@@ -78,7 +79,7 @@ impl Jobs {
 }
 
 /// Whether a scenario has to run alone, if the user has given these `--jobs`.
-pub fn needs_to_be_alone(scenario: &Scenario, given: Option<Jobs>) -> bool {
+pub(crate) fn needs_to_be_alone(scenario: &Scenario, given: Option<Jobs>) -> bool {
     let store = &scenario.cluster.target;
     // Two clusters of a user's store may share a port, a file or a container, and a wrong verdict would follow.
     let may_collide = store.has_user_file() || store.own_command().is_some();
@@ -87,7 +88,15 @@ pub fn needs_to_be_alone(scenario: &Scenario, given: Option<Jobs>) -> bool {
     scenario.checks.latency.is_some() || (given.is_none() && (may_collide || is_large))
 }
 
-pub struct Scheduler {
+/// The runtime of a command, and its interrupt.
+pub struct Interruptible {
+    /// It has the task that watches for signals, so they are only noticed while it runs.
+    pub runtime: Runtime,
+    /// Turns true when the user interrupts the command.
+    pub interrupt: watch::Receiver<bool>,
+}
+
+pub(crate) struct Scheduler {
     jobs: Jobs,
     state: Mutex<State>,
 }
@@ -113,19 +122,19 @@ struct Occupant {
 }
 
 /// The right to run a cluster.
-pub struct Slot<'a> {
+pub(crate) struct Slot<'a> {
     scheduler: &'a Scheduler,
     number: u64,
 }
 
 impl Scheduler {
-    pub fn new(jobs: Jobs) -> Scheduler {
+    pub(crate) fn new(jobs: Jobs) -> Scheduler {
         let state = Mutex::default();
         Scheduler { jobs, state }
     }
 
     /// Calls `job` with one slot after the other, on this thread and on others, until a call breaks and all others have returned.
-    pub fn run(
+    pub(crate) fn run(
         &self,
         runtime: &Runtime,
         job: impl AsyncFn(&mut Slot<'_>) -> ControlFlow<()> + Sync,
@@ -154,12 +163,12 @@ impl Scheduler {
     }
 
     /// Whether a job waits for the runs of the others to end.
-    pub fn is_draining(&self) -> bool {
+    pub(crate) fn is_draining(&self) -> bool {
         self.state().waiting > 0
     }
 
     /// Whether no further job will be called.
-    pub fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         self.state().is_closed
     }
 
@@ -232,7 +241,7 @@ fn fits(usage: Usage, loaded: usize, starting: usize) -> bool {
 
 impl Slot<'_> {
     /// Waits until no other job has a slot. None gets one until this one is dropped or shared.
-    pub async fn be_alone(&mut self) {
+    pub(crate) async fn be_alone(&mut self) {
         {
             let mut state = self.scheduler.state();
             state.slots.remove(&self.number);
@@ -254,7 +263,7 @@ impl Slot<'_> {
     }
 
     /// Lets other jobs have slots again.
-    pub fn share(&self) {
+    pub(crate) fn share(&self) {
         self.change(|own| own.is_alone = false);
     }
 
@@ -263,7 +272,7 @@ impl Slot<'_> {
     }
 
     /// Notes that a cluster starts in this slot. Its run, and those in the other slots, learn that they have company.
-    pub fn begin_run(&self) -> Steering {
+    pub(crate) fn begin_run(&self) -> Steering {
         let steering = Steering::default();
         self.change(|own| own.steering = Some(steering.clone()));
         let state = self.scheduler.state();
@@ -275,7 +284,7 @@ impl Slot<'_> {
     }
 
     /// Makes a run in this slot, which is interrupted when `supervise` returns.
-    pub async fn run(
+    pub(crate) async fn run(
         &self,
         place: Option<&Inventory>,
         scenario: &Scenario,
@@ -301,7 +310,7 @@ impl Drop for Slot<'_> {
 }
 
 /// The default number of threads.
-pub fn processors() -> u32 {
+pub(crate) fn processors() -> u32 {
     thread::available_parallelism().map_or(1, |number| number.get() as u32)
 }
 

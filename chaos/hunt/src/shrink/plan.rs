@@ -9,22 +9,22 @@ const MARGIN: Duration = Duration::from_millis(500);
 
 /// The faults of a run and its duration.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Plan {
+pub(super) struct Plan {
     /// The injections, ordered by time.
-    pub faults: Vec<Injection>,
+    pub(super) faults: Vec<Injection>,
     /// Duration of the load.
-    pub duration: Duration,
+    pub(super) duration: Duration,
 }
 
 /// A single injection of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Injection {
+pub(super) struct Injection {
     /// Identifies the fault for the creator of the plan.
-    pub what: usize,
+    pub(super) what: usize,
     /// Time since the start of the load.
-    pub at: Duration,
+    pub(super) at: Duration,
     /// Time until the fault is healed.
-    pub length: Duration,
+    pub(super) length: Duration,
 }
 
 impl Injection {

@@ -7,7 +7,7 @@ use judge::symptom::Rate;
 
 /// Accepts or rejects a scenario by the results of its runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Rule {
+pub(super) struct Rule {
     /// Maximum number of runs.
     runs_max: u32,
     /// Runs that must reproduce the failure.
@@ -16,12 +16,12 @@ pub struct Rule {
 
 impl Rule {
     /// Derives the rule from runs of the recorded scenario. Returns nothing if none of them reproduced the failure.
-    pub fn from(recorded: Rate) -> Option<Rule> {
+    pub(super) fn from(recorded: Rate) -> Option<Rule> {
         (recorded.shown > 0).then(|| Rule { runs_max: recorded.runs, needed: recorded.shown.div_ceil(2) })
     }
 
     /// Whether to accept the scenario, as soon as the runs so far decide it.
-    pub fn decide(self, so_far: Rate) -> Option<bool> {
+    pub(super) fn decide(self, so_far: Rate) -> Option<bool> {
         if so_far.shown >= self.needed {
             return Some(true);
         }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use super::{Injection, Plan};
 
 /// A scenario whose faults can be removed and moved.
-pub struct Schedule {
+pub(super) struct Schedule {
     scenario: Value,
     demands: Demands,
     /// Each injection as a separate fault. Plans refer to them by index.
@@ -20,7 +20,7 @@ pub struct Schedule {
 
 impl Schedule {
     /// Splits a scenario into its faults and their times.
-    pub fn of(scenario: &Scenario) -> (Schedule, Plan) {
+    pub(super) fn of(scenario: &Scenario) -> (Schedule, Plan) {
         let written = serde_json::to_value(scenario).expect("a scenario can be serialized as JSON");
         let planned = scenario.expand();
         let injection =
@@ -39,7 +39,7 @@ impl Schedule {
 
     /// The scenario with the times of this plan. Returns nothing if it is invalid, for example because a fault needs a process
     /// that another has killed.
-    pub fn scenario(&self, plan: &Plan, about: &str) -> Option<Scenario> {
+    pub(super) fn scenario(&self, plan: &Plan, about: &str) -> Option<Scenario> {
         let mut written = self.scenario.clone();
         let faults = plan.faults.iter().map(|fault| {
             let mut line = self.faults[fault.what].clone();

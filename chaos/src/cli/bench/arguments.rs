@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
+use hunt::bench::{Options, Target};
 use scenario::Store;
 
 use super::super::store_args::parse_setting;
@@ -25,60 +26,83 @@ The exit code is that of the gravest run. A measurement that has failed counts a
 #[command(after_help = EXAMPLES)]
 pub(in crate::cli) struct BenchArgs {
     #[command(flatten)]
-    pub(super) targets: Targets,
+    targets: Targets,
 
     /// How often each store is measured. Six rounds give 95 % confidence intervals, and fewer their range.
     #[arg(long, alias = "repeat", value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
-    pub(super) rounds: u32,
+    rounds: u32,
 
     /// The rates of the sweep, separated by commas.
     #[arg(long, value_name = "RATES", value_delimiter = ',', default_value = "500,1k,2k,4k,8k,16k,32k,64k", value_parser = rate)]
-    pub(super) rates: Vec<f64>,
+    rates: Vec<f64>,
 
     /// How long the sweep measures each rate.
     #[arg(long, value_name = "DURATION", default_value = "3s", value_parser = length)]
-    pub(super) probe_length: Duration,
+    probe_length: Duration,
 
     /// Workload file of YCSB for the sweep, instead of equal shares of reads and writes.
     #[arg(long, value_name = "FILE", conflicts_with = "on")]
-    pub(super) ycsb: Option<PathBuf>,
+    ycsb: Option<PathBuf>,
 
     /// How long the leader is down or cut off. It has to exceed the failover time of each store: Sentinel and Patroni wait for 30 s.
     #[arg(long, value_name = "DURATION", default_value = "40s", value_parser = length)]
-    pub(super) fault_length: Duration,
+    fault_length: Duration,
 
     /// A scenario to run instead of the three usual faults; may be repeated.
     #[arg(long = "scenario", value_name = "SCENARIO", conflicts_with = "fault_length")]
-    pub(super) scenarios: Vec<PathBuf>,
+    scenarios: Vec<PathBuf>,
 
     /// Number of nodes [default: 3, or that of the scenario].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=9))]
-    pub(super) nodes: Option<u32>,
+    nodes: Option<u32>,
 
     /// Run the nodes on other machines or in containers, as for `chaos run`. Only the faults are measured then.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["rates", "probe_length"])]
-    pub(super) on: Option<PathBuf>,
+    on: Option<PathBuf>,
 
     /// Seed of the first round [default: a random one].
     #[arg(long, value_name = "N")]
-    pub(super) seed: Option<u64>,
+    seed: Option<u64>,
 
     /// Directory of the benchmark; one that was interrupted goes on [default: target/runs/bench-TIME]
     #[arg(short, long, alias = "output", value_name = "DIR")]
-    pub(super) out: Option<PathBuf>,
+    out: Option<PathBuf>,
 }
 
-/// A store with the flags that follow it.
-#[derive(Debug)]
-pub(super) struct Target {
-    pub(super) store: Store,
-    pub(super) with: Vec<(String, String)>,
-    pub(super) programs: Option<PathBuf>,
+impl BenchArgs {
+    pub(super) fn options(self) -> Options {
+        let BenchArgs {
+            targets,
+            rounds,
+            rates,
+            probe_length,
+            ycsb,
+            fault_length,
+            scenarios,
+            nodes,
+            on,
+            seed,
+            out,
+        } = self;
+        Options {
+            targets: targets.0,
+            rounds,
+            rates,
+            probe_length,
+            ycsb,
+            fault_length,
+            scenarios,
+            nodes,
+            on,
+            seed,
+            out,
+        }
+    }
 }
 
 /// At least one.
 #[derive(Debug)]
-pub(super) struct Targets(pub(super) Vec<Target>);
+struct Targets(Vec<Target>);
 
 /// The flags of all targets, before they are divided by their positions.
 #[derive(Debug, Args)]

@@ -1,279 +1,82 @@
-//! `chaos bench`: how fast each store is, and what each fault costs it.
-//!
-//! Each step is a `loadgen sweep` or a `chaos run` in a process of its own, so a store that fails takes no other with it. `bench.json` is
-//! rewritten after each, and the page is made from the run folders alone.
+//! `chaos bench`.
 
 mod arguments;
-mod plan;
 
-use std::collections::HashMap;
 use std::error::Error;
-use std::ffi::OsString;
-use std::fs::{self, File};
-use std::io;
-use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use hosts::process::{Child, Supervised};
-use nodes::processes::wait_for_interrupt;
-use record::{DEFAULT_RUNS_ROOT, Outcome, OutputFile, RunFolder, default_run_path, drawn_seed, unix_time_ms};
-use reports::{BENCH_FILE, Bench, ExplainCommand, RESULTS_PAGE, SideBySide};
-use tokio::sync::watch;
+use hunt::bench::{Benchmark, Event, Planned};
+use record::format::count;
+use record::{Outcome, OutputFile};
+use reports::{ExplainCommand, RESULTS_PAGE, SideBySide};
 
-use self::plan::Plan;
-use super::heal::heal_all_in;
-use super::outputs::{folder_error, new_folder_error};
-use super::{directory_lock, print_stderr, print_stdout, usage_error};
+use super::{exit_code, print_stderr, print_stdout, usage_error};
 
 pub(super) use self::arguments::BenchArgs;
 
-/// If this variable is set, the program is `loadgen`. A sweep thus needs no second file to be installed.
-pub(super) const AS_LOADGEN: &str = "WHITEWATER_AS_LOADGEN";
-
-/// Locked by the benchmark, and the standard input of each step. So it stays locked until the last step of a killed benchmark has ended.
-const STEP_LOCK_FILE: &str = ".step-lock";
-
-/// One step of one target in one round.
-#[derive(Clone, Copy)]
-struct Turn {
-    round: u32,
-    step: usize,
-    column: usize,
-}
-
-struct Benchmark<'a> {
-    plan: Plan<'a>,
-    root: PathBuf,
-    record: Bench,
-    step_lock: File,
-    /// How long the last measurement has taken, by step and column. Some stores start more slowly than the plan assumes.
-    took: HashMap<(usize, usize), Duration>,
-}
-
-pub(super) fn main(arguments: &BenchArgs) -> ExitCode {
+pub(super) fn main(arguments: BenchArgs) -> ExitCode {
     super::start_logging();
-    let planned = Plan::new(arguments).and_then(|plan| Ok((record(arguments, &plan)?, plan)));
-    let (record, plan) = match planned {
+    let options = arguments.options();
+    let planned = match Planned::new(&options, &print_stderr) {
         Ok(planned) => planned,
         Err(error) => return usage_error(error),
     };
-    let measure = || -> Result<ExitCode, Box<dyn Error>> {
-        let root = match &arguments.out {
-            Some(out) => out.clone(),
-            None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), "bench", unix_time_ms())?,
-        };
-        let Some(_lock) = directory_lock::lock(&root)? else {
-            let root = root.display();
-            return Ok(usage_error(format!(
-                "error: the benchmark in {root} is still running; stop it first"
-            )));
-        };
-        let step_lock = directory_lock::open(&root, STEP_LOCK_FILE)?;
-        // A file system without locks is no reason not to start.
-        let _ = step_lock.lock();
-        let benchmark = Benchmark { plan, root, record, step_lock, took: HashMap::new() };
-        Ok(super::exit_code(benchmark.measure(arguments.rounds)))
-    };
-    measure().unwrap_or_else(|error| super::exit_code(Err(error)))
+    match planned.lock() {
+        Ok(Ok(benchmark)) => exit_code(measure(benchmark, options.targets.len())),
+        Ok(Err(root)) => {
+            usage_error(format!("error: the benchmark in {} is still running; stop it first", root.display()))
+        }
+        Err(error) => exit_code(Err(error)),
+    }
 }
 
-/// A new record, or the one to go on with. Returns an error message.
-fn record(arguments: &BenchArgs, plan: &Plan<'_>) -> Result<Bench, String> {
-    let mut new = plan.record(arguments.seed.unwrap_or_else(drawn_seed));
-    let Some(out) = &arguments.out else { return Ok(new) };
-    if !out.join(BENCH_FILE).is_file() {
-        return new_folder_error(out).map_or(Ok(new), Err);
-    }
-    let earlier = Bench::read(out).map_err(|error| format!("error: {}", record::with_causes(&error)))?;
-    let earlier = earlier.ok_or_else(|| format!("error: {BENCH_FILE} in {} is gone", out.display()))?;
-    let steps = |bench: &Bench| Vec::from_iter(bench.columns.iter().map(|column| column.steps.clone()));
-    if steps(&earlier) != steps(&new) || arguments.seed.is_some_and(|seed| seed != earlier.seed) {
-        return Err(format!(
-            "error: {} holds another benchmark. Name a new directory, or go on with its options and unchanged files: {}",
-            out.display(),
-            record::format::command(&earlier.command)
-        ));
-    }
-    new.seed = earlier.seed;
-    for (column, earlier) in new.columns.iter_mut().zip(earlier.columns) {
-        column.finished = earlier.finished;
-    }
-    let finished = new.columns.iter().flat_map(|column| column.finished.keys());
-    let rounds = finished.filter_map(|directory| directory.rsplit('/').next()?.parse().ok());
-    new.method = plan.method(rounds.fold(arguments.rounds, u32::max));
-    folder_error(out).map_or(Ok(new), Err)
+fn measure(mut benchmark: Benchmark<'_>, stores: usize) -> Result<Outcome, Box<dyn Error>> {
+    let interruptible = super::interruptible("ending the measurement, and writing the page")?;
+    let root = benchmark.root.display().to_string();
+    let minutes = |time: Duration| time.as_secs().div_ceil(60);
+    benchmark.measure(&interruptible, &|event| {
+        print_stderr(&match event {
+            Event::Begins { measurements, left } => {
+                let (measurements, stores) = (count(measurements, "measurement"), count(stores, "store"));
+                format!("{root}: {measurements} on {stores}, in about {} min", minutes(left))
+            }
+            Event::Measures { number, of, round, step, target, left } => {
+                format!("[{number}/{of}] round {round}: {step} on {target}; about {} min left", minutes(left))
+            }
+            Event::NotMeasured(why) => format!("  not measured: {why}"),
+            Event::Note(note) => note.to_owned(),
+        });
+    })?;
+    let is_interrupted = *interruptible.interrupt.borrow();
+    report(&benchmark, is_interrupted)
 }
 
-impl Benchmark<'_> {
-    fn measure(mut self, rounds: u32) -> Result<Outcome, Box<dyn Error>> {
-        let runtime = hunt::scheduler::runtime()?;
-        let mut interrupt = runtime.block_on(async {
-            super::watch_for_interrupt_with("ending the measurement, and writing the page")
-        })?;
-        runtime.block_on(heal_all_in(&self.root))?;
-        let written = self.plan.write_scenarios(&self.root);
-        written.map_err(|error| format!("cannot write to {}: {error}", self.root.display()))?;
-        self.record.write(&self.root)?;
-        let turns = self.turns_left(rounds);
+/// Writes and prints the results.
+fn report(benchmark: &Benchmark<'_>, is_interrupted: bool) -> Result<Outcome, Box<dyn Error>> {
+    let results = SideBySide::read(std::slice::from_ref(&benchmark.root))?;
+    let page = benchmark.root.join(RESULTS_PAGE);
+    for (extension, text) in
+        [("html", results.page(Some(&page))), ("md", results.markdown()), ("csv", results.csv())]
+    {
+        let path = page.with_extension(extension);
+        OutputFile::write(&path, text.as_bytes()).map_err(record::io_error("write", &path))?;
+    }
+    print_stdout(format!(
+        "{}page: {}, and beside it results.md and results.csv\n",
+        results.text(),
+        page.display()
+    ));
+    reports::append_markdown(None, |_| results.markdown())?;
+    if is_interrupted || benchmark.has_failures() {
         print_stderr(&format!(
-            "{}: {} on {}, in about {}",
-            self.root.display(),
-            record::format::count(turns.len(), "measurement"),
-            record::format::count(self.plan.columns.len(), "store"),
-            self.time_for(&turns)
+            "to measure the rest, repeat the command with --out {}",
+            benchmark.root.display()
         ));
-        for (number, turn) in turns.iter().enumerate() {
-            if *interrupt.borrow() || self.has_failed(*turn) {
-                continue;
-            }
-            let (step, target) =
-                (self.plan.steps[turn.step].name.clone(), &self.record.columns[turn.column].folder);
-            let (round, left) = (turn.round + 1, self.time_for(&turns[number..]));
-            print_stderr(&format!(
-                "[{}/{}] round {round}: {step} on {target}; about {left} left",
-                number + 1,
-                turns.len()
-            ));
-            let began = Instant::now();
-            let (result, directory) =
-                (runtime.block_on(self.take(*turn, &mut interrupt))?, self.directory_of(*turn));
-            self.took.insert((turn.step, turn.column), began.elapsed());
-            let column = &mut self.record.columns[turn.column];
-            match result {
-                _ if *interrupt.borrow() => {}
-                Ok(outcome) => drop(column.finished.insert(directory, outcome)),
-                Err(why) => {
-                    print_stderr(&format!("  not measured: {why}"));
-                    column.failures.insert(step, why);
-                }
-            }
-            self.record.write(&self.root)?;
-        }
-        let is_interrupted = *interrupt.borrow();
-        self.finish(is_interrupted)
     }
-
-    /// Each round begins with the next target, so that a drift of the machine favours none.
-    fn turns_left(&self, rounds: u32) -> Vec<Turn> {
-        let (steps, columns) = (self.plan.steps.len(), self.plan.columns.len());
-        let turns = (0..rounds).flat_map(|round| {
-            (0..steps * columns).map(move |at| Turn {
-                round,
-                step: at / columns,
-                column: (at + round as usize) % columns,
-            })
-        });
-        turns
-            .filter(|turn| !self.record.columns[turn.column].finished.contains_key(&self.directory_of(*turn)))
-            .collect()
+    let worst = benchmark.outcome().max(if is_interrupted { Outcome::Interrupted } else { Outcome::Pass });
+    if let Some(command) = ExplainCommand::new(worst, false, []) {
+        print_stdout(format!("help: {command}\n"));
     }
-
-    /// A step that has failed is not tried in later rounds.
-    fn has_failed(&self, turn: Turn) -> bool {
-        self.record.columns[turn.column].failures.contains_key(&self.plan.steps[turn.step].name)
-    }
-
-    fn time_for(&self, turns: &[Turn]) -> String {
-        let lengths = turns.iter().filter(|turn| !self.has_failed(**turn)).map(|turn| {
-            *self.took.get(&(turn.step, turn.column)).unwrap_or(&self.plan.steps[turn.step].length)
-        });
-        format!("{} min", lengths.sum::<Duration>().as_secs().div_ceil(60))
-    }
-
-    /// The directory of a turn within that of its column.
-    fn directory_of(&self, turn: Turn) -> String {
-        format!("{}/{}", self.plan.steps[turn.step].name, turn.round + 1)
-    }
-
-    /// Runs the command of a turn. The inner error says why it has measured nothing.
-    async fn take(
-        &self,
-        turn: Turn,
-        interrupt: &mut watch::Receiver<bool>,
-    ) -> Result<Result<Outcome, String>, String> {
-        let (step, column) = (&self.plan.steps[turn.step], &self.plan.columns[turn.column]);
-        let out = self.root.join(&self.record.columns[turn.column].folder).join(self.directory_of(turn));
-        let log = out.with_extension("log");
-        let seed = format!("--seed={}", self.record.seed.wrapping_add(turn.round.into()));
-        let words = self.plan.command(step, column, &self.root).into_iter();
-        let words = words.chain([seed, "--out".to_owned()]).map(OsString::from);
-        let executable = super::executable();
-        let words = [executable.clone().into()].into_iter().chain(words).chain([out.clone().into()]);
-        let mut command = Supervised::Measurement.command(&executable, &Vec::from_iter(words));
-        command
-            .envs(step.is_sweep().then_some((AS_LOADGEN, "1")))
-            .envs(column.search_path.iter().map(|path| ("PATH", path)))
-            .env_remove("GITHUB_STEP_SUMMARY");
-        let ran = async {
-            if RunFolder::open(&out).is_ok_and(|run| Bench::has_lost_writes(&run)) {
-                fs::rename(&out, out.with_extension(format!("lost-{}", unix_time_ms())))?;
-            } else if out.exists() {
-                fs::remove_dir_all(&out)?;
-            }
-            fs::create_dir_all(out.parent().unwrap_or(&out))?;
-            let output = File::create(&log)?;
-            command.stdin(self.step_lock.try_clone()?);
-            command.stdout(output.try_clone()?).stderr(output);
-            let mut child = Child::spawn(&mut command.into(), true)?;
-            tokio::select! {
-                exit = child.wait(Duration::MAX) => return exit.map_err(io::Error::other),
-                () = wait_for_interrupt(interrupt) => {}
-            }
-            child.end(Supervised::Measurement).await.map_err(io::Error::other)
-        };
-        let status = ran.await.map_err(|error| format!("cannot measure in {}: {error}", out.display()))?;
-        let verdict = RunFolder::open(&out).ok().and_then(|run| run.read_verdict().ok()?);
-        Ok(match verdict {
-            Some(verdict) if verdict.outcome != Outcome::Error => Ok(verdict.outcome),
-            Some(verdict) => Err(verdict.reason.lines().next().unwrap_or_default().to_owned()),
-            None if status.is_success() => Ok(Outcome::Pass),
-            None => Err(first_error(&log)
-                .unwrap_or_else(|| format!("its command ended with {status}; see {}", log.display()))),
-        })
-    }
-
-    /// Writes and prints the results.
-    fn finish(&self, is_interrupted: bool) -> Result<Outcome, Box<dyn Error>> {
-        let results = SideBySide::read(std::slice::from_ref(&self.root))?;
-        let page = self.root.join(RESULTS_PAGE);
-        for (extension, text) in
-            [("html", results.page(Some(&page))), ("md", results.markdown()), ("csv", results.csv())]
-        {
-            let path = page.with_extension(extension);
-            OutputFile::write(&path, text.as_bytes()).map_err(record::io_error("write", &path))?;
-        }
-        print_stdout(format!(
-            "{}page: {}, and beside it results.md and results.csv\n",
-            results.text(),
-            page.display()
-        ));
-        reports::append_markdown(None, |_| results.markdown())?;
-        let columns = &self.record.columns;
-        let has_failures = columns.iter().any(|column| !column.failures.is_empty());
-        if is_interrupted || has_failures {
-            print_stderr(&format!(
-                "to measure the rest, repeat the command with --out {}",
-                self.root.display()
-            ));
-        }
-        let outcomes = columns.iter().flat_map(|column| column.finished.values().copied());
-        let own = [has_failures.then_some(Outcome::Error), is_interrupted.then_some(Outcome::Interrupted)];
-        let worst = outcomes.chain(own.into_iter().flatten()).max();
-        let worst = worst.unwrap_or(Outcome::Pass);
-        if let Some(command) = ExplainCommand::new(worst, false, []) {
-            print_stdout(format!("help: {command}\n"));
-        }
-        Ok(worst)
-    }
-}
-
-/// The first error that a command has printed, to be quoted.
-fn first_error(log: &Path) -> Option<String> {
-    let text = record::text_file::read(log).ok()?;
-    text.lines()
-        .find_map(|line| {
-            line.split_once(": ").filter(|(kind, _)| *kind == "error" || kind.starts_with("error["))
-        })
-        .map(|(_, message)| message.to_owned())
+    Ok(worst)
 }

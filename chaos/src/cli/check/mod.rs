@@ -24,13 +24,13 @@ use record::{
     RecordError, RunFolder, Verdict, with_causes,
 };
 use reports::cli::run_path;
+use reports::open_output;
 use reports::{ExplainCommand, is_archive, open_run, render_check};
 use runner::SCENARIO_FILE;
 use scenario::syntax::Span;
 use scenario::workloads::KINDS;
 
 use super::evidence::EvidenceArgs;
-use super::outputs::open_output;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
 
 #[derive(Debug, Args)]

@@ -3,11 +3,10 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use hunt::controls::{CellRun, Results};
+use hunt::controls::{Cell, CellRun, Decision, Options, Standing, Visit};
 use record::Outcome;
 use record::format::count;
 
-use super::cells::Cell;
 use crate::cli::print_stdout;
 
 /// The cells that have been printed.
@@ -27,67 +26,60 @@ pub(super) struct Report {
     not_run: usize,
     has_error: bool,
     /// Cells that are left to the next command. They have no line.
-    pub(super) left: usize,
-}
-
-/// Where the runs of a cell come from.
-pub(super) struct Origin<'a> {
-    pub(super) folder: &'a Path,
-    /// The build of this program.
-    pub(super) build: &'a str,
-    /// The number of the run that this command has made.
-    pub(super) new_run: Option<usize>,
+    left: usize,
 }
 
 impl Report {
-    pub(super) fn add_not_run(&mut self, cell: &Cell<'_>, why: &str) {
-        self.not_run += 1;
-        print_stdout(format!("not run   {}", line(cell, why)));
-    }
-
-    pub(super) fn add_refused(&mut self, cell: &Cell<'_>, why: &str) {
-        self.refused += 1;
-        print_stdout(format!("refused   {}", line(cell, why)));
-    }
-
-    pub(super) fn add_error(&mut self, cell: &Cell<'_>, why: &str) {
-        self.has_error = true;
-        self.add_not_run(cell, why);
-    }
-
-    pub(super) fn add(
-        &mut self,
-        cell: &Cell<'_>,
-        results: &Results,
-        deciding: &CellRun,
-        origin: &Origin<'_>,
-    ) {
-        let is_match = |run: &CellRun| cell.expected.accepts(&run.verdict);
-        let has_mismatched = !results.runs.iter().all(is_match);
-        let line = line(cell, describe(cell, deciding, origin));
-        self.of_other_builds += usize::from(deciding.build != origin.build);
-        let mut text = if let Some(finding) = cell.expected.known_bug(&deciding.verdict) {
-            self.known_bugs.push(format!("{}/{} ({finding})", cell.row.name, cell.included.name));
-            format!("known bug {line}  finding:  {finding}\n")
-        } else if is_match(deciding) && super::is_undecided(results, deciding) {
-            self.undecided += 1;
-            format!("undecided {line}")
-        } else if is_match(deciding) {
-            self.matches += 1;
-            self.after_mismatch += usize::from(has_mismatched);
-            format!("match     {line}")
-        } else {
-            self.mismatches.push(format!("{}/{}", cell.row.name, cell.included.name));
-            let headline = deciding.reason.lines().next().unwrap_or_default();
-            let mut text = format!("MISMATCH  {line}  expected: {}\n  verdict:  {headline}\n", cell.expected);
-            let folder = deciding.folder(origin.folder);
-            if folder.exists() {
-                text += &format!("  folder:   {}\n", folder.display());
+    pub(super) fn add(&mut self, cell: &Cell<'_>, visit: Visit<'_>, options: Options<'_>) {
+        self.has_error |= matches!(visit, Visit::Failed(_));
+        match visit {
+            Visit::Refused(why) => {
+                self.refused += 1;
+                print_stdout(format!("refused   {}", line(cell, why)));
             }
-            text
+            Visit::NotRun(why) | Visit::Failed(why) => {
+                self.not_run += 1;
+                print_stdout(format!("not run   {}", line(cell, why)));
+            }
+            Visit::Left => self.left += 1,
+            Visit::Decided(decision) => self.add_decision(cell, &decision, options),
+        }
+    }
+
+    fn add_decision(&mut self, cell: &Cell<'_>, decision: &Decision<'_>, options: Options<'_>) {
+        let Decision { results, deciding, new_run, .. } = *decision;
+        let describe = |run| describe(cell, run, new_run, options.build);
+        let has_mismatched = !results.runs.iter().all(|run| cell.expected.accepts(&run.verdict));
+        let line = line(cell, describe(deciding));
+        self.of_other_builds += usize::from(deciding.build != options.build);
+        let mut text = match decision.standing {
+            Standing::KnownBug(finding) => {
+                self.known_bugs.push(format!("{}/{} ({finding})", cell.row.name, cell.included.name));
+                format!("known bug {line}  finding:  {finding}\n")
+            }
+            Standing::Undecided => {
+                self.undecided += 1;
+                format!("undecided {line}")
+            }
+            Standing::Match => {
+                self.matches += 1;
+                self.after_mismatch += usize::from(has_mismatched);
+                format!("match     {line}")
+            }
+            Standing::Mismatch => {
+                self.mismatches.push(format!("{}/{}", cell.row.name, cell.included.name));
+                let headline = deciding.reason.lines().next().unwrap_or_default();
+                let mut text =
+                    format!("MISMATCH  {line}  expected: {}\n  verdict:  {headline}\n", cell.expected);
+                let folder = deciding.folder(&cell.folder(options.out));
+                if folder.exists() {
+                    text += &format!("  folder:   {}\n", folder.display());
+                }
+                text
+            }
         };
         for run in results.runs.iter().filter(|run| has_mismatched && run.number != deciding.number) {
-            text += &format!("  run {}:    {}\n", run.number, describe(cell, run, origin));
+            text += &format!("  run {}:    {}\n", run.number, describe(run));
         }
         print_stdout(text);
     }
@@ -145,11 +137,11 @@ pub(super) fn line(cell: &Cell<'_>, text: impl Display) -> String {
     format!("{:<10} {:<19} {text}\n", cell.row.name, cell.included.name)
 }
 
-fn describe(cell: &Cell<'_>, run: &CellRun, origin: &Origin<'_>) -> String {
+fn describe(cell: &Cell<'_>, run: &CellRun, new_run: Option<usize>, build: &str) -> String {
     let mut notes = vec![format!("{} s", run.seconds)];
     notes.extend(run.inputs.version.as_ref().map(|version| format!("version {version}")));
-    notes.extend((origin.new_run != Some(run.number)).then(|| "kept".to_owned()));
-    notes.extend((run.build != origin.build).then(|| format!("build {:.8}", run.build)));
+    notes.extend((new_run != Some(run.number)).then(|| "kept".to_owned()));
+    notes.extend((run.build != build).then(|| format!("build {:.8}", run.build)));
     notes.extend((run.inputs != cell.inputs).then(|| "other inputs".to_owned()));
     notes.extend(run.is_unconfirmed.then(|| "beside other clusters".to_owned()));
     format!("{}  [{}]", run.verdict, notes.join(", "))

@@ -1,20 +1,18 @@
 //! The options of `chaos hunt`.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser};
-use edges::secrets::mask_options;
-use hunt::scheduler::{Jobs, needs_to_be_alone};
+use hunt::flags::RunFlags;
+use hunt::hunter::Options;
+use hunt::scheduler::Jobs;
 use record::Shard;
 use reports::{ColorMode, ResultArgs};
 use runner::Engine;
-use scenario::{Scenario, Span};
+use scenario::Span;
 
 use super::super::evidence::EvidenceArgs;
-use super::super::recorded_run::plain_arguments;
-use super::super::run::RunArgs;
 use super::super::store_args::StoreArgs;
 use super::super::{Cli, Command};
 
@@ -33,8 +31,6 @@ Examples:
 
 /// Shorter hunts could not finish a run.
 const TIME_MIN: Duration = Duration::from_secs(1);
-/// A short hunt may spend this much on shrinking, since less would hold too few runs.
-pub(super) const SHRINKING_ON_PROCESSES: Duration = Duration::from_secs(240);
 const TIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 #[derive(Debug, Args)]
@@ -56,11 +52,11 @@ pub(in crate::cli) struct HuntArgs {
 
     /// Real processes, or the simulator of the reference store.
     #[arg(long, value_enum, default_value_t, help_heading = "Runs")]
-    pub(super) engine: Engine,
+    engine: Engine,
 
     /// Seed of the first run; each further run has the next one [default: a random one].
     #[arg(long, value_name = "N", help_heading = "Runs")]
-    pub(super) seed: Option<u64>,
+    seed: Option<u64>,
 
     /// Number of clusters at a time, or `auto`: as many as processors and memory allow.
     ///
@@ -73,7 +69,7 @@ pub(in crate::cli) struct HuntArgs {
     /// I is counted from 1, and 0 is another name for N, so the indexes 0 to N-1 work too. The parts need the same options, but no common
     /// --seed. `reports merge` makes one hunt of their directories.
     #[arg(long, value_name = "I/N", help_heading = "Runs")]
-    pub(super) shard: Option<Shard>,
+    shard: Option<Shard>,
 
     /// Go on with the hunt in --out, or else with the latest one. Give the same options as before.
     ///
@@ -84,7 +80,7 @@ pub(in crate::cli) struct HuntArgs {
 
     /// The file system of the power cuts and the crash states of stores other than `raft`.
     #[arg(long, value_name = "MODEL", value_enum, default_value_t, help_heading = "Runs")]
-    pub(super) crash_model: tracer::Model,
+    crash_model: tracer::Model,
 
     /// How many times as fast as real time the clocks of the nodes run, in four runs of five [default: 6 for nats; else as the store file
     /// says, or 1].
@@ -101,20 +97,20 @@ pub(in crate::cli) struct HuntArgs {
 
     /// Stop after the first violation, once it is shrunk.
     #[arg(long, help_heading = "Finds")]
-    pub(super) fail_fast: bool,
+    fail_fast: bool,
 
     /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for, but 4m on processes if that is more, and one
     /// whole run for each find; none in an external cluster].
     #[arg(long, value_name = "TIME", help_heading = "Finds")]
-    pub(super) shrink_for: Option<Span>,
+    shrink_for: Option<Span>,
 
     /// Run the nodes on other machines or in containers, as this file says; see `chaos run --help`.
     #[arg(long, value_name = "FILE", help_heading = "Nodes")]
-    pub(super) on: Option<PathBuf>,
+    on: Option<PathBuf>,
 
     /// Extra argument for every node process; may be repeated.
     #[arg(long = "node-arg", value_name = "ARG", allow_hyphen_values = true, help_heading = "Nodes")]
-    pub(super) node_arguments: Vec<String>,
+    node_arguments: Vec<String>,
 
     /// Directory of the hunt [default: target/runs/hunt-STORE-TIME].
     #[arg(short, long, alias = "output", value_name = "DIR", help_heading = "Output")]
@@ -158,14 +154,14 @@ impl HuntArgs {
         self.on.is_some() || self.results.is_set()
     }
 
-    /// The flags that decide the runs and their verdicts, as the record has them. `store` is the name of the store.
-    pub(super) fn recorded(&self, store: &str) -> BTreeMap<String, String> {
+    pub(super) fn options(&self) -> Options {
         // Without `..`, so that a new flag cannot be forgotten.
         let HuntArgs {
-            store: StoreArgs { target: _, with },
+            ref store,
             time,
             engine,
             seed,
+            jobs,
             shard,
             crash_model,
             clock_rate,
@@ -173,60 +169,25 @@ impl HuntArgs {
             evidence,
             fail_fast,
             shrink_for,
-            on,
-            node_arguments,
-            jobs: _,
+            ref on,
+            ref node_arguments,
             resume: _,
             out: _,
             json: _,
             color: _,
             results: _,
-        } = self;
-        let text = |value: Option<String>| value.unwrap_or_default();
-        let switch = |is_set: &bool| text(is_set.then(|| "true".to_owned()));
-        let words = |words: Vec<String>| record::format::command(&mask_options(&words));
-        // The last value of a setting counts, and their order does not.
-        let settings = BTreeMap::from_iter(with.iter().cloned()).into_iter();
-        let flags = [
-            ("--target", store.to_owned()),
-            ("--with", words(settings.map(|(name, value)| format!("{name}={value}")).collect())),
-            ("--for", time.to_string()),
-            ("--engine", engine.to_string()),
-            ("--seed", text(seed.map(|seed| seed.to_string()))),
-            ("--shard", text(shard.map(|shard| shard.to_string()))),
-            ("--crash-model", crash_model.to_string()),
-            ("--clock-rate", text(clock_rate.map(|rate| rate.to_string()))),
-            ("--strict", switch(strict)),
-            ("--evidence", evidence.level.unwrap_or_default().to_string()),
-            ("--fail-fast", switch(fail_fast)),
-            ("--shrink-for", text(shrink_for.map(|time| time.to_string()))),
-            ("--on", text(on.as_ref().map(|file| file.display().to_string()))),
-            ("--node-arg", words(node_arguments.clone())),
-        ];
-        flags.map(|(flag, value)| (flag.to_owned(), value)).into()
-    }
-
-    /// The time for shrinking all finds.
-    pub(super) fn time_for_shrinking(&self, is_external: bool) -> Duration {
-        let usual = match self.engine {
-            _ if is_external => Duration::ZERO,
-            Engine::Process => (self.time.0 / 3).max(SHRINKING_ON_PROCESSES),
-            Engine::Sim => self.time.0 / 3,
+        } = *self;
+        let flags = RunFlags {
+            store_words: store.words(),
+            engine,
+            strict,
+            evidence: evidence.level,
+            on: on.clone(),
+            node_arguments: node_arguments.clone(),
+            ..RunFlags::default()
         };
-        self.shrink_for.map_or(usual, |time| time.0)
-    }
-
-    /// The options of each run.
-    pub(super) fn of_runs(&self) -> RunArgs {
-        RunArgs {
-            store: self.store.clone(),
-            engine: self.engine,
-            strict: self.strict,
-            evidence: self.evidence,
-            on: self.on.clone(),
-            node_arguments: self.node_arguments.clone(),
-            ..plain_arguments()
-        }
+        let with = store.with.clone();
+        Options { flags, with, time, seed, jobs, shard, crash_model, clock_rate, fail_fast, shrink_for }
     }
 
     /// An error message for options that only a hunt has.
@@ -240,28 +201,5 @@ impl HuntArgs {
             );
         }
         None
-    }
-
-    pub(super) fn jobs(&self, scenario: &Scenario) -> Jobs {
-        match (self.engine, self.jobs) {
-            (_, Some(fixed @ Jobs::Fixed(_))) => fixed,
-            (Engine::Sim, _) => Jobs::Fixed(hunt::scheduler::processors()),
-            _ if self.on.is_some() || needs_to_be_alone(scenario, self.jobs) => Jobs::ONE,
-            _ => Jobs::Auto,
-        }
-    }
-
-    /// The rate of the fast clocks, if runs have such. Returns an error message if the user asks for them in vain.
-    pub(super) fn clock_rate(&self, scenario: &Scenario) -> Result<Option<u32>, String> {
-        let store = &scenario.cluster.target;
-        let in_file = store.file().and_then(|file| Some(file.episodes.clock_rate?.value));
-        match self.clock_rate.or(in_file).filter(|rate| *rate > 1 && self.on.is_none()) {
-            Some(rate) if scenario.may_have_fast_clock(&super::super::executable()) => Ok(Some(rate)),
-            Some(_) if self.clock_rate.is_some() => Err(format!(
-                "error: --clock-rate needs the tracer, which cannot change the clocks of {} here; leave it out",
-                store.value
-            )),
-            _ => Ok(None),
-        }
     }
 }

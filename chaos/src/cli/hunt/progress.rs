@@ -1,57 +1,112 @@
 //! Shows how far a hunt is: as a bar on a terminal, and as occasional lines elsewhere.
 
+use std::error::Error;
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use hunt::headline;
+use hunt::hunter::{Event, Observer};
 use indicatif::ProgressBar;
+use record::format::{count, duration, printable};
+use record::{Hunt, Outcome, Reproduction, Verdict};
+use reports::{ResultArgs, Results};
 
-use super::super::{print_timed, progress_bar};
+use super::super::{print_stderr, print_timed, progress_bar};
 
 /// Without a terminal, the status is printed if nothing else was for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
-pub(super) struct Progress {
+pub(super) struct Progress<'a> {
+    results: &'a ResultArgs,
     bar: ProgressBar,
-    started: Instant,
-    time: Duration,
-    /// The time that the hunt had taken before it was resumed.
-    before: Duration,
     last_line: Mutex<Instant>,
 }
 
-impl Progress {
-    pub(super) fn new(time: Duration, before: Duration) -> Progress {
-        Progress {
-            bar: progress_bar(time.as_millis() as u64),
-            started: Instant::now(),
-            time,
-            before,
-            last_line: Mutex::new(Instant::now()),
-        }
+impl Progress<'_> {
+    pub(super) fn new(results: &ResultArgs) -> Progress<'_> {
+        Progress { results, bar: progress_bar(0), last_line: Mutex::new(Instant::now()) }
     }
 
     /// Prints a line above the bar. The line may quote a store, so it is made printable.
-    pub(super) fn tell(&self, line: &str) {
+    fn print(&self, elapsed: Duration, line: &str) {
         *self.last_line.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
-        print_timed(&self.bar, self.elapsed(), &record::format::printable(line));
+        print_timed(&self.bar, elapsed, &printable(line));
     }
 
-    pub(super) fn show(&self, status: &str) {
-        let left = self.time.saturating_sub(self.elapsed()).as_secs();
+    fn show(&self, elapsed: Duration, time: Duration, status: &str) {
+        let left = time.saturating_sub(elapsed).as_secs();
         let status = format!("{}:{:02} left; {status}", left / 60, left % 60);
         let silence = self.last_line.lock().unwrap_or_else(PoisonError::into_inner).elapsed();
         if !loadgen::is_drawn(&self.bar) && silence > SILENCE_MAX {
-            self.tell(&status);
+            self.print(elapsed, &status);
         }
-        self.bar.set_position(self.elapsed().as_millis() as u64);
+        self.bar.set_length(time.as_millis() as u64);
+        self.bar.set_position(elapsed.as_millis() as u64);
         self.bar.set_message(status);
     }
+}
 
-    fn elapsed(&self) -> Duration {
-        self.before + self.started.elapsed()
+impl Observer for Progress<'_> {
+    fn event(&self, elapsed: Duration, event: Event<'_>) {
+        let line = match event {
+            Event::Status { time, status } => return self.show(elapsed, time, status),
+            Event::Note(note) => return self.bar.suspend(|| print_stderr(note)),
+            Event::RunEnded { number, is_repetition, scenario, verdict, exploration, is_new_find } => {
+                let failover = exploration
+                    .failover_time
+                    .map(|time| format!(", T = {}", duration(time.as_nanos() as u64)));
+                let clocks = scenario.fast_clock().map(|rate| format!(" with clocks × {rate}"));
+                format!(
+                    "run {number}{}: {}, {}{}{}: {}",
+                    if is_repetition { ", alone" } else { "" },
+                    count(exploration.episodes, "episode"),
+                    count(exploration.proven_faults, "fault"),
+                    failover.unwrap_or_default(),
+                    clocks.unwrap_or_default(),
+                    describe(verdict, is_new_find)
+                )
+            }
+            Event::RunInterrupted { number, folder } => {
+                format!("run {number}: interrupted, and not counted: {}", folder.display())
+            }
+            Event::Repeats(number) => {
+                format!("run {number} is repeated alone, once the other runs have ended")
+            }
+            Event::Unreadable(error) => {
+                format!("  not shrunk or repeated: {}", error.trim_start_matches("error: "))
+            }
+            Event::Searched(Reproduction::NotTried { .. }) => return,
+            Event::Searched(Reproduction::NotReproduced { runs }) => {
+                format!("  not reproduced in {}", count(runs, "run"))
+            }
+            Event::Searched(Reproduction::Shrunk(shrunk)) => format!("  shrunk to {}", shrunk.size),
+            Event::FindInVariant { run, verdict } => {
+                format!("a variant of run {run}: NEW {}: {}", verdict.outcome.name(), headline(verdict))
+            }
+            Event::TryInDoubt { number, verdict } => {
+                format!("run {number}, a try to reproduce a find: inconclusive: {}", headline(verdict))
+            }
+        };
+        self.print(elapsed, &line);
     }
 
-    pub(super) fn finish(&self) {
+    fn saved(&self, record: &Hunt, folder: &Path) -> Result<(), Box<dyn Error>> {
+        self.results.update_junit(Results::Hunt(record, folder))
+    }
+}
+
+impl Drop for Progress<'_> {
+    fn drop(&mut self) {
         self.bar.finish_and_clear();
+    }
+}
+
+fn describe(verdict: &Verdict, is_new_find: bool) -> String {
+    let word = if verdict.is_allowed_anomaly() { "allowed anomaly" } else { verdict.outcome.name() };
+    match verdict.outcome {
+        _ if is_new_find => format!("NEW {word}: {}", headline(verdict)),
+        Outcome::Pass | Outcome::Interrupted => word.to_owned(),
+        _ => format!("{word}: {}", headline(verdict)),
     }
 }

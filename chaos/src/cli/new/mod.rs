@@ -10,9 +10,9 @@ use std::process::ExitCode;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use edges::say;
+use hunt::selection::built_in_named;
 use scenario::{Included, Scenario};
 
-use super::selection::built_in_named;
 use super::{EXIT_FAILED, usage_error};
 use store::{ClientKind, Draft};
 
@@ -54,7 +54,7 @@ fn parse_name(text: &str) -> Result<String, String> {
 
 pub(super) fn main(arguments: &NewArgs) -> ExitCode {
     let command = |verb: &str, file: &str| {
-        record::format::command(&[super::program(), verb.to_owned(), file.to_owned()])
+        record::format::command(&[hunt::program::name(), verb.to_owned(), file.to_owned()])
     };
     let Draft { files, build } = match (&arguments.name, &arguments.store, &arguments.store_from) {
         (Some(name), ..) => {
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn only_the_name_changes() {
-        for original in crate::cli::selection::built_in() {
+        for original in hunt::selection::built_in() {
             for name in ["my-first", "007", "null"] {
                 let text = renamed(original, name);
                 let mut expected = original.load(None).unwrap();

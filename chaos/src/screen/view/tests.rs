@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -87,12 +86,7 @@ fn text(state: &State, width: u16, height: u16) -> String {
 
 fn assert_golden(name: &str, found: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/screen/golden").join(name);
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, found).unwrap();
-    }
-    let expected = fs::read_to_string(&path).unwrap_or_default();
-    assert_eq!(found, expected, "{} differs; if that is meant, run with UPDATE_GOLDEN=1", path.display());
+    testkit::golden(path, found);
 }
 
 #[test]

@@ -23,7 +23,11 @@ const TIMES: u32 = 5;
 const RECOVERY: u32 = 10;
 
 /// The scenarios with which a search may begin, in order: the `suspect` `alone`, and then all episodes up to the `last` that matters.
-pub fn starting_points(scenario: &Scenario, suspect: Option<usize>, last: Option<usize>) -> Vec<Scenario> {
+pub(super) fn starting_points(
+    scenario: &Scenario,
+    suspect: Option<usize>,
+    last: Option<usize>,
+) -> Vec<Scenario> {
     let mut prefix = scenario.clone();
     prefix.episodes.truncate(last.map_or(usize::MAX, |last| last + 1));
     let suspect = suspect.map(|suspect| suspect.min(last.unwrap_or(suspect)));
@@ -55,7 +59,7 @@ fn alone(scenario: &Scenario, suspect: usize) -> Vec<Scenario> {
 
 /// Finds the smallest scenario that still reproduces a failure, according to `reproduces`, which only gets valid ones. `scenario` is known
 /// to do so. `suspect` is the episode during which it failed, if that is known.
-pub async fn smallest(
+pub(super) async fn smallest(
     scenario: Scenario,
     suspect: Option<usize>,
     mut reproduces: impl AsyncFnMut(&Scenario) -> Answer,

@@ -6,7 +6,7 @@ use super::Plan;
 
 /// Whether a plan still reproduces the failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Answer {
+pub(super) enum Answer {
     /// The plan reproduces the failure.
     Yes,
     /// The plan does not reproduce the failure, or is invalid.
@@ -20,7 +20,7 @@ pub enum Answer {
 ///
 /// If all answers are correct and the search is not stopped, the result is minimal: no single fault can be removed, and no single time
 /// halved.
-pub async fn smallest(
+pub(super) async fn smallest(
     plan: Plan,
     broken_at: Option<Duration>,
     reproduces: impl AsyncFnMut(&Plan) -> Answer,

@@ -1,0 +1,173 @@
+//! Prints the runs of `run`, `replay` and `drill`, and summarizes them at the end.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+
+use hosts::place::Inventory;
+use hosts::yaml::show_problems;
+use hunt::flags::RunFlags;
+use hunt::selection::{ScenarioSource, SelectedScenario};
+use hunt::suite::{self, Event, Follower, Observer, Options, PlannedRuns, SuiteResult};
+use record::{Outcome, OutputFile, SUITE_FILE, Suite};
+use reports::{JudgedRun, RESULTS_PAGE, Results, SideBySide};
+use runner::Finished;
+
+use super::display::RunDisplay;
+use super::run::RunArgs;
+use super::{next_steps, print_stderr, print_stdout};
+
+/// Makes all runs with these `flags`, and reports them as the `arguments` say. A failed run is not an `Err`. The nodes run in `place`,
+/// or on this machine.
+pub(super) fn run(
+    arguments: &RunArgs,
+    flags: &RunFlags,
+    place: Option<&Inventory>,
+    name: String,
+    entries: &[PlannedRuns],
+) -> Result<SuiteResult, Box<dyn Error>> {
+    let is_manual = entries.iter().all(|entry| entry.selected.scenario.is_manual_drill());
+    let doing = if is_manual { "reading every key back, and deleting it" } else { super::WINDING_UP };
+    let options = Options {
+        flags,
+        place,
+        out: arguments.out.as_deref(),
+        jobs: arguments.jobs,
+        // The medians of `--repeat` are a measurement.
+        prefers_one_job: arguments.repeat > 1 || arguments.show.demands_screen(),
+        fail_fast: arguments.fail_fast,
+    };
+    let printer = Printer { arguments, flags };
+    let result = suite::run(options, name, entries, &super::interruptible(doing)?, &printer)?;
+    Ok(printer.finish(result))
+}
+
+struct Printer<'a> {
+    arguments: &'a RunArgs,
+    flags: &'a RunFlags,
+}
+
+impl Observer for Printer<'_> {
+    fn event(&self, event: Event<'_>) {
+        print_stderr(&match event {
+            Event::ScenarioBegins(selected) => return print_warnings(selected),
+            Event::RunBegins { name, folder, seed } => format!("{name}: {} (seed {seed})", folder.display()),
+            Event::RunEnded { name } => format!("{name} has ended"),
+            Event::Doubted { label, note } => format!("note: {label}: {note}"),
+            Event::Error(error) => format!("error: {error}"),
+        });
+    }
+
+    fn follow(&self, selected: &SelectedScenario, name: &str, seed: u64) -> Follower {
+        let title = match selected.scenario.cluster.target.user_file() {
+            Some(file) => format!("{name} on {}, seed {seed}", *file.name),
+            None => format!("{name}, seed {seed}"),
+        };
+        let display = RunDisplay::new(&self.arguments.show, self.arguments.json, title);
+        Box::new(move |event| display.event(event))
+    }
+
+    /// Passes in a suite take only one line, unless all details are wanted.
+    fn report(
+        &self,
+        finished: &Finished,
+        selected: &SelectedScenario,
+        suite: &Suite,
+    ) -> Result<(), Box<dyn Error>> {
+        if self.arguments.gallery {
+            return Ok(());
+        }
+        let report = match &finished.report {
+            Some(report) => report.display().to_string(),
+            None => "none (it could not be written)".to_owned(),
+        };
+        let (judged, verdict) = (finished.judged(), finished.verdict());
+        let is_one_of_many = suite.planned > 1 && !self.arguments.show.verbose;
+        edges::streams::print_coloured(match verdict.outcome {
+            _ if self.arguments.json => format!("{}\n", serde_json::to_string(&judged.summary_json())?),
+            Outcome::Pass if is_one_of_many && !verdict.is_allowed_anomaly() => {
+                let headline = verdict.reason.lines().next().unwrap_or_default();
+                format!("pass  {headline}  report: {report}\n")
+            }
+            _ => {
+                self.run_summary(&judged, &report)
+                    + &next_steps::describe(finished, self.flags, &selected.scenario)
+            }
+        });
+        Ok(())
+    }
+
+    fn saved(&self, suite: &Suite, stores: &BTreeMap<String, String>) -> Result<(), Box<dyn Error>> {
+        self.arguments.results.update_junit(Results::Suite(suite, stores))
+    }
+}
+
+impl Printer<'_> {
+    /// The summary of a run, and where its report is.
+    fn run_summary(&self, run: &JudgedRun<'_>, report: &str) -> String {
+        let show = &self.arguments.show;
+        if show.verbose {
+            run.full_summary_in(show.color) + &format!("report: {report}\n")
+        } else {
+            run.brief_summary_in(show.color, &[]) + &format!("  page:   {report}\n")
+        }
+    }
+
+    /// Prints the summary of all runs. The outcome is at least `Error` if that fails.
+    fn finish(&self, mut result: SuiteResult) -> SuiteResult {
+        let (files, results) = (&self.arguments.results, Results::Suite(&result.suite, &result.stores));
+        let runs = self.recorded_runs(&result);
+        let append_summary = || -> Result<(), Box<dyn Error>> {
+            files.append_summary(results)?;
+            Ok(runs.as_ref().map_or(Ok(()), |runs| files.append_costs(runs))?)
+        };
+        let written =
+            [self.print_summary(&result, runs.as_ref()), files.finish_junit(results), append_summary()];
+        for error in written.into_iter().filter_map(Result::err) {
+            print_stderr(&format!("error: {error}"));
+            result.outcome = result.outcome.max(Outcome::Error);
+        }
+        result.abort_notice.iter().for_each(|notice| print_stderr(notice));
+        result
+    }
+
+    /// The runs as their folders have them; `None` if no run has left one.
+    fn recorded_runs(&self, result: &SuiteResult) -> Option<SideBySide> {
+        let is_wanted = result.has_index || self.arguments.results.has_summary();
+        (is_wanted && !self.arguments.gallery)
+            .then(|| SideBySide::read(std::slice::from_ref(&result.root)).ok())?
+    }
+
+    fn print_summary(&self, result: &SuiteResult, runs: Option<&SideBySide>) -> Result<(), Box<dyn Error>> {
+        if !result.has_index || self.arguments.gallery {
+            return Ok(());
+        }
+        let SuiteResult { suite, root, .. } = result;
+        let mut text = reports::suite::table(suite);
+        if let [only] = &suite.scenarios[..] {
+            text.extend(runs.map(SideBySide::costs_text));
+            text.extend(self.arguments.show.verbose.then(|| reports::suite::faults(only)));
+        }
+        text += &format!("index: {}\n", root.join(SUITE_FILE).display());
+        let page = root.join(RESULTS_PAGE);
+        let written = runs.map(|runs| OutputFile::write(&page, runs.page(Some(&page)).as_bytes()));
+        if let Some(Ok(())) = written {
+            text += &format!("page:  {}\n", page.display());
+        }
+        print_stdout(if self.arguments.json { format!("{}\n", serde_json::to_string(suite)?) } else { text });
+        let written = written.transpose();
+        Ok(written.map(drop).map_err(|error| format!("cannot write {}: {error}", page.display()))?)
+    }
+}
+
+/// Prints warnings about a valid but suspicious scenario.
+pub(super) fn print_warnings(selected: &SelectedScenario) {
+    let warnings = selected.scenario.warnings();
+    // Nobody has written the scenario of `chaos drill`.
+    if !warnings.is_empty() && !matches!(selected.source, ScenarioSource::Flags(_)) {
+        let (file, text) = (selected.source.to_string(), selected.source.text());
+        print_stderr(&(show_problems(&warnings, "\n", |warning| warning.render(&file, &text)) + "\n"));
+    }
+    if let Some(note) = selected.scenario.note_on_roles() {
+        print_stderr(&format!("note: {}: {note}", selected.label));
+    }
+}
