@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use engine::workload::{Workload, WorkloadConfig};
+use futures_util::future::LocalBoxFuture;
 use nodes::cluster::{Cluster, ClusterConfig, ProcessGroups};
 use nodes::processes::{Processes, wait_for_interrupt};
 use nodes::proxy::FaultProxy;
@@ -59,7 +60,17 @@ pub(super) enum Action {
 }
 
 /// Goes through all steps with the store file of `spec`, up to the first that fails. Leaves nothing running.
-pub async fn examine(
+// Boxed like a run, so that the cluster and the clients are compiled only in this package.
+#[inline(never)]
+pub fn examine<'a>(
+    spec: &'a ClusterConfig,
+    interrupt: watch::Receiver<bool>,
+    tell: &'a ProgressSink,
+) -> LocalBoxFuture<'a, Result<(), Halt>> {
+    Box::pin(take_all_steps(spec, interrupt, tell))
+}
+
+async fn take_all_steps(
     spec: &ClusterConfig,
     mut interrupt: watch::Receiver<bool>,
     tell: &ProgressSink,

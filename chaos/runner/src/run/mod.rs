@@ -40,6 +40,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use ::hosts::place::Inventory;
+use futures_util::future::LocalBoxFuture;
 use judge::RunRecord;
 use record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
 use scenario::panics::{self, catch_async};
@@ -256,7 +257,7 @@ pub async fn run_until(
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Executed {
     let (interrupter, interrupt) = watch::channel(false);
-    let mut run = Box::pin(steered(place, scenario, options, interrupt, steering, on_event));
+    let mut run = steered(place, scenario, options, interrupt, steering, on_event);
     tokio::select! {
         biased;
         () = stop => interrupter.send_replace(true),
@@ -266,7 +267,20 @@ pub async fn run_until(
     run.await
 }
 
-async fn steered(
+/// The one entry of every run. An `async fn` is compiled in each package that awaits it, with all that it awaits; a boxed future only here.
+#[inline(never)]
+fn steered<'a>(
+    place: Option<&'a Inventory>,
+    scenario: &'a Scenario,
+    options: &'a RunOptions,
+    interrupt: watch::Receiver<bool>,
+    steering: &'a Steering,
+    on_event: &'a (dyn Fn(RunEvent) + Send + Sync),
+) -> LocalBoxFuture<'a, Executed> {
+    Box::pin(execute(place, scenario, options, interrupt, steering, on_event))
+}
+
+async fn execute(
     place: Option<&Inventory>,
     scenario: &Scenario,
     options: &RunOptions,
