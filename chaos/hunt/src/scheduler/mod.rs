@@ -1,6 +1,6 @@
 //! Decides how many clusters run at a time, for hunts, suites, the gallery and the controls.
 //!
-//! Each job has a thread and a runtime of its own, and holds a [`Slot`] for each of its runs. A job can ask to be [alone](Slot::be_alone):
+//! Each job has a thread and a runtime of its own, and holds a `Slot` for each of its runs. A job can ask to be alone:
 //! then no further run starts, and it waits until the others have ended.
 
 mod doubt;
