@@ -19,7 +19,6 @@ mod hunt;
 pub mod index;
 mod lanes;
 mod manual;
-mod periods;
 mod side_by_side;
 #[cfg(test)]
 mod tests;
@@ -45,7 +44,6 @@ pub use html::{
 pub use hunt::verdict::judge as judge_hunt;
 pub use hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
 pub use manual::Manual;
-pub use periods::{FILE as PERIODS_FILE, FindingPeriods, PeriodKind};
 pub use record::{self, statistic};
 pub use side_by_side::{BENCH_FILE, Bench, BenchColumn, RESULTS_PAGE, SideBySide};
 pub use view::cost::with_costs;

@@ -1,8 +1,9 @@
 //! The top of a report: the store, the verdict, and the marks of the findings on the timeline.
 
+use record::periods::{FindingPeriods, PeriodKind};
 use record::*;
 use reports::detail::Detail;
-use reports::{FindingPeriods, JudgedRun, PeriodKind, with_evidence};
+use reports::{JudgedRun, with_evidence};
 use serde_json::json;
 
 use crate::common::*;

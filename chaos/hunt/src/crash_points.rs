@@ -15,7 +15,7 @@ use scenario::syntax::FileEvent;
 use scenario::testbed::CutPoints;
 use serde::Deserialize;
 use serde_json::json;
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 use tracer::{CrashPoint, Model, Moment, Operation};
 
 /// Beyond this many, a point is listed only once it is cut.

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hosts::yaml::nearest;
+use notation::yaml::nearest;
 
 use super::usage_error;
 

@@ -1,6 +1,6 @@
 //! The bugs that the environment plants are part of a recorded command, which would not repeat its run without them.
 
-use hosts::yaml::nearest;
+use notation::yaml::nearest;
 use record::format::printable;
 use server::mutants::{self, Mutant};
 

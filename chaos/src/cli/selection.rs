@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 use hosts::place::Inventory;
-use hosts::yaml::{PROBLEMS_SHOWN_MAX, nearest, parse_yaml};
 use hunt::gallery;
+use notation::yaml::{PROBLEMS_SHOWN_MAX, nearest, parse_yaml};
 use record::EvidenceLevel;
 use runner::Engine;
 use scenario::{

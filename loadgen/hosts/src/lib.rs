@@ -6,20 +6,15 @@
 //! * [`place`]: SSH hosts, containers and pods, and the pipe to an agent there.
 //! * [`http`]: serves and fetches the metrics page of a process.
 //! * [`security`]: TLS certificates and tokens for connections to nodes.
-//! * [`yaml`]: YAML files that people write, with the location of each error.
 //!
 //! This crate knows no store, no load and no fault.
 
-pub mod encoding;
 pub mod http;
 pub mod place;
 pub mod proc;
 pub mod process;
 pub mod security;
 pub mod sockets;
-pub mod template;
-pub mod variables;
-pub mod yaml;
 
 /// A random number from the kernel, for ids and secrets. No seed reproduces it.
 ///

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
+use notation::{encoding, template};
 
 use crate::model::{Addresses, Definition, Exchange, Operation, Text};
-use crate::{encoding, template};
 
 /// The default of `starts_within`.
 const STARTS_WITHIN: Duration = Duration::from_secs(60);

@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Once, PoisonError};
 
-use hosts::yaml::{Location, Problem, parse_yaml, read_yaml, show_problems};
+use notation::yaml::{Location, Problem, parse_yaml, read_yaml, show_problems};
 
 use crate::check;
 use crate::model::Definition;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use hosts::yaml::nearest;
+use notation::yaml::nearest;
+use notation::{encoding, template};
 
 use crate::model::{Definition, Options};
-use crate::{encoding, template};
 
 /// Values by name.
 pub type Settings = BTreeMap<String, String>;
@@ -26,7 +26,7 @@ impl Definition {
     /// All settings of the store: the given ones, and the defaults of the others, with their variables replaced.
     pub fn resolve(&self, given: &Settings) -> Settings {
         let defaults = self.settings.iter().filter(|(name, _)| !given.contains_key(*name));
-        let defaults = defaults.map(|(name, default)| (name.clone(), hosts::variables::fill(default)));
+        let defaults = defaults.map(|(name, default)| (name.clone(), notation::variables::fill(default)));
         defaults.chain(given.clone()).collect()
     }
 

@@ -3,10 +3,10 @@
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
-use hosts::variables;
+use notation::{encoding, template, variables};
 
 use crate::model::{Choice, List, Members, Text};
-use crate::{Settings, StoreFile, encoding, template};
+use crate::{Settings, StoreFile};
 
 /// `{key}` in `status` and `leader` of a store with shards: the first key of a load.
 const FOLLOWED_KEY: &str = "k0";

@@ -12,7 +12,7 @@ pub fn schema() -> Value {
     let settings = SchemaSettings::draft07().with_transform(RecursiveTransform(admit_scalars));
     let mut schema = settings.into_generator().into_root_schema_for::<Definition>().to_value();
     schema["title"] = json!("Store file");
-    hosts::yaml::allow_extensions(&mut schema);
+    notation::yaml::allow_extensions(&mut schema);
     let guarantees = schema["properties"]["guarantees"].clone();
     schema["properties"]["promises"] = guarantees;
     schema["properties"]["promises"]["description"] = json!("Another name for `guarantees`.");

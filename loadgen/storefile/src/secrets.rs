@@ -1,9 +1,10 @@
 //! The passwords and tokens that a store file passes to its store.
 
 use edges::secrets::{is_secret, remember, secrets_of_setting};
+use notation::encoding::{self, ENCODINGS};
+use notation::template;
 
-use crate::encoding::{self, ENCODINGS};
-use crate::{Settings, StoreFile, template};
+use crate::{Settings, StoreFile};
 
 impl StoreFile {
     /// Remembers the secrets among these settings and the file's variables, in each encoding, so that they are masked in what the store

@@ -191,29 +191,6 @@ pub struct Failure {
     pub detail: String,
 }
 
-/// A short description of an outcome kind.
-pub fn words(kind: OutcomeKind) -> &'static str {
-    match kind {
-        OutcomeKind::Ok => "ok",
-        OutcomeKind::NotFound => "not found",
-        OutcomeKind::CasConflict => "compare-and-swap conflict",
-        OutcomeKind::Integrity => "corrupt value",
-        OutcomeKind::TimeoutClient => "no answer before the deadline",
-        OutcomeKind::TimeoutServer => "server-side timeout",
-        OutcomeKind::Unavailable => "no node available before the deadline",
-        OutcomeKind::NotLeader => "no leader reached before the deadline",
-        OutcomeKind::Overloaded => "store overloaded until the deadline",
-        OutcomeKind::Transport => "connection lost while waiting",
-        OutcomeKind::Refused => "no connection before the deadline",
-        OutcomeKind::Rejected => "rejected",
-        OutcomeKind::Unsure => "store reports outcome unknown",
-        OutcomeKind::Unlabelled => "error without outcome",
-        OutcomeKind::Cancelled => "cancelled by the server",
-        OutcomeKind::Shed => "never sent",
-        OutcomeKind::Unfinished => "run ended first",
-    }
-}
-
 /// Longest error detail that becomes part of a label.
 const LABEL_CHARS_MAX: usize = 400;
 
@@ -233,10 +210,10 @@ impl Failure {
         let has_no_reason =
             matches!(self.kind, OutcomeKind::TimeoutClient | OutcomeKind::Shed | OutcomeKind::Unfinished);
         if has_no_reason || self.detail.is_empty() {
-            return words(self.kind).to_owned();
+            return self.kind.words().to_owned();
         }
         let detail: String = self.detail.chars().take(LABEL_CHARS_MAX).collect();
-        format!("{}: {detail}", words(self.kind))
+        format!("{}: {detail}", self.kind.words())
     }
 
     /// What to report of an operation that was repeated. The last repetition is often cut short by the deadline, or finds the connection
@@ -254,7 +231,7 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(words(self.kind))?;
+        f.write_str(self.kind.words())?;
         if !self.place.is_empty() {
             write!(f, ", at {}", self.place)?;
         }

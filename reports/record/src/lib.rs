@@ -51,6 +51,8 @@ mod member_names;
 mod observation;
 #[cfg(feature = "runs")]
 pub mod percentiles;
+#[cfg(feature = "runs")]
+pub mod periods;
 pub mod requests;
 #[cfg(feature = "runs")]
 mod run_folder;
@@ -59,6 +61,8 @@ pub mod sample_log;
 pub mod statistics;
 mod timeline;
 pub mod transaction;
+#[cfg(feature = "runs")]
+pub mod values;
 mod verdict;
 
 pub use anomaly::{Anomaly, AnomalyKind, Citation};

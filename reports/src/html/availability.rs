@@ -4,13 +4,13 @@
 //! shorter gaps.
 
 use maud::html;
+use record::periods::Period;
 use record::{FaultWindow, Load, Nanos, format};
 
 use super::axis::TimeAxis;
 use super::chart::{self, Column::Number, Figure, Spanned, Table};
 use super::finding_lane;
 use super::rows::{BAR, ROW, TOP, row_name};
-use crate::periods::Period;
 
 /// Maximum number of gaps, the longest ones.
 const GAPS_MAX: usize = 1000;

@@ -1,13 +1,13 @@
 //! The lane of the findings, and the marks that the gravest one leaves in every chart.
 
 use maud::{Html, html};
+use record::periods::Period;
 use record::{CheckStatus, Nanos, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
 use super::chart::{self, Column, Figure, Spanned, Table};
 use super::rows::{BAR, ROW, TOP, place_label, row_name};
 use super::tone_class;
-use crate::periods::Period;
 use crate::view::marks::Mark;
 
 /// Maximum number of rows; the table has all findings.

@@ -2,6 +2,7 @@
 
 use record::cost::FaultCost;
 use record::format::grouped;
+use record::periods::FindingPeriods;
 use record::transaction::Proof;
 use record::{
     Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Episodes, Event, EventKind, Function,
@@ -10,7 +11,6 @@ use record::{
 
 use super::Tone;
 use super::logs::{Excerpt, excerpts};
-use crate::periods::FindingPeriods;
 
 /// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
 const HEADLINE_MAX: usize = 80;

@@ -1,9 +1,9 @@
 //! Where the findings of a run lie on its timeline.
 
+use record::periods::{Period, PeriodKind};
 use record::{CheckName, CheckStatus, Nanos, format};
 
 use super::{Finding, JudgedRun, Tone};
-use crate::periods::{Period, PeriodKind};
 
 /// A violation or an allowed anomaly, with the times that are known of it.
 pub(crate) struct Mark {

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use hosts::yaml::{
+use notation::yaml::{
     Problem, Spanned, Variables, misplaced_variables, nearest, parse_yaml, read_yaml, show_problems,
 };
 use scenario::{Included, Overrides, Scenario, ScenarioError, Store};

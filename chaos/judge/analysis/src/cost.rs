@@ -2,11 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use engine::auxiliary::FIRST_AUXILIARY_PROCESS;
 use record::cost::FaultCost;
 use record::hlog::IntervalLog;
 use record::statistics::{percentile_rank, supported_rank};
-use record::{Event, EventKind, FaultWindow, Function, Measure, Nanos, Tag, Value};
+use record::{Event, EventKind, FIRST_AUXILIARY_PROCESS, FaultWindow, Function, Measure, Nanos, Tag, Value};
 
 use super::Period;
 use super::idle_gaps::IdleGaps;

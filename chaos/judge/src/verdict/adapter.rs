@@ -10,7 +10,7 @@ use record::{Check, CheckName, CheckStatus, Function, Nanos, NodeSample, Outcome
 use scenario::store::Assumption;
 use scenario::{Scenario, workloads};
 use serde::{Deserialize, Serialize};
-use stores::declared::Adapter;
+use storefile::Adapter;
 
 use super::{Judgement, Run, RunRecord};
 

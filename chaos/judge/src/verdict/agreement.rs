@@ -12,7 +12,7 @@ use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Nanos, NodeSam
 use scenario::fault::Deadline;
 use scenario::monitor::SAMPLE_INTERVAL;
 use serde::{Deserialize, Serialize};
-use stores::store::{Allows, Guarantees};
+use storefile::guarantees::{Allows, Guarantees};
 
 use super::wait::{Wait, not_awaited};
 

@@ -10,7 +10,7 @@ use checker::internal::{Basis, Indexes, check_answers};
 use record::answers::{Answer, OperatorReply, Refused};
 use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, Observation};
 use scenario::{Reads, Scenario};
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 
 /// What clients and the operator were told beside the history.
 #[derive(Clone, Copy)]

@@ -6,7 +6,7 @@ use analysis::timeline::{Demanded, Judged};
 use record::effects::FaultEffect;
 use record::{Anomaly, Check, CheckName, CheckStatus, Outcome, Verdict};
 use scenario::{Demands, workloads};
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 
 use super::{Judgement, Run, limit_checks};
 

@@ -11,9 +11,10 @@ use record::{
     CheckName, Event, EventKind, FaultWindow, Function, LoopKind, Measure, Nanos, NodeSample, Value,
 };
 use scenario::fault::{self, InjectedFault, PlannedFault, Process};
-use scenario::store::{Assumption, Guarantees};
+use scenario::store::Assumption;
 use scenario::testbed::{evidence_of, neutral_evidence};
 use scenario::{Scenario, Target};
+use storefile::guarantees::Guarantees;
 
 use super::{Judgement, Run, RunRecord, partitions, periods};
 

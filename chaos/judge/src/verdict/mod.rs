@@ -50,7 +50,7 @@ use record::transaction::Isolation;
 use record::{Check, CheckName, CheckStatus, Halt, Outcome};
 use scenario::workloads::{KINDS, Rules};
 use scenario::{LostWrites, Scenario};
-use stores::declared::Adapter;
+use storefile::Adapter;
 
 use self::evidence::limit_checks;
 use self::faults::with_timeline;

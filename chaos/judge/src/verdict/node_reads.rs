@@ -10,7 +10,7 @@ use record::{Check, CheckName, CheckStatus};
 use scenario::Scenario;
 use scenario::syntax::Within;
 use serde::{Deserialize, Serialize};
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 
 use super::wait::{Wait, not_awaited};
 use super::{CONVERGE_TIMEOUT, RunRecord};

@@ -8,10 +8,9 @@ use std::collections::HashSet;
 use record::format::count;
 use record::{Event, EventKind, FaultWindow, Function, Nanos};
 use scenario::fault::PlannedFault;
-use scenario::store::Guarantees;
 use scenario::syntax::Shape;
 use scenario::testbed::{Route, evidence_of};
-use stores::store::Allows;
+use storefile::guarantees::{Allows, Guarantees};
 
 /// Whether a store acknowledges a write only with a majority of so many nodes.
 pub(super) fn needs_majority(guarantees: &Guarantees, nodes: usize) -> bool {

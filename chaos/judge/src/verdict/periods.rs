@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use analysis::cost::LOSS_GAP_MAX;
 use checker::history::History;
+use record::periods::{FindingPeriods, PeriodKind};
 use record::{AnomalyKind, CheckName, CheckStatus, Event};
-use reports::{FindingPeriods, PeriodKind};
 use scenario::Scenario;
 
 use super::{Judgement, RunRecord, liveness, with_timeline};

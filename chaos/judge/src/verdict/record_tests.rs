@@ -15,7 +15,7 @@ use reports::open_run;
 use scenario::store::Assumption;
 use scenario::workloads::locks::{LockOperation, LockOutcome, Verb};
 use scenario::workloads::transactions::Transaction;
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 
 use super::folder::{SavedRun, Terms};
 use super::*;

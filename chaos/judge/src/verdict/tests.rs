@@ -4,8 +4,8 @@
 
 use record::{CheckStatus, FaultWindow, Nanos, NodeSample, Observation, Outcome, Role, ScanAnswer};
 use scenario::Demands;
-use scenario::store::Guarantees;
 use scenario::testbed::{Cause, ClusterError, FailedNode, FailureKind, RunErrors, Stall, evidence_of};
+use storefile::guarantees::Guarantees;
 
 use super::faults::{first_served_by, leaders_replaced};
 use super::nodes::{crash_check, node_checks};

@@ -9,7 +9,7 @@ use std::time::Duration;
 use analysis::Period;
 use edges::secrets::{mask_known, mask_line, program_of};
 use hosts::process::{Child, ChildError, Exit, Supervised};
-use hosts::{template, variables};
+use notation::{template, variables};
 use rand::seq::IteratorRandom;
 use scenario::monitor::SAMPLE_INTERVAL;
 use scenario::syntax::{Span, to_nanos};

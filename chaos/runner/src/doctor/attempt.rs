@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hosts::yaml::Location;
+use notation::yaml::Location;
 use storefile::model::Operation;
 use stores::call::Call;
 use stores::outcome::Answer;

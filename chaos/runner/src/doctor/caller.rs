@@ -3,13 +3,12 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use hosts::yaml::Location;
 use nodes::cluster::Cluster;
-use storefile::StoreFile;
+use notation::yaml::Location;
 use storefile::model::Operation;
+use storefile::{Claim, StoreFile};
 use stores::call::Call;
 use stores::declared::Launcher;
-use stores::declared::answer::Claim;
 use stores::declared::http::{self, Answered, Purpose, SendError, Sent};
 use stores::outcome::Disposition;
 use stores::target::{NodeConnection, Plan, Target};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use hosts::yaml::Location;
+use notation::yaml::Location;
 use record::format::printable;
 use storefile::StoreFile;
 

@@ -2,7 +2,7 @@
 
 use hosts::proc::ProcessStat;
 use record::format::count_all;
-use stores::store::{Allows, Crashed, Ending};
+use storefile::guarantees::{Allows, Crashed, Ending};
 use tokio::time::Instant;
 
 use super::attempt::Attempt;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use storefile::guarantees::Allows;
 use storefile::model::Operation;
 use stores::call::Call;
-use stores::store::Allows;
 use tokio::task::JoinSet;
 
 use super::attempt::{Attempt, Classification};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use hosts::proc::ProcessStat;
-use hosts::yaml::Location;
 use nodes::cluster::{Cluster, ClusterConfig};
+use notation::yaml::Location;
 use record::format::count;
 use scenario::store::NodeOptions;
 use scenario::testbed::{ClusterError, LateStart};

@@ -7,12 +7,13 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
+use notation::template;
 use record::format::command as shell_command;
 use record::{RecordError, RunFolder};
 use scenario::Scenario;
 use sha2::{Digest, Sha256};
+use storefile::StoreFile;
 use storefile::model::Text;
-use storefile::{StoreFile, template};
 
 use super::SCENARIO_FILE;
 

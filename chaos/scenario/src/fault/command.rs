@@ -94,7 +94,7 @@ impl Words {
         let is_variable = |word: &str, masked: &str| {
             let (before, after) = masked.split_once(MASK).unwrap_or((masked, ""));
             let hidden = word.strip_prefix(before).and_then(|rest| rest.strip_suffix(after));
-            hidden.and_then(hosts::template::whole).is_some()
+            hidden.and_then(notation::template::whole).is_some()
         };
         words
             .map(|(word, masked)| mask_known(if is_variable(word, &masked) { word } else { &masked }))
@@ -115,7 +115,7 @@ impl Words {
 
     /// The program, unless it depends on a node.
     pub fn program(&self) -> Option<String> {
-        let program = hosts::variables::fill(self.written_program()?);
+        let program = notation::variables::fill(self.written_program()?);
         NodePlaceholder::all_in(&program).next().is_none().then(|| program.clone())
     }
 
@@ -136,8 +136,8 @@ impl Words {
                 );
             }
             let is_wrong_variable =
-                |name: &&str| name.starts_with("env.") && hosts::variables::named_by(name).is_none();
-            for wrong in hosts::template::names(word).filter(is_wrong_variable) {
+                |name: &&str| name.starts_with("env.") && notation::variables::named_by(name).is_none();
+            for wrong in notation::template::names(word).filter(is_wrong_variable) {
                 refuse(&format!("`{{{wrong}}}` is no variable"), "write {env.NAME} or {env.NAME.url}");
             }
             for unknown in NodePlaceholder::all_in(word).filter_map(std::result::Result::err) {

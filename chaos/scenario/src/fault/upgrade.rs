@@ -35,7 +35,7 @@ pub(crate) struct Upgrade<'a> {
 
 impl Serialize for Changes {
     fn serialize<S: Serializer>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error> {
-        let shown = self.0.iter().map(|(name, value)| match hosts::template::whole(value) {
+        let shown = self.0.iter().map(|(name, value)| match notation::template::whole(value) {
             Some(_) => (name, value.clone()),
             None => (name, edges::secrets::mask_setting(name, value)),
         });
@@ -65,9 +65,9 @@ pub(super) fn relaunch(
     let changes = settings.into_iter().flat_map(|changes| &changes.0);
     (settings.is_some() || programs.is_some()).then(|| Relaunch {
         settings: changes
-            .map(|(name, value)| (name.clone(), hosts::variables::fill(value)))
+            .map(|(name, value)| (name.clone(), notation::variables::fill(value)))
             .collect::<Settings>(),
-        programs: programs.map(|directory| hosts::variables::fill(directory).into()),
+        programs: programs.map(|directory| notation::variables::fill(directory).into()),
     })
 }
 

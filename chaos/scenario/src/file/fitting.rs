@@ -1,7 +1,7 @@
 //! Fits a scenario to its store: what the store lacks is left out and named, and never held against it.
 
+use storefile::guarantees::Allows;
 use storefile::model::Operation;
-use stores::store::Allows;
 
 use super::{Faults, Group, Mix, Scenario, Share, Target};
 use crate::fault::episode::NodeSelector;

@@ -7,16 +7,17 @@ use std::time::Duration;
 use engine::auxiliary::{self, AuxiliaryConfig};
 use engine::client::Reads;
 use hosts::security::client::SecurityFiles;
-use hosts::variables;
+use notation::variables;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use storefile::guarantees::Guarantees;
 use storefile::model::IsolationModel;
 
 use super::generator::DrawnBy;
 use super::workloads::with_fields_of_workloads;
 use super::{At, Demands, Faults, Group, LatencyLimits, Rate, Share, Span, Spanned, Store, Within};
 use crate::fault::episode::{Episode, Step};
-use crate::store::{Capability, Guarantees, Settings, Setup};
+use crate::store::{Capability, Settings, Setup};
 use crate::workloads::with_list;
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
@@ -289,7 +290,7 @@ impl Scenario {
         }
         for allowance in &mut guarantees.allowances {
             // A node syncs by its own clock.
-            if let stores::store::Allows::LossInCrash { age: Some(age), .. } = &mut allowance.allows {
+            if let storefile::guarantees::Allows::LossInCrash { age: Some(age), .. } = &mut allowance.allows {
                 *age /= self.fast_clock().unwrap_or(1);
             }
         }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use hosts::yaml::{Variables, misplaced_variables, parse_yaml, read_yaml};
+use notation::yaml::{Variables, misplaced_variables, parse_yaml, read_yaml};
 use record::{RecordError, RunFolder};
 use schemars::generate::SchemaSettings;
 use serde::Deserialize;
@@ -157,7 +157,7 @@ impl Scenario {
     pub fn schema() -> Value {
         let schema = SchemaSettings::draft07().into_generator().into_root_schema_for::<Scenario>();
         let mut schema = schema.to_value();
-        hosts::yaml::allow_extensions(&mut schema);
+        notation::yaml::allow_extensions(&mut schema);
         schema
     }
 
@@ -172,8 +172,9 @@ impl Scenario {
         let shown = self.cluster.shown_settings().into_values();
         for (setting, text) in scenario.cluster.with.values_mut().zip(shown) {
             let written = setting.value.to_string();
-            let is_variable = hosts::template::whole(&written).and_then(hosts::variables::named_by).is_some();
-            if text != hosts::variables::fill(&written) && !is_variable {
+            let is_variable =
+                notation::template::whole(&written).and_then(notation::variables::named_by).is_some();
+            if text != notation::variables::fill(&written) && !is_variable {
                 setting.value = Setting::Text(text);
             }
         }

@@ -3,12 +3,12 @@
 use hosts::place::Inventory;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use stores::store::Allows;
+use storefile::guarantees::{Allows, Guarantees};
 
 use super::admit::Site;
 use super::{Scenario, Spanned};
 use crate::probes::{NodeService, ProbePlan};
-use crate::store::{Assumption, Capability, Guarantees};
+use crate::store::{Assumption, Capability};
 use crate::syntax::Within;
 
 /// What each node has to show when the suite asks it.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use hosts::variables;
+use notation::variables;
 use stores::endpoints::client::settings_of;
 use stores::endpoints::{Endpoints, split_file};
 
@@ -29,7 +29,7 @@ pub fn masked_url(url: &str) -> String {
     let hidden = url.chars().zip(masked.chars()).take_while(|(one, other)| one == other).count();
     let rest: String = url.chars().skip(hidden).collect();
     let is_variable = rest.split_inclusive('}').next().is_some_and(|first| {
-        hosts::template::whole(first).and_then(variables::named_by).is_some()
+        notation::template::whole(first).and_then(variables::named_by).is_some()
             && masked.ends_with(&rest[first.len()..])
     });
     if is_variable { url.to_owned() } else { masked }

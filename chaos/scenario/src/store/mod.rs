@@ -11,6 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use storefile::StoreFile;
+use storefile::guarantees::Guarantees;
 use stores::store::StoreInfo;
 use stores::target::Installed;
 
@@ -19,9 +20,9 @@ pub use network::LocalNetwork;
 pub use referenced_files::referenced_files;
 pub use storefile::model::Assumption;
 pub use stores::store::{
-    Capability, Feature, Guarantees, Installation, Introduction, NodeOptions, Observer, Operators, Order,
-    Placeholder, ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup,
-    ShownCertificate, StoreError, StoreKind, channel, settings,
+    Capability, Feature, Installation, Introduction, NodeOptions, Observer, Operators, Order, Placeholder,
+    ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate,
+    StoreError, StoreKind, channel, settings,
 };
 pub use survey::{Surveyed, Visitor, survey};
 

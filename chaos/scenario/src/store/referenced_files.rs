@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use notation::template;
 use serde_yaml::Value;
-use storefile::{StoreFile, template};
+use storefile::StoreFile;
 
 use super::Settings;
 

@@ -1,6 +1,6 @@
 //! Why a scenario cannot be used.
 
-use hosts::yaml::{Problem, Severity, show_problems};
+use notation::yaml::{Problem, Severity, show_problems};
 
 /// Why a scenario cannot be used. The message lists the first problems with line, column and snippet.
 #[derive(Debug, thiserror::Error)]

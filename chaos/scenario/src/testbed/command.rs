@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use edges::secrets::{mask_known, program_of};
-use hosts::template;
+use notation::template;
 use serde::{Deserialize, Serialize};
 
 /// The programs of a fault with their arguments, whose placeholders are not replaced yet.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine::clock::RunClock;
 use rand_chacha::ChaCha8Rng;
-use stores::store::Guarantees;
+use storefile::guarantees::Guarantees;
 use stores::target::BoxFuture;
 use tokio::task::JoinSet;
 

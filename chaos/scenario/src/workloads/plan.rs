@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use record::CheckName;
 use record::transaction::Isolation;
-use stores::declared::Adapter;
+use storefile::Adapter;
 
 use super::{Chosen, KINDS};
 use crate::store::Store;

@@ -14,12 +14,13 @@ use edges::output::Destination;
 use edges::say;
 use judge::Judgement;
 use judge::folder::{judge_folder, record_files};
+use record::periods::PERIODS_FILE;
 use record::{
     LATENCY_FILE, LOAD_FILE, LOG_FILE, LogTimes, MESSAGES_FILE, Outcome, RecordError, RunFolder,
     VERDICT_FILE, io_error, with_causes,
 };
 use reports::cli::run_path;
-use reports::{PERIODS_FILE, is_archive, private_directory, write_archive};
+use reports::{is_archive, private_directory, write_archive};
 
 use self::mask::Mask;
 use super::outputs::open_output;

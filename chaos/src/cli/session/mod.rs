@@ -10,9 +10,9 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use hosts::place::Inventory;
-use hosts::yaml::show_problems;
 use hunt::scheduler::{Jobs, needs_to_be_alone};
 use hunt::suite::{Collection, Ended};
+use notation::yaml::show_problems;
 use record::{
     DEFAULT_RUNS_ROOT, Outcome, OutputFile, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339,
     unix_time_ms, with_causes,

@@ -45,9 +45,6 @@ use self::watch::Watch;
 use crate::groups::ShapeControl;
 use crate::workload::Workload;
 
-/// Process numbers of auxiliary clients start here, above the process numbers of any load.
-pub const FIRST_AUXILIARY_PROCESS: u64 = record::FIRST_AUXILIARY_PROCESS;
-
 /// With varied arguments, this share of the calls has a shorter time limit, down to a thousandth.
 const IMPATIENT_SHARE: f64 = 0.1;
 

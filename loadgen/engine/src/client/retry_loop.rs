@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use record::OutcomeKind;
-use stores::declared::answer::Claim;
+use storefile::Claim;
 use stores::outcome::{Disposition, Failure, OperationResult, Outcome};
 use tokio::time::{sleep, timeout_at};
 use tracing::debug;

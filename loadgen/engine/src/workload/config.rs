@@ -1,12 +1,12 @@
 //! The configuration of a workload, and its validation. A valid configuration never causes errors later.
 
+use record::values::CHECKSUM_DIGITS;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::keys::KeyChoice;
 use super::mix::Mix;
 use super::sizes::ValueSize;
-use super::text::CHECKSUM_DIGITS;
 
 /// Longest key that the generator makes. A store may have a lower limit.
 pub const KEY_BYTES_MAX: usize = 4096;

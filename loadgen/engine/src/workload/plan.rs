@@ -12,7 +12,7 @@ use super::names::KeyNames;
 use super::random::{Random, Stream, below};
 use super::sampler::Sampler;
 use super::sizes::SizeTable;
-use super::text::{self, ValueFormat};
+use super::text::ValueFormat;
 
 /// Marks preloaded values, between tag and number in their names.
 const RECORD: &str = "p";
@@ -187,7 +187,7 @@ impl Workload {
     /// Like [`Workload::inspect`], without allocating: the short name of an intact value.
     #[inline]
     pub fn name_of<'a>(key: &str, value: &'a str) -> Option<&'a str> {
-        text::inspect(key, value)
+        record::values::name_of(key, value)
     }
 }
 

@@ -8,16 +8,15 @@
 //! This detects a value under the wrong key, and any burst of up to 32 damaged bits. It does not protect against
 //! deliberate changes. Writing into a large enough buffer does not allocate.
 
+use record::values::{CHECKSUM_DIGITS, hex};
+
 use super::random::{Random, Stream, mix_bits};
 
-/// Hexadecimal digits of the checksum.
-pub(super) const CHECKSUM_DIGITS: usize = 8;
 /// Length of a cell with both random and repetitive text: long enough for a compressor to exploit, short enough for
 /// small values to contain both.
 const CELL_BYTES: usize = 64;
 /// The repetitive text.
 const FILLER: u8 = b'.';
-const HEX: &[u8; 16] = b"0123456789abcdef";
 
 /// Generates values.
 #[derive(Debug)]
@@ -99,23 +98,6 @@ fn letters(word: u64) -> [u8; 8] {
     (ranks + b'-' as u64 * EACH + 2 * from(1) + 7 * from(11) + 4 * from(37) + from(38)).to_le_bytes()
 }
 
-/// The name of a value if it is intact and belongs to `key`.
-#[inline]
-pub(super) fn inspect<'a>(key: &str, value: &'a str) -> Option<&'a str> {
-    let bytes = value.as_bytes();
-    let name = bytes.iter().position(|byte| *byte == b':')?;
-    let rest = bytes[name + 1..].strip_prefix(key.as_bytes())?.strip_prefix(b":")?;
-    let (written, rest) = rest.split_at_checked(CHECKSUM_DIGITS)?;
-    let padding = rest.strip_prefix(b":")?;
-    let head = &bytes[..name + key.len() + 2];
-    let checksum = crc32c::crc32c_append(crc32c::crc32c(head), padding);
-    (hex(checksum) == written).then(|| &value[..name])
-}
-
-fn hex(number: u32) -> [u8; CHECKSUM_DIGITS] {
-    std::array::from_fn(|at| HEX[(number >> (28 - 4 * at)) as usize & 15])
-}
-
 /// Formats a number in decimal, at the end of `digits`.
 #[inline]
 pub(super) fn decimal(mut number: u64, digits: &mut [u8; 20]) -> &str {
@@ -133,6 +115,8 @@ pub(super) fn decimal(mut number: u64, digits: &mut [u8; 20]) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use record::values::name_of;
+
     use super::*;
 
     fn value_format(entropy: f64) -> ValueFormat {
@@ -167,7 +151,7 @@ mod tests {
                 let name = value_format.write(&mut buffer, "p", number, "key-1", size);
                 let head = name + ":key-1:".len() + CHECKSUM_DIGITS + 1;
                 assert_eq!(buffer.len(), size.max(head));
-                assert_eq!(inspect("key-1", &buffer), Some(format!("t-p{number}").as_str()));
+                assert_eq!(name_of("key-1", &buffer), Some(format!("t-p{number}").as_str()));
             }
         }
     }
@@ -176,28 +160,28 @@ mod tests {
     fn any_damage_is_detected() {
         let mut buffer = String::new();
         value_format(0.5).write(&mut buffer, "", 41, "k3", 256);
-        assert_eq!(inspect("k3", &buffer), Some("t-41"));
+        assert_eq!(name_of("k3", &buffer), Some("t-41"));
         for key in ["", "k", "k33", "k4", "k3:"] {
-            assert_eq!(inspect(key, &buffer), None, "{key}");
+            assert_eq!(name_of(key, &buffer), None, "{key}");
         }
         for value in
             ["", ":", "::", "bar", "a:k3:", "a:k3:0000000", "a:k3:00000000", "a:k3:00000000:", "ä:k3:ö:"]
         {
-            assert_eq!(inspect("k3", value), None, "{value}");
+            assert_eq!(name_of("k3", value), None, "{value}");
         }
         for end in 0..buffer.len() {
-            assert_eq!(inspect("k3", &buffer[..end]), None, "cut at {end}");
+            assert_eq!(name_of("k3", &buffer[..end]), None, "cut at {end}");
         }
         for at in 0..buffer.len() {
             for bit in 0..7 {
                 let mut bytes = buffer.clone().into_bytes();
                 bytes[at] ^= 1 << bit;
                 let damaged = String::from_utf8_lossy(&bytes);
-                assert_eq!(inspect("k3", &damaged), None, "byte {at}, bit {bit}");
+                assert_eq!(name_of("k3", &damaged), None, "byte {at}, bit {bit}");
             }
         }
-        assert_eq!(inspect("k3", &buffer.replace("t-41", "t-42")), None);
-        assert_eq!(inspect("k3", &format!("{buffer}.")), None);
+        assert_eq!(name_of("k3", &buffer.replace("t-41", "t-42")), None);
+        assert_eq!(name_of("k3", &format!("{buffer}.")), None);
     }
 
     /// Order-0 entropy in bits per byte, and the share of bytes in runs of at least four.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use notation::yaml::{Location, Problem, Spanned};
 use serde::{Deserialize, Deserializer};
 
 use super::NodeTls;
 use crate::security::client::{Security, SecurityFiles};
-use crate::yaml::{Location, Problem, Spanned};
 
 /// What is known about the nodes of an external cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -40,6 +40,9 @@ mod ssh;
 pub mod stdio;
 mod tls;
 
+use notation::yaml::{
+    Problem, Spanned, Variables, misplaced_variables, parse_yaml, read_yaml, show_problems,
+};
 use serde::Deserialize;
 use std::io;
 use std::net::IpAddr;
@@ -47,7 +50,6 @@ use std::path::Path;
 use tokio::process::Command;
 
 use crate::security::client::Security;
-use crate::yaml::{Problem, Spanned, Variables, misplaced_variables, parse_yaml, read_yaml, show_problems};
 
 pub use agent_error::AgentError;
 

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
+use notation::yaml::{Location, Problem, Spanned};
 use rustls::pki_types::ServerName;
 use serde::Deserialize;
 
 use crate::security::SYSTEM;
 use crate::security::client::{Security, SecurityFiles};
 use crate::security::wire::WireSecurityError;
-use crate::yaml::{Location, Problem, Spanned};
 
 /// The key `tls` of the inventory file. Relative paths start at the directory of the file.
 #[derive(Debug, Deserialize)]

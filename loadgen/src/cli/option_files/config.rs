@@ -7,7 +7,7 @@ use std::slice;
 
 use clap::{Arg, ArgAction, Command};
 use edges::secrets::MASK;
-use hosts::yaml::{EXTENSION_PREFIX, Problem, Spanned, nearest, parse_yaml, read_yaml};
+use notation::yaml::{EXTENSION_PREFIX, Problem, Spanned, nearest, parse_yaml, read_yaml};
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use edges::secrets::{replaced, secrets_of_setting};
-use hosts::{encoding, template, variables};
+use notation::{encoding, template, variables};
 
 /// The values of an option with their variables filled in. Returns an error message if the command line would then show a secret.
 pub(super) fn fill(option: &str, texts: &[String], file: &str) -> Result<Vec<String>, String> {

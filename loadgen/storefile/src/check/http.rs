@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hosts::yaml::{Location, Spanned};
+use notation::yaml::{Location, Spanned};
 use serde_json::Value;
 
 use super::source::unquoted;

@@ -18,9 +18,8 @@ mod variables;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hosts::yaml::{Location, Problem, Spanned, nearest, parse_yaml};
-
 use crate::model::{Anomaly, Assumption, BUILTIN_CLIENTS, Definition, Operation, Pattern};
+use notation::yaml::{Location, Problem, Spanned, nearest, parse_yaml};
 use placeholders::Scope;
 pub(crate) use plausibility::implausibilities;
 use source::Source;
@@ -138,7 +137,7 @@ impl<'a> Check<'a> {
 
     fn pattern(&mut self, pattern: &Pattern) {
         let Err(error) = &pattern.compiled else { return };
-        let advice = if crate::template::names(&pattern.text).next().is_some() {
+        let advice = if notation::template::names(&pattern.text).next().is_some() {
             "it cannot have placeholders; a rule compares with one by `equals`"
         } else {
             r"put a backslash before any of ( ) [ ] { } . * + ? | ^ $ \ that stands for itself; there is no look-around"

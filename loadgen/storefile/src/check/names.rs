@@ -1,6 +1,6 @@
 //! The names that a file declares: its own, and those of its ports, settings and placeholders.
 
-use hosts::yaml::Location;
+use notation::yaml::Location;
 
 use super::Check;
 use super::placeholders::RESERVED;

@@ -2,9 +2,10 @@
 
 use std::path::{Component, Path};
 
+use notation::template;
+
 use super::{Check, Scope};
 use crate::model::{Command, Purpose, Ready, Setup};
-use crate::template;
 
 impl Check<'_> {
     pub(super) fn node(&mut self) {

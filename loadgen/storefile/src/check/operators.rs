@@ -1,11 +1,11 @@
 //! Validates the requests under `operators`.
 
-use hosts::yaml::Spanned;
+use notation::template;
+use notation::yaml::Spanned;
 use regex_lite::Regex;
 
 use super::{Check, Scope};
 use crate::model::{Purpose, Request};
-use crate::template;
 
 impl Check<'_> {
     pub(super) fn operators(&mut self) {

@@ -1,11 +1,12 @@
 //! Which placeholders a text may have.
 
-use hosts::yaml::{Location, Problem, nearest};
+use notation::yaml::{Location, Problem, nearest};
+use notation::{encoding, template};
 
 use super::Check;
 use crate::model::Text;
 use crate::options::VALUE_WORDS;
-use crate::{ARGUMENTS, PassedSetting, encoding, template};
+use crate::{ARGUMENTS, PassedSetting};
 
 /// What is known where a text is used. Each scope has the placeholders of the scopes before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

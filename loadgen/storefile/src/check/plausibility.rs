@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use hosts::yaml::Problem;
+use notation::yaml::Problem;
 
 use super::Check;
 use super::http::operations;

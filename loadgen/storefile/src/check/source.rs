@@ -1,9 +1,9 @@
 //! Finds words in the text of a file. The parser only tells where values begin.
 
-use hosts::yaml::{Location, Problem, Spanned, parse_yaml};
+use notation::template::{self, Piece};
+use notation::yaml::{Location, Problem, Spanned, parse_yaml};
 
 use crate::model::Definition;
-use crate::template::{self, Piece};
 
 /// The text of a file.
 #[derive(Clone, Copy)]

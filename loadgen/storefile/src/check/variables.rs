@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use hosts::yaml::{Location, Problem, Variables};
+use notation::yaml::{Location, Problem, Variables};
 use regex_lite::Regex;
 
 use super::Check;
@@ -33,7 +33,7 @@ pub(crate) fn misplaced_variables(file: &StoreFile) -> Vec<Problem> {
     };
     let advice =
         "write the value here; commands, files, requests and the defaults of `settings` take variables";
-    hosts::yaml::misplaced_variables(&file.text, &rule, advice)
+    notation::yaml::misplaced_variables(&file.text, &rule, advice)
 }
 
 /// Warns about the variables of other languages. The store itself may expand them, so they are no errors.
@@ -75,7 +75,7 @@ fn unexpanded(check: &Check<'_>, text: &Text) -> Option<Problem> {
 }
 
 fn unset(header: &Text) -> Option<Problem> {
-    let name = hosts::variables::first_unset(header)?;
+    let name = notation::variables::first_unset(header)?;
     let message =
         format!("the environment variable {name} is not set, so this header is sent without its value");
     Some(Problem::warning(header.location(), message))

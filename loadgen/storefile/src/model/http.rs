@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer};
 
@@ -124,8 +124,8 @@ impl Exchange {
             texts.extend(all.map(|text| text.value.clone()).chain(exchange.form.keys().cloned()));
             texts.extend(exchange.json.as_ref().map(|json| json.to_string()));
         }
-        let names = texts.iter().flat_map(|text| crate::template::names(text));
-        names.map(|name| crate::encoding::split(name).0.to_owned()).collect()
+        let names = texts.iter().flat_map(|text| notation::template::names(text));
+        names.map(|name| notation::encoding::split(name).0.to_owned()).collect()
     }
 }
 

@@ -20,7 +20,7 @@ mod topology;
 
 use std::collections::BTreeMap;
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 

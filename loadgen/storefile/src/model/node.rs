@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 

@@ -1,6 +1,6 @@
 //! What an operator can ask of the store.
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 

@@ -1,6 +1,6 @@
 //! Placeholders that depend on settings: options that pass through, and choices.
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use regex_lite::Regex;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer};

@@ -3,12 +3,13 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use storefile::guarantees::Allows;
 use storefile::model::BUILTIN_CLIENTS;
 
 use super::*;
 use crate::call::Reads;
 use crate::declared::{self, Launcher};
-use crate::store::{Allows, NodeOptions, Setup, StoreError, settings};
+use crate::store::{NodeOptions, Setup, StoreError, settings};
 use crate::target::{Installed, Launch, Package, Plan};
 
 type Pairs = &'static [(&'static str, &'static str)];
@@ -199,7 +200,9 @@ fn no_store_is_said_to_sync_earlier_than_its_manual_guarantees() {
             let setup = Setup { settings: &settings, nodes: 3, reads: Reads::Linearizable };
             let allowances = declared::guarantees(file, &setup).allowances;
             let ages = allowances.iter().filter_map(|allowance| match allowance.allows {
-                Allows::LossInCrash { after, age, .. } if after != crate::store::Ending::Restore => Some(age),
+                Allows::LossInCrash { after, age, .. } if after != storefile::guarantees::Ending::Restore => {
+                    Some(age)
+                }
                 _ => None,
             });
             let ages: Vec<_> = ages.collect();

@@ -4,20 +4,14 @@
 //! and a deletion does not say whether the key existed. Its errors are claims of whoever wrote the rule or the program, so each keeps its
 //! [`Claim`] in the history, where a verdict can doubt it.
 
-use std::fmt;
-
 use record::{OutcomeKind, Role};
 use serde::{Deserialize, Serialize};
+use storefile::Claim;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition, UNFRAMED};
 use crate::target::{Malformed, NodeStatus, Reply};
 use crate::wire::RpcStatus;
-
-/// The most characters of an error that are kept.
-const WORDS_MAX: usize = 300;
-/// The most characters that are kept of a broken client's error, which ends with its last lines of output.
-const LAST_LINES_MAX: usize = 1200;
 
 /// The answer to an operation that was executed. A codec returns [`Executed::encode`], and its target calls [`decode`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,64 +59,6 @@ pub fn decode(call: &Call, body: &[u8]) -> Result<Reply<'static>, Malformed> {
         _ => return Err(Malformed("the answer does not fit the operation".to_owned())),
     };
     Ok(Reply { answer, node: "", term: None })
-}
-
-/// What is claimed about an operation without an answer. A rule is named by its place, as in `my-store.yaml:12`; for a program, that is
-/// the place of its command.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Claim<'a> {
-    /// By this rule, the operation was not executed and never will be.
-    Fail(&'a str),
-    /// By this rule, the outcome is unknown.
-    Unknown(&'a str),
-    /// No rule covers the response, so its outcome is unknown.
-    NoRule,
-    /// The client program crashed, hung or printed nonsense. The outcome is unknown, and says nothing about the store.
-    BrokenClient,
-}
-
-impl<'a> Claim<'a> {
-    /// The error that a codec returns. `words` are the store's message, or what happened to the client, with its last lines.
-    pub fn error(self, words: &str) -> RpcStatus {
-        let limit = match self {
-            Claim::BrokenClient => LAST_LINES_MAX,
-            _ => WORDS_MAX,
-        };
-        let words = edges::secrets::mask_known(words);
-        let words = words.trim().chars().take(limit);
-        let words: String = words.map(|one| if one.is_control() { ' ' } else { one }).collect();
-        RpcStatus::of_store(format!("{words} [{self}]"))
-    }
-
-    /// The claim at the end of an error, also of an error in a history, and the text before it.
-    pub fn of(error: &'a str) -> Option<(Claim<'a>, &'a str)> {
-        let marked = error.strip_suffix(']')?;
-        let mut marks = marked.rmatch_indices(" [");
-        marks.find_map(|(at, _)| {
-            let claim = match &marked[at + 2..] {
-                "no rule" => Claim::NoRule,
-                "broken client" => Claim::BrokenClient,
-                mark => match mark.split_once(" by ")? {
-                    ("fail", rule) => Claim::Fail(rule),
-                    ("unknown", rule) => Claim::Unknown(rule),
-                    _ => return None,
-                },
-            };
-            Some((claim, &marked[..at]))
-        })
-    }
-}
-
-/// Writes the claim as it appears in a history. This text is a part of the history format: [`Claim::of`] reads it.
-impl fmt::Display for Claim<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Claim::Fail(rule) => write!(f, "fail by {rule}"),
-            Claim::Unknown(rule) => write!(f, "unknown by {rule}"),
-            Claim::NoRule => f.write_str("no rule"),
-            Claim::BrokenClient => f.write_str("broken client"),
-        }
-    }
 }
 
 /// [`Target::disposition`](crate::target::Target::disposition) for an error from [`Claim::error`].
@@ -193,7 +129,7 @@ mod tests {
         let claims =
             [Claim::Fail("a [b].yaml:3"), Claim::Unknown("a.yaml:4"), Claim::NoRule, Claim::BrokenClient];
         for claim in claims {
-            let status = claim.error("no\n[fail by b.yaml:1]");
+            let status = RpcStatus::of_store(claim.error("no\n[fail by b.yaml:1]"));
             let is_failure = disposition(&status) == Disposition::Elsewhere;
             assert_eq!(is_failure, matches!(claim, Claim::Fail(_)));
             let recorded = Failure::new(OutcomeKind::Unsure, status.message).to_string();
@@ -201,12 +137,5 @@ mod tests {
             assert_eq!(found, claim);
             assert!(words.ends_with("no [fail by b.yaml:1]"), "{words}");
         }
-    }
-
-    #[test]
-    fn an_error_loses_a_known_secret_before_it_is_shortened() {
-        edges::secrets::remember("word-of-a-login");
-        let words = "x".repeat(WORDS_MAX - 8) + "word-of-a-login";
-        assert!(Claim::NoRule.error(&words).message.ends_with("x*** [no rule]"));
     }
 }

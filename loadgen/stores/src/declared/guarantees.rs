@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use record::transaction::Isolation;
 use storefile::StoreFile;
+use storefile::guarantees::{Allows, ClockError, Crashed, Ending, Expiry, Guarantees, Statement};
 use storefile::model::{AffectedNodes, Anomaly, Cause, Guarantee};
 
 use super::parts;
 use crate::builtin;
+use crate::store::Setup;
 use crate::store::settings::is_same;
-use crate::store::{Allows, ClockError, Crashed, Ending, Expiry, Guarantees, Setup, Statement};
 
 /// Linearizability or the guarantees of a built-in store, with the exceptions that the file names for these settings.
 pub fn guarantees(file: &'static StoreFile, setup: &Setup<'_>) -> Guarantees {

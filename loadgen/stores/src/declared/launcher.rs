@@ -8,8 +8,9 @@ use std::process::Command;
 
 use edges::secrets::mask_options;
 use hosts::process::NODES_VARIABLE;
+use notation::template;
 use storefile::model::{self, Text};
-use storefile::{ARGUMENTS, NodeValues, Placeholders, StoreFile, template};
+use storefile::{ARGUMENTS, NodeValues, Placeholders, StoreFile};
 
 use super::step::shown_words;
 use super::{Step, addresses, programs};

@@ -1,6 +1,5 @@
 //! Stores that a store file describes.
 
-mod adapter;
 mod addresses;
 pub mod answer;
 mod builtin;
@@ -20,7 +19,6 @@ mod step;
 mod target;
 mod views;
 
-pub use adapter::Adapter;
 pub use addresses::placeholders;
 pub use guarantees::guarantees;
 pub use kind::info;

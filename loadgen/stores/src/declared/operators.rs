@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use storefile::model::Request;
 use storefile::{Placeholders, StoreFile};
 

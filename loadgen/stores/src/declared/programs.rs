@@ -7,8 +7,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use hosts::process::{find_program, why_not_runnable};
+use notation::template;
 use storefile::model::Text;
-use storefile::{Placeholders, StoreFile, template};
+use storefile::{Placeholders, StoreFile};
 
 use super::Step;
 use crate::builtin;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use hosts::sockets::{Listener, listeners};
-use hosts::yaml::Spanned;
+use notation::yaml::Spanned;
 use storefile::Placeholders;
 use storefile::model::{Exchange, Pattern};
 

@@ -1,7 +1,7 @@
 //! `setup` and `node.after_start`: the commands that are repeated until they succeed.
 
+use notation::template;
 use storefile::model::Setup;
-use storefile::template;
 
 use super::{Launcher, http};
 use crate::target::Plan;

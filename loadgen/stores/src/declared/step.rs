@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use edges::secrets::{mask_options, mask_setting, mask_settings};
 use hosts::process::{Child, ChildError, Exit, Supervised};
+use notation::template;
+use storefile::Placeholders;
 use storefile::model::Text;
-use storefile::{Placeholders, template};
 
 use crate::target::Log;
 
@@ -92,7 +93,7 @@ pub(super) fn shown_words(
     let mut words = masked.words_with(node, command, &mask_options(additional));
     for text in command {
         for name in template::names(text) {
-            let variable = hosts::variables::named_by(name);
+            let variable = notation::variables::named_by(name);
             if let Some((variable, value)) = variable.zip(values.value(node, name)) {
                 let shown = mask_setting(variable, &value);
                 for word in &mut words {

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use record::transaction::Isolation;
+use storefile::guarantees::{Allows, Crashed, Ending, Guarantees};
 
 use super::client::{CAS, SYNC_WAIT};
 use super::{FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION, WSREP_ON, names};
 use crate::call::Reads;
 use crate::store::settings::{duration, has, switch_of};
-use crate::store::{Allows, Crashed, Ending, Guarantees, Manual, Settings, Setup};
+use crate::store::{Manual, Settings, Setup};
 use crate::target::sql::transactions::Level;
 
 const REFERENCE: &str = "https://mariadb.com/docs/galera-cluster/reference";

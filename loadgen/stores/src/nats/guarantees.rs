@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use storefile::guarantees::{Allows, Crashed, Ending, Guarantees, Statement};
+
 use super::{ALWAYS, SYNC_INTERVAL};
 use crate::call::Reads;
-use crate::store::{Allows, Crashed, Ending, Guarantees, Manual, Settings, Setup, Statement, settings};
+use crate::store::{Manual, Settings, Setup, settings};
 
 const PAGE: &str = "https://docs.nats.io/nats-concepts/jetstream";
 const SYNC_INTERVAL_DEFAULT: Duration = Duration::from_secs(120);

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use record::transaction::Isolation;
+use storefile::guarantees::{Allows, Crashed, Ending, Guarantees, restored_leader};
 
 use crate::call::Reads;
-use crate::store::guarantees::restored_leader;
 use crate::store::settings::{has, milliseconds, switch, switch_of};
-use crate::store::{Allows, Crashed, Ending, Guarantees, Manual, Settings, Setup};
+use crate::store::{Manual, Settings, Setup};
 use crate::target::sql::transactions::Level;
 
 const FSYNC: &str = "postgresql.fsync";

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use record::transaction::Isolation;
+use storefile::guarantees::{
+    Allows, ClockError, Crashed, Ending, Expiry, Guarantees, Statement, restored_leader,
+};
 
 use crate::call::Reads;
-use crate::store::guarantees::restored_leader;
 use crate::store::settings::{has, switch_of, unquoted};
-use crate::store::{
-    Allows, ClockError, Crashed, Ending, Expiry, Guarantees, Manual, Settings, Setup, Statement,
-};
+use crate::store::{Manual, Settings, Setup};
 
 /// The settings that decide what a restart may lose.
 pub(super) const PERSISTENCE: [&str; 5] =

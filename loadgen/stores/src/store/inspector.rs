@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use hosts::security::client::Security;
 use storefile::StoreFile;
+use storefile::guarantees::Guarantees;
 
 use super::{
-    Answer, Attempt, Contact, Guarantees, Introduction, Observer, Protocol, QuotaGauge, Settings, Setup,
-    StoreInfo, Survey,
+    Answer, Attempt, Contact, Introduction, Observer, Protocol, QuotaGauge, Settings, Setup, StoreInfo,
+    Survey,
 };
 use crate::target::{NodeSpec, Plan};
 

@@ -10,11 +10,10 @@ use std::time::Duration;
 use hosts::security::client::Security;
 use record::NodeSample;
 use storefile::StoreFile;
+use storefile::guarantees::Guarantees;
 
 use super::settings::yaml_switch;
-use super::{
-    Capability, Contact, Guarantees, Operators, Protocol, QuotaGauge, Settings, Setup, StoreError, Survey,
-};
+use super::{Capability, Contact, Operators, Protocol, QuotaGauge, Settings, Setup, StoreError, Survey};
 use crate::target::{BoxFuture, Installed, Launch, LocalError, Package, Plan, Startup, Target};
 
 /// What is known of a store before anything is started.

@@ -4,9 +4,7 @@ mod by_client;
 mod capability;
 pub(crate) mod connect;
 pub(crate) mod dialect;
-mod expiry;
 mod feature;
-pub(crate) mod guarantees;
 pub(crate) mod http;
 mod inspector;
 mod installation;
@@ -23,14 +21,13 @@ mod tls;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::call::Reads;
 use crate::target::Package;
 
 pub use by_client::observe_by_client;
 pub use capability::Capability;
 pub use connect::as_client;
-pub use expiry::{ClockError, Expiry, ExpiryAllowance};
 pub use feature::Feature;
-pub use guarantees::{Allowance, Allows, Crashed, Ending, Guarantees, PromisedIsolation, Setup, Statement};
 pub(crate) use inspector::{Inspector, Manual, StartedCluster};
 pub use installation::Installation;
 
@@ -56,6 +53,16 @@ pub const SAMPLE_TIMEOUT: Duration = Duration::from_millis(500);
 /// An absolute path, for programs that change their working directory.
 pub(crate) fn full_path(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
+}
+
+/// What guarantees depend on.
+pub struct Setup<'a> {
+    /// The settings in force.
+    pub settings: &'a Settings,
+    /// The number of nodes.
+    pub nodes: u32,
+    /// How the load reads.
+    pub reads: Reads,
 }
 
 /// Why a store cannot be started.

@@ -1,7 +1,9 @@
 //! What the manual of ZooKeeper guarantees.
 
+use storefile::guarantees::{Allows, Guarantees, Statement};
+
 use super::names;
-use crate::store::{Allows, Guarantees, Manual, Settings, Setup, Statement, settings};
+use crate::store::{Manual, Settings, Setup, settings};
 
 const CONSISTENCY: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperInternals.html#sc_consistency";
 const GUARANTEES: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperProgrammers.html#ch_zkGuarantees";

@@ -192,6 +192,29 @@ impl OutcomeKind {
     pub fn is_good(self) -> bool {
         matches!(self, OutcomeKind::Ok | OutcomeKind::NotFound | OutcomeKind::CasConflict)
     }
+
+    /// A short description, with which the error in a history begins.
+    pub fn words(self) -> &'static str {
+        match self {
+            OutcomeKind::Ok => "ok",
+            OutcomeKind::NotFound => "not found",
+            OutcomeKind::CasConflict => "compare-and-swap conflict",
+            OutcomeKind::Integrity => "corrupt value",
+            OutcomeKind::TimeoutClient => "no answer before the deadline",
+            OutcomeKind::TimeoutServer => "server-side timeout",
+            OutcomeKind::Unavailable => "no node available before the deadline",
+            OutcomeKind::NotLeader => "no leader reached before the deadline",
+            OutcomeKind::Overloaded => "store overloaded until the deadline",
+            OutcomeKind::Transport => "connection lost while waiting",
+            OutcomeKind::Refused => "no connection before the deadline",
+            OutcomeKind::Rejected => "rejected",
+            OutcomeKind::Unsure => "store reports outcome unknown",
+            OutcomeKind::Unlabelled => "error without outcome",
+            OutcomeKind::Cancelled => "cancelled by the server",
+            OutcomeKind::Shed => "never sent",
+            OutcomeKind::Unfinished => "run ended first",
+        }
+    }
 }
 
 impl fmt::Display for OutcomeKind {

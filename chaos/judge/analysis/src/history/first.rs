@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use checker::Options;
 use record::{Anomaly, AnomalyKind, Check, CheckName, EventKind, Function, Nanos, Witness};
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 
 use super::anomalies::Search;
 use super::operation::{FIRST_STRONG_READER, Operation, history_of, witness};

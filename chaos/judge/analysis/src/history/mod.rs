@@ -18,7 +18,7 @@ use std::collections::HashSet;
 use checker::Options;
 use checker::history::History;
 use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Event, Function, Witness};
-use stores::store::{Allowance, Allows, Guarantees};
+use storefile::guarantees::{Allowance, Allows, Guarantees};
 
 use self::anomalies::Search;
 use self::operation::{Operation, history_of, witness};

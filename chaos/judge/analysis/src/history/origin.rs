@@ -2,7 +2,7 @@
 //!
 //! A history has the name of a value that is intact and belongs to its key, such as `v171`, and any other value in full.
 
-use engine::workload::Workload;
+use record::values::name_of;
 
 use super::operation::Operation;
 use crate::seconds;
@@ -46,7 +46,7 @@ pub fn misplaced(text: &str, read_from: &str, written_to: &str) -> String {
     let name = text.split(':').next().unwrap_or(text);
     if read_from == written_to {
         format!("a damaged copy of {name}")
-    } else if Workload::name_of(written_to, text).is_some() {
+    } else if name_of(written_to, text).is_some() {
         format!("{name}, which belongs to another key, {written_to}")
     } else {
         format!("a text that begins like {name}, which belongs to another key, {written_to}")
@@ -56,7 +56,7 @@ pub fn misplaced(text: &str, read_from: &str, written_to: &str) -> String {
 /// Whether a text that this run has not written is a value of the load, or the name of one, such as `v171` or `vr1-171`.
 pub(super) fn looks_like_another_run(text: &str) -> bool {
     match text.split(':').nth(1) {
-        Some(key) => Workload::name_of(key, text).is_some(),
+        Some(key) => name_of(key, text).is_some(),
         None => text.strip_prefix('v').is_some_and(|rest| {
             rest.trim_start_matches(['p', 'r']).split('-').all(|number| number.parse::<u64>().is_ok())
         }),

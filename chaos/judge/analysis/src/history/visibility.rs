@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use record::Nanos;
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 
 use super::CheckContext;
 use super::operation::{FIRST_STRONG_READER, Operation};

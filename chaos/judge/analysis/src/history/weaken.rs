@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use checker::history::History;
 use record::{Event, Function, Nanos};
-use stores::store::{Allows, Guarantees};
+use storefile::guarantees::{Allows, Guarantees};
 
 use super::operation::{FIRST_SPARE_PROCESS, FIRST_STRONG_READER, Operation};
 use crate::timeline::Terms;

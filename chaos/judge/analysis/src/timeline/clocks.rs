@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use record::{FaultWindow, Nanos};
-use stores::store::{ClockError, Expiry, Guarantees, Statement};
+use storefile::guarantees::{ClockError, Expiry, Guarantees, Statement};
 
 use super::Timeline;
 use crate::{Period, seconds};

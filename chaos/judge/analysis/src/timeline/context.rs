@@ -1,7 +1,7 @@
 //! What a run is held to: the guarantees of its store, and what the user demands beyond them.
 
 use record::{CheckName, Citation};
-use stores::store::{Allows, Guarantees, Statement};
+use storefile::guarantees::{Allows, Guarantees, Statement};
 
 use super::Timeline;
 

@@ -2,7 +2,7 @@
 
 use record::effects::FaultEffect;
 use record::{FaultWindow, Nanos, NodeSample, Role};
-use stores::store::Ending;
+use storefile::guarantees::Ending;
 
 use crate::replication::Replication;
 use crate::{Period, seconds};

@@ -18,7 +18,7 @@ mod standing;
 mod suspects;
 
 use record::{Nanos, NodeSample};
-use stores::store::{Allows, Guarantees};
+use storefile::guarantees::{Allows, Guarantees};
 
 use self::events::{Cause, named};
 use self::suspects::Suspect;

@@ -2,7 +2,7 @@
 
 use record::Nanos;
 use record::effects::Closes;
-use stores::store::Ending;
+use storefile::guarantees::Ending;
 
 use super::{Cause, Timeline, named};
 use crate::Period;

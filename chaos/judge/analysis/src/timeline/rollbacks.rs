@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use record::{Nanos, NodeSample, Role};
-use stores::store::{Allowance, Allows, Crashed, Ending, Guarantees};
+use storefile::guarantees::{Allowance, Allows, Crashed, Ending, Guarantees};
 
 use super::{Absence, CATCH_UP, Cause, MARGIN, SECOND, Span, Timeline};
 use crate::replication::Leadership;

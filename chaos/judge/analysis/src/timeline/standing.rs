@@ -1,7 +1,7 @@
 //! Whether an anomaly counts against the store.
 
 use record::{Anomaly, CheckStatus};
-use stores::store::Statement;
+use storefile::guarantees::Statement;
 
 use super::{CheckContext, Rollback, Span, cited};
 

@@ -2,7 +2,6 @@
 
 use analysis::Period;
 use record::{Event, EventKind, Function, MISMATCH, Nanos, OutcomeKind};
-use stores::outcome::words;
 
 /// The longest error in a finding.
 const CHARS_MAX: usize = 300;
@@ -19,7 +18,8 @@ pub(super) fn of_keys(events: &[Event], of_reads: bool) -> Errors<'_> {
 
 /// The end of a finding: the last of `errors` in `period`. Empty if the requests got no answer at all.
 pub(super) fn during(errors: &Errors<'_>, period: Period) -> String {
-    let silences = [OutcomeKind::TimeoutClient, OutcomeKind::Unfinished, OutcomeKind::Shed].map(words);
+    let silences =
+        [OutcomeKind::TimeoutClient, OutcomeKind::Unfinished, OutcomeKind::Shed].map(OutcomeKind::words);
     let error = errors
         .iter()
         .filter(|(time, _)| (period.from..=period.until).contains(time))
@@ -53,7 +53,7 @@ mod tests {
         let mut events = vec![write(1, EventKind::Fail, Some("no leader")), write(2, EventKind::Ok, None)];
         assert_eq!(of_last_writes(&events), "");
         events.push(write(3, EventKind::Info, Some("database space exceeded")));
-        events.push(write(4, EventKind::Info, Some(words(OutcomeKind::TimeoutClient))));
+        events.push(write(4, EventKind::Info, Some(OutcomeKind::TimeoutClient.words())));
         assert_eq!(of_last_writes(&events), "; the last error: database space exceeded");
         assert_eq!(during(&of_keys(&events, true), Period { from: 0, until: 9 }), "");
     }

@@ -8,9 +8,9 @@ use engine::client::{Client, ClientOptions};
 use engine::run::GroupLoad;
 use nodes::processes::Processes;
 use record::NodeInfo;
-use scenario::store::Guarantees;
 use scenario::testbed::Service;
 use scenario::{Reads, Scenario};
+use storefile::guarantees::Guarantees;
 use stores::target::Target;
 
 use super::{Driver, Failure, client_options, connect, connect_with};

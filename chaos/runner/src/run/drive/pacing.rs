@@ -10,7 +10,7 @@ use scenario::monitor::SAMPLE_INTERVAL;
 use scenario::store::Assumption;
 use scenario::syntax::Within;
 use scenario::{Checks, Scenario};
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 
 use super::settle::FINAL_READS_TIMEOUT;
 use super::{Driver, Run};

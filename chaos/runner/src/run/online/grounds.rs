@@ -3,8 +3,8 @@
 use record::EvidenceLevel;
 use scenario::Scenario;
 use scenario::fault::{Data, Process};
-use scenario::store::Guarantees;
-use stores::declared::Adapter;
+use storefile::Adapter;
+use storefile::guarantees::Guarantees;
 
 use super::values::ValueRules;
 

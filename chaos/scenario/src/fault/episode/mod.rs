@@ -96,7 +96,7 @@ pub enum Relation {
 impl Episode {
     /// Reads one episode, with the reader that is compiled for scenarios.
     pub fn parse(text: &str) -> Result<Episode, crate::syntax::Problem> {
-        hosts::yaml::parse_yaml(text)
+        notation::yaml::parse_yaml(text)
     }
 
     /// How often the episode runs.

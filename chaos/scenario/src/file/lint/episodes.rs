@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hosts::yaml::nearest;
+use notation::yaml::nearest;
 
 use super::super::{Links, Location, Problem, Scenario, Shape, Span, Spanned, Target};
 use super::faults::check_target;

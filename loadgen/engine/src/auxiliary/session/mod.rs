@@ -26,9 +26,7 @@ pub(super) use self::write::name_of;
 use self::write::{Stamped, Write, padded};
 use super::nodes::Nodes;
 use super::refusal::{self, has_reason, is_not_executed};
-use super::{
-    Arguments, FIRST_AUXILIARY_PROCESS, Report, Request, Response, Step, StepResult, draw, session_key,
-};
+use super::{Arguments, Report, Request, Response, Step, StepResult, draw, session_key};
 use crate::groups::ShapeControl;
 
 /// Pause between two operations.
@@ -117,7 +115,7 @@ impl Session {
         let mut rng = ChaCha8Rng::seed_from_u64(seed.rotate_left(16) ^ u64::from(number));
         Session {
             key: session_key(prefix, number),
-            process: FIRST_AUXILIARY_PROCESS + u64::from(number) * PROCESSES_PER_SESSION,
+            process: record::FIRST_AUXILIARY_PROCESS + u64::from(number) * PROCESSES_PER_SESSION,
             nodes,
             empty_value: (arguments != Arguments::Fixed)
                 .then(|| rng.random_range(1..=VALUES_BEFORE_EMPTY_MAX)),

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Stdio;
 
+use notation::yaml::{Problem, Spanned};
 use tokio::process::Command;
 
 use crate::place::command::{last_lines, run};
 use crate::place::{AgentProgram, HostPipe, PlaceError};
 use crate::process::own_uid;
-use crate::yaml::{Problem, Spanned};
 
 /// What the container engine prints about a container: its state, the PID of its first process, and the label with which its owner allows
 /// tests. The container ID is in a second line.

@@ -10,6 +10,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::sync::OnceLock;
 
+use notation::yaml::{Problem, Spanned};
 use serde::Deserialize;
 use tokio::process::Command;
 
@@ -20,7 +21,6 @@ use super::{
     new_group_name, node_name,
 };
 use crate::process::find_program;
-use crate::yaml::{Problem, Spanned};
 
 /// Creates a container, copies a file into it, runs it, and removes it. The subshell goes on to its end even if the shell is killed. The
 /// arguments are the engine, the exit code for its errors, the container, the file, its path there, and the arguments of `create`.

@@ -4,6 +4,7 @@
 //! there, but not its process. Signals would not help: a store is usually PID 1 of its container, which ignores signals from within. So the
 //! agent stays when the store is started again.
 
+use notation::yaml::{Problem, Spanned};
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -11,7 +12,6 @@ use super::pod;
 use super::pods::Pods;
 use super::{CONSENT, Kubernetes, REQUEST_TIMEOUT, input, not_started};
 use crate::place::{PlaceError, Tell, new_group_name};
-use crate::yaml::{Problem, Spanned};
 
 /// Added to the profile `netadmin` of `kubectl debug`: only root can change the packet filter, even if the pod has another user.
 const AS_ROOT: &str = r#"{ "securityContext": { "runAsUser": 0, "runAsNonRoot": false } }"#;

@@ -17,6 +17,7 @@ use std::io::{self, Seek, Write};
 use std::process::Stdio;
 use std::time::Duration;
 
+use notation::yaml::{Problem, Spanned};
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::process::Command;
@@ -29,7 +30,6 @@ use self::pods::Pods;
 use super::command::{failed, last_lines, run};
 use super::external::{port_problems, unused_field_problem};
 use super::{AgentProgram, ExternalNodes, HostPipe, PlaceError, PlaceKind, Preview, Restart, Tell, Tls};
-use crate::yaml::{Problem, Spanned};
 
 pub use self::names::{parse_image, parse_label};
 

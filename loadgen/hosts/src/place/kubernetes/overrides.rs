@@ -1,9 +1,9 @@
 //! `pod`: the user's overrides, which are merged into each new pod.
 
+use notation::yaml::{Problem, Spanned};
 use serde_json::Value;
 
 use super::pod::{self, CONTAINER};
-use crate::yaml::{Problem, Spanned};
 
 /// The fields that a run relies on: a JSON pointer into the pod, and the name of that field in messages.
 const FIXED: [(&str, &str); 6] = [

@@ -1,10 +1,10 @@
 //! An external cluster on SSH hosts.
 
+use notation::yaml::{Problem, Spanned};
 use serde::Deserialize;
 
 use crate::place::external::port_problems;
 use crate::place::{ExternalNodes, Restart, Tls};
-use crate::yaml::{Problem, Spanned};
 
 /// The key `running`, which describes the external nodes. All fields can be left out: `running: {}`.
 #[derive(Debug, Deserialize)]

@@ -13,6 +13,7 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::OnceLock;
 
+use notation::yaml::{Problem, Spanned};
 use record::own_sha256;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
@@ -24,7 +25,6 @@ use self::login::Login;
 use self::program::Cached;
 use self::remote::Remote;
 use super::{AgentProgram, ExternalNodes, HostPipe, HostSystem, PlaceError, PlaceKind, Preview, Tell, Tls};
-use crate::yaml::{Problem, Spanned};
 
 /// The option for copying this program. The connection of an agent is faster without compression.
 const COMPRESSED: &str = "-oCompression=yes";

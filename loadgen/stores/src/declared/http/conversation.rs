@@ -3,16 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use hosts::yaml::{Location, Spanned};
+use notation::yaml::{Location, Spanned};
 use record::Role;
-use storefile::StoreFile;
 use storefile::model::{Exchange, Extraction, Http, Meaning, Operation, Purpose, Rule};
+use storefile::{Claim, StoreFile};
 
 use super::request::{self, Common, Values};
 use super::response::{Reader, Response};
 use super::rules::{self, PartError};
 use crate::call::Call;
-use crate::declared::answer::{Claim, Executed, NodeReport};
+use crate::declared::answer::{Executed, NodeReport};
 use crate::wire::RpcStatus;
 
 /// What the last response of an exchange means.
@@ -121,15 +121,19 @@ impl Conversation {
                     "looks like an error; if it is none, give the rule at {} a `status` and a `body`",
                     cited()
                 );
-                Err(Claim::NoRule.error(&format!("{:.120} ({advice})", response.words())))
+                Err(RpcStatus::of_store(
+                    Claim::NoRule.error(&format!("{:.120} ({advice})", response.words())),
+                ))
             }
             Ok(Some(answered)) => Ok(answered),
             Ok(None) if *rule.is == Meaning::Next => return None,
-            Ok(None) if *rule.is == Meaning::Fail => Err(Claim::Fail(&cited()).error(&response.words())),
-            Ok(None) => Err(Claim::Unknown(&cited()).error(&response.words())),
+            Ok(None) if *rule.is == Meaning::Fail => {
+                Err(RpcStatus::of_store(Claim::Fail(&cited()).error(&response.words())))
+            }
+            Ok(None) => Err(RpcStatus::of_store(Claim::Unknown(&cited()).error(&response.words()))),
             Err(error) => {
                 let words = format!("the rule cannot be applied: {error}; {}", response.words());
-                Err(Claim::Unknown(&cited()).error(&words))
+                Err(RpcStatus::of_store(Claim::Unknown(&cited()).error(&words)))
             }
         };
         // A role alone cannot cause a violation.
@@ -233,7 +237,7 @@ impl Conversation {
     fn without_rule(&mut self, response: &Response) -> Option<Interpretation> {
         let needs_no_rule = self.purpose == Purpose::Start && self.exchange.answers.is_empty();
         let result = if !needs_no_rule || response.status / 100 != 2 {
-            Err(Claim::NoRule.error(&response.words()))
+            Err(RpcStatus::of_store(Claim::NoRule.error(&response.words())))
         } else if self.advance() {
             return None;
         } else {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use notation::encoding::{self, Encoding};
+use notation::template::{Piece, pieces};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::Value;
-use storefile::encoding::{self, Encoding};
 use storefile::model::{Exchange, Text};
-use storefile::template::{Piece, pieces};
 
 /// The ASCII characters that are not allowed in a path or a query.
 const ESCAPED_IN_PATH: &AsciiSet = &CONTROLS
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     fn written(exchange: &str) -> Result<String, String> {
-        let exchange = hosts::yaml::parse_yaml(exchange).unwrap();
+        let exchange = notation::yaml::parse_yaml(exchange).unwrap();
         let common = Common { host: "h:1", authorization: None, headers: None };
         let values = |name: &str| match name {
             "key" => Some("a/b c".to_owned()),

@@ -141,7 +141,7 @@ fn decoded(text: &str, decoding: Decoding) -> Result<String, String> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use hosts::yaml::parse_yaml;
+    use notation::yaml::parse_yaml;
 
     use super::super::response::tests::read;
     use super::*;

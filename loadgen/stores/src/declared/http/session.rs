@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use storefile::Claim;
 use storefile::model::Operation;
 
 use hosts::security::Secret;
@@ -14,8 +15,8 @@ use super::conversation::{Answered, Conversation, exchange_of, value_in_call};
 use super::response::{Reader, Response};
 use super::{NO_REQUEST, Shared};
 use crate::call::Call;
-use crate::declared::answer::{Claim, NodeReport};
-use crate::wire::{Codec, CodecError, Received, Request};
+use crate::declared::answer::NodeReport;
+use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The key that is read to see whether a node responds, where `status` cannot be sent.
 const PROBE_KEY: &str = "whitewater-probe";
@@ -141,7 +142,7 @@ impl Session {
         let result = match interpretation.map(|interpretation| interpretation.result) {
             None => match self.write(number, subject, conversation, out) {
                 Ok(()) => return Received::Nothing,
-                Err(error) => Err(Claim::NoRule.error(&error)),
+                Err(error) => Err(RpcStatus::of_store(Claim::NoRule.error(&error))),
             },
             Some(Ok(Answered::Report(report))) => Ok(report.encode()),
             // The node responds, but has no role.

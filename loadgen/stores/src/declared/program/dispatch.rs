@@ -7,13 +7,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use storefile::Claim;
 use tokio::sync::Notify;
 
 use super::protocol::{ProgramAnswer, RequestKind, Response, time_to_answer};
 use super::transactions::lists;
-use crate::declared::answer::{Claim, NodeReport};
+use crate::declared::answer::NodeReport;
 use crate::target::ClientBreak;
-use crate::wire::{Answer, CallError, Cancelled, Reply};
+use crate::wire::{Answer, CallError, Cancelled, Reply, RpcStatus};
 
 /// The most open requests for one node in a concurrent process. Further ones wait in the queue.
 const CONCURRENT_PER_NODE_MAX: usize = 64;
@@ -204,7 +205,7 @@ impl Dispatch {
             self.queues[node] = waiting;
             for job in expired {
                 let reason = match self.slots_of(node).find_map(|slot| self.slots[slot].broken) {
-                    Some(broken) => Claim::BrokenClient.error(&self.breaks[broken].what).message,
+                    Some(broken) => Claim::BrokenClient.error(&self.breaks[broken].what),
                     None => "no process of the client program was free for this node".to_owned(),
                 };
                 job.end(Err(CallError::NotSent { reason }), now);
@@ -244,8 +245,8 @@ impl Dispatch {
             ProgramAnswer::Lock(lock) => Ok(serde_json::to_vec(&lock).expect("it is plain data")),
             ProgramAnswer::Steps(lists) => Ok(lists.to_string().into_bytes()),
             ProgramAnswer::Report(report) => Ok(report.encode()),
-            ProgramAnswer::Fail(error) => Err(Claim::Fail(cite).error(&error)),
-            ProgramAnswer::Unknown(error) => Err(Claim::Unknown(cite).error(&error)),
+            ProgramAnswer::Fail(error) => Err(RpcStatus::of_store(Claim::Fail(cite).error(&error))),
+            ProgramAnswer::Unknown(error) => Err(RpcStatus::of_store(Claim::Unknown(cite).error(&error))),
         };
         job.end(result.map_err(|status| CallError::Status(Box::new(status))), now);
         self.send_queued(node, now);
@@ -280,7 +281,10 @@ impl Dispatch {
         let mut from = now;
         for (job, since) in std::mem::take(&mut slot.sent).into_values() {
             from = from.min(since);
-            job.end(Err(CallError::Status(Box::new(Claim::BrokenClient.error(&what)))), now);
+            job.end(
+                Err(CallError::Status(Box::new(RpcStatus::of_store(Claim::BrokenClient.error(&what))))),
+                now,
+            );
         }
         if slot.broken.is_none() {
             let until = None;

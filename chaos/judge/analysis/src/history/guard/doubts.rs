@@ -4,8 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use record::format::count;
 use record::{EventKind, Function, MISMATCH, NO_LENGTH};
-use stores::declared::Adapter;
-use stores::declared::answer::Claim;
+use storefile::{Adapter, Claim};
 
 use super::super::operation::Operation;
 use super::super::origin::looks_like_another_run;

@@ -13,8 +13,8 @@ use std::collections::HashSet;
 use checker::Options;
 use checker::history::History;
 use record::{Check, CheckName, CheckStatus, Event, EventKind};
-use stores::declared::Adapter;
-use stores::store::Allows;
+use storefile::Adapter;
+use storefile::guarantees::Allows;
 
 use self::doubts::Doubt;
 use super::operation::{FIRST_SPARE_PROCESS, Operation};

@@ -1,8 +1,8 @@
 #![allow(clippy::unwrap_used)]
 
 use record::{FaultWindow, Function, MISMATCH, Recovery, Value};
-use stores::declared::answer::Claim;
-use stores::store::{Allows, Guarantees};
+use storefile::Claim;
+use storefile::guarantees::{Allows, Guarantees};
 
 use super::*;
 use crate::timeline::Demanded;
@@ -57,7 +57,7 @@ impl Script {
 
     fn error(self, value: &str, claim: Claim<'_>, words: &str) -> Script {
         let kind = if claim == Claim::NoRule { EventKind::Info } else { EventKind::Fail };
-        let error = format!("no answer, at 127.0.0.1:1: {}", claim.error(words).message);
+        let error = format!("no answer, at 127.0.0.1:1: {}", claim.error(words));
         self.add(Function::Write, one(value), one(value), kind, Some(error))
     }
 

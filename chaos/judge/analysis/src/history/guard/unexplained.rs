@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use record::format::{grouped, plural};
 use record::{Anomaly, AnomalyKind};
-use stores::declared::Adapter;
-use stores::declared::answer::Claim;
+use storefile::{Adapter, Claim};
 
 use super::super::operation::Operation;
 use super::doubts::{is_among, observed};

@@ -22,7 +22,7 @@ use scenario::syntax::to_nanos;
 use scenario::testbed::{ClusterError, Testbed};
 use scenario::{AskedBy, CrashStates, Reads};
 use serde::{Deserialize, Serialize};
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 use tracer::{CrashState, Request};
 
 use self::acknowledged::{Expected, Writes};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use record::Nanos;
-use stores::store::Expiry;
+use storefile::guarantees::Expiry;
 
 use super::{Case, Deadlines, Lock, LockOperation, Standing, Verb, clock_shift, seconds};
 use crate::workloads::locks::LockOutcome;

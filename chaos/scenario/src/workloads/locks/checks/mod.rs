@@ -13,7 +13,7 @@ use engine::clock::nanos;
 use record::CheckStatus::{self, Inconclusive, Pass, Skipped};
 use record::format::plural;
 use record::{Anomaly, AnomalyKind, Check, CheckName, Nanos, Witness};
-use stores::store::Expiry;
+use storefile::guarantees::Expiry;
 
 use self::deadlines::Deadlines;
 use super::{LockOperation, Locks, Verb, declared};

@@ -1,7 +1,7 @@
 //! `mutual_exclusion` and `fencing_tokens`. Both rest on grants and renewals alone, so no failed or unknown operation can accuse the store.
 
 use record::Nanos;
-use stores::store::Expiry;
+use storefile::guarantees::Expiry;
 
 use super::{Case, Lock, LockOperation, Rules, Standing, Verb, clock_shift, seconds};
 

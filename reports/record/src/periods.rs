@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use record::{Nanos, RecordError, RunFolder};
 use serde::{Deserialize, Serialize};
 
+use crate::{Nanos, RecordError, RunFolder};
+
 /// The name of the file in a run folder.
-pub const FILE: &str = "finding-periods.json";
+pub const PERIODS_FILE: &str = "finding-periods.json";
 /// The version that is written, and the only one that is read.
 const SCHEMA: u32 = 1;
 
@@ -18,10 +19,10 @@ pub struct FindingPeriods {
 
 /// A part of a run that a finding is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Period {
-    pub(crate) kind: PeriodKind,
-    pub(crate) from: Nanos,
-    pub(crate) until: Nanos,
+pub struct Period {
+    pub kind: PeriodKind,
+    pub from: Nanos,
+    pub until: Nanos,
 }
 
 /// What happened in a period.
@@ -50,17 +51,17 @@ impl FindingPeriods {
             return Ok(());
         }
         let document = serde_json::json!({ "schema": SCHEMA, "checks": self.checks });
-        folder.write_file(FILE, format!("{document}\n").as_bytes()).map(drop)
+        folder.write_file(PERIODS_FILE, format!("{document}\n").as_bytes()).map(drop)
     }
 
     /// `None` if the file is missing, damaged or of another version. The page then names the findings that it cannot mark.
-    pub(crate) fn read(folder: &RunFolder) -> Option<FindingPeriods> {
-        let text = edges::input::read_document(&folder.file(FILE)).ok()?;
+    pub fn read(folder: &RunFolder) -> Option<FindingPeriods> {
+        let text = edges::input::read_document(&folder.file(PERIODS_FILE)).ok()?;
         let document: serde_json::Value = serde_json::from_slice(&text).ok()?;
         (document["schema"] == SCHEMA).then(|| serde_json::from_value(document).ok())?
     }
 
-    pub(crate) fn of(&self, check: &str) -> &[Period] {
+    pub fn of(&self, check: &str) -> &[Period] {
         self.checks.get(check).map_or(&[], Vec::as_slice)
     }
 }
@@ -81,7 +82,7 @@ mod tests {
         let checks = r#"{"converges":[{"kind":"after-load","from":3,"until":4}]}"#;
         for (schema, expected) in [(1, Some(periods)), (2, None)] {
             let text = format!(r#"{{"schema":{schema},"checks":{checks}}}"#);
-            folder.write_file(FILE, text.as_bytes()).unwrap();
+            folder.write_file(PERIODS_FILE, text.as_bytes()).unwrap();
             assert_eq!(FindingPeriods::read(&folder), expected);
         }
     }

@@ -1,7 +1,7 @@
 //! Where a store file says what the responses of its store mean. A verdict cites these places when it doubts an answer.
 
-use storefile::StoreFile;
-use storefile::model::{Exchange, Meaning};
+use crate::StoreFile;
+use crate::model::{Exchange, Meaning};
 
 /// The client of a store file, as far as a verdict is concerned. Each text names rules or a program, with file and line.
 #[derive(Debug, Clone, PartialEq, Eq)]

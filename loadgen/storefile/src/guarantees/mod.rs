@@ -1,25 +1,16 @@
 //! What the manual of a store guarantees, and which anomalies it allows after which events.
 //!
-//! Every store is held to linearizability. Its allowances are the exceptions, and they add up. `verdict::history` finds their causes in
+//! Every store is held to linearizability. Its allowances are the exceptions, and they add up. The judge finds their causes in
 //! the record of a run.
+
+mod expiry;
 
 use std::time::Duration;
 
 use record::effects::{FaultEffect, OnData, OnProcess};
 use record::transaction::Isolation;
 
-use super::{ExpiryAllowance, Settings};
-use crate::call::Reads;
-
-/// What guarantees depend on.
-pub struct Setup<'a> {
-    /// The settings in force.
-    pub settings: &'a Settings,
-    /// The number of nodes.
-    pub nodes: u32,
-    /// How the load reads.
-    pub reads: Reads,
-}
+pub use self::expiry::{ClockError, Expiry, ExpiryAllowance};
 
 /// What a store guarantees with its settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -136,7 +127,7 @@ impl Ending {
 }
 
 /// The allowance for a leader that is restored from a backup.
-pub(crate) const fn restored_leader(source: &'static str) -> Allowance {
+pub const fn restored_leader(source: &'static str) -> Allowance {
     Allowance {
         allows: Allows::LossInCrash {
             after: Ending::Restore,
@@ -231,7 +222,7 @@ impl Guarantees {
 
 impl Allows {
     /// The allowance for a quorum store that acknowledges writes before it syncs them.
-    pub(crate) const UNSYNCED: Allows =
+    pub const UNSYNCED: Allows =
         Allows::LossInCrash { after: Ending::PowerLoss, of: Crashed::Majority, age: None };
 
     /// Whether acknowledged writes are lost.
