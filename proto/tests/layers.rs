@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::{files, read, root, without_tests};
+use crate::{crates, files, read, root, without_tests};
 
 /// Modules that import each other, directly or through others, are one: nobody can read, test or replace any of them alone.
 #[test]
@@ -126,23 +126,30 @@ fn files_naming(words: &[&str]) -> Vec<String> {
     names.collect()
 }
 
+/// A verdict follows from the record alone, and whoever changes a check builds nothing else to test it.
+#[test]
+fn the_judge_depends_on_nothing_that_starts_a_process_or_opens_a_socket() {
+    let ours = ["analysis", "checker", "edges", "judge", "notation", "record", "storefile"];
+    for line in crates(&["--package=judge", "--package=analysis", "--edges=normal,dev"]) {
+        let words = Vec::from_iter(line.split([' ', ',']));
+        let is_ours = line.contains(root().to_str().unwrap());
+        assert!(
+            !is_ours || ours.contains(&words[0]),
+            "{line}: move the plain data down, or tell it in the `Brief`"
+        );
+        // Tokio needs `mio` for sockets, processes and signals.
+        assert!(!["hyper", "mio", "nix", "rustls", "socket2", "tonic"].contains(&words[0]), "{line}");
+    }
+}
+
 #[test]
 fn no_check_sees_a_fault() {
     let of_checks = ["verdict/", "workloads/", "history/"];
     let mut seeing =
-        files_naming(&["FaultWindow", "FaultEffect", "PlannedFault", "record.windows", "record.plan"]);
+        files_naming(&["FaultWindow", "FaultEffect", "RecordedFault", "record.windows", "record.plan"]);
     seeing.retain(|name| of_checks.iter().any(|folder| name.starts_with(folder)));
     // These store the faults, make the timeline of them, or judge whether they have worked.
-    let of_faults = [
-        "copied",
-        "exploration",
-        "faults",
-        "folder/mod",
-        "folder/read",
-        "partitions",
-        "run_record",
-        "validity",
-    ];
+    let of_faults = ["copied", "faults", "partitions", "run_record", "validity"];
     assert_eq!(seeing, of_faults.map(|file| format!("verdict/{file}.rs")), "ask the `Timeline`");
 }
 
@@ -171,12 +178,14 @@ fn no_verdict_depends_on_who_wrote_the_store_file() {
         "judge",
         "nodes/src/processes",
         "runner/src/run/drive",
+        "runner/src/folder",
         "scenario/src/fault",
+        "scenario/src/file/brief.rs",
         "scenario/src/testbed",
         "scenario/src/workloads",
     ] {
         let folder = Path::new("chaos").join(folder);
-        assert!(root().join(&folder).is_dir(), "{} is elsewhere now", folder.display());
+        assert!(root().join(&folder).exists(), "{} is elsewhere now", folder.display());
         for path in files("rs").into_iter().filter(|path| path.starts_with(&folder)) {
             let code = without_tests(&read(&path));
             let asks = ["user_file", "is_built_in", "builtin::has"].iter().any(|way| code.contains(way));

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use judge::Exploration;
 use judge::crash_states::Demand;
 use record::CrashPointCount;
+use runner::exploration::Exploration;
 use scenario::Scenario;
 use scenario::fault::episode::Episode;
 use scenario::syntax::FileEvent;

@@ -6,12 +6,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use record::nanos::to_nanos;
 use record::statistics::{median, median_interval};
 use record::{
     CheckStatus, FaultRuns, FaultWindow, Finding, Median, Outcome, RecordError, Recoveries, Recovery,
     SCHEMA_VERSION, ScenarioRuns, Suite, SuiteRun, Verdict,
 };
-use scenario::syntax::to_nanos;
 
 /// The runs of a suite so far.
 pub struct Collection {

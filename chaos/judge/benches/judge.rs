@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use criterion::{Criterion, SamplingMode, criterion_group, criterion_main};
-use judge::folder::verdict_of_folder;
+use runner::folder::judge_folder;
 use runner::{Engine, RunOptions, run};
 use scenario::Scenario;
 
@@ -33,7 +33,7 @@ fn record(minutes: u32, folder: &Path) {
     let executed = runtime.block_on(run(None, &scenario, &options, interrupt, &|_| {}));
     let verdict = executed.verdict().expect("the run is recorded");
     assert_eq!(verdict.outcome.exit_code(), 0, "{}", verdict.reason);
-    assert_eq!(verdict_of_folder(folder), Ok(verdict));
+    assert_eq!(judge_folder(folder).expect("the run can be read").verdict, verdict);
 }
 
 fn judge(c: &mut Criterion) {
@@ -42,7 +42,7 @@ fn judge(c: &mut Criterion) {
     for minutes in [1, 10] {
         let folder = tempfile::tempdir().expect("there is a temporary directory");
         record(minutes, folder.path());
-        group.bench_function(format!("{minutes} min"), |b| b.iter(|| verdict_of_folder(folder.path())));
+        group.bench_function(format!("{minutes} min"), |b| b.iter(|| judge_folder(folder.path())));
     }
     group.finish();
 }

@@ -1,7 +1,7 @@
 //! What a scenario is: its file, the store that it names, its faults and workloads, and the testbed that they ask for.
 //!
 //! * [`Scenario`]: the contents of a YAML file and their meaning; [`admit()`] says whether a store, a place and an engine can run it.
-//!   [`syntax`] has the types of its values.
+//!   [`syntax`] has the types of its values, and [`Scenario::brief`] is what the judge is told of it.
 //! * [`store`]: the store that it names, and what that offers.
 //! * [`fault`]: everything that can be done to a cluster, and how to add a kind of fault.
 //! * [`workloads`]: locks and transactions, each with its clients, its history and its checks.

@@ -9,7 +9,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::LazyLock;
 use std::task::Poll;
 
-use serde::{Deserialize, Serialize};
+use judge::facts::Panic;
 use server::mutants::Mutant;
 use tokio::sync::watch;
 
@@ -19,19 +19,10 @@ thread_local! {
     static IS_IGNORED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// A panic, by its message.
-#[derive(Debug, Clone, Serialize, Deserialize, thiserror::Error)]
-#[error("internal error: `chaos` panicked: {message}; please report this bug of Whitewater")]
-pub struct Panic {
-    message: String,
-}
-
-impl Panic {
-    fn of(payload: &(dyn Any + Send)) -> Panic {
-        let text = payload.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
-        Panic { message: edges::secrets::mask_known(text.unwrap_or("no message")) }
-    }
+fn panic_of(payload: &(dyn Any + Send)) -> Panic {
+    let text = payload.downcast_ref::<String>().map(String::as_str);
+    let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
+    Panic { message: edges::secrets::mask_known(text.unwrap_or("no message")) }
 }
 
 /// Notes the first panic of any thread or task. Call it before a simulation starts: the simulator keeps the panics of its nodes from the
@@ -40,7 +31,7 @@ pub fn watch_process() {
     let print = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if !IS_IGNORED.get() {
-            let panic = Panic::of(info.payload());
+            let panic = panic_of(info.payload());
             FIRST.send_modify(|first| {
                 first.get_or_insert(panic);
             });
@@ -83,7 +74,7 @@ pub fn or_interrupt(mut interrupt: watch::Receiver<bool>) -> watch::Receiver<boo
 pub fn catch<T>(code: impl FnOnce() -> T) -> Result<T, Panic> {
     // A later panic is often a consequence of the first, as at a poisoned lock.
     panic::catch_unwind(AssertUnwindSafe(code))
-        .map_err(|payload| first().unwrap_or_else(|| Panic::of(&*payload)))
+        .map_err(|payload| first().unwrap_or_else(|| panic_of(&*payload)))
 }
 
 /// Like [`catch`], for a future. It is boxed, because the compiler limits how deep futures may be nested.

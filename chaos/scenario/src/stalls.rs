@@ -17,6 +17,7 @@ use std::thread;
 use std::time::Duration;
 
 use engine::clock::RunClock;
+use judge::facts::Stall;
 use record::Nanos;
 use serde::{Deserialize, Serialize};
 
@@ -27,13 +28,6 @@ pub const STALL_MIN: Duration = Duration::from_millis(250);
 /// A thread is starved if it has waited for a processor for this share of a [`STARVATION_WINDOW`].
 const STARVED_PERCENT: u64 = 90;
 const STARVATION_WINDOW: Nanos = 1_000_000_000;
-
-/// A period in which a machine made no progress.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stall {
-    pub from: Nanos,
-    pub to: Nanos,
-}
 
 /// A period in which a host made no progress. Its clock may differ, so this says how long ago it was.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -180,19 +174,6 @@ impl Progress {
     }
 }
 
-/// How long at least one machine was stalled between `from` and `to`.
-pub fn stalled(stalls: &[Stall], from: Nanos, to: Nanos) -> Nanos {
-    let mut stalls = stalls.to_vec();
-    stalls.sort_by_key(|stall| stall.from);
-    let (mut total, mut counted_until) = (0, from);
-    for stall in stalls {
-        let end = stall.to.min(to);
-        total += end.saturating_sub(stall.from.max(counted_until));
-        counted_until = counted_until.max(end);
-    }
-    total
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -236,14 +217,5 @@ mod tests {
         let file = tempfile::tempfile().unwrap();
         file.write_all_at(b"900 77 3\n", 0).unwrap();
         assert_eq!(run_queue_time(&file), Some(77));
-    }
-
-    #[test]
-    fn machines_that_stall_together_count_once() {
-        let stall = |from, to| Stall { from: from * MS, to: to * MS };
-        let stalls = [stall(3000, 4000), stall(100, 1000), stall(500, 1200), stall(600, 700)];
-        assert_eq!(stalled(&stalls, 900 * MS, 5000 * MS), 1300 * MS);
-        assert_eq!(stalled(&stalls, 0, 3500 * MS), 1600 * MS);
-        assert_eq!(stalled(&stalls, 1200 * MS, 2000 * MS), 0);
     }
 }

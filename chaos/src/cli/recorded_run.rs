@@ -7,6 +7,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use analysis::timeline::Demands;
 use clap::Parser;
 use edges::secrets::{MASK, mask_options, mask_setting};
 use hosts::place::Inventory;
@@ -15,7 +16,7 @@ use record::format::printable;
 use record::{Manifest, OBSERVATIONS_FILE, RunFolder, RunKind, SUITE_FILE, Verdict, own_sha256};
 use reports::cli::run_path;
 use runner::{Changes, Engine, PLACE_FILE, SCENARIO_FILE};
-use scenario::{Demands, Overrides, STORE_FILE, Scenario, admit_here};
+use scenario::{Overrides, STORE_FILE, Scenario, admit_here};
 
 use super::evidence::EvidenceArgs;
 use super::place::load_place;
@@ -101,7 +102,7 @@ impl RecordedRun {
     pub(super) fn suspect(&self) -> Option<usize> {
         let (verdict, timeline) = (self.folder.read_verdict().ok()??, self.folder.read_timeline().ok()??);
         let episodes = self.folder.read_episodes().ok()?.runs;
-        judge::suspect(&verdict, &episodes, timeline.halt.as_ref(), timeline.final_reads_from)
+        runner::exploration::suspect(&verdict, &episodes, timeline.halt.as_ref(), timeline.final_reads_from)
     }
 
     /// Reads a run by its directory or name. With the file `on`, the nodes run where it says, and not where they ran

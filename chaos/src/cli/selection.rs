@@ -6,14 +6,15 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
+use analysis::timeline::Demands;
 use hosts::place::Inventory;
 use hunt::gallery;
 use notation::yaml::{PROBLEMS_SHOWN_MAX, nearest, parse_yaml};
 use record::EvidenceLevel;
 use runner::Engine;
 use scenario::{
-    Demands, INCLUDED, Included, NewRelease, Overrides, Refusal, Scale, Scenario, ScenarioError, Severity,
-    Store, admit_here,
+    INCLUDED, Included, NewRelease, Overrides, Refusal, Scale, Scenario, ScenarioError, Severity, Store,
+    admit_here,
 };
 use serde::de::IgnoredAny;
 
@@ -298,9 +299,9 @@ impl ScenarioSource {
     /// The checks that the scenario names.
     pub(super) fn demands(&self) -> Demands {
         match self {
-            ScenarioSource::File(path) => Demands::of_file(path, &self.text()),
-            ScenarioSource::BuiltIn(included) => Demands::named_in(included.text),
-            ScenarioSource::Flags(text) => Demands::named_in(text),
+            ScenarioSource::File(path) => Scenario::demands_of_file(path, &self.text()),
+            ScenarioSource::BuiltIn(included) => Scenario::demands_in(included.text),
+            ScenarioSource::Flags(text) => Scenario::demands_in(text),
         }
     }
 

@@ -48,6 +48,7 @@ mod history;
 #[cfg(feature = "runs")]
 pub mod hlog;
 mod member_names;
+pub mod nanos;
 mod observation;
 #[cfg(feature = "runs")]
 pub mod percentiles;

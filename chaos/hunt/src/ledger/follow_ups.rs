@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use judge::symptom::Symptom;
+use record::nanos::to_nanos;
 use record::{Find, HuntEnd, NotShrunk, Outcome, Reproduction};
-use scenario::syntax::to_nanos;
 
 use super::{Ended, Ledger, accuses, have_same_check, is_untried};
 use crate::ledger::RUNS;

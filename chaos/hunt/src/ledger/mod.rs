@@ -7,15 +7,15 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use judge::Exploration;
 use judge::symptom::Symptom;
 use record::format::{count, plural};
+use record::nanos::to_nanos;
 use record::{
     Cells, CheckName, CheckStatus, Checkpoint, FastClockFind, Find, Hunt, HuntCounts, HuntEnd, HuntRun,
     HuntTimes, Nanos, NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
 };
 use reports::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
-use scenario::syntax::to_nanos;
+use runner::exploration::Exploration;
 use scenario::{Generator, Scenario};
 
 use super::crash_points::CrashPoints;

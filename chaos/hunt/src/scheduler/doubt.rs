@@ -1,8 +1,9 @@
 //! The one rule for runs that other clusters on this machine may have spoilt.
 
-use judge::{Company, Exploration};
+use judge::Company;
 use record::{CheckStatus, Outcome, Verdict};
 use runner::Finished;
+use runner::exploration::Exploration;
 
 /// Why a run beside other clusters does not stand by itself. A command that needs its verdict repeats it alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -170,9 +170,8 @@ impl Scheduler {
                 continue;
             };
             // The command reports a panic at its end, when the other jobs have healed their faults.
-            let flow = scenario::panics::catch_async(async {
-                Ok::<_, scenario::panics::Panic>(job(&mut slot).await)
-            });
+            let flow =
+                scenario::panics::catch_async(async { Ok::<_, judge::facts::Panic>(job(&mut slot).await) });
             if !matches!(flow.await, Ok(ControlFlow::Continue(()))) {
                 self.state().is_closed = true;
             }

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use scenario::{Demands, ListedFault, PlannedFault, Scenario, Span};
+use analysis::timeline::Demands;
+use scenario::{ListedFault, PlannedFault, Scenario, Span};
 use serde_json::{Map, Value};
 
 use super::{Injection, Plan};

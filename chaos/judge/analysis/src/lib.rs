@@ -9,7 +9,7 @@
 //! * `replication`: who led when, and how far the followers had copied that leader.
 //! * [`situations`]: which of the situations in which stores go wrong a run has reached.
 //!
-//! This module knows no scenario and no kind of fault.
+//! This module knows no scenario and no kind of fault, starts no process and opens no socket.
 
 pub mod attempts;
 pub mod cost;

@@ -7,12 +7,10 @@ use analysis::timeline::Timeline;
 use checker::Invariants;
 use record::format::count;
 use record::{Check, CheckName, CheckStatus, Function, Nanos, NodeSample, Outcome, Role, Value};
-use scenario::store::Assumption;
-use scenario::{Scenario, workloads};
 use serde::{Deserialize, Serialize};
-use storefile::Adapter;
 
 use super::{Judgement, Run, RunRecord};
+use crate::brief::Brief;
 
 /// The checks that a client which does not work may fail, or leave undecided, beside those of the workloads.
 const OF_CLIENTS: [CheckName; 6] = [
@@ -35,7 +33,7 @@ pub struct ClientBreak {
 
 /// Withdraws the findings that the adapter may have caused, apart from those in the history and the outages during the load.
 pub(super) fn revise(run: Run<'_>, of_history: &[Check], checks: &mut [Check]) {
-    let Run { scenario, record, .. } = run;
+    let Run { brief, record, .. } = run;
     let breaks = &record.client_breaks;
     let broke_afterwards = breaks.iter().any(|one| one.until >= record.load.ended);
     for check in checks.iter_mut() {
@@ -49,7 +47,7 @@ pub(super) fn revise(run: Run<'_>, of_history: &[Check], checks: &mut [Check]) {
                 "the client program did not work all the time"
             }
             (Some(CheckName::OneLeaderPerTerm), CheckStatus::Violation)
-                if !scenario.cluster.target.assumes(Assumption::CorrectAdapter) =>
+                if !brief.cluster.has_correct_adapter =>
             {
                 match doubt_of_status(run.context.timeline) {
                     Some(doubt) => doubt,
@@ -61,7 +59,7 @@ pub(super) fn revise(run: Run<'_>, of_history: &[Check], checks: &mut [Check]) {
         check.status = CheckStatus::Inconclusive;
         check.detail += &format!("; but {doubt}");
     }
-    if scenario.cluster.target.file().and_then(Adapter::of).is_some() {
+    if brief.cluster.adapter.is_some() {
         doubt_lone_stop(of_history, checks);
     }
 }
@@ -79,8 +77,8 @@ fn doubt_lone_stop(of_history: &[Check], checks: &mut [Check]) {
 }
 
 /// Says why the run went on after a violation, if that was a read of an absent key.
-pub(super) fn explain_going_on(scenario: &Scenario, record: &RunRecord, judgement: &mut Judgement) {
-    let adapter = scenario.cluster.target.file().and_then(Adapter::of);
+pub(super) fn explain_going_on(brief: &Brief, record: &RunRecord, judgement: &mut Judgement) {
+    let adapter = brief.cluster.adapter.as_ref();
     let violation = judgement.anomalies.first().filter(|first| !first.allowed && first.demand.is_none());
     let proof = violation.and_then(|violation| violation.witness.as_ref());
     let mut ends = proof.into_iter().flat_map(|proof| &proof.operations).filter_map(|(_, end)| end.as_ref());
@@ -94,13 +92,13 @@ pub(super) fn explain_going_on(scenario: &Scenario, record: &RunRecord, judgemen
 }
 
 /// Reports the failures of the client program. If they have left too little to judge, the run is an error.
-pub(super) fn explain(breaks: &[ClientBreak], judgement: &mut Judgement) {
+pub(super) fn explain(brief: &Brief, breaks: &[ClientBreak], judgement: &mut Judgement) {
     let status = |name: CheckName| {
         let mut checks = judgement.verdict.checks.iter();
         checks.find(|check| check.name == name).map(|check| check.status)
     };
     let is_undecided = |name| status(name) == Some(CheckStatus::Inconclusive);
-    let of_workloads = workloads::KINDS.iter().flat_map(|kind| kind.info().checks);
+    let of_workloads = brief.checks.of_workloads.iter();
     let mut of_clients = OF_CLIENTS.into_iter().chain(of_workloads.map(|(name, _)| *name));
     let shows_too_little = of_clients.any(is_undecided) && !is_undecided(CheckName::Adapter);
     let Some(first) = breaks.first() else {

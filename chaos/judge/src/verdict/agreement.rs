@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use analysis::timeline::{CheckContext, Excuse, Standing};
-use engine::clock::nanos;
 use record::format::{count, count_all};
+use record::nanos::to_nanos;
+use record::sample_log::SAMPLE_INTERVAL;
 use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Nanos, NodeSample};
-use scenario::fault::Deadline;
-use scenario::monitor::SAMPLE_INTERVAL;
 use serde::{Deserialize, Serialize};
 use storefile::guarantees::{Allows, Guarantees};
 
 use super::wait::{Wait, not_awaited};
+use crate::facts::Deadline;
 
 /// Digests are sampled, so they count for this long after the deadline.
 pub const DIGEST_MARGIN: Duration = SAMPLE_INTERVAL.saturating_mul(2);
@@ -129,7 +129,7 @@ impl DigestComparison {
         if !differ(held) {
             return too_late(&what, round.began, deadline, None);
         }
-        let until = self.from.saturating_add(nanos(round.ended));
+        let until = self.from.saturating_add(to_nanos(round.ended));
         if !have_ever_agreed(&samples[..samples.partition_point(|sample| sample.time <= until)]) {
             let doubt = "no two nodes ever had the same digest, so `digest` in `status` probably depends on more than the data";
             return agreement(CheckStatus::Inconclusive, format!("{doubt}; {what}"));
@@ -310,7 +310,7 @@ mod tests {
             wait: Some(Wait::new(Some(round(4, &[Held::Absent])), round(5, values))),
         };
         reads
-            .agreement(&Deadline::new(Duration::from_secs(limit), scenario::fault::Basis::Scenario))
+            .agreement(&Deadline::new(Duration::from_secs(limit), crate::facts::Basis::Scenario))
             .check
             .status
     }

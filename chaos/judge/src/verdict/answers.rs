@@ -9,8 +9,9 @@ use checker::history::History;
 use checker::internal::{Basis, Indexes, check_answers};
 use record::answers::{Answer, OperatorReply, Refused};
 use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, Observation};
-use scenario::{Reads, Scenario};
 use storefile::guarantees::Allows;
+
+use crate::brief::Brief;
 
 /// What clients and the operator were told beside the history.
 #[derive(Clone, Copy)]
@@ -24,14 +25,14 @@ impl Answers<'_> {
     /// The checks in a run, given the results of the checks of its history.
     pub fn check(
         self,
-        scenario: &Scenario,
+        brief: &Brief,
         history: &History,
         context: CheckContext<'_>,
         of_history: &[Check],
     ) -> Vec<Check> {
         let judged = decide(context.timeline, false, |terms| {
             let check = |answers: Answers<'_>, history: &History| {
-                answers.check_until(scenario, history, context, of_history, first_loss(context, terms))
+                answers.check_until(brief, history, context, of_history, first_loss(context, terms))
             };
             if terms.trusts_all() {
                 return Judged::new(check(self, history), Vec::new());
@@ -94,28 +95,28 @@ impl Answers<'_> {
 
     fn check_until(
         self,
-        scenario: &Scenario,
+        brief: &Brief,
         history: &History,
         context: CheckContext<'_>,
         of_history: &[Check],
         until: Option<Nanos>,
     ) -> Vec<Check> {
-        let is_reference = scenario.tolerance().is_reference;
+        let is_reference = brief.tolerance.is_reference;
         // A read that is known to be stale says nothing against a watch.
         let is_in_order =
             |check: &Check| check.name != CheckName::Linearizable || check.status == CheckStatus::Pass;
         let may_be_stale =
             context.guarantees.is_weak() || context.guarantees.allows(Allows::StaleReadsInFailover);
         let basis = Basis {
-            indexes: match (scenario.demands.evidence(), until) {
+            indexes: match (brief.demands.evidence(), until) {
                 // After a loss, the store gives out the same indexes again.
                 (_, Some(_)) => Indexes::Unused,
                 (EvidenceLevel::History | EvidenceLevel::Service, _) => Indexes::Compared,
                 _ if is_reference => Indexes::OfChanges,
                 _ => Indexes::OfValues,
             },
-            reads_are_fresh: scenario.workload.reads == Reads::Linearizable
-                && scenario.checks.linearizable
+            reads_are_fresh: !brief.load.asks_for_stale_reads
+                && brief.checks.linearizable
                 && !may_be_stale
                 && of_history.iter().all(is_in_order),
             scans_are_fresh: !may_be_stale,

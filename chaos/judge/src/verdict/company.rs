@@ -1,9 +1,9 @@
 //! Whether other clusters of the same command have run on this machine during a run.
 
 use record::{Outcome, Verdict};
-use scenario::Scenario;
 
-use super::{CheckOptions, RunRecord, judge};
+use super::{CheckOptions, RunRecord, Workloads, judge};
+use crate::brief::Brief;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Company {
@@ -20,10 +20,15 @@ impl Company {
     }
 
     /// For a record with its verdict.
-    pub fn of(scenario: &Scenario, record: &mut RunRecord, verdict: &Verdict) -> Company {
+    pub fn of(
+        brief: &Brief,
+        record: &mut RunRecord,
+        workloads: &dyn Workloads,
+        verdict: &Verdict,
+    ) -> Company {
         if record.had_company && verdict.outcome == Outcome::Inconclusive && !record.stalls.is_empty() {
             let stalls = std::mem::take(&mut record.stalls);
-            let without_stalls = judge(scenario, record, &CheckOptions::default());
+            let without_stalls = judge(brief, record, workloads, &CheckOptions::default());
             record.stalls = stalls;
             if without_stalls.verdict.outcome == Outcome::Liveness {
                 return Company::OtherClustersAndExcusingStalls;

@@ -44,9 +44,7 @@ fn loss_to_altered_files(run: Run<'_>, of_history: &Judged) -> Option<Breakage> 
 
 /// The store has taken no write since it lost its majority in a way after which it may need an operator.
 fn lasting_outage(run: Run<'_>) -> Option<Breakage> {
-    let file = run.scenario.cluster.target.file();
-    let survives_total_outages = file.is_none_or(|file| file.episodes.survives_total_outages);
-    let mut losses = run.context.timeline.fatal_losses(survives_total_outages);
+    let mut losses = run.context.timeline.fatal_losses(run.brief.cluster.survives_total_outages);
     let (loss, why) = losses.find(|(loss, _)| run.writes.first_ack_from(loss.until).is_none())?;
     (run.record.final_write() != Some(true)).then_some((loss.from, why, &[CheckStatus::Liveness]))
 }

@@ -2,10 +2,9 @@
 //! and the other checks are copied from its verdict.
 
 use analysis::history::is_violation;
-use analysis::timeline::{Demanded, Judged};
+use analysis::timeline::{Demands, Judged};
 use record::effects::FaultEffect;
-use record::{Anomaly, Check, CheckName, CheckStatus, Outcome, Verdict};
-use scenario::{Demands, workloads};
+use record::{Anomaly, Check, CheckName, CheckStatus, Outcome, RecordError, RunFolder, RunKind, Verdict};
 use storefile::guarantees::Allows;
 
 use super::{Judgement, Run, limit_checks};
@@ -14,17 +13,36 @@ use super::{Judgement, Run, limit_checks};
 #[derive(Default)]
 pub struct Incomplete {
     /// The verdict of the run; absent unless the folder is that of a run of `chaos`.
-    pub(super) verdict: Option<Verdict>,
-    pub(super) anomalies: Vec<Anomaly>,
+    pub verdict: Option<Verdict>,
+    pub anomalies: Vec<Anomaly>,
     /// What the faults did, according to the timeline.
-    pub(super) effects: Vec<FaultEffect>,
-    /// The checks of histories that need a missing fact too.
-    pub(super) unfounded: Vec<CheckName>,
+    pub effects: Vec<FaultEffect>,
+    /// The checks of histories that need a missing fact too, each with its status if the store fails it.
+    pub unfounded: Vec<(CheckName, CheckStatus)>,
     /// The files that are missing or truncated.
-    pub(super) cut_files: Vec<&'static str>,
+    pub cut_files: Vec<&'static str>,
 }
 
 impl Incomplete {
+    /// The results in a folder, if it is that of a run of `chaos`.
+    pub fn of(folder: &RunFolder) -> Result<Incomplete, RecordError> {
+        if folder.read_manifest()?.is_none_or(|run| run.kind != RunKind::Chaos) {
+            return Ok(Incomplete::default());
+        }
+        let unfinished = || Verdict {
+            outcome: Outcome::Inconclusive,
+            reason:
+                "the run was killed before its verdict, or files are missing, so only its history was checked"
+                    .to_owned(),
+            checks: Vec::new(),
+        };
+        Ok(Incomplete {
+            verdict: Some(folder.read_verdict()?.unwrap_or_else(unfinished)),
+            anomalies: folder.read_anomalies().unwrap_or_default(),
+            ..Incomplete::default()
+        })
+    }
+
     fn recorded_checks(&self) -> &[Check] {
         self.verdict.as_ref().map_or(&[], |verdict| &verdict.checks)
     }
@@ -37,7 +55,7 @@ impl Incomplete {
         coverage: Option<String>,
         demands: &Demands,
     ) -> Judgement {
-        let is_founded = |check: &String| self.unfounded.iter().all(|name| *check != *name);
+        let is_founded = |check: &String| self.unfounded.iter().all(|(name, _)| *check != *name);
         checks.retain(|check| is_founded(&check.name));
         anomalies.retain(|anomaly| anomaly.checks.is_empty() || anomaly.checks.iter().any(is_founded));
         let copied = self.copy_missing(&mut checks, &mut anomalies, demands);
@@ -80,13 +98,17 @@ impl Incomplete {
         for &recorded in &missing {
             let mut check = Check { detail: format!("as recorded: {}", recorded.detail), ..recorded.clone() };
             let anomaly = self.anomalies.iter().find(|anomaly| anomaly.checks.first() == Some(&check.name));
+            let unfounded = self.unfounded.iter().find(|(name, _)| check.name == *name);
             if let Some((mut anomaly, name)) = anomaly.cloned().zip(CheckName::parse(&check.name))
-                && (name == CheckName::Converges || self.unfounded.contains(&name))
+                && (name == CheckName::Converges || unfounded.is_some())
                 && name != CheckName::Integrity
             {
                 let (demand, failure) = match name {
                     CheckName::Converges => (demands.against(Allows::Divergence), CheckStatus::Violation),
-                    _ => (demands.source(name), workloads::failure(name).unwrap_or(CheckStatus::Violation)),
+                    _ => (
+                        demands.source(name),
+                        unfounded.map_or(CheckStatus::Violation, |(_, failure)| *failure),
+                    ),
                 };
                 if anomaly.allowed && demand.is_some() {
                     (anomaly.allowed, anomaly.demand, check.status) = (false, demand, failure);
@@ -103,7 +125,7 @@ impl Incomplete {
 /// A run that was killed has no timeline, so the causes of its anomalies are unknown.
 pub(super) fn doubt_without_timeline(run: Run<'_>, judged: &mut Judged) {
     let guarantees = run.context.demands.tighten(run.context.guarantees);
-    if run.record.samples.is_empty() && guarantees.needs_causes(run.scenario.cuts_power()) {
+    if run.record.samples.is_empty() && guarantees.needs_causes(run.brief.cuts_power) {
         judged.anomalies.clear();
         for check in judged.checks.iter_mut().filter(|check| is_violation(check)) {
             let why = "without a timeline, it is unknown whether the manual allows this";

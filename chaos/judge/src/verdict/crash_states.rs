@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use record::format::{count, plural};
 use record::{Check, CheckName, CheckStatus};
-use scenario::testbed::UNSEEN_ADVICE;
 use serde::{Deserialize, Serialize};
-use tracer::Model;
+
+/// What a user can do about writes that the tracer could not see.
+pub const UNSEEN_ADVICE: &str =
+    "list files without data under `node.no_data` in the store file, and keep all others in `{data}`";
 
 /// What the nodes have done on their crash states.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -83,7 +85,8 @@ pub struct Origin {
     /// The kind of the file at that point.
     pub files: String,
     pub is_first_start: bool,
-    pub model: Model,
+    /// The name of the model of the file system.
+    pub model: String,
     /// The newest changes that the state lacks.
     pub undone: Vec<String>,
 }

@@ -10,52 +10,54 @@ use record::cost::FaultCost;
 use record::{
     CheckName, Event, EventKind, FaultWindow, Function, LoopKind, Measure, Nanos, NodeSample, Value,
 };
-use scenario::fault::{self, InjectedFault, PlannedFault, Process};
-use scenario::store::Assumption;
-use scenario::testbed::{evidence_of, neutral_evidence};
-use scenario::{Scenario, Target};
+use record::{Phase, evidence_of, neutral_evidence};
 use storefile::guarantees::Guarantees;
 
-use super::{Judgement, Run, RunRecord, partitions, periods};
+use super::{Judgement, Run, RunRecord, partitions, periods, validity};
+use crate::brief::Brief;
+use crate::fault::{InjectedFault, Process, RecordedFault};
 
 /// Makes the timeline of a record, and lends it to `judge`. It also notes in each fault window what the fault has cost, which changes no
 /// later verdict of this record.
-pub(super) fn with_timeline<T>(
-    scenario: &Scenario,
-    record: &mut RunRecord,
-    judge: impl FnOnce(Run<'_>) -> T,
-) -> T {
-    let (guarantees, demands) = (&scenario.guarantees(&record.settings_in_force), &scenario.demands);
-    let replicas = &replicas(&scenario.with_keys(&record.nodes), guarantees, &record.samples);
+pub(super) fn with_timeline<T>(brief: &Brief, record: &mut RunRecord, judge: impl FnOnce(Run<'_>) -> T) -> T {
+    let (guarantees, demands) = (&brief.guarantees, &brief.demands);
+    let mut with_keys = record.nodes.clone();
+    with_keys.retain(|node| !brief.cluster.without_keys.contains(node));
+    let replicas = &replicas(&with_keys, guarantees, &record.samples);
     let writes = &Writes::from_events(&record.events);
-    let availability = availability(scenario, record, guarantees, replicas, writes);
+    let availability = availability(brief, record, guarantees, replicas, writes);
     // Without the plan, the windows keep what the run has measured.
     if record.incomplete.is_none() {
-        measure(scenario, record, &availability, writes);
+        measure(brief, record, &availability, writes);
     }
-    let (faults, effects, samples) = (&record.windows, &record.effects(scenario), &record.samples);
+    let (faults, effects, samples) = (&record.windows, &record.effects(brief), &record.samples);
     let events = Events { faults, effects, samples, replicas };
-    let layout = match scenario.cluster.target.has_shards() {
+    let layout = match brief.has_shards() {
         true => Layout::Shards,
-        false if scenario.is_drill() => Layout::Addresses,
+        false if brief.cluster.is_drill => Layout::Addresses,
         false => Layout::Replicas,
     };
     let mut timeline = Timeline::new(events, guarantees, demands, layout);
     (timeline.availability, timeline.damage) = (availability, record.errors.damage.clone());
     timeline.skews.extend(faults.iter().zip(&record.plan).filter_map(|(window, planned)| {
-        let (jump, drift) = planned.kind.skew()?;
+        let (jump, drift) = planned.kind.skew?;
         let (jump_nanos, rate) = (jump.ms as f64 * 1e6, drift.0 / 100.0);
         window.injected.map(|_| Skew { window, jump_nanos, rate })
     }));
     let context = CheckContext { guarantees, demands, timeline: &timeline };
-    judge(Run { scenario, record, writes, context })
+    judge(Run { brief, workloads: &(), record, writes, context })
+}
+
+/// The phases before, during and after the faults. Like [`judge`](super::judge), it notes in each fault window what the fault has cost.
+pub fn phases(brief: &Brief, record: &mut RunRecord) -> Vec<Phase> {
+    with_timeline(brief, record, |run| validity::phases(run.record))
 }
 
 /// A fault that is planned for the end of another one may begin this long before it.
 const OVERLAP_MIN: Nanos = 100_000_000;
 
 /// What each fault has cost. It follows the verdict, which says whether writes were lost. Empty for a record that lacks its plan.
-pub fn fault_costs(scenario: &Scenario, record: &mut RunRecord, judgement: &Judgement) -> Vec<FaultCost> {
+pub fn fault_costs(brief: &Brief, record: &mut RunRecord, judgement: &Judgement) -> Vec<FaultCost> {
     if record.windows.is_empty() || record.incomplete.is_some() {
         return Vec::new();
     }
@@ -63,7 +65,7 @@ pub fn fault_costs(scenario: &Scenario, record: &mut RunRecord, judgement: &Judg
         if lost.is_empty() {
             return Vec::new();
         }
-        with_timeline(scenario, record, |run| {
+        with_timeline(brief, record, |run| {
             let loss = |(invoke, end): &(Event, Event)| {
                 let (node, from, until) = (end.node.as_deref(), invoke.time, end.time);
                 Loss {
@@ -80,7 +82,7 @@ pub fn fault_costs(scenario: &Scenario, record: &mut RunRecord, judgement: &Judg
             lost.iter().map(loss).collect()
         })
     });
-    let has_groups = !scenario.workload.groups.is_empty();
+    let has_groups = !brief.load.groups.is_empty();
     // Groups of clients also ask followers, whose refusals would count as failures.
     let latencies = record.latencies.as_ref().filter(|_| !has_groups);
     let observed = Observed {
@@ -94,19 +96,19 @@ pub fn fault_costs(scenario: &Scenario, record: &mut RunRecord, judgement: &Judg
         end: record.load.ended,
     };
     let faults = Vec::from_iter(record.windows.iter().zip(&record.plan));
-    let named = |(cost, (window, planned)): (FaultCost, &(&FaultWindow, &PlannedFault))| {
+    let named = |(cost, (window, planned)): (FaultCost, &(&FaultWindow, &RecordedFault))| {
         // A cost is that of all faults in force, so it must not be read as that of the last one alone.
         let in_force = faults.iter().filter(|(other, _)| {
             other.injected.is_some()
                 && other.injecting < window.injecting
                 && other.healing.is_none_or(|at| at > window.injecting + OVERLAP_MIN)
         });
-        let during = Vec::from_iter(in_force.map(|(_, other)| other.to_string())).join(" and ");
+        let during = Vec::from_iter(in_force.map(|(_, other)| other.description.as_str())).join(" and ");
         FaultCost {
             planned_fault: if during.is_empty() {
-                planned.to_string()
+                planned.description.clone()
             } else {
-                format!("{planned}, during {during}")
+                format!("{}, during {during}", planned.description)
             },
             ..cost
         }
@@ -128,7 +130,7 @@ pub fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[NodeSample
 }
 
 fn availability(
-    scenario: &Scenario,
+    brief: &Brief,
     record: &RunRecord,
     guarantees: &Guarantees,
     replicas: &[String],
@@ -137,7 +139,7 @@ fn availability(
     let faults = record.windows.iter().zip(&record.plan);
     let mut faults = Vec::from_iter(faults.map(|(window, planned)| InjectedFault {
         window,
-        fault: &planned.kind,
+        fault: planned.kind,
         first_side: None,
     }));
     for step in record.episodes.steps() {
@@ -152,9 +154,12 @@ fn availability(
     let members = BTreeSet::from_iter(record.samples.iter().map(|sample| &sample.node));
     let has_no_data = |node: &&String| guarantees.replicas.is_some() && !replicas.contains(node);
     let without_data = Vec::from_iter(members.into_iter().filter(has_no_data).cloned());
-    let (nodes, without_data) =
-        if scenario.kinds().is_empty() { (replicas, without_data) } else { (&record.nodes[..], Vec::new()) };
-    fault::availability(nodes, &without_data, scenario.tolerance(), &faults, &record.samples, &first_served)
+    let (nodes, without_data) = if brief.tolerance.kinds.is_empty() {
+        (replicas, without_data)
+    } else {
+        (&record.nodes[..], Vec::new())
+    };
+    crate::fault::availability(nodes, &without_data, brief.tolerance, &faults, &record.samples, &first_served)
 }
 
 /// When a node has first acknowledged a write after `from`, or returned the value of one that began then.
@@ -173,16 +178,15 @@ pub(super) fn first_served_by(events: &[Event], node: &str, from: Nanos) -> Opti
 }
 
 /// Gives each fault window its recovery, and the evidence that follows from the history and the samples.
-fn measure(scenario: &Scenario, record: &mut RunRecord, availability: &Availability, writes: &Writes) {
+fn measure(brief: &Brief, record: &mut RunRecord, availability: &Availability, writes: &Writes) {
     for (window, observed) in record.windows.iter_mut().zip(&record.evidence_counts) {
         window.evidence.truncate(*observed);
     }
-    let guarantees = scenario.guarantees(&record.settings_in_force);
-    if record.is_external && partitions::needs_majority(&guarantees, record.nodes.len()) {
+    if record.is_external && partitions::needs_majority(&brief.guarantees, record.nodes.len()) {
         partitions::check(&mut record.windows, &record.plan, &record.nodes, &record.events);
     }
     // A pool at a node that is cut off gets no answers however well the cluster has recovered, and a full pool starts nothing.
-    let throughput = if scenario.workload.groups.is_empty() { &record.events[..] } else { &[] };
+    let throughput = if brief.load.groups.is_empty() { &record.events[..] } else { &[] };
     let shard_outages: Vec<_> = record.shard_waits.iter().map(|wait| wait.period).collect();
     recovery::measure(
         &mut record.windows,
@@ -195,7 +199,7 @@ fn measure(scenario: &Scenario, record: &mut RunRecord, availability: &Availabil
     );
     // Without terms, or with terms that do not work as in Raft, a killed leader may come back as the leader without a new term.
     let has_terms = |(check, _): &(String, String)| *check != CheckName::OneLeaderPerTerm;
-    if scenario.assumes(Assumption::TermPerLeader) && record.unsupported_checks.iter().all(has_terms) {
+    if brief.cluster.has_term_per_leader && record.unsupported_checks.iter().all(has_terms) {
         // The probes change leaders too.
         let probed = record.probes.last_round_from.unwrap_or(Nanos::MAX);
         let samples = &record.samples[..record.samples.partition_point(|sample| sample.time < probed)];
@@ -204,11 +208,11 @@ fn measure(scenario: &Scenario, record: &mut RunRecord, availability: &Availabil
 }
 
 /// Adds evidence that a killed node was the leader: in that case, a later term has to begin.
-pub(super) fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples: &[NodeSample]) {
+pub(super) fn leaders_replaced(windows: &mut [FaultWindow], plan: &[RecordedFault], samples: &[NodeSample]) {
     let leaders = Leaders::from_samples(samples);
     let begins: Vec<Nanos> = windows.iter().map(|window| window.injecting).collect();
     for (window, fault) in windows.iter_mut().zip(plan) {
-        if fault.target != Target::Leader || fault.kind.node_effects().process != Process::Ends {
+        if !fault.is_aimed_at_leader || fault.kind.effects.process != Process::Ends {
             continue;
         }
         let Some(injected) = window.injected else { continue };

@@ -5,15 +5,15 @@
 use record::format::{count, duration, grouped};
 use record::statistics::{BEYOND_MIN, QUANTILE_SCALE, percentile_rank, supported_rank};
 use record::{Check, CheckName, CheckStatus, LoadVerdict, Nanos};
-use scenario::testbed::stalled;
-use scenario::{LatencyLimit, Scenario};
 
 use super::RunRecord;
+use crate::brief::{Brief, LatencyLimit};
+use crate::facts::stalled;
 
 /// `None` if the scenario has no limits.
-pub(super) fn check(scenario: &Scenario, record: &RunRecord) -> Option<Check> {
-    let limits = scenario.checks.latency.as_ref()?.each();
-    let results: Vec<(CheckStatus, String)> = limits.map(|limit| judge(limit, record)).collect();
+pub(super) fn check(brief: &Brief, record: &RunRecord) -> Option<Check> {
+    let limits = brief.checks.latency.as_ref()?.iter();
+    let results: Vec<(CheckStatus, String)> = limits.map(|limit| judge(*limit, record)).collect();
     let status = [CheckStatus::Liveness, CheckStatus::Inconclusive]
         .into_iter()
         .find(|worst| results.iter().any(|(status, _)| status == worst))
@@ -79,18 +79,27 @@ fn doubt(record: &RunRecord, operations: u64) -> Option<String> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use scenario::testbed::Stall;
+    use notation::units::Span;
 
-    use super::super::tests::empty_record;
+    use super::super::tests::brief;
     use super::*;
+    use crate::facts::Stall;
 
     const MS: Nanos = 1_000_000;
 
     /// A load of ten seconds with so many operations of 1 ms, of 100 ms, and that failed.
-    fn judged(limits: &str, [fast, slow, failed]: [u64; 3], change: fn(&mut RunRecord)) -> Check {
-        let text = format!("name: a\nduration: 10s\nchecks: {{ latency: {{ {limits} }} }}");
-        let scenario = Scenario::parse("a.yaml", &text).unwrap();
-        let mut record = empty_record(&scenario);
+    fn judged(limits: &'static str, [fast, slow, failed]: [u64; 3], change: fn(&mut RunRecord)) -> Check {
+        let limit = |limit: &'static str| {
+            let (name, time) = limit.split_once(": ").unwrap();
+            let percent = name.strip_prefix('p').map_or(100.0, |percent| percent.parse::<f64>().unwrap());
+            LatencyLimit {
+                name,
+                millionths: (percent * 1e4).round() as u32,
+                time: time.parse::<Span>().unwrap().into(),
+            }
+        };
+        let (mut brief, mut record) = (brief(), RunRecord::default());
+        brief.checks.latency = Some(limits.split(", ").map(limit).collect());
         let period = &mut record.load;
         for (operations, time) in [(fast, MS), (slow, 100 * MS)] {
             (0..operations).for_each(|_| period.response_times.record(time));
@@ -98,7 +107,7 @@ mod tests {
         (period.load.counts.ok, period.load.counts.unknown) = (fast + slow, failed);
         period.ended = 10_000 * MS;
         change(&mut record);
-        check(&scenario, &record).unwrap()
+        check(&brief, &record).unwrap()
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! Turns the record of a run into its verdict.
 //!
-//! [`judge`] is a function of the scenario and the [`RunRecord`] alone: it has no clock, file or store. [`folder`] writes a record and
-//! reads it back.
+//! [`judge`] is a function of the [`Brief`] and the [`RunRecord`] alone: it has no clock, file or store.
 
 mod adapter;
 pub mod agreement;
@@ -12,9 +11,8 @@ mod copied;
 pub mod crash_states;
 mod deadlines;
 mod evidence;
-mod exploration;
 mod faults;
-pub mod folder;
+mod forms;
 mod latency;
 mod liveness;
 pub mod node_reads;
@@ -28,32 +26,23 @@ mod validity;
 mod wait;
 
 #[cfg(test)]
-mod history_tests;
-#[cfg(test)]
-mod lock_tests;
-#[cfg(test)]
-mod record_tests;
-#[cfg(test)]
-mod tests;
-#[cfg(test)]
-mod transaction_tests;
+pub(crate) mod tests;
 
 use std::time::Duration;
 
+use analysis::attempts::Attempts;
+use analysis::coverage;
 use analysis::history::{self, Guarded, corrupt_reads};
 use analysis::timeline::{CheckContext, Judged};
 use analysis::writes::Writes;
-use analysis::{Period, coverage};
 use checker::Options;
 use checker::history::History;
 use record::transaction::Isolation;
-use record::{Check, CheckName, CheckStatus, Halt, Outcome};
-use scenario::workloads::{KINDS, Rules};
-use scenario::{LostWrites, Scenario};
-use storefile::Adapter;
+use record::{Check, CheckName, CheckStatus, Halt, Nanos, Outcome};
 
 use self::evidence::limit_checks;
 use self::faults::with_timeline;
+use crate::brief::Brief;
 
 pub use self::adapter::ClientBreak;
 pub use self::answers::Answers;
@@ -61,14 +50,14 @@ pub use self::company::Company;
 pub use self::copied::Incomplete;
 pub use self::deadlines::{CONVERGE_TIMEOUT, Deadlines};
 pub use self::evidence::limit_history;
-pub use self::exploration::{Exploration, last_relevant, suspect};
-pub use self::faults::{fault_costs, replicas};
+pub use self::faults::{fault_costs, phases, replicas};
 pub use self::liveness::shards::ShardWait;
 pub use self::nodes::{have_converged, invariants};
 pub use self::observations::has_enough_observations;
 pub use self::periods::finding_periods;
 pub use self::reason::Judgement;
 pub use self::run_record::{LoadPeriod, RunRecord};
+pub use self::validity::has_judged_safety;
 pub use self::wait::{Round, Wait};
 
 /// What `chaos check` can ask of the checkers beside the scenario. A run uses the defaults.
@@ -82,32 +71,55 @@ pub struct CheckOptions {
 
 /// A record with its timeline.
 #[derive(Clone, Copy)]
-struct Run<'a> {
-    scenario: &'a Scenario,
-    record: &'a RunRecord,
-    writes: &'a Writes,
-    context: CheckContext<'a>,
+pub struct Run<'a> {
+    brief: &'a Brief,
+    workloads: &'a dyn Workloads,
+    pub record: &'a RunRecord,
+    pub writes: &'a Writes,
+    pub context: CheckContext<'a>,
 }
 
+/// The workloads beside the load, with their histories. Each brings its own checks; `()` is a run without any.
+pub trait Workloads {
+    /// Adds their checks. Transactions are held to `isolation`, if that is given.
+    fn judge(&self, _run: Run<'_>, _isolation: Option<Isolation>, _judged: &mut Judged) {}
+
+    /// Their kinds of requests that have a deadline.
+    fn requests(&self) -> Vec<Requests<'_>> {
+        Vec::new()
+    }
+}
+
+impl Workloads for () {}
+
+/// One kind of request: the words for an outage, the attempts, and their errors with their times.
+pub type Requests<'a> = (&'static str, Attempts, Vec<(Nanos, &'a str)>);
+
 /// Runs all checks. It also notes in each fault window what the fault has cost, which changes no later verdict of this record.
-pub fn judge(scenario: &Scenario, record: &mut RunRecord, options: &CheckOptions) -> Judgement {
-    with_timeline(scenario, record, |run| {
+pub fn judge(
+    brief: &Brief,
+    record: &mut RunRecord,
+    workloads: &dyn Workloads,
+    options: &CheckOptions,
+) -> Judgement {
+    with_timeline(brief, record, |run| {
+        let run = Run { workloads, ..run };
         let (Guarded { mut judged, notes, .. }, coverage) = history_checks(run, &options.history);
         match &run.record.incomplete {
             None => judged.extend(cluster_checks(run, &judged)),
             Some(_) => copied::doubt_without_timeline(run, &mut judged),
         }
-        workload_checks(run, options.isolation, &mut judged);
-        let level = scenario.demands.evidence();
+        workloads.judge(run, options.isolation, &mut judged);
+        let level = brief.demands.evidence();
         let mut judgement = if let Some(incomplete) = &run.record.incomplete {
-            incomplete.conclude(judged.checks, judged.anomalies, coverage, &scenario.demands)
+            incomplete.conclude(judged.checks, judged.anomalies, coverage, &brief.demands)
         } else {
             limit_checks(&mut judged.checks, &mut judged.anomalies, level);
             Judgement::new(judged.checks, judged.anomalies, coverage)
         };
-        judgement.explain_reads(scenario.workload.reads);
+        judgement.explain_reads(brief.load.asks_for_stale_reads);
         if run.record.incomplete.is_none() {
-            explain(scenario, run.record, &notes, &mut judgement);
+            explain(brief, run.record, &notes, &mut judgement);
         }
         judgement.name_evidence(level);
         judgement.lead_with_loss();
@@ -118,35 +130,16 @@ pub fn judge(scenario: &Scenario, record: &mut RunRecord, options: &CheckOptions
     })
 }
 
-/// Adds the checks of the workloads beside the load.
-fn workload_checks(run: Run<'_>, isolation: Option<Isolation>, judged: &mut Judged) {
-    let record = run.record;
-    let stalls = record.stalls.iter().map(|stall| (stall.from, stall.to));
-    let stalls = stalls.map(|(from, until)| Period { from, until });
-    let rules = Rules {
-        plan: &run.scenario.workloads_held_to(isolation),
-        context: run.context,
-        writes: run.writes,
-        pauses: &Vec::from_iter(stalls.chain(record.shard_waits.iter().map(|wait| wait.period))),
-        ended: (record.halt.is_none() && !record.interrupted).then_some(record.load.ended),
-        rollbacks: &[],
-        demand: None,
-    };
-    for kind in KINDS {
-        judged.extend(kind.judge(&record.histories, rules));
-    }
-}
-
 /// The checks of the nodes, the faults and the recoveries.
 fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
-    let Run { scenario, record, .. } = run;
-    let (mut checks, mut anomalies) = (observations::unobserved(scenario, record), Vec::new());
+    let Run { brief, record, .. } = run;
+    let (mut checks, mut anomalies) = (observations::unobserved(brief, record), Vec::new());
     checks.extend(nodes::invariant_checks(run));
     if let Some(comparison) = &record.comparison
-        && scenario.checks.converges.deadline().is_some()
+        && brief.checks.deadlines.converges.deadline().is_some()
         && !record.ended_for_missing_key
     {
-        let agreement = comparison.agreement(&record.convergence_deadline(scenario), &record.samples);
+        let agreement = comparison.agreement(&record.convergence_deadline(brief), &record.samples);
         checks.push(agreement.judge(run.context, &mut anomalies));
     }
     checks.extend(nodes::node_checks(run));
@@ -168,7 +161,7 @@ fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
     checks.extend(liveness::services::check(run));
     // An outage is the better reason, and makes operations slow too.
     if whole_load && !record.interrupted {
-        checks.extend(latency::check(scenario, record));
+        checks.extend(latency::check(brief, record));
     }
     adapter::revise(run, &of_history.checks, &mut checks);
     consequences::withdraw(run, of_history, &mut checks);
@@ -176,12 +169,12 @@ fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
 }
 
 /// Adds the errors of the run and its notes, after those on its history.
-fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement: &mut Judgement) {
+fn explain(brief: &Brief, record: &RunRecord, notes: &[String], judgement: &mut Judgement) {
     if let Some(deadlines) = &record.deadlines {
-        deadlines.explain(judgement, scenario, record);
+        deadlines.explain(judgement, brief, record);
     }
-    adapter::explain(&record.client_breaks, judgement);
-    adapter::explain_going_on(scenario, record, judgement);
+    adapter::explain(brief, &record.client_breaks, judgement);
+    adapter::explain_going_on(brief, record, judgement);
     let errors = &record.errors;
     judgement.report_errors(&errors.outage_errors, errors.explain_outage());
     judgement.report_errors(&errors.tool_errors, false);
@@ -195,41 +188,40 @@ fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement:
             }
         };
     }
-    if verdict.outcome == Outcome::Inconclusive && validity::has_judged_safety(record, &verdict.checks) {
+    if verdict.outcome == Outcome::Inconclusive && validity::has_judged_safety(brief, record, &verdict.checks)
+    {
         verdict.reason.insert_str(0, "no safety violation; deadlines not judged: ");
     }
-    let (_, mut further) = record.node_reads.judge(scenario, record);
+    let (_, mut further) = record.node_reads.judge(brief, record);
     further.extend(validity::unsent_load(record, &judgement.verdict.checks));
     let has_decided = judgement.verdict.reason.starts_with(CheckName::CrashStates.as_str());
     for line in record.crash_states.iter().flat_map(|states| states.statements(has_decided)) {
         judgement.state(&line);
     }
     further.extend(record.probes.skipped_nodes());
-    further.extend(record.other_deadlines(scenario));
-    further.extend(circumstances(scenario, record, judgement.verdict.outcome));
+    further.extend(record.other_deadlines(brief));
+    further.extend(circumstances(brief, record, judgement.verdict.outcome));
     for note in notes.iter().chain(&errors.notes).chain(&further) {
         judgement.state(&format!("note: {note}"));
     }
-    if !record.has_whole_load()
-        && record.final_reads_from.is_none()
-        && scenario.checks.lost_writes == LostWrites::None
-    {
+    if !record.has_whole_load() && record.final_reads_from.is_none() && brief.checks.lost_writes {
         judgement
             .state("note: the run stopped before the final reads; to count lost writes, add `--keep-going`");
     }
 }
 
 /// Notes on how the run was made, without which its outcome could be misread.
-fn circumstances(scenario: &Scenario, record: &RunRecord, outcome: Outcome) -> impl Iterator<Item = String> {
-    let fast_clock = scenario
-        .fast_clock()
+fn circumstances(brief: &Brief, record: &RunRecord, outcome: Outcome) -> impl Iterator<Item = String> {
+    let fast_clock = brief
+        .cluster
+        .fast_clock
         .map(|rate| format!("the clocks of all nodes ran {rate} times as fast as real time"));
     let company = (record.had_company && outcome == Outcome::Liveness).then(|| {
         "other clusters ran on this machine too, and may have slowed this one down; `chaos replay` repeats the run alone".to_owned()
     });
     let overdue = record.overdue_nodes.iter().map(|node| {
         let what = match record.exited_nodes.contains(node) {
-            _ if scenario.is_drill() => "stopped answering",
+            _ if brief.cluster.is_drill => "stopped answering",
             true => "exited",
             false => "missed its deadline",
         };
@@ -240,7 +232,7 @@ fn circumstances(scenario: &Scenario, record: &RunRecord, outcome: Outcome) -> i
 
 /// Checks of the history and the observations, and the [`coverage()`] of a pass. Only the answers of a built-in client are trusted.
 fn history_checks(run: Run<'_>, given: &Options) -> (Guarded, Option<String>) {
-    let Run { scenario, record, context, .. } = run;
+    let Run { brief, record, context, .. } = run;
     let mut history = match History::new(&record.events) {
         Ok(history) => history,
         Err(error) => {
@@ -250,22 +242,21 @@ fn history_checks(run: Run<'_>, given: &Options) -> (Guarded, Option<String>) {
         }
     };
     let final_reads_from = given.final_reads_from.or(record.final_reads_from);
-    let looks_for_losses =
-        scenario.checks.lost_writes == LostWrites::None || given.final_reads_from.is_some();
+    let looks_for_losses = brief.checks.lost_writes || given.final_reads_from.is_some();
     let options = Options {
-        linearizable: scenario.checks.linearizable,
-        index_order: scenario.wants_fresh_answers(),
+        linearizable: brief.checks.linearizable,
+        index_order: brief.checks.fresh_answers,
         final_reads_from: final_reads_from.filter(|_| looks_for_losses),
         ..given.clone()
     };
-    let left_out = limit_history(&mut history, &options, scenario.demands.evidence());
-    let mut guarded = match scenario.cluster.target.file().and_then(Adapter::of) {
-        Some(adapter) => history::judge_guarded(&history, &options, context, &adapter),
+    let left_out = limit_history(&mut history, &options, brief.demands.evidence());
+    let mut guarded = match &brief.cluster.adapter {
+        Some(adapter) => history::judge_guarded(&history, &options, context, adapter),
         None => history::judge(&history, &options, context).into(),
     };
     let (observations, answers, checks) = (&record.observations, &record.answers, &mut guarded.judged.checks);
     let observed =
-        Answers { observations, answers, final_reads_from }.check(scenario, &history, context, checks);
+        Answers { observations, answers, final_reads_from }.check(brief, &history, context, checks);
     checks.extend(left_out.into_iter().chain(observed));
     checks.push(integrity(run, Some(&history), guarded.foreign_values));
     (guarded, coverage(&history, final_reads_from))

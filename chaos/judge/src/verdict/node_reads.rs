@@ -5,15 +5,15 @@
 
 use std::time::Duration;
 
+use notation::units::Within;
 use record::format::count;
 use record::{Check, CheckName, CheckStatus};
-use scenario::Scenario;
-use scenario::syntax::Within;
 use serde::{Deserialize, Serialize};
 use storefile::guarantees::Allows;
 
 use super::wait::{Wait, not_awaited};
 use super::{CONVERGE_TIMEOUT, RunRecord};
+use crate::brief::Brief;
 
 /// What the single nodes have answered after the last write.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -26,7 +26,7 @@ pub struct NodeReads {
     /// The nodes that may have held damaged data at that time.
     pub damaged: Vec<String>,
     /// The time that the nodes get whatever the deadline: the comparison before the first round may have used that up.
-    #[serde(with = "scenario::syntax::nanos")]
+    #[serde(with = "record::nanos")]
     pub timeout_min: Duration,
     pub wait: Option<Wait<Vec<KeyResponses>>>,
     /// The nodes at which the final reads are incomplete.
@@ -66,44 +66,31 @@ pub enum Unread {
     Unanswered(u64),
 }
 
-impl From<engine::Unread> for Unread {
-    fn from(unread: engine::Unread) -> Unread {
-        match unread {
-            engine::Unread::NoReads => Unread::NoReads,
-            engine::Unread::Behind => Unread::Behind,
-            engine::Unread::Keys(keys) => Unread::Uncompared(keys),
-        }
-    }
-}
-
 impl RunRecord {
     /// Whether all nodes have to reach the same state.
-    pub fn must_agree(&self, scenario: &Scenario) -> bool {
-        scenario.checks.converges != Within::Off
-            && !scenario.guarantees(&self.settings_in_force).allows(Allows::Divergence)
+    pub fn must_agree(&self, brief: &Brief) -> bool {
+        brief.checks.deadlines.converges != Within::Off && !brief.guarantees.allows(Allows::Divergence)
     }
 
     /// Whether the reads at single nodes have shown nothing amiss.
-    pub fn were_nodes_read(&self, scenario: &Scenario) -> bool {
-        self.node_reads.judge(scenario, self).0.is_none()
+    pub fn were_nodes_read(&self, brief: &Brief) -> bool {
+        self.node_reads.judge(brief, self).0.is_none()
     }
 
     /// The deadline for the nodes, if a check sets one.
-    fn node_limit(&self, scenario: &Scenario) -> Option<Duration> {
-        self.convergence_limit(scenario)
-            .filter(|_| self.must_agree(scenario))
-            .or(self.recovery_limit(scenario))
+    fn node_limit(&self, brief: &Brief) -> Option<Duration> {
+        self.convergence_limit(brief).filter(|_| self.must_agree(brief)).or(self.recovery_limit(brief))
     }
 }
 
 impl NodeReads {
     /// How long the nodes are waited for.
-    pub fn timeout(&self, scenario: &Scenario, record: &RunRecord) -> Duration {
+    pub fn timeout(&self, brief: &Brief, record: &RunRecord) -> Duration {
         // An overdue node has had the deadline of the run, but not one that is given afterwards.
-        if !record.overdue_nodes.is_empty() && record.with_own_deadlines(scenario).is_none() {
+        if !record.overdue_nodes.is_empty() && record.with_own_deadlines(brief).is_none() {
             return self.timeout_min;
         }
-        record.node_limit(scenario).unwrap_or(CONVERGE_TIMEOUT).max(self.timeout_min)
+        record.node_limit(brief).unwrap_or(CONVERGE_TIMEOUT).max(self.timeout_min)
     }
 
     /// Whether these responses end the wait.
@@ -112,8 +99,8 @@ impl NodeReads {
     }
 
     /// The check `serves_again` unless the nodes pass it, and a note for each further node whose data the verdict does not cover.
-    pub(super) fn judge(&self, scenario: &Scenario, record: &RunRecord) -> (Option<Check>, Vec<String>) {
-        let (mut check, mut notes) = (self.late_nodes(scenario, record), Vec::new());
+    pub(super) fn judge(&self, brief: &Brief, record: &RunRecord) -> (Option<Check>, Vec<String>) {
+        let (mut check, mut notes) = (self.late_nodes(brief, record), Vec::new());
         let silent = self.unread.iter().filter(|(_, why)| *why == Unread::NoReads).count();
         let were_silent_before = silent + self.serving <= self.nodes;
         for (node, unread) in &self.unread {
@@ -137,12 +124,12 @@ impl NodeReads {
         (check, notes)
     }
 
-    fn late_nodes(&self, scenario: &Scenario, record: &RunRecord) -> Option<Check> {
-        let (wait, timeout) = (self.wait.as_ref()?, self.timeout(scenario, record));
+    fn late_nodes(&self, brief: &Brief, record: &RunRecord) -> Option<Check> {
+        let (wait, timeout) = (self.wait.as_ref()?, self.timeout(brief, record));
         let round = wait.deciding(timeout);
-        let (status, what) = self.finding(&round.seen, record.must_agree(scenario))?;
+        let (status, what) = self.finding(&round.seen, record.must_agree(brief))?;
         let what = format!("{:?} after the load, {what}", Duration::from_secs(round.ended.as_secs()));
-        let (status, detail) = match record.node_limit(scenario) {
+        let (status, detail) = match record.node_limit(brief) {
             None => (CheckStatus::Inconclusive, what),
             Some(limit) if round.began < timeout => {
                 (CheckStatus::Inconclusive, format!("{what}; but {}", not_awaited(limit)))

@@ -7,11 +7,10 @@ use analysis::history::is_violation;
 use analysis::timeline::Timeline;
 use checker::{self, Invariants};
 use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
-use scenario::Scenario;
-use scenario::store::Assumption;
-use scenario::testbed::{Cause, RunErrors, Stall, stalled};
 
 use super::{Run, reason, validity};
+use crate::brief::Brief;
+use crate::facts::{Cause, RunErrors, Stall, stalled};
 
 /// Checks the invariants of Raft. A node that may lose unsynced data may break them across such a loss, but at no other time.
 pub(super) fn invariant_checks(run: Run<'_>) -> Vec<Check> {
@@ -61,17 +60,17 @@ fn binding_samples<'a>(timeline: &Timeline<'a>) -> Cow<'a, [NodeSample]> {
 
 /// Checks of convergence and of node crashes.
 pub(super) fn node_checks(run: Run<'_>) -> Vec<Check> {
-    let (scenario, record, timeline) = (run.scenario, run.record, run.context.timeline);
+    let (brief, record, timeline) = (run.brief, run.record, run.context.timeline);
     let mut checks = Vec::new();
     let settled = record
         .final_reads_from
         .filter(|_| record.halt.is_none() && record.comparison.is_none())
-        .filter(|_| scenario.assumes(Assumption::ExactSamples));
+        .filter(|_| brief.cluster.has_exact_samples);
     let replicas = record.awaited(timeline.damage.sound(timeline.replicas));
     if settled.is_some() && replicas.len() < timeline.replicas.len().min(2) {
         let why = "fewer than two nodes serve data that was not damaged";
         checks.push(CheckName::Converges.check(CheckStatus::Skipped, why.to_owned()));
-    } else if let (Some(within), Some(from)) = (record.convergence_limit(scenario), settled) {
+    } else if let (Some(within), Some(from)) = (record.convergence_limit(brief), settled) {
         let converges = convergence_check(record.is_external);
         // The nodes need not get back to an index that they were allowed to lose.
         let last_loss = timeline.unsynced_losses.iter().map(|(at, _)| *at).max();
@@ -84,7 +83,7 @@ pub(super) fn node_checks(run: Run<'_>) -> Vec<Check> {
         checks.push(converges(&samples, &replicas, from, within.as_nanos() as Nanos));
     }
     checks.push(crash_check(&record.errors, &record.stalls));
-    checks.extend(validity::damage_noticed(scenario, record));
+    checks.extend(validity::damage_noticed(brief, record));
     checks
 }
 
@@ -183,18 +182,18 @@ pub fn have_converged(
 }
 
 /// The Raft invariants to check, during the run and after it.
-pub fn invariants(scenario: &Scenario, unsupported_checks: &[(String, String)]) -> Invariants {
-    let nodes = scenario.cluster.nodes.value as usize;
+pub fn invariants(brief: &Brief, unsupported_checks: &[(String, String)]) -> Invariants {
+    let nodes = brief.cluster.nodes as usize;
     // The checker takes only constant reasons, so `judge_samples` adds them.
     let names =
         unsupported_checks.iter().filter_map(|(check, _)| Some((CheckName::parse(check)?.as_str(), "")));
-    Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(&Vec::from_iter(names))
+    Invariants::of_cluster(nodes, brief.checks.one_leader_per_term).without(&Vec::from_iter(names))
 }
 
 /// The result of each invariant for these samples of a run.
 pub(super) fn judge_samples(run: Run<'_>, samples: &[NodeSample]) -> Vec<Check> {
     let unsupported = &run.record.unsupported_checks;
-    let mut checks = invariants(run.scenario, unsupported).judge(samples);
+    let mut checks = invariants(run.brief, unsupported).judge(samples);
     for check in &mut checks {
         if let Some((_, why)) = unsupported.iter().find(|(name, _)| *name == check.name) {
             check.detail.clone_from(why);

@@ -3,32 +3,32 @@
 use std::collections::BTreeSet;
 
 use record::{Check, CheckName, CheckStatus, Observation};
-use scenario::Scenario;
 
 use super::RunRecord;
+use crate::brief::Brief;
 
 /// With fewer answered scans, the check is inconclusive.
 const SCANS_MIN: usize = 10;
 
 /// Whether no check would be inconclusive for lack of these observations.
-pub fn has_enough_observations(scenario: &Scenario, observations: &[Observation]) -> bool {
+pub fn has_enough_observations(brief: &Brief, observations: &[Observation]) -> bool {
     // The checker says so itself if `exactly_once` has no two responses to compare.
     let mut writes = BTreeSet::new();
     let has_retry = observations.iter().any(|observation| {
         matches!(observation, Observation::Stamped(answer) if !writes.insert((answer.session, answer.sequence)))
     });
-    (has_retry || writes.is_empty()) && shortfalls(scenario, observations).is_empty()
+    (has_retry || writes.is_empty()) && shortfalls(brief, observations).is_empty()
 }
 
 /// Inconclusive checks for watches, scans and sessions that got no responses, or too few.
-pub(super) fn unobserved(scenario: &Scenario, record: &RunRecord) -> Vec<Check> {
+pub(super) fn unobserved(brief: &Brief, record: &RunRecord) -> Vec<Check> {
     if record.halt.is_some() || record.interrupted {
         return Vec::new();
     }
-    shortfalls(scenario, &record.observations)
+    shortfalls(brief, &record.observations)
 }
 
-fn shortfalls(scenario: &Scenario, observations: &[Observation]) -> Vec<Check> {
+fn shortfalls(brief: &Brief, observations: &[Observation]) -> Vec<Check> {
     let (mut watches, mut sessions, mut scans) = (BTreeSet::new(), BTreeSet::new(), 0);
     for observation in observations {
         match observation {
@@ -38,17 +38,17 @@ fn shortfalls(scenario: &Scenario, observations: &[Observation]) -> Vec<Check> {
             Observation::Stamped(answer) => drop(sessions.insert(answer.key.as_str())),
         }
     }
-    let workload = &scenario.workload;
-    let scans_expected = match workload.scans.value {
+    let load = &brief.load;
+    let scans_expected = match load.scans {
         0 => 0,
         _ => SCANS_MIN,
     };
     let expectations = [
-        (CheckName::Watches, workload.watches.value as usize, watches.len(), "watches received events"),
+        (CheckName::Watches, load.watches as usize, watches.len(), "watches received events"),
         (CheckName::Scans, scans_expected, scans, "required scans were answered"),
         (
             CheckName::ExactlyOnce,
-            workload.sessions.value as usize,
+            load.sessions as usize,
             sessions.len(),
             "sessions had an acknowledged write",
         ),
@@ -66,18 +66,18 @@ mod tests {
     use record::{StampReply, StampedAnswer};
 
     use super::*;
-    use crate::verdict::tests::scans;
+    use crate::brief::Load;
+    use crate::verdict::tests::{brief, scans};
 
-    fn scenario(workload: &str) -> Scenario {
-        let text = format!("name: test\nduration: 30s\nworkload: {{ {workload} }}");
-        Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    fn asking(watches: u32, scans: u32, sessions: u32) -> Brief {
+        Brief { load: Load { watches, scans, sessions, ..Load::default() }, ..brief() }
     }
 
     #[test]
     fn checks_without_observations_are_inconclusive() {
         let names = |observations, interrupted| {
             let record = RunRecord { observations, interrupted, ..RunRecord::default() };
-            let checks = unobserved(&scenario("watches: 2, scans: 1, sessions: 1"), &record);
+            let checks = unobserved(&asking(2, 1, 1), &record);
             assert!(checks.iter().all(|check| check.status == CheckStatus::Inconclusive));
             Vec::from_iter(checks.into_iter().map(|check| check.name))
         };
@@ -100,10 +100,10 @@ mod tests {
                     reply: StampReply::Done(sequence),
                 })
             }));
-            has_enough_observations(&scenario("watches: 0, scans: 1, sessions: 1"), &observations)
+            has_enough_observations(&asking(0, 1, 1), &observations)
         };
         assert!(suffices(SCANS_MIN, [1, 1]));
         assert!(!suffices(SCANS_MIN, [1, 2]) && !suffices(SCANS_MIN - 1, [1, 1]));
-        assert!(has_enough_observations(&scenario("watches: 0, scans: 0, sessions: 0"), &[]));
+        assert!(has_enough_observations(&asking(0, 0, 0), &[]));
     }
 }

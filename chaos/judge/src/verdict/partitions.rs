@@ -5,12 +5,12 @@
 
 use std::collections::HashSet;
 
+use record::evidence_of;
 use record::format::count;
 use record::{Event, EventKind, FaultWindow, Function, Nanos};
-use scenario::fault::PlannedFault;
-use scenario::syntax::Shape;
-use scenario::testbed::{Route, evidence_of};
 use storefile::guarantees::{Allows, Guarantees};
+
+use crate::fault::{Cut, RecordedFault};
 
 /// Whether a store acknowledges a write only with a majority of so many nodes.
 pub(super) fn needs_majority(guarantees: &Guarantees, nodes: usize) -> bool {
@@ -22,11 +22,9 @@ pub(super) fn needs_majority(guarantees: &Guarantees, nodes: usize) -> bool {
 
 /// Adds contrary evidence to each partition during which the smaller side has acknowledged writes. `plan` has the fault of each window, and
 /// the events are in the order of time.
-pub(super) fn check(windows: &mut [FaultWindow], plan: &[PlannedFault], nodes: &[String], events: &[Event]) {
+pub(super) fn check(windows: &mut [FaultWindow], plan: &[RecordedFault], nodes: &[String], events: &[Event]) {
     for (window, fault) in windows.iter_mut().zip(plan) {
-        let route = fault.kind.on_links().map(|links| links.route);
-        let (Some(Route::Cut(Shape::Isolate | Shape::Split)), Some(from), Some(until)) =
-            (route, window.injected, window.healing)
+        let (Some(Cut::Apart), Some(from), Some(until)) = (fault.kind.cut, window.injected, window.healing)
         else {
             continue;
         };
@@ -68,55 +66,40 @@ fn acknowledged_by(node: &str, events: &[Event], from: Nanos, until: Nanos) -> u
 
 #[cfg(test)]
 mod tests {
-    use record::{Recovery, Value};
-    use scenario::Scenario;
+    use record::Value;
 
     use super::*;
+    use crate::fault::Conduct;
+    use crate::verdict::tests::window;
 
     /// The doubt about a partition from 10 to 20, if a node acknowledges a write that lasts for this period.
-    fn doubt(
-        partition: &str,
-        targets: &[&str],
-        node: &str,
-        invoked: Nanos,
-        answered: Nanos,
-    ) -> Option<String> {
-        let text = format!(
-            "name: cut\nduration: 20s\nfaults: [{{ partition: {{ {partition}, at: 5s, for: 1s }} }}]\n"
-        );
-        let scenario = Scenario::parse("cut.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-        let mut windows = [FaultWindow {
-            kind: "partition".to_owned(),
-            label: "partition".to_owned(),
-            targets: targets.iter().map(ToString::to_string).collect(),
-            injecting: 9,
-            injected: Some(10),
-            healing: Some(20),
-            healed: Some(21),
-            lacks_heal: false,
-            evidence: vec![evidence_of(true, "540 bytes dropped".to_owned())],
-            recovery: Recovery::default(),
+    fn doubt(cut: Cut, targets: &[&str], node: &str, invoked: Nanos, answered: Nanos) -> Option<String> {
+        let plan = [RecordedFault {
+            kind: Conduct { cut: Some(cut), ..Conduct::default() },
+            ..RecordedFault::default()
         }];
+        let evidence = vec![evidence_of(true, "540 bytes dropped".to_owned())];
+        let mut windows =
+            [FaultWindow { injecting: 9, healed: Some(21), evidence, ..window(targets, 10, 20) }];
         let event = |kind, time| Event {
             node: Some(node.to_owned()),
             ..Event::bare(0, kind, Function::Write, "k".to_owned(), Value::Absent, time)
         };
         let events = [event(EventKind::Invoke, invoked), event(EventKind::Ok, answered)];
-        check(&mut windows, &scenario.expand(), &["n1", "n2", "n3"].map(str::to_owned), &events);
+        check(&mut windows, &plan, &["n1", "n2", "n3"].map(str::to_owned), &events);
         windows[0].doubt().map(str::to_owned)
     }
 
     #[test]
     fn a_partition_through_which_writes_are_acknowledged_has_not_taken_effect() {
-        let isolated =
-            |node, (invoked, answered)| doubt("shape: isolate, target: n2", &["n2"], node, invoked, answered);
+        let isolated = |node, (invoked, answered)| doubt(Cut::Apart, &["n2"], node, invoked, answered);
         let found = isolated("n2", (11, 19)).unwrap_or_default();
         assert!(found.starts_with("n2 acknowledged 1 write while"), "{found}");
         for (node, period) in [("n1", (11, 19)), ("n2", (9, 11)), ("n2", (19, 21))] {
             assert_eq!(isolated(node, period), None, "{node} {period:?}");
         }
-        let split = |node| doubt("shape: split, target: majority", &["n1", "n2"], node, 11, 19);
+        let split = |node| doubt(Cut::Apart, &["n1", "n2"], node, 11, 19);
         assert!(split("n3").is_some() && split("n2").is_none());
-        assert_eq!(doubt("shape: clients-only, target: n2", &["n2"], "n2", 11, 19), None);
+        assert_eq!(doubt(Cut::Other, &["n2"], "n2", 11, 19), None);
     }
 }

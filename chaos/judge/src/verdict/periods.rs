@@ -6,16 +6,21 @@ use analysis::cost::LOSS_GAP_MAX;
 use checker::history::History;
 use record::periods::{FindingPeriods, PeriodKind};
 use record::{AnomalyKind, CheckName, CheckStatus, Event};
-use scenario::Scenario;
 
-use super::{Judgement, RunRecord, liveness, with_timeline};
+use super::{Judgement, Run, RunRecord, Workloads, liveness, with_timeline};
+use crate::brief::Brief;
 
 /// The periods of the checks that have failed.
-pub fn finding_periods(scenario: &Scenario, record: &mut RunRecord, judgement: &Judgement) -> FindingPeriods {
+pub fn finding_periods(
+    brief: &Brief,
+    record: &mut RunRecord,
+    workloads: &dyn Workloads,
+    judgement: &Judgement,
+) -> FindingPeriods {
     let mut periods = FindingPeriods::default();
     let (checks, is_whole) = (&judgement.verdict.checks, record.incomplete.is_none());
     let overdue = if is_whole && checks.iter().any(|check| check.status == CheckStatus::Liveness) {
-        with_timeline(scenario, record, liveness::overdue_periods)
+        with_timeline(brief, record, |run| liveness::overdue_periods(Run { workloads, ..run }))
     } else {
         BTreeMap::new()
     };

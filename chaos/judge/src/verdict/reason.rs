@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use analysis::history::undecided_loss;
 use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EvidenceLevel, Outcome, Verdict};
-use scenario::Reads;
 
 /// A verdict, and the anomalies behind it.
 #[derive(Debug)]
@@ -109,14 +108,14 @@ impl Judgement {
     }
 
     /// Notes that the store is not at fault if only stale reads can have been found, and the scenario asked for serializable reads.
-    pub(crate) fn explain_reads(&mut self, reads: Reads) {
+    pub(crate) fn explain_reads(&mut self, are_asked_for: bool) {
         let mut violated = self.verdict.checks.iter().filter(|check| check.status == CheckStatus::Violation);
         let see_stale_reads = [CheckName::Linearizable, CheckName::IndexOrder, CheckName::Online];
         let are_stale_reads = violated.all(|check| see_stale_reads.iter().any(|name| check.name == *name));
         let is_stale = |first: &&mut Anomaly| first.kind == AnomalyKind::StaleReads && !first.allowed;
         if let Some(first) = self.anomalies.first_mut().filter(is_stale)
             && first.demand.is_none()
-            && reads == Reads::Serializable
+            && are_asked_for
             && are_stale_reads
         {
             first.guarantee = None;
@@ -142,7 +141,7 @@ impl Judgement {
     }
 
     /// Makes the outcome an error. The task that has panicked may have been a proxy, a client or the recorder, so no finding is certain.
-    pub(super) fn report_panic(&mut self, panic: &scenario::panics::Panic) {
+    pub(super) fn report_panic(&mut self, panic: &crate::facts::Panic) {
         let verdict = &mut self.verdict;
         verdict.reason = if verdict.outcome < Outcome::Error {
             panic.to_string()

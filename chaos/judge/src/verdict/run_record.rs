@@ -3,28 +3,22 @@
 use std::time::Duration;
 
 use analysis::Period;
-use engine::groups::Shape;
 use record::answers::Answer;
 use record::effects::FaultEffect;
 use record::hlog::IntervalLog;
 use record::percentiles::Latencies;
 use record::requests::Request;
 use record::{Event, FaultWindow, Halt, Load, Messages, Nanos, NodeSample, Observation};
-use scenario::Scenario;
-use scenario::fault::episode::Series;
-use scenario::fault::{FaultRunner, PlannedFault};
-use scenario::panics::Panic;
-use scenario::store::Settings;
-use scenario::testbed::{Deviation, RunErrors, Stall};
-use scenario::workloads::Histories;
 use serde::{Deserialize, Serialize};
+use storefile::Settings;
 
 use super::agreement::Comparison;
 use super::copied::Incomplete;
-use super::deadlines::WrittenDeadlines;
-use super::folder::forms;
 use super::node_reads::NodeReads;
-use super::{ClientBreak, Deadlines, ShardWait};
+use super::{ClientBreak, Deadlines, ShardWait, forms};
+use crate::brief::{Brief, WrittenDeadlines};
+use crate::facts::{Deviation, Panic, RunErrors, Stall};
+use crate::fault::RecordedFault;
 
 /// The load of a run, with its period.
 #[derive(Default, Serialize, Deserialize)]
@@ -53,16 +47,12 @@ pub struct RunRecord {
     pub observations: Vec<Observation>,
     #[serde(skip)]
     pub answers: Vec<Answer>,
-    #[serde(skip)]
-    pub histories: Histories,
-    /// Whether these and the answers are in the run folder.
-    #[serde(skip)]
-    pub has_written_histories: bool,
     pub load: LoadPeriod,
     #[serde(skip)]
     pub windows: Vec<FaultWindow>,
     /// The planned fault of each window. Shorter than the plan of the scenario if the run ended early.
-    pub plan: Vec<PlannedFault>,
+    #[serde(skip_deserializing)]
+    pub plan: Vec<RecordedFault>,
     /// How faults have deviated from their kinds, each with the index of its window.
     pub deviations: Vec<(usize, Deviation)>,
     /// How much of the evidence of each window is from the testbed. The judge derives the rest from the samples and the history.
@@ -72,7 +62,6 @@ pub struct RunRecord {
     #[serde(skip)]
     pub samples: Vec<NodeSample>,
     /// The leadership transfers, snapshots and membership changes that were repeated until they were done or given up.
-    #[serde(with = "forms::requests")]
     pub requests: Vec<Request>,
     /// Start of the final reads; absent if the run was interrupted before.
     #[serde(skip)]
@@ -82,14 +71,8 @@ pub struct RunRecord {
     pub final_write_acknowledged: Option<bool>,
     pub node_reads: NodeReads,
     /// What the nodes have shown when the suite asked them.
-    pub probes: scenario::probes::ProbeReport,
+    pub probes: crate::facts::ProbeReport,
     pub errors: RunErrors,
-    /// What the tracers have seen since the start of the load.
-    #[serde(skip)]
-    pub file_operations: Vec<tracer::SeenOperation>,
-    /// The crash points at which steps have cut the power at first sight.
-    #[serde(skip)]
-    pub crash_points: Vec<tracer::CrashPoint>,
     /// Set if the nodes were started on crash states after the final checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_states: Option<super::crash_states::TriedStates>,
@@ -145,42 +128,15 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// The periods in which episodes gave the load such a shape.
-    pub(super) fn load_changes(&self, scenario: &Scenario, is_meant: impl Fn(&Shape) -> bool) -> Vec<Period> {
+    /// The periods in which episodes gave the load fewer writes.
+    pub(super) fn idle_periods(&self, brief: &Brief) -> Vec<Period> {
         let changes = self.episodes.runs.iter().filter_map(|run| {
-            let (change, load) = run.load.as_ref().zip(scenario.episodes.get(run.index)?.load)?;
-            is_meant(&load.shape())
+            let (change, episode) = run.load.as_ref().zip(brief.episodes.get(run.index))?;
+            episode
+                .lessens_writes
                 .then(|| Period { from: change.from, until: change.until.unwrap_or(Nanos::MAX) })
         });
         changes.collect()
-    }
-
-    /// The record of a load and of its faults. The engine adds what it has observed.
-    pub fn after_load(load: LoadPeriod, faults: FaultRunner) -> RunRecord {
-        let mut injector = faults.injector;
-        let unreported_damage = injector.take_unreported_damage();
-        let mut deviations = injector.take_deviations();
-        let (numbers, windows): (Vec<usize>, Vec<FaultWindow>) = injector.into_windows().into_iter().unzip();
-        let plan = numbers.iter().map(|number| faults.faults[*number].clone()).collect();
-        let mut episodes = faults.episodes.map(Series::into_record).unwrap_or_default();
-        // A listed fault that was never due has no window.
-        let in_runs = episodes.runs.iter_mut().flat_map(|run| &mut run.steps);
-        for step in episodes.background.iter_mut().chain(in_runs) {
-            step.fault = numbers.partition_point(|number| *number < step.fault);
-        }
-        for (fault, _) in &mut deviations {
-            *fault = numbers.partition_point(|number| *number < *fault);
-        }
-        RunRecord {
-            load,
-            evidence_counts: windows.iter().map(|window| window.evidence.len()).collect(),
-            windows,
-            plan,
-            deviations,
-            episodes,
-            unreported_damage,
-            ..RunRecord::default()
-        }
     }
 
     /// Whether the write after the final reads was acknowledged, if there was one that counts.
@@ -192,7 +148,7 @@ impl RunRecord {
     pub fn has_crash(&self) -> bool {
         let failed_state = self.crash_states.as_ref().and_then(|states| states.worst());
         failed_state.is_some_and(|state| state.is_repeated)
-            || self.errors.crashes().any(|crash| crash.kind != scenario::testbed::FailureKind::OutOfMemory)
+            || self.errors.crashes().any(|crash| crash.kind != crate::facts::FailureKind::OutOfMemory)
     }
 
     /// The wait after an episode that has run out, or was left with only crashed nodes. No episode has followed it.
@@ -202,8 +158,7 @@ impl RunRecord {
 
     /// Whether somebody has added faults to those of the scenario, through `--proxy-api`. A drill is about the faults that are made by hand.
     pub(super) fn was_tampered_with(&self) -> bool {
-        let by_hand = scenario::fault::Fault::by_hand();
-        !self.is_external && self.plan.iter().any(|fault| fault.kind == by_hand)
+        !self.is_external && self.plan.iter().any(|fault| fault.is_by_hand)
     }
 
     /// These nodes without the overdue ones.
@@ -218,14 +173,13 @@ impl RunRecord {
     }
 
     /// What each fault did.
-    pub(super) fn effects(&self, scenario: &Scenario) -> Vec<FaultEffect> {
+    pub fn effects(&self, brief: &Brief) -> Vec<FaultEffect> {
         /// The key of an operation, and the framing of a protocol.
         const OVERHEAD_BYTES: u64 = 128;
         if let Some(incomplete) = &self.incomplete {
             return incomplete.effects.clone();
         }
-        let bytes =
-            self.load.load.counts.total() * (u64::from(scenario.workload.value_size.value) + OVERHEAD_BYTES);
+        let bytes = self.load.load.counts.total() * (u64::from(brief.load.value_size) + OVERHEAD_BYTES);
         let seconds = Duration::from_nanos(self.load.ended.saturating_sub(self.load.started)).as_secs();
         let faults = self.windows.iter().zip(&self.plan);
         faults

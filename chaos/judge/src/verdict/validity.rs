@@ -2,13 +2,14 @@
 
 use analysis::seconds;
 use analysis::writes::Writes;
+use notation::units::Span;
 use record::format::count_all;
 use record::{Check, CheckName, CheckStatus, LoadVerdict, Nanos, Phase};
-use scenario::fault::Data;
-use scenario::testbed::{Deviation, unreported_damage};
-use scenario::{Checks, Scenario, Span, workloads};
 
 use super::{Run, RunRecord};
+use crate::brief::Brief;
+use crate::facts::{Deviation, unreported_damage};
+use crate::fault::Data;
 
 /// Minimum number of acknowledged writes that shows that the cluster served before and after the faults.
 pub(super) const PHASE_WRITES_MIN: usize = 10;
@@ -25,14 +26,14 @@ const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
 
 /// The checks of a run whose load has run to its end.
 pub(super) fn checks(run: Run<'_>) -> impl Iterator<Item = Check> {
-    let Run { scenario, record, .. } = run;
-    let has_faults = !(record.windows.is_empty() && scenario.episodes.is_empty());
-    let effective = has_faults.then(|| faults_effective(scenario, record));
-    effective.into_iter().chain([traffic(scenario, record, run.writes)])
+    let Run { brief, record, .. } = run;
+    let has_faults = !(record.windows.is_empty() && brief.episodes.is_empty());
+    let effective = has_faults.then(|| faults_effective(brief, record));
+    effective.into_iter().chain([traffic(brief, record, run.writes)])
 }
 
 /// Whether the history was checked to its end without a violation, and all that is undecided is whether the store was in time.
-pub(super) fn has_judged_safety(record: &RunRecord, checks: &[Check]) -> bool {
+pub fn has_judged_safety(brief: &Brief, record: &RunRecord, checks: &[Check]) -> bool {
     use CheckName::{
         CatchesUp, ElectionsEnd, FaultsEffective, Latency, NodesServe, RecoversWithin, RequestsFinish,
         ServesClients,
@@ -45,7 +46,7 @@ pub(super) fn has_judged_safety(record: &RunRecord, checks: &[Check]) -> bool {
         Some(FaultsEffective) => {
             record.missed_wait().is_some() && record.windows.iter().any(|window| window.doubt().is_none())
         }
-        name => name.and_then(workloads::failure) == Some(CheckStatus::Liveness),
+        name => name.is_some_and(|name| brief.checks.of_workloads.contains(&(name, CheckStatus::Liveness))),
     };
     let is_open = |check: &Check| match check.status {
         CheckStatus::Violation => true,
@@ -66,8 +67,8 @@ pub(super) fn not_undone(record: &RunRecord) -> Option<String> {
 }
 
 /// Whether every fault took effect, or the share that the scenario requires.
-pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check {
-    if let Some(why) = untested_episodes(scenario, record) {
+pub(super) fn faults_effective(brief: &Brief, record: &RunRecord) -> Check {
+    if let Some(why) = untested_episodes(brief, record) {
         return CheckName::FaultsEffective.check(CheckStatus::Inconclusive, why);
     }
     let windows = &record.windows;
@@ -93,7 +94,7 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
         return CheckName::FaultsEffective
             .check(CheckStatus::Inconclusive, format!("{}: {doubt}", window.label));
     }
-    let (status, detail) = match scenario.checks.effective_faults {
+    let (status, detail) = match brief.checks.effective_faults {
         _ if ineffective.is_empty() => {
             let healed = match not_undone(record) {
                 Some(faults) => format!("; the run had no heal for {faults}"),
@@ -111,7 +112,7 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
         }
         _ => (CheckStatus::Inconclusive, join_reasons(ineffective)),
     };
-    let planned: usize = scenario.episodes.iter().map(|episode| episode.repetitions() as usize).sum();
+    let planned: usize = brief.episodes.iter().map(|episode| episode.repetitions as usize).sum();
     let episodes = match record.episodes.runs.len() {
         0 => String::new(),
         ran if ran < planned => format!("; {ran} of {planned} episodes fitted into `duration`"),
@@ -121,9 +122,9 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
 }
 
 /// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
-pub(super) fn damage_noticed(scenario: &Scenario, record: &RunRecord) -> Option<Check> {
+pub(super) fn damage_noticed(brief: &Brief, record: &RunRecord) -> Option<Check> {
     let unreported = Vec::from_iter(record.unreported_damage.iter().map(|node| unreported_damage(node)));
-    let (status, detail) = if !scenario.cluster.target.injects_own_faults() {
+    let (status, detail) = if !brief.cluster.reports_damage {
         (CheckStatus::Skipped, "only the reference store reports damage in a known way".to_owned())
     } else if unreported.is_empty() {
         (CheckStatus::Pass, "every node that read corrupted data reported it".to_owned())
@@ -131,12 +132,12 @@ pub(super) fn damage_noticed(scenario: &Scenario, record: &RunRecord) -> Option<
         (CheckStatus::Violation, unreported.join("; "))
     };
     let mut faults = record.plan.iter();
-    let has_damage = faults.any(|fault| fault.kind.node_effects().data == Data::Damaged);
+    let has_damage = faults.any(|fault| fault.kind.effects.data == Data::Damaged);
     has_damage.then(|| CheckName::DamageNoticed.check(status, detail))
 }
 
 /// Why the episodes of a scenario have not tested what they should.
-fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> {
+fn untested_episodes(brief: &Brief, record: &RunRecord) -> Option<String> {
     if let Some(wait) = record.missed_wait() {
         let who = match &wait.not_serving[..] {
             [] => "the cluster".to_owned(),
@@ -145,20 +146,20 @@ fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> 
         let (from, length) = (seconds(wait.from), seconds(wait.until - wait.from));
         return Some(format!("{who} did not serve for {length} from {from} on, so no further episode began"));
     }
-    let is_idle = !scenario.episodes.is_empty() && record.episodes.runs.is_empty() && !record.interrupted;
+    let is_idle = !brief.episodes.is_empty() && record.episodes.runs.is_empty() && !record.interrupted;
     is_idle.then(|| {
-        let failover_time = Span(scenario.failover_time_or_nominal());
+        let failover_time = Span(brief.failover_time);
         format!("no episode fitted into the run, with T = {failover_time}; raise `duration`")
     })
 }
 
 /// Whether there was enough traffic before, during and after the faults.
-pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, writes: &Writes) -> Check {
+pub(super) fn traffic(brief: &Brief, record: &RunRecord, writes: &Writes) -> Check {
     let counts = record.load.load.counts;
-    let mut required = scenario.checks.min_acknowledged.unwrap_or(Checks::ACKNOWLEDGED_MIN);
-    if scenario.cluster.target.has_shards() && !scenario.workload.groups.is_empty() {
+    let mut required = brief.checks.min_acknowledged;
+    if brief.has_shards() && !brief.load.groups.is_empty() {
         // A pool of clients asks one node at a time, which may have only its share of the keys.
-        required = required.div_ceil(scenario.cluster.nodes.value.into());
+        required = required.div_ceil(brief.cluster.nodes.into());
     }
     let inconclusive = |detail| CheckName::Traffic.check(CheckStatus::Inconclusive, detail);
     if counts.ok < required {
@@ -181,7 +182,7 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, writes: &Writes) 
             silent.join(" and ")
         ));
     }
-    let without_writes = without_writes(scenario, record, writes);
+    let without_writes = without_writes(brief, record, writes);
     if !without_writes.is_empty() {
         return inconclusive(format!(
             "no write was attempted during {}; raise the `rate` of writes or the fault's `for`",
@@ -195,7 +196,7 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, writes: &Writes) 
         _ => String::new(),
     };
     // The history has these too.
-    let left_out = if scenario.workload.groups.is_empty() {
+    let left_out = if brief.load.groups.is_empty() {
         "auxiliary clients and final reads"
     } else {
         "auxiliary clients, final reads and expected refusals by followers"
@@ -224,13 +225,13 @@ pub(super) fn unsent_load(record: &RunRecord, checks: &[Check]) -> Option<String
 }
 
 /// The faults during which no client had a pending write, so that none could notice them.
-fn without_writes(scenario: &Scenario, record: &RunRecord, writes: &Writes) -> Vec<String> {
+fn without_writes(brief: &Brief, record: &RunRecord, writes: &Writes) -> Vec<String> {
     // An episode may have a fault hit an idle store on purpose. The writes after it show the effect.
-    let idle = record.load_changes(scenario, |shape| shape.writes < 1.0);
+    let idle = record.idle_periods(brief);
     let is_idle = |at: Nanos| idle.iter().any(|idle| (idle.from..=idle.until).contains(&at));
     let faults = record.windows.iter().zip(&record.plan);
     let without_writes = faults.filter(|(window, fault)| {
-        let until = if fault.length.is_zero() {
+        let until = if fault.is_instant {
             window.injecting + INSTANT_FAULT_LENGTH
         } else if !record.episodes.is_empty() {
             // A step may be shorter than the time between two writes. The next writes show its effect.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenario::syntax::Span;
+use notation::units::Span;
 use serde::{Deserialize, Serialize};
 
 /// The last two rounds of a wait. They decide any deadline, because the run has only gone on after rounds that showed something amiss.
@@ -15,9 +15,9 @@ pub struct Wait<T> {
 /// What the nodes have answered once. Times count from the beginning of the wait.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Round<T> {
-    #[serde(with = "scenario::syntax::nanos")]
+    #[serde(with = "record::nanos")]
     pub began: Duration,
-    #[serde(with = "scenario::syntax::nanos")]
+    #[serde(with = "record::nanos")]
     pub ended: Duration,
     pub seen: T,
 }

@@ -1,13 +1,14 @@
 //! Clock faults. A node skews its own clock on command; a comparison with the clock of its machine proves the
 //! effect.
 //!
-//! Several faults can affect one clock: their jumps add up, their drifts multiply ([`Drift::together`]), and the clock is correct
+//! Several faults can affect one clock: their jumps add up, their drifts multiply ([`drift_of_all`]), and the clock is correct
 //! again after the last one has ended. So the effect of a drift is measured whenever another fault changes the same clock, and once
 //! more at the end.
 
 use std::collections::BTreeMap;
 
 use record::Evidence;
+use scenario::fault::drift_of_all;
 use scenario::syntax::{Drift, Jump};
 use scenario::testbed::{ClusterError, Injection, evidence_of, neutral_evidence};
 use server::faults::Command;
@@ -68,14 +69,14 @@ pub(super) async fn skew(
     }));
     let others_drift: Vec<Drift> = before.iter().map(|reply| total_drift(others, reply)).collect();
     let set = before.iter().zip(&others_drift).map(|(reply, others)| {
-        let drift = Drift::together([*others, drift]).0 / 100.0;
+        let drift = drift_of_all([*others, drift]).0 / 100.0;
         (reply.node, Command::Clock { by_ms: jump.ms, drift })
     });
     let after = send_commands(cluster, set.collect()).await?;
     for (((before, after), others_drift), clock) in before.iter().zip(after).zip(others_drift).zip(clocks) {
         let name = cluster.nodes()[before.node].name();
         if jump.ms != 0 {
-            let drifts = [others_drift, Drift::together([others_drift, drift])];
+            let drifts = [others_drift, drift_of_all([others_drift, drift])];
             let observation = observe_clock(name, before, &after, jump, drifts);
             injection.add_evidence(observation.proves_fault(), observation.what);
         }
@@ -116,7 +117,7 @@ async fn correct_one(
     }
     let now = send_commands(cluster, vec![(node, Command::Look)]).await?.remove(0);
     let others_drift = total_drift(others, &now);
-    let all_drift = Drift::together([others_drift, clock.drift]);
+    let all_drift = drift_of_all([others_drift, clock.drift]);
     if clock.drift.0 != 0.0 {
         let observation = observe_clock(&name, &clock.since, &now, Jump::default(), [all_drift; 2]);
         clock.observations.push(observation);
@@ -149,7 +150,7 @@ fn faults_on<'a>(others: &'a Others, reply: &'a NodeReply) -> impl Iterator<Item
 
 /// The combined drift of the other faults on the clock of this process.
 fn total_drift(others: &Others, reply: &NodeReply) -> Drift {
-    Drift::together(faults_on(others, reply).map(|clock| clock.drift))
+    drift_of_all(faults_on(others, reply).map(|clock| clock.drift))
 }
 
 /// Ends the current observation of each other fault on a clock that has just been changed, and starts a new one. `drift` is the total

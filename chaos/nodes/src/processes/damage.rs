@@ -10,10 +10,11 @@ use std::path::Path;
 use std::pin::pin;
 
 use analysis::timeline::DamageLog;
+use judge::facts::Cause;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use record::{Nanos, NodeSample, Role};
-use scenario::testbed::{Cause, ClusterError, Injection, Result};
+use scenario::testbed::{ClusterError, Injection, Result};
 use server::faults::DamageKind;
 use tokio::time::timeout;
 

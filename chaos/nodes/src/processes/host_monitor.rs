@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use engine::clock::RunClock;
+use judge::facts::Stall;
 use record::Nanos;
-use scenario::stalls::{INTERVAL, PastStall, SharedProgress, Stall};
+use scenario::stalls::{INTERVAL, PastStall, SharedProgress};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 

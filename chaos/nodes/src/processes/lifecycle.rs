@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use engine::clock::RunClock;
+use judge::facts::{RunErrors, Stall};
 use record::NodeInfo;
 use scenario::monitor::OnSample;
 use scenario::store::Surveyed;
-use scenario::testbed::{Freeze, Result, RunErrors, Service, Stall};
+use scenario::testbed::{ClusterError, Freeze, Result, Service};
 use tokio::sync::watch;
 
 use super::{HostMonitor, Processes, wait_for_interrupt};
@@ -107,7 +108,7 @@ impl Processes {
     pub fn observe(&mut self, clock: RunClock, on_sample: OnSample) {
         let (monitor, guard) = crate::cluster::start_monitor(&self.cluster, clock, on_sample);
         (self.clock, self.monitor, self._guard) = (clock, monitor, Some(guard));
-        self.errors.clock = Some(clock);
+        self.errors.origin = Some(clock.origin());
         self.errors.start_limit = self.cluster.kind().start_timeout();
         let hosts = self.cluster.hosts();
         self.host_monitor = hosts.map(|hosts| HostMonitor::start(hosts, clock));
@@ -126,7 +127,7 @@ impl Processes {
     pub async fn reset_links(&mut self) {
         for link in self.cluster.links() {
             if let Err(error) = self.cluster.proxy().reset(&link.name).await {
-                self.errors.add(&error.into(), "the links could not be reset");
+                self.errors.add(&ClusterError::from(error), "the links could not be reset");
                 break;
             }
         }
@@ -178,7 +179,8 @@ impl Processes {
         }
         for node in self.cluster.nodes() {
             for failure in node.excuse.take_all_failures() {
-                self.errors.add_excused(node.name(), failure);
+                let failed = failure.of_node(node.name(), self.errors.now());
+                self.errors.failed_nodes.push(failed);
             }
         }
         let open = still_open(&ports);

@@ -29,12 +29,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine::clock::RunClock;
+use judge::facts::RunErrors;
 use record::Nanos;
 use scenario::monitor::Monitor;
 use scenario::syntax::{Drift, FileEvent, Jump};
 use scenario::testbed::{
     Awaited, CommandCall, DiskTrouble, Injection, LinkFault, Occurrence, Proof, Reached, Relaunch, Result,
-    RunErrors, Testbed,
+    Testbed,
 };
 use server::faults::DamageKind;
 use tokio::sync::watch;
@@ -125,7 +126,11 @@ impl Processes {
     /// Records full disks that hold data of nodes.
     fn check_free_space(&mut self) {
         if self.cluster.hosts().is_none() {
-            return self.errors.check_free_space(self.cluster.folder());
+            let folder = self.cluster.folder();
+            if let Some(free) = scenario::testbed::free_bytes(folder) {
+                self.errors.check_free_space(folder, free);
+            }
+            return;
         }
         for node in self.cluster.nodes() {
             if let Some((host, free)) = node.free_space_on_host() {

@@ -1,8 +1,9 @@
 //! Faults that end a process and change the data that its successor finds on disk.
 
+use judge::facts::unreported_damage;
 use record::Evidence;
 use scenario::monitor::Monitor;
-use scenario::testbed::{Injection, PowerCut, Result, evidence_of, unreported_damage};
+use scenario::testbed::{Injection, PowerCut, Result, evidence_of};
 use server::damage_report::DamageReport;
 use server::faults::{Command, DamageKind, Damaged};
 

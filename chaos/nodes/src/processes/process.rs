@@ -3,10 +3,11 @@
 use std::pin::Pin;
 
 use futures_util::future::join_all;
+use judge::facts::Deviation;
 use record::Evidence;
 use record::effects::KILLED_AFTER_SIGTERM;
 use scenario::monitor::Monitor;
-use scenario::testbed::{ClusterError, Deviation, Result, evidence_of, neutral_evidence};
+use scenario::testbed::{ClusterError, Result, evidence_of, neutral_evidence};
 
 use super::proofs::{Effect, Observed};
 use crate::cluster::Cluster;

@@ -5,8 +5,9 @@ use std::panic::resume_unwind;
 
 use engine::clock::RunClock;
 use futures_util::FutureExt as _;
+use judge::facts::Deviation;
 use record::Evidence;
-use scenario::testbed::{Deviation, Injection, Proof, Result};
+use scenario::testbed::{Injection, Proof, Result};
 use tokio::task::JoinSet;
 
 /// What an operation has shown, and its first error.

@@ -9,14 +9,16 @@ use std::time::Duration;
 use analysis::Period;
 use edges::secrets::{mask_known, mask_line, program_of};
 use hosts::process::{Child, ChildError, Exit, Supervised};
+use judge::facts::Deviation;
 use notation::{template, variables};
 use rand::seq::IteratorRandom;
+use record::nanos::to_nanos;
 use scenario::monitor::SAMPLE_INTERVAL;
-use scenario::syntax::{Span, to_nanos};
+use scenario::syntax::Span;
 use scenario::testbed::command::NodePart;
 use scenario::testbed::{
-    ClusterError, CommandCall, CommandLog, Deviation, Healing, Injection, NodePlaceholder, Result, Testbed,
-    Unhealed, program_name,
+    ClusterError, CommandCall, CommandLog, Healing, Injection, NodePlaceholder, Result, Testbed, Unhealed,
+    program_name,
 };
 use tokio::time::Instant;
 

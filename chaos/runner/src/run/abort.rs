@@ -2,8 +2,8 @@
 //!
 //! Such a run is an error, and says nothing about liveness. Safety is checked as far as the history goes.
 
+use judge::facts::RunErrors;
 use record::RunFolder;
-use scenario::testbed::RunErrors;
 
 /// In the directory of a run that was aborted or has left a member down: why, and what the owner of the cluster has to do.
 const FILE: &str = "aborted.txt";

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use hosts::place::PlaceError;
+use judge::facts::Panic;
 use nodes::proxy::ProxyError;
 use record::RecordError;
 use scenario::Refusal;
-use scenario::panics::Panic;
 use scenario::testbed::ClusterError;
 
 use crate::doctor::Finding;

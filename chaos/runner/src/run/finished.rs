@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
-use judge as verdict;
-use judge::folder::{Unfinished, or_warn, write_record, write_timeline};
-use judge::{CheckOptions, Company, Exploration, Judgement, RunRecord};
+use judge::facts::RunErrors;
+use judge::{CheckOptions, Company, Judgement, RunRecord};
 use record::cost::FaultCost;
 use record::{
     Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict,
@@ -14,10 +13,11 @@ use reports::detail::Detail;
 use reports::{JudgedRun, with_evidence, write_timed_logs};
 use scenario::fault::PlannedFault;
 use scenario::panics;
-use scenario::testbed::RunErrors;
 
 use super::failure::Failure;
 use super::{Run, RunEvent};
+use crate::exploration::Exploration;
+use crate::folder::{Observed, Unfinished, or_warn, write_record, write_timeline};
 
 /// A run that has its verdict.
 pub struct Finished {
@@ -41,19 +41,22 @@ impl Finished {
     pub(super) fn judge(
         run: &Run<'_>,
         mut manifest: Manifest,
-        ended: Result<RunRecord, Failure>,
+        ended: Result<Observed, Failure>,
     ) -> Result<Finished, RecordError> {
         let (folder, had_company) = (run.folder, run.had_company());
         let (mut company, mut costs) = (Company::new(had_company), Vec::new());
         let mut results = record::Run { folder: folder.name(), ..record::Run::default() };
-        let (judgement, record) = match ended {
-            Ok(mut record) => {
+        let (judgement, observed) = match ended {
+            Ok(mut observed) => {
                 (run.on_event)(RunEvent::Judging);
-                complete(&mut record, run, &manifest);
-                let written = write_record(run.scenario, folder, &mut manifest, &mut record);
+                complete(&mut observed.record, run, &manifest);
+                let written = write_record(run.scenario, folder, &mut manifest, &mut observed);
                 let judged = panics::catch(|| {
-                    let judgement = verdict::judge(run.scenario, &mut record, &CheckOptions::default());
-                    company = Company::of(run.scenario, &mut record, &judgement.verdict);
+                    let Observed { record, histories, .. } = &mut observed;
+                    let (brief, workloads) =
+                        (run.scenario.brief(record), run.scenario.workloads_with(histories));
+                    let judgement = judge::judge(&brief, record, &workloads, &CheckOptions::default());
+                    company = Company::of(&brief, record, &workloads, &judgement.verdict);
                     judgement
                 });
                 let judgement = judged.unwrap_or_else(|panic| {
@@ -62,9 +65,9 @@ impl Finished {
                 });
                 if let Some(timeline) = unless_found(run, &judgement, written)? {
                     costs =
-                        write_measurements(run, &mut record, results.timeline.insert(timeline), &judgement);
+                        write_measurements(run, &mut observed, results.timeline.insert(timeline), &judgement);
                 }
-                (judgement, Some(record))
+                (judgement, Some(observed))
             }
             Err(failure) => {
                 let unfinished = write_unfinished(folder, &mut manifest, &failure)?;
@@ -74,8 +77,14 @@ impl Finished {
         let written = folder.write_verdict_with(&judgement.verdict, &judgement.anomalies);
         unless_found(run, &judgement, written)?;
         let Judgement { verdict, anomalies } = judgement;
-        let explore = |record| Exploration::of(run.scenario, &manifest.nodes, record, &verdict);
-        let exploration = record.as_ref().map(explore).unwrap_or_default();
+        let mut exploration = Exploration::default();
+        let record = observed.map(|Observed { record, file_operations, crash_points, .. }| {
+            exploration = Exploration::of(run.scenario, &manifest.nodes, &record, &verdict);
+            if !run.scenario.episodes.is_empty() {
+                (exploration.file_operations, exploration.crash_points) = (file_operations, crash_points);
+            }
+            record
+        });
         (results.manifest, results.verdict) = (Some(manifest), Some(verdict));
         let episodes = record.as_ref().map(|record| record.episodes.clone()).unwrap_or_default();
         let detail = add_observed(&mut results, folder, record);
@@ -148,12 +157,12 @@ fn write_unfinished(
 pub(super) async fn save_early(
     run: &Run<'_>,
     manifest: &Manifest,
-    ended: &mut Result<RunRecord, Failure>,
+    ended: &mut Result<Observed, Failure>,
     errors: RunErrors,
 ) {
     let (folder, mut manifest) = (run.folder.clone(), manifest.clone());
     let kept = match ended {
-        Ok(record) => record,
+        Ok(observed) => observed,
         Err(failure) => {
             let unfinished = write_unfinished(&folder, &mut manifest, failure);
             let _ = unfinished
@@ -162,17 +171,18 @@ pub(super) async fn save_early(
         }
     };
     let scenario = run.with_measured_time().scenario.clone();
-    let mut record = RunRecord { errors, panic: panics::first(), ..std::mem::take(kept) };
-    complete(&mut record, run, &manifest);
+    let mut observed = std::mem::take(kept);
+    (observed.record.errors, observed.record.panic) = (errors, panics::first());
+    complete(&mut observed.record, run, &manifest);
     // On another thread, because the agents on other hosts leave if this one falls silent.
     let saved = tokio::task::spawn_blocking(move || {
         let _ = panics::catch(|| {
-            write_record(&scenario, &folder, &mut manifest, &mut record)?;
+            write_record(&scenario, &folder, &mut manifest, &mut observed)?;
             let Judgement { verdict, anomalies } =
-                verdict::judge(&scenario, &mut record, &CheckOptions::default());
+                scenario.judge(&mut observed.record, &observed.histories, &CheckOptions::default());
             folder.write_verdict_with(&verdict, &anomalies)
         });
-        record
+        observed
     });
     *kept = saved.await.expect("its panics are caught");
 }
@@ -197,15 +207,16 @@ fn unless_found<T>(
 /// Records the times of the findings and the costs of the faults, and returns the latter. The verdict stands without them.
 fn write_measurements(
     run: &Run<'_>,
-    record: &mut RunRecord,
+    Observed { record, histories, .. }: &mut Observed,
     timeline: &mut record::Timeline,
     judgement: &Judgement,
 ) -> Vec<FaultCost> {
-    let periods = panics::catch(|| verdict::finding_periods(run.scenario, record, judgement));
+    let (brief, workloads) = (run.scenario.brief(record), run.scenario.workloads_with(histories));
+    let periods = panics::catch(|| judge::finding_periods(&brief, record, &workloads, judgement));
     if let Ok(Err(error)) = periods.map(|periods| periods.write(run.folder)) {
         tracing::warn!("cannot record the times of the findings: {}", with_causes(&error));
     }
-    let costs = panics::catch(|| verdict::fault_costs(run.scenario, record, judgement)).unwrap_or_default();
+    let costs = panics::catch(|| judge::fault_costs(&brief, record, judgement)).unwrap_or_default();
     if !costs.is_empty()
         && let Err(error) = write_timeline(run.scenario, run.folder, record, timeline, &costs)
     {

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use judge::fault::Process;
 use record::format::{self, plural};
-use scenario::fault::{PlannedFault, Process};
+use scenario::fault::PlannedFault;
 use scenario::{Mix, Pace, Scenario};
 
 /// What a store keeps of a write besides its value: the key, revisions, and the headers of its pages.

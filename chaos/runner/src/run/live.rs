@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use judge::RunRecord;
+use engine::clock::RunClock;
 use nodes::cluster::{Cluster, ClusterConfig, Hosts};
 use nodes::node::LogWatch;
 use nodes::processes::Processes;
@@ -23,9 +23,10 @@ use super::leftovers::{Leftovers, OwnKeys};
 use super::quota::QuotaGuard;
 use super::{NODES, Run, RunEvent, abort, adapter, external, finished, hosts, log_times, store_record};
 use crate::doctor::PortWatch;
+use crate::folder::Observed;
 
 /// Runs a scenario on real processes, and leaves nothing running.
-pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
+pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<Observed, Failure> {
     check_measurable(run)?;
     let hosts = match run.place {
         Some(place) => {
@@ -42,8 +43,8 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
         .then(|| LogWatch::start(&run.folder.file(NODES), run.scenario.failover_time.map(|time| time.0)))
         .flatten();
     let mut result = catch_async(start_and_drive(run, hosts.clone(), manifest)).await;
-    if let Some(clock) = result.as_ref().ok().and_then(|record| record.errors.clock) {
-        log_times::write(run.folder, clock, logs.as_ref(), hosts.as_deref()).await;
+    if let Some(origin) = result.as_ref().ok().and_then(|observed| observed.record.errors.origin) {
+        log_times::write(run.folder, RunClock::at(origin), logs.as_ref(), hosts.as_deref()).await;
     }
     if let Some(hosts) = hosts {
         result = leave(run, &hosts, result).await;
@@ -52,39 +53,35 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
 }
 
 /// Copies the files of the nodes from their hosts, and leaves nothing there.
-async fn leave(
-    run: &Run<'_>,
-    hosts: &Hosts,
-    result: Result<RunRecord, Failure>,
-) -> Result<RunRecord, Failure> {
+async fn leave(run: &Run<'_>, hosts: &Hosts, result: Result<Observed, Failure>) -> Result<Observed, Failure> {
     let result = add_problems(result, hosts::problems(hosts.end_nodes().await));
     let logs_only = !run.options.keep_data && !needs_data(&result);
     let notes = hosts::copy_files(run, hosts, logs_only).await;
     hosts.close().await;
     match result {
-        Ok(mut record) => {
-            record.errors.notes.extend(notes);
-            Ok(record)
+        Ok(mut observed) => {
+            observed.record.errors.notes.extend(notes);
+            Ok(observed)
         }
         Err(failure) => Err(failure.with_others(notes)),
     }
 }
 
 /// Adds what was wrong after the end of the nodes.
-fn add_problems(result: Result<RunRecord, Failure>, problems: Vec<String>) -> Result<RunRecord, Failure> {
+fn add_problems(result: Result<Observed, Failure>, problems: Vec<String>) -> Result<Observed, Failure> {
     match result {
-        Ok(mut record) => {
-            record.errors.tool_errors.extend(problems);
-            Ok(record)
+        Ok(mut observed) => {
+            observed.record.errors.tool_errors.extend(problems);
+            Ok(observed)
         }
         Err(failure) => Err(failure.with_others(problems)),
     }
 }
 
 /// Whether somebody will look at the data of the nodes, as far as that is known before the checks.
-fn needs_data(result: &Result<RunRecord, Failure>) -> bool {
+fn needs_data(result: &Result<Observed, Failure>) -> bool {
     match result {
-        Ok(record) => {
+        Ok(Observed { record, .. }) => {
             record.halt.is_some()
                 || !record.errors.is_empty()
                 || !record.unreported_damage.is_empty()
@@ -98,7 +95,7 @@ async fn start_and_drive(
     run: &Run<'_>,
     hosts: Option<Arc<Hosts>>,
     manifest: &mut Manifest,
-) -> Result<RunRecord, Failure> {
+) -> Result<Observed, Failure> {
     store_record::install(run, hosts.as_deref(), manifest).await?;
     let options = run.options;
     let proxy = match (&hosts, &options.toxiproxy) {
@@ -175,12 +172,11 @@ async fn start_and_drive(
         run.abort_notice.set(notice).expect("a run shuts its cluster down once");
     }
     match result {
-        Ok(record) => Ok(RunRecord {
-            errors,
-            file_operations,
-            crash_points: first_sights.into_iter().map(|(_, point, _)| point).collect(),
-            ..record
-        }),
+        Ok(mut observed) => {
+            observed.record.errors = errors;
+            let crash_points = first_sights.into_iter().map(|(_, point, _)| point).collect();
+            Ok(Observed { file_operations, crash_points, ..observed })
+        }
         // Crashes too: a node that did not come back may belong to an external cluster.
         Err(failure) => {
             let of_nodes = errors.failure_messages();

@@ -40,7 +40,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use ::hosts::place::Inventory;
-use judge::RunRecord;
 use record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
 use scenario::panics::{self, catch_async};
 use scenario::store::Surveyed;
@@ -48,6 +47,7 @@ use scenario::{Refusal, RunOption, Scenario, admit_here, admit_options};
 use tokio::sync::watch;
 
 use self::failure::Failure;
+use crate::folder::Observed;
 
 pub use self::cleanup::remove_data;
 pub use self::drive::{FAILOVERS, SLOW_FAILOVER, outcome_of_kept_state};
@@ -181,10 +181,13 @@ impl Run<'_> {
     }
 
     /// Checks what an engine has recorded, writes the results, and removes the data of a pass.
-    fn finish(self, manifest: Manifest, ended: Result<RunRecord, Failure>) -> Executed {
+    fn finish(self, manifest: Manifest, ended: Result<Observed, Failure>) -> Executed {
         nodes::cluster::mask_files(&self.folder.file(NODES));
         let ended = match (ended, panics::first()) {
-            (Ok(record), panic) => Ok(RunRecord { panic, ..record }),
+            (Ok(mut observed), panic) => {
+                observed.record.panic = panic;
+                Ok(observed)
+            }
             (Err(failure), Some(panic)) => Err(failure.after(panic)),
             (failed, None) => failed,
         };

@@ -8,9 +8,9 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use judge::facts::Abort;
 use record::{Event, EventKind, Function, format};
 use scenario::store::{QuotaGauge, QuotaUsage};
-use scenario::testbed::Abort;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 

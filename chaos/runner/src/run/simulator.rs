@@ -1,16 +1,16 @@
 //! Whole scenarios on the simulator, which brings its own time and load.
 
-use judge::RunRecord;
 use record::Manifest;
 use record::answers::Answer;
 use tokio::task::spawn_blocking;
 
 use super::Run;
 use super::failure::Failure;
+use crate::folder::Observed;
 use crate::sim;
 
 /// Simulates a run on a thread of its own, because the simulation never yields and signals have to be handled.
-pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
+pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<Observed, Failure> {
     manifest.nodes = sim::nodes(run.scenario);
     let stops = sim::StopConditions::of(&run.scenario.demands, run.options.keep_going);
     let seed = run.options.seed;
@@ -21,7 +21,7 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
     if let Some(Answer::Limits(limits)) = record.answers.first() {
         manifest.configuration["cluster"]["store"]["limits"] = serde_json::json!(limits);
     }
-    Ok(record)
+    Ok(Observed { record, ..Observed::default() })
 }
 
 #[cfg(test)]

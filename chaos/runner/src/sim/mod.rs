@@ -37,21 +37,25 @@ mod tests;
 
 use std::time::Duration;
 
-use judge::folder::or_warn;
+use analysis::timeline::Demands;
+use judge::facts::FailedNode;
 use judge::node_reads::{NodeReads, Unread};
 use judge::symptom::Symptom;
-use judge::{CheckOptions, Exploration, LoadPeriod, RunRecord, judge};
+use judge::{CheckOptions, LoadPeriod, RunRecord};
 use record::{Check, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
 use scenario::fault::{FaultRunner, PlannedFault};
 use scenario::monitor::Monitor;
 use scenario::probes::{Prober, probe_key};
 use scenario::syntax::Within;
-use scenario::testbed::{Engine, FailedNode, run_now};
-use scenario::{AtEachNode, Demands, Reads, Refusal, Scenario, admit};
+use scenario::testbed::{Engine, run_now};
+use scenario::workloads::Histories;
+use scenario::{AtEachNode, Reads, Refusal, Scenario, admit};
 use simulator::{Setup, Simulation, Summary};
 use tokio::sync::watch;
 
 use self::testbed::{SimulatedClients, SimulatedCluster};
+use crate::exploration::Exploration;
+use crate::folder::or_warn;
 
 pub use simulator::Coverage;
 
@@ -130,8 +134,8 @@ pub fn symptoms_by_evidence(scenario: &Scenario, seed: u64) -> (Symptom, Symptom
         [EvidenceLevel::All, EvidenceLevel::Service].map(|level| scenario.clone().judged_by(level));
     let (mut record, summary) =
         Run::new(scenario, seed, StopConditions::of(&service.demands, false), None).finish();
-    let mut found = |scenario| {
-        let verdict = judge(scenario, &mut record, &CheckOptions::default()).verdict;
+    let mut found = |scenario: &Scenario| {
+        let verdict = scenario.judge(&mut record, &Histories::default(), &CheckOptions::default()).verdict;
         let has_failed =
             |check: &&Check| matches!(check.status, CheckStatus::Violation | CheckStatus::Liveness);
         let failed = verdict.checks.iter().filter(has_failed);
@@ -160,7 +164,7 @@ fn judged(scenario: &Scenario, seed: u64, keep_going: bool) -> (Scenario, RunRec
     let scenario = &ran;
     let (mut record, summary) =
         Run::new(scenario, seed, StopConditions::of(&scenario.demands, keep_going), None).finish();
-    let verdict = judge(scenario, &mut record, &CheckOptions::default()).verdict;
+    let verdict = scenario.judge(&mut record, &Histories::default(), &CheckOptions::default()).verdict;
     (ran, record, summary, verdict)
 }
 
@@ -325,7 +329,7 @@ impl Run {
             interrupted: self.interrupted,
             halt: observed.halt,
             messages: observed.messages,
-            ..RunRecord::after_load(load, self.faults)
+            ..self.faults.into_record(load)
         };
         record.answers.extend(self.testbed.monitor.log().requests().calls().answers());
         let crashes = observed.crashes.into_iter();

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine::auxiliary::{Request, Response};
+use judge::facts::{RunErrors, unreported_damage};
 use record::{Event, Evidence, Nanos};
 use scenario::monitor::Monitor;
 use scenario::probes::ProbeClients;
 use scenario::syntax::{Drift, Jump};
 use scenario::testbed::{
-    Awaited, DiskTrouble, Injection, LinkFault, Occurrence, PowerCut, Proof, Result, RunErrors, Testbed,
-    directions, unreported_damage,
+    Awaited, DiskTrouble, Injection, LinkFault, Occurrence, PowerCut, Proof, Result, Testbed, directions,
 };
 use server::faults::DamageKind;
 use simulator::{AdminRequests, ClockSkew, ObservedEvent, Simulation, Stopping};

@@ -1,8 +1,10 @@
 //! `backup-restore`: restores an old copy of a node's data, as an administrator does with a backup, or a virtual machine that reverts to
 //! its last snapshot.
 
+use judge::fault::{Data, NodeEffects};
+
 use super::fields::fields;
-use super::{Context, Data, FaultKind, NodeEffects, RandomParams};
+use super::{Context, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Problem, Target};
 use crate::testbed::{Injection, Result, Testbed};

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use proxy::ToxicKind;
 use rand::RngExt;
+use judge::fault::Impact;
 
+use super::conduct::impact_of_slow;
 use super::fields::fields;
 use super::limits::RateBounds;
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{ByteRate, Links, Problem, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
@@ -31,7 +33,7 @@ impl FaultKind for Bandwidth {
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
-        Impact::of_slow(self.links.value)
+        impact_of_slow(self.links.value)
     }
 
     fn throughput(&self) -> Option<u64> {

@@ -4,9 +4,10 @@ use std::ops::RangeInclusive;
 
 use rand::RngExt;
 use tracer::Watch;
+use judge::fault::{Impact, NodeEffects};
 
 use super::fields::fields;
-use super::{Context, FaultKind, Impact, NodeEffects, RandomParams};
+use super::{Context, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Drift, Jump, Problem, Spanned};
 use crate::testbed::{Injection, Result, Testbed};
@@ -52,11 +53,14 @@ impl FaultKind for Clock {
     const NEEDS: &'static [Capability] = &[Capability::Clocks];
     const DEFAULT_MIX_NEEDS: &'static [Capability] = Self::NEEDS;
 
+    fn watch(&self) -> Watch {
+Watch { clocks: true, drift: self.drift.is_some(), ..Watch::default() }
+}
+
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {
             needs_fault_injection: true,
             skews_clocks: true,
-            watch: Watch { clocks: true, drift: self.drift.is_some(), ..Watch::default() },
             ..NodeEffects::default()
         }
     }
@@ -121,4 +125,9 @@ impl FaultKind for Clock {
     async fn heal(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result<bool> {
         testbed.correct_clocks(injection).await.map(|()| true)
     }
+}
+
+/// Combines drifts by multiplying the speeds. The result is limited to between 0.01 and 11 times normal speed, so the clock never stops.
+pub fn drift_of_all(drifts: impl IntoIterator<Item = Drift>) -> Drift {
+    Drift(simulator::combined_drift(drifts.into_iter().map(|drift| drift.0)))
 }

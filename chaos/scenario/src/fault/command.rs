@@ -7,9 +7,10 @@ use std::time::Duration;
 use edges::secrets::{MASK, mask_known, mask_options, program_of};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
+use judge::fault::Impact;
 
 use super::fields::Fields;
-use super::{Context, Fault, FaultKind, Impact};
+use super::{Context, Fault, FaultKind};
 use crate::store::Capability;
 use crate::syntax::{Problem, Span, Spanned, Time};
 use crate::testbed::{CommandCall, Injection, NodePlaceholder, Result, Testbed, program_name};

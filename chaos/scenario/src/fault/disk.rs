@@ -10,10 +10,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use server::faults::{DamageKind, DiskFaults};
 use tracer::{Action, Operation, Rule, Watch};
+use judge::fault::{Data, NodeEffects, Process};
 
 use super::fields::fields;
 use super::limits::{DELAY_MIN, RateBounds, check_min};
-use super::{Context, Contribution, Data, FaultKind, NodeEffects, Process, RandomParams};
+use super::{Context, Contribution, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{ByteRate, FilePattern, Problem, Spanned, Target, Time, watch_files};
 use crate::testbed::{DiskTrouble, Injection, Result, Testbed};
@@ -198,6 +199,10 @@ impl FaultKind for Disk {
         }
     }
 
+    fn watch(&self) -> Watch {
+if self.effect.corruption().is_some() { Watch::default() } else { watch_files(self.operations()) }
+}
+
     fn node_effects(&self) -> NodeEffects {
         let corrupts = self.effect.corruption().is_some();
         NodeEffects {
@@ -208,7 +213,6 @@ impl FaultKind for Disk {
             },
             data: if corrupts { Data::Damaged } else { Data::Kept },
             needs_fault_injection: true,
-            watch: if corrupts { Watch::default() } else { watch_files(self.operations()) },
             fails_calls: matches!(self.effect.value, Effect::IoError | Effect::Full | Effect::ShortWrite),
             fails_syncs: self.fails_syncs(),
             ..NodeEffects::default()

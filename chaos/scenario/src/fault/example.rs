@@ -3,10 +3,11 @@
 //!
 //! To use it in scenarios, copy it to `crash_loop.rs`, and add the line `CrashLoop in crash_loop,` at the end of `random` in `mod.rs`.
 
+use judge::fault::{NodeEffects, Process};
 use rand::RngExt;
 
 use super::fields::fields;
-use super::{Context, FaultKind, NodeEffects, Process, RandomParams};
+use super::{Context, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Problem, Spanned};
 use crate::testbed::{Injection, Result, Testbed};

@@ -6,16 +6,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use judge::facts::Deviation;
+use judge::fault::InjectedFault;
 use record::{Evidence, FaultWindow, Nanos, Recovery};
 
 use super::label::{label, label_with_kinds};
 use super::restarts::Restarts;
 use super::target::TargetPicker;
-use super::{Fault, InjectedFault, PlannedFault};
+use super::{Fault, PlannedFault};
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
 use crate::testbed::{
-    ClusterError, Deviation, Healing, Injection, LinkFault, Result, Route, Testbed, Waited, evidence_of,
+    ClusterError, Healing, Injection, LinkFault, Result, Route, Testbed, Waited, evidence_of,
     neutral_evidence,
 };
 
@@ -432,7 +434,7 @@ impl Injector {
                 Some(Route::Between { first, .. }) => Some(first),
                 _ => None,
             };
-            let fault = &plan[*plan_index].kind;
+            let fault = plan[*plan_index].kind.conduct();
             (*plan_index, InjectedFault { window, fault, first_side })
         })
     }

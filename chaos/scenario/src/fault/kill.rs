@@ -1,8 +1,10 @@
 //! `kill`: ends a process at once (SIGKILL), so that it loses everything in memory.
 
+use judge::fault::{NodeEffects, Process};
+
 use super::fields::fields;
 use super::upgrade::{self, Changes, Release, Upgrade};
-use super::{FaultKind, NodeEffects, Process, RandomParams};
+use super::{FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::Spanned;
 use crate::testbed::{Injection, Relaunch, Result, Testbed};

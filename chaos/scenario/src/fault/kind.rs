@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use judge::fault::{Impact, NodeEffects, Process};
+use tracer::Watch;
+
 use super::episode::Nodes;
 use super::fields::Fields;
 use super::limits::DELAY_MIN;
-use super::{
-    Contribution, ExclusionGroup, Fault, Impact, ListedFault, NodeEffects, Process, RandomParams, Timing,
-    each,
-};
+use super::{Contribution, ExclusionGroup, Fault, ListedFault, RandomParams, Timing, each};
 use crate::store::{Capability, Feature};
 use crate::syntax::{Location, Problem, Spanned, Target, Time};
 use crate::testbed::{Injection, LinkFault, Result, Testbed};
@@ -34,6 +34,11 @@ pub(crate) trait FaultKind: Fields + Sized {
     /// What the fault does to nodes; the linter and the verdict use this.
     fn node_effects(&self) -> NodeEffects {
         NodeEffects::default()
+    }
+
+    /// What the tracer has to watch, if it injects the fault.
+    fn watch(&self) -> Watch {
+        Watch::default()
     }
 
     /// How the fault affects the cluster's availability.
@@ -174,6 +179,7 @@ impl Fault {
         pub(super) fn describe_between(one: &str, other: &str) -> String;
         pub fn capabilities() -> Vec<Capability>;
         pub fn node_effects() -> NodeEffects;
+        pub(crate) fn watch() -> Watch;
         pub(crate) fn impact() -> Impact;
         pub(crate) fn keeps_from_serving() -> bool;
         pub fn contribution() -> Option<Contribution>;

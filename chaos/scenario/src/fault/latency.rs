@@ -2,18 +2,17 @@
 
 use std::time::Duration;
 
+use judge::fault::{HARMLESS_DELAY_MAX, Impact};
 use proxy::ToxicKind;
 use rand::RngExt;
 
+use super::conduct::impact_of_slow;
 use super::fields::fields;
 use super::limits::{DELAY_MIN, check_min};
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Problem, Span, Spanned, Time};
 use crate::testbed::{LinkFault, Route, Symptom};
-
-/// Every store must work with this much extra latency in each direction.
-pub(super) const HARMLESS_DELAY_MAX: Duration = Duration::from_millis(50);
 
 fields! {
     /// Adds latency to the target's links.
@@ -40,7 +39,7 @@ impl FaultKind for Latency {
         if self.delay.fixed() + self.jitter() <= HARMLESS_DELAY_MAX {
             Impact::None
         } else {
-            Impact::of_slow(self.links.value)
+            impact_of_slow(self.links.value)
         }
     }
 

@@ -2,9 +2,11 @@
 
 use proxy::ToxicKind;
 use rand::RngExt;
+use judge::fault::Impact;
 
+use super::conduct::impact_of_slow;
 use super::fields::fields;
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Problem, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
@@ -28,7 +30,7 @@ impl FaultKind for LimitData {
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
-        Impact::of_slow(self.links.value)
+        impact_of_slow(self.links.value)
     }
 
     fn on_links(&self) -> Option<LinkFault> {

@@ -1,7 +1,9 @@
 //! `membership`: a node joins the running cluster as a voter, and is removed again.
 
+use judge::fault::{Impact, NodeEffects};
+
 use super::fields::fields;
-use super::{ExclusionGroup, FaultKind, Impact, NodeEffects, RandomParams};
+use super::{ExclusionGroup, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::Target;
 use crate::testbed::{Injection, Result, Testbed};

@@ -4,14 +4,12 @@
 //! inject and heal it. Then add a line at the end of `random` below. Lists of faults, episodes, the schema, random schedules that name it,
 //! admission, both engines and the verdict pick it up from there.
 
-mod deadline;
-mod effects;
+mod conduct;
 pub mod episode;
 #[cfg(test)]
 #[allow(dead_code, unreachable_pub, reason = "it is not in the list")]
 mod example;
 mod fields;
-mod impairment;
 pub(crate) mod injector;
 mod kind;
 mod label;
@@ -42,13 +40,9 @@ use fields::Fields;
 use kind::FaultKind;
 use list::faults;
 
+pub use clock::drift_of_all;
 pub use command::Words;
-pub(crate) use deadline::FAILOVERS_PER_DEADLINE;
-pub use deadline::{Basis, Deadline};
 pub use disk::Effect;
-pub use effects::{Data, Process};
-pub(crate) use effects::{Impact, NodeEffects};
-pub use impairment::{InjectedFault, availability};
 pub(crate) use kind::Context;
 pub use listed::ListedFault;
 pub(crate) use listed::{INJECTIONS_MAX, Timing};

@@ -1,7 +1,9 @@
 //! `move`: restarts a node at another address. Healing does not move it back.
 
+use judge::fault::{NodeEffects, Process};
+
 use super::fields::fields;
-use super::{FaultKind, NodeEffects, Process, RandomParams};
+use super::{FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::testbed::{Injection, Result, Testbed};
 

@@ -5,10 +5,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use analysis::timeline::{Needs, Tolerance};
+use judge::fault::{Conduct, Data, InjectedFault, availability};
 use record::requests::Act;
 use record::{Nanos, NodeSample};
 
-use super::{Data, Fault, InjectedFault, availability};
 use crate::testbed::{Result, Testbed};
 
 /// The run waits this long past a deadline, so that the history shows that the deadline was missed.
@@ -111,7 +111,7 @@ impl Obligations {
         testbed: &impl Testbed,
         faults: impl Iterator<Item = InjectedFault<'a>>,
     ) -> Option<Vec<usize>> {
-        let damages = |injected: &InjectedFault<'_>| injected.fault.node_effects().data != Data::Kept;
+        let damages = |injected: &InjectedFault<'_>| injected.fault.effects.data != Data::Kept;
         let unsettles = |injected: &InjectedFault<'_>| {
             self.tolerance.settle_time.is_some() && injected.window.healed.is_some()
         };
@@ -146,17 +146,17 @@ impl Obligations {
     ) -> bool {
         let deadline = self.deadline.as_nanos() as Nanos;
         faults.all(|injected| {
-            matches!(injected.fault, Fault::Transfer(_) | Fault::Snapshot(_))
+            injected.fault.request.is_some()
                 || injected.window.healed.is_some_and(|healed| healed + deadline <= now)
         })
     }
 
     /// What a fault has asked for, if the store has to do that in the end. Other stores may take snapshots only when they see fit, and
     /// one that has to settle cannot make just any node its leader.
-    pub(super) fn owed(&self, fault: &Fault) -> Option<Act> {
-        match fault {
-            Fault::Transfer(_) if self.tolerance.settle_time.is_none() => Some(Act::Transfer),
-            Fault::Snapshot(_) if self.tolerance.is_reference => Some(Act::Snapshot),
+    pub(super) fn owed(&self, fault: Conduct) -> Option<Act> {
+        match fault.request? {
+            Act::Transfer if self.tolerance.settle_time.is_none() => Some(Act::Transfer),
+            Act::Snapshot if self.tolerance.is_reference => Some(Act::Snapshot),
             _ => None,
         }
     }

@@ -10,9 +10,10 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use engine::clock::RunClock;
+use judge::facts::Deadline;
 use record::{Event, EventKind, Function, Nanos};
 
-use super::{Deadline, Obligations};
+use super::Obligations;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::testbed::Testbed;
 

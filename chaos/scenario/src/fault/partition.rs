@@ -1,9 +1,10 @@
 //! `partition`: cut links.
 
 use rand::seq::IndexedRandom;
+use judge::fault::Impact;
 
 use super::fields::fields;
-use super::{Context, Contribution, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, Contribution, ExclusionGroup, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Mode, Problem, Shape, Spanned, Target};
 use crate::testbed::{CutMode, LinkFault, Route, Symptom};

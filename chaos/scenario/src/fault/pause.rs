@@ -1,7 +1,9 @@
 //! `pause`: suspends a process, as a long garbage collection or a live migration does. It then continues where it was.
 
+use judge::fault::{NodeEffects, Process};
+
 use super::fields::fields;
-use super::{FaultKind, NodeEffects, Process, RandomParams};
+use super::{FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::testbed::{Injection, Result, Testbed};
 

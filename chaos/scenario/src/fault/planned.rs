@@ -12,10 +12,10 @@ use crate::syntax::{Condition, Span, Target};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PlannedFault {
     /// When to inject the fault, from the start of the load.
-    #[serde(with = "crate::syntax::nanos")]
+    #[serde(with = "record::nanos")]
     pub at: Duration,
     /// How long until the fault is healed, or at most that long with `until`. Zero for faults without a duration.
-    #[serde(with = "crate::syntax::nanos")]
+    #[serde(with = "record::nanos")]
     pub length: Duration,
     /// After `at`, the injection waits for this condition.
     pub when: Option<Condition>,

@@ -4,10 +4,11 @@
 
 use rand::RngExt;
 use record::Nanos;
-use tracer::Model;
+use tracer::{Model, Watch};
+use judge::fault::{NodeEffects, Process};
 
 use super::fields::fields;
-use super::{FaultKind, NodeEffects, Process, RandomParams};
+use super::{FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{FileEvent, Spanned, watch_files};
 use crate::testbed::{Injection, Result, Testbed, Waited};
@@ -57,12 +58,15 @@ impl FaultKind for PowerLoss {
         Self::NEEDS.iter().copied().chain(torn).chain(traced).collect()
     }
 
+    fn watch(&self) -> Watch {
+watch_files(self.on.as_ref().map(|on| on.operation).as_slice())
+}
+
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {
             process: Process::Ends,
             needs_fault_injection: true,
             cuts_power: true,
-            watch: watch_files(self.on.as_ref().map(|on| on.operation).as_slice()),
             ..NodeEffects::default()
         }
     }

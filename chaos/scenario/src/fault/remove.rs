@@ -1,8 +1,10 @@
 //! `remove`: an original member leaves the cluster, and a node with empty data takes its place.
 
+use judge::fault::{NodeEffects, Process};
+
 use super::episode::Nodes;
 use super::fields::fields;
-use super::{Context, Contribution, FaultKind, NodeEffects, Process};
+use super::{Context, Contribution, FaultKind};
 use crate::store::Capability;
 use crate::syntax::{Problem, Spanned};
 use crate::testbed::{Injection, Result, Testbed};

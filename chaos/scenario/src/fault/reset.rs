@@ -1,9 +1,11 @@
 //! `reset`: links that reset every connection.
 
 use proxy::ToxicKind;
+use judge::fault::Impact;
 
+use super::conduct::impact_of_slow;
 use super::fields::fields;
-use super::{ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{ExclusionGroup, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
@@ -25,7 +27,7 @@ impl FaultKind for Reset {
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
-        Impact::of_slow(self.links.value)
+        impact_of_slow(self.links.value)
     }
 
     fn on_links(&self) -> Option<LinkFault> {

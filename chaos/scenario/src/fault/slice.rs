@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use proxy::ToxicKind;
 use rand::RngExt;
+use judge::fault::Impact;
 
+use super::conduct::impact_of_slow;
 use super::fields::fields;
 use super::limits::check_min;
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Problem, Spanned, Time};
 use crate::testbed::{LinkFault, Route, Symptom};
@@ -41,7 +43,7 @@ impl FaultKind for Slice {
     const RESOLUTION: Duration = PAUSE_MIN;
 
     fn impact(&self) -> Impact {
-        Impact::of_slow(self.links.value)
+        impact_of_slow(self.links.value)
     }
 
     fn throughput(&self) -> Option<u64> {

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use proxy::ToxicKind;
 use rand::RngExt;
+use judge::fault::Impact;
 
 use super::fields::fields;
 use super::limits::check_min;
-use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Links, Problem, Spanned, Time};
 use crate::testbed::{LinkFault, Route, Symptom};

@@ -1,7 +1,9 @@
 //! `snapshot`: requests a snapshot, after which the log is compacted.
 
+use judge::fault::Impact;
+
 use super::fields::fields;
-use super::{FaultKind, Impact, RandomParams};
+use super::{FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::Target;
 use crate::testbed::{Injection, Result, Testbed};

@@ -82,18 +82,17 @@ fn a_list_takes_neither_roles_nor_multiples_of_the_failover_time() {
     }
 }
 
-/// A fault that was in force from `at` until `healed`, without evidence.
-pub(crate) fn window(targets: &[&str], at: record::Nanos, healed: record::Nanos) -> record::FaultWindow {
-    record::FaultWindow {
-        kind: "kill".to_owned(),
-        label: format!("kill {}", targets.join(" ")),
-        targets: targets.iter().map(|name| (*name).to_owned()).collect(),
-        injecting: at,
-        injected: Some(at),
-        healing: Some(healed),
-        healed: Some(healed),
-        lacks_heal: false,
-        evidence: Vec::new(),
-        recovery: record::Recovery::default(),
+#[test]
+fn only_a_partition_without_a_link_across_it_cuts_a_cluster_apart() {
+    use judge::fault::Cut;
+    for (shape, cut) in [
+        ("isolate", Cut::Apart),
+        ("split", Cut::Apart),
+        ("bridge", Cut::Bridge),
+        ("clients-only", Cut::Other),
+    ] {
+        let text = format!("partition: {{ shape: {shape}, at: 1s, for: 1s }}");
+        let fault: ListedFault = serde_saphyr::from_str(&text).expect("it is a fault");
+        assert_eq!(fault.kind.conduct().cut, Some(cut), "{shape}");
     }
 }

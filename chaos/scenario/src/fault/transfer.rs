@@ -1,8 +1,10 @@
 //! `transfer`: requests a leadership transfer, as before planned maintenance.
 
+use judge::fault::Impact;
+
 use super::episode::Nodes;
 use super::fields::fields;
-use super::{Context, FaultKind, Impact, RandomParams};
+use super::{Context, FaultKind, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Problem, Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use analysis::timeline::Tolerance;
 use engine::groups::Shape;
+use judge::facts::Deadline;
+use judge::fault::NodeEffects;
 use storefile::model::Kind;
 
 use super::{Scenario, Spanned};
 use crate::fault::episode::{EpisodePlan, Load, Step};
-use crate::fault::{Deadline, NodeEffects, Obligations, Words};
+use crate::fault::{Obligations, Words};
 use crate::store::{Assumption, Store};
 use crate::syntax::Time;
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use judge::facts::FAILOVERS_PER_DEADLINE;
+
 use super::{Scenario, Span};
-use crate::fault::FAILOVERS_PER_DEADLINE;
 use crate::store::Store;
 use crate::syntax::Within;
 use crate::testbed::Engine;

@@ -1,5 +1,6 @@
 //! `checks.latency`: limits on percentiles of the response time.
 
+use judge::brief::LatencyLimit;
 use record::statistics::QUANTILE_SCALE;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,15 +45,6 @@ limits! {
     p999 = "p99.9", 999_000;
     /// The slowest operation. With this limit, every operation has to succeed.
     max = "max", QUANTILE_SCALE;
-}
-
-/// The limit on one percentile.
-#[derive(Debug, Clone, Copy)]
-pub struct LatencyLimit {
-    pub name: &'static str,
-    /// The share of the operations that have to meet the limit.
-    pub millionths: u32,
-    pub time: Spanned<Span>,
 }
 
 pub(super) fn check_limits(limits: &Spanned<LatencyLimits>, problems: &mut Vec<Problem>) {

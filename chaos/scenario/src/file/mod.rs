@@ -59,6 +59,7 @@
 //! The scenarios in `chaos/scenarios` and those of the gallery are built in, and a command line selects them by name.
 
 mod admit;
+mod brief;
 mod capacity;
 mod clock_rate;
 mod crash_states;
@@ -95,13 +96,11 @@ pub use crate::syntax::{
 pub use admit::{Refusal, RunOption, admit, admit_here, admit_options};
 pub use capacity::Capacity;
 pub use crash_states::{AskedBy, CrashStates};
-pub use demands::Demands;
 pub use engine::client::Reads;
 pub use faults::Faults;
 pub use generator::Generator;
 pub use groups::Group;
 pub use included::{INCLUDED, Included, OF_WORKLOADS, ON_REQUEST};
-pub use latency::LatencyLimit;
 pub(crate) use latency::LatencyLimits;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};
 pub use parse::{NamedChecks, Overrides};

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use analysis::timeline::Demands;
 use engine::auxiliary::{self, AuxiliaryConfig};
 use engine::client::Reads;
 use hosts::security::client::SecurityFiles;
@@ -15,7 +16,7 @@ use storefile::model::IsolationModel;
 
 use super::generator::DrawnBy;
 use super::workloads::with_fields_of_workloads;
-use super::{At, Demands, Faults, Group, LatencyLimits, Rate, Share, Span, Spanned, Store, Within};
+use super::{At, Faults, Group, LatencyLimits, Rate, Share, Span, Spanned, Store, Within};
 use crate::fault::episode::{Episode, Step};
 use crate::store::{Capability, Settings, Setup};
 use crate::workloads::with_list;

@@ -14,8 +14,8 @@ use serde_json::Value;
 use storefile::FileError;
 
 use super::{
-    Checks, Demands, Included, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, Scenario,
-    ScenarioError, Setting, Severity, Spanned, Store, Within, Workload, lint,
+    Checks, Included, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, Scenario, ScenarioError,
+    Setting, Severity, Spanned, Store, Within, Workload, lint,
 };
 
 /// What a command line changes in a scenario.
@@ -142,7 +142,7 @@ impl Scenario {
     /// Parses a scenario without validating it, as for a run that has happened already. A store file that it names is not read.
     pub fn unchecked(text: &str) -> Result<Scenario, Problem> {
         let mut scenario: Scenario = parse_yaml(text)?;
-        scenario.demands = Demands::named_in(text);
+        scenario.demands = Scenario::demands_in(text);
         if !scenario.cluster.with.is_empty() {
             for (name, text) in Written::parse(text)?.cluster.with {
                 let setting = scenario.cluster.with.entry(name);
@@ -215,7 +215,7 @@ impl Scenario {
             serde_yaml::with::singleton_map_recursive::serialize(self, serde_yaml::value::Serializer)
                 .expect("all keys are strings");
         let checks = document["checks"].as_mapping_mut().expect("the checks are a struct");
-        for check in self.demands.implied_in(&self.checks) {
+        for check in self.implied_checks() {
             checks.shift_remove(check.as_str());
         }
         serde_yaml::to_string(&document).expect("writing to memory cannot fail")

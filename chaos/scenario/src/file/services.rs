@@ -1,13 +1,14 @@
 //! Which services the nodes of a run have to show.
 
 use hosts::place::Inventory;
+use judge::facts::NodeService;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use storefile::guarantees::{Allows, Guarantees};
 
 use super::admit::Site;
 use super::{Scenario, Spanned};
-use crate::probes::{NodeService, ProbePlan};
+use crate::probes::ProbePlan;
 use crate::store::{Assumption, Capability};
 use crate::syntax::Within;
 

@@ -1,6 +1,5 @@
 //! The workloads beside the load, as fields of a scenario.
 
-use analysis::timeline::Demanded;
 use record::CheckName;
 use record::transaction::Isolation;
 

@@ -12,12 +12,13 @@ use std::time::Duration;
 
 use engine::clock::RunClock;
 use engine::groups::ShapeControl;
+use record::nanos::to_nanos;
 use record::sample_log::SampleLog;
 use record::{Nanos, NodeSample};
 use tokio::time::{Instant, sleep};
 
 use crate::store::Observer;
-use crate::syntax::{Condition, Occurrence, Quantity, to_nanos};
+use crate::syntax::{Condition, Occurrence, Quantity};
 
 pub(crate) use analysis::events::ClusterEvent;
 pub use analysis::events::{Awaited, ClusterEvents};

@@ -4,13 +4,14 @@ use engine::auxiliary::{Request, Response};
 use engine::client::Call;
 use engine::history::EventTemplate;
 use engine::workload::Workload;
+use judge::facts::NodeService;
 use proto::raft::{Consistency, OpenSessionRequest, PutRequest, ScanRequest, Stamp, WatchRequest};
 use record::OutcomeKind;
 use record::requests::Act;
 use stores::outcome::{Answer, Outcome};
 use tonic::Status;
 
-use super::{NodeService, ProbeClients, Prober, Reply};
+use super::{ProbeClients, Prober, Reply};
 use crate::testbed::Testbed;
 
 /// A write that was acknowledged.

@@ -12,7 +12,6 @@
 
 mod attempts;
 mod clients;
-mod report;
 #[cfg(test)]
 mod tests;
 
@@ -22,15 +21,13 @@ use std::time::Duration;
 
 use analysis::Period;
 use engine::workload::{Workload, WorkloadConfig};
+use judge::facts::{Miss, NodeService, ProbeReport, Shown};
 use record::Nanos;
-use serde::{Deserialize, Serialize};
 
 use self::attempts::{Failed, Written};
-use self::report::Shown;
 use crate::testbed::Testbed;
 
 pub use self::clients::{ProbeClients, Reply};
-pub use self::report::{Miss, ProbeReport};
 
 /// The key of the probes, behind the prefix of the run, or else behind `whitewater-`.
 const KEY: &str = "services";
@@ -42,21 +39,6 @@ const PAUSE_MIN: Nanos = 5_000_000;
 const PAUSES_PER_DEADLINE: Nanos = 20;
 /// The timeout of a request, as a part of the deadline.
 const TIMEOUTS_PER_DEADLINE: u32 = 4;
-
-/// What a node may owe.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum NodeService {
-    Write,
-    Watch,
-    Scan,
-    Read,
-    /// A new session and a write in it, at a node that takes writes.
-    Session,
-    Snapshot,
-    /// A leadership transfer to the node, and then a write and a read there.
-    Leading,
-}
 
 /// What the nodes of a run owe.
 #[derive(Debug, Clone)]
@@ -120,7 +102,11 @@ impl<C> Prober<C> {
         let values = WorkloadConfig { tag: "probe".to_owned(), ..WorkloadConfig::default() };
         Prober {
             clients,
-            report: ProbeReport::of(&plan),
+            report: ProbeReport {
+                services: plan.services.clone(),
+                left_out: plan.left_out.iter().map(|&(service, why)| (service, why.to_owned())).collect(),
+                ..ProbeReport::default()
+            },
             plan,
             key: key.into(),
             workload: Workload::new(values, 0).expect("the default workload is valid"),

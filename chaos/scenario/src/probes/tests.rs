@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use engine::auxiliary::{Request, Response};
+use judge::facts::NodeService::{self, Read, Session, Watch};
 use proto::raft::{GetResponse, OpenSessionResponse, PutResponse, WatchResponse};
 use record::Event;
 use tonic::Status;
 
-use super::NodeService::{self, Read, Session, Watch};
 use super::{ProbeClients, ProbePlan, Prober, Rounds};
 use crate::testbed::fake::Fake;
 use crate::testbed::run_now;

@@ -18,10 +18,6 @@ pub struct DiskTrouble {
     pub evicts: bool,
 }
 
-/// What a user can do about writes that the tracer could not see.
-pub const UNSEEN_ADVICE: &str =
-    "list files without data under `node.no_data` in the store file, and keep all others in `{data}`";
-
 /// The crash points that are not new to a breakpoint at first sight. Clones share them.
 #[derive(Clone, Default)]
 pub struct CutPoints(Arc<Mutex<BTreeSet<CrashPoint>>>);

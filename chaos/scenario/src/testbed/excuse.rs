@@ -3,36 +3,16 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use serde::{Deserialize, Serialize};
+use judge::facts::{Cause, FailedNode};
+use record::Nanos;
+use record::nanos::to_nanos;
 
 use super::ClusterError;
+use super::errors::failure_of;
 
 /// Whether a node may fail, and how it has failed. Clones share the state.
 #[derive(Debug, Clone, Default)]
 pub struct Excuse(Arc<Mutex<State>>);
-
-/// Why a node may fail.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Cause {
-    Removal,
-    Damage,
-    /// The damage is gone, but the node has run on it, and may have copied it. Nobody knows whether it then fails because of that.
-    EarlierDamage,
-    /// The node runs on an earlier copy of its data, so it lacks what it has confirmed. Some stores exit when they notice that.
-    Restore,
-    /// The node's disk has returned an error to this process.
-    DiskError,
-    /// The node's files lack the data of a sync that has failed in an earlier process.
-    FailedSync,
-}
-
-impl Cause {
-    /// Whether a failure may just as well have another cause.
-    pub fn is_uncertain(self) -> bool {
-        matches!(self, Cause::EarlierDamage | Cause::Restore | Cause::FailedSync)
-    }
-}
 
 /// An exit or a failed start that was no error, because of its `cause`.
 #[derive(Debug)]
@@ -40,6 +20,14 @@ pub struct ExcusedFailure {
     pub cause: Cause,
     pub noticed: Instant,
     pub error: ClusterError,
+}
+
+impl ExcusedFailure {
+    /// The fact, for this node, in a run whose clock shows `now`.
+    pub fn of_node(self, node: &str, now: Nanos) -> FailedNode {
+        let failed = failure_of(&self.error, now.saturating_sub(to_nanos(self.noticed.elapsed())));
+        FailedNode { node: Some(node.to_owned()), after: Some(self.cause), ..failed }
+    }
 }
 
 #[derive(Debug, Default)]

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use judge::facts::RunErrors;
 use record::Nanos;
 use server::faults::DamageKind;
 use tracer::Model;
 
-use super::{Awaited, ClusterEvent, DiskTrouble, Injection, LinkFault, Proof, Result, RunErrors, Testbed};
+use super::{Awaited, ClusterEvent, DiskTrouble, Injection, LinkFault, Proof, Result, Testbed};
 use crate::monitor::Monitor;
 use crate::store::Capability;
 use crate::syntax::{Drift, Jump};
@@ -87,7 +88,7 @@ impl Testbed for Fake {
 
     async fn wait_for(&mut self, awaited: &[Awaited], time: Nanos) -> bool {
         if self.failing == "wait" && !self.done.is_empty() {
-            let crash = super::FailedNode::exit(None, 0, "n3 exited unexpectedly".to_owned());
+            let crash = judge::facts::FailedNode::exit(None, 0, "n3 exited unexpectedly".to_owned());
             self.errors.failed_nodes.push(crash);
         }
         let events = self.monitor.events();

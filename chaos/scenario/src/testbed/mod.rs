@@ -11,7 +11,6 @@ mod disk;
 mod engine;
 mod errors;
 mod excuse;
-mod failed_node;
 #[cfg(test)]
 pub(crate) mod fake;
 pub mod links;
@@ -26,6 +25,7 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use judge::facts::{Deviation, RunErrors};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -39,21 +39,19 @@ use crate::syntax::{Drift, FileEvent, Jump};
 
 pub use crate::monitor::Awaited;
 pub(crate) use crate::monitor::ClusterEvent;
-pub use crate::stalls::{Stall, StallMonitor, stalled};
+pub use crate::stalls::StallMonitor;
 pub use crate::syntax::Occurrence;
 pub use cluster_error::{ClusterError, LateStart, THIS_MACHINE};
 pub use command::{CommandCall, CommandLog, NodePlaceholder, Unhealed, program_name};
 pub use cut_mode::CutMode;
-pub use disk::{CutPoints, DiskTrouble, Reached, UNSEEN_ADVICE};
+pub use disk::{CutPoints, DiskTrouble, Reached};
 pub use engine::Engine;
-pub use errors::{Abort, RunErrors, free_bytes};
-pub(crate) use excuse::ExcusedFailure;
-pub use excuse::{Cause, Excuse};
-pub use failed_node::{FailedNode, FailureKind};
+pub use errors::free_bytes;
+pub use excuse::Excuse;
 pub use links::{LinkFault, Route, directions};
 pub use node_names::NodeNames;
 pub use power::PowerCut;
-pub use proof::{Deviation, Proof};
+pub use proof::Proof;
 pub use proxy::{Symptom, Traffic};
 pub use record::{evidence_of, neutral_evidence};
 pub use relaunch::{Relaunch, Relaunched};
@@ -365,9 +363,4 @@ pub fn run_now<T>(future: impl Future<Output = T>) -> T {
         Poll::Ready(done) => done,
         Poll::Pending => unreachable!("where time is virtual, faults wait only with `Testbed::wait_until`"),
     }
-}
-
-/// The message for a node that read damaged data without reporting it.
-pub fn unreported_damage(node: &str) -> String {
-    format!("{node} started over a damaged log and did not report it")
 }

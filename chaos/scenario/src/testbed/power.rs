@@ -1,10 +1,11 @@
 //! Evidence of a power cut: which data was lost.
 
+use judge::facts::Deviation;
 use record::Evidence;
 use record::format::count;
 use server::faults::Loss;
 
-use super::{Deviation, Injection, evidence_of};
+use super::{Injection, evidence_of};
 
 /// A power cut that hits some nodes at the same moment.
 #[derive(Debug, Default)]

@@ -4,6 +4,7 @@ use analysis::attempts::Attempts;
 use analysis::timeline::{CheckContext, Excuse, Judged, Rollback, Standing, decide};
 use analysis::writes::Writes;
 use analysis::{Period, seconds};
+use judge::Requests;
 use record::{Anomaly, CheckName, CheckStatus, Nanos};
 
 use super::Plan;
@@ -32,9 +33,6 @@ pub struct Found {
     pub(super) detail: String,
     pub(super) standing: Standing,
 }
-
-/// One kind of request: the words for an outage, the attempts, and their errors with their times.
-pub(crate) type Requests<'a> = (&'static str, Attempts, Vec<(Nanos, &'a str)>);
 
 impl<'a> Rules<'a> {
     /// The rollbacks that may lose acknowledged changes, each with its excuse.

@@ -1,10 +1,11 @@
 //! A workload without its types, as the rest of the suite sees it.
 
 use analysis::timeline::Judged;
+use judge::Requests;
 use record::{CheckName, Nanos, RecordError, RunFolder};
 use stores::target::BoxFuture;
 
-use super::checks::{self, Requests};
+use super::checks;
 use super::clients::Clients;
 use super::workload::{Info, Operation, Workload};
 use super::{Chosen, Histories, Plan, Rehearsal, Rules, Start};

@@ -16,7 +16,6 @@ use clap::Args;
 use edges::output::Destination;
 use edges::say;
 use indicatif::ProgressStyle;
-use judge::folder::{FACTS_FILE, FolderError, SavedRun, Terms, record_files};
 use judge::{Answers, Incomplete, Judgement, limit_history};
 use record::answers::Answer;
 use record::{
@@ -26,6 +25,7 @@ use record::{
 use reports::cli::run_path;
 use reports::{ExplainCommand, is_archive, open_run, render_check};
 use runner::SCENARIO_FILE;
+use runner::folder::{FACTS_FILE, FolderError, SavedRun, Terms, record_files};
 use scenario::syntax::Span;
 use scenario::workloads::KINDS;
 

@@ -5,11 +5,11 @@ use std::time::Instant;
 
 use checker::history::History;
 use edges::output::Destination;
-use judge::folder::SavedRun;
-use judge::{CheckOptions, Judgement, fault_costs, finding_periods, limit_history};
+use judge::{CheckOptions, Judgement, limit_history};
 use record::{EventKind, Run, RunFolder, Timeline, with_causes};
 use reports::detail::Detail;
 use reports::{JudgedRun, with_periods};
+use runner::folder::SavedRun;
 
 use super::super::{print_stdout, usage_error};
 use super::transactions::NO_TRANSACTIONS;
@@ -80,7 +80,7 @@ fn page(folder: &RunFolder, saved: &mut SavedRun, judgement: &Judgement) -> Stri
     run.verdict = Some(judgement.verdict.clone());
     let judged =
         JudgedRun::new(&run, judgement.anomalies.clone()).with_episodes(saved.record.episodes.clone());
-    let periods = finding_periods(&saved.scenario, &mut saved.record, judgement);
-    let costs = fault_costs(&saved.scenario, &mut saved.record, judgement);
+    let periods = saved.finding_periods(judgement);
+    let costs = saved.fault_costs(judgement);
     with_periods(reports::with_costs(judged, costs), periods, folder).page(&Detail::read(folder, &run))
 }

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use hunt::controls::{CellRun, Results, Signature};
-use judge::folder::{FACTS_FILE, judge_folder};
 use record::format::count;
 use record::{Outcome, with_causes};
+use runner::folder::{FACTS_FILE, judge_folder};
 
 use super::cells::Cell;
 use super::report::line;

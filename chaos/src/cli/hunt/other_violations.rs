@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use hunt::ledger::{Confirmation, Ended, RUNS, headline};
 use hunt::scheduler::Doubt;
-use judge::folder::{SavedRun, Terms};
+use judge::CheckOptions;
 use judge::symptom::Symptom;
-use judge::{CheckOptions, Company, Exploration};
 use record::{HuntTimes, RunFolder, Verdict};
 use runner;
+use runner::exploration::Exploration;
+use runner::folder::{SavedRun, Terms};
 
 use super::Hunter;
 use super::processes::put_in_doubt;
@@ -118,7 +119,7 @@ impl KeptTry<'_> {
         let folder = &self.recorded.folder;
         let mut saved = SavedRun::read(folder, Terms::default())?;
         let verdict = saved.judge(&CheckOptions::default()).verdict;
-        let company = Company::of(&saved.scenario, &mut saved.record, &verdict);
+        let company = saved.company(&verdict);
         let nodes = folder.read_manifest()?.map(|manifest| manifest.nodes).unwrap_or_default();
         let exploration = Exploration::of(&saved.scenario, &nodes, &saved.record, &verdict);
         let doubt = Doubt::of_verdict(&verdict, &exploration, company);

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use hunt::ledger::Confirmation;
 use hunt::scheduler::{Doubt, Slot};
-use judge::Exploration;
 use judge::symptom::Symptom;
+use record::nanos::to_nanos;
 use record::{HuntTimes, Outcome, Verdict};
+use runner::exploration::Exploration;
 use runner::{Finished, RunEvent, Steering};
-use scenario::syntax::to_nanos;
 
 use super::job::Planned;
 use super::{GRACE_MIN, Hunter};

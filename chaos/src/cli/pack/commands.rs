@@ -5,8 +5,8 @@
 use std::cmp::Reverse;
 use std::io;
 
-use judge::folder::FACTS_FILE;
 use record::{MANIFEST_FILE, RunFolder};
+use runner::folder::FACTS_FILE;
 use scenario::fault::Words;
 use scenario::{SCENARIO_FILE, Scenario};
 use serde_yaml::Value;

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use edges::secrets::{mask_line, mask_yaml_line, secrets_of_setting};
-use judge::folder::FolderError;
 use nix::unistd::{Uid, User};
 use record::{Manifest, NodeInfo, RunFolder};
 use runner::PLACE_FILE;
+use runner::folder::FolderError;
 use scenario::{SCENARIO_FILE, STORE_FILE, Scenario};
 use serde_yaml::Value;
 use storefile::StoreFile;

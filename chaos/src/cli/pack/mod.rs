@@ -13,7 +13,6 @@ use clap::Args;
 use edges::output::Destination;
 use edges::say;
 use judge::Judgement;
-use judge::folder::{judge_folder, record_files};
 use record::periods::PERIODS_FILE;
 use record::{
     LATENCY_FILE, LOAD_FILE, LOG_FILE, LogTimes, MESSAGES_FILE, Outcome, RecordError, RunFolder,
@@ -21,6 +20,7 @@ use record::{
 };
 use reports::cli::run_path;
 use reports::{is_archive, private_directory, write_archive};
+use runner::folder::{judge_folder, record_files};
 
 use self::mask::Mask;
 use super::outputs::open_output;

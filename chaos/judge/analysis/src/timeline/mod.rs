@@ -9,6 +9,7 @@ mod clocks;
 mod context;
 mod damage_log;
 mod decision;
+mod demands;
 mod events;
 mod failover;
 mod pieces;
@@ -26,9 +27,10 @@ use super::replication::{Leadership, Replication};
 
 pub use self::availability::{Availability, Impaired, Impairment, Needs, Tolerance};
 pub use self::clocks::Skew;
-pub use self::context::{CheckContext, Demanded, cited};
+pub use self::context::{CheckContext, cited};
 pub use self::damage_log::DamageLog;
 pub use self::decision::{Judged, Terms, decide};
+pub use self::demands::Demands;
 pub use self::events::Events;
 pub use self::pieces::{Piece, Pieces, Place, Span};
 pub use self::rollbacks::Rollback;
@@ -89,7 +91,7 @@ impl<'a> Timeline<'a> {
     pub fn new(
         events: Events<'a>,
         guarantees: &Guarantees,
-        demands: &dyn Demanded,
+        demands: &Demands,
         layout: Layout,
     ) -> Timeline<'a> {
         let mut timeline = Timeline {

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use analysis::Period;
 use record::{CheckName, Nanos};
-use scenario::Group;
 
 use super::Facts;
 
@@ -31,28 +30,20 @@ impl Facts<'_> {
         if breaks.any(|one| one.from <= period.until && one.until >= period.from) {
             return Some("the client program did not work all that time");
         }
-        let groups = || self.scenario.workload.groups.iter();
-        let write_share = |group: &Group| 1.0 - f64::from(group.mix.get) / group.mix.total() as f64;
-        let anywhere = groups().filter(|group| group.is_anywhere(self.scenario.cluster.nodes.value));
-        let rate = anywhere.map(|group| group.rate.0 * write_share(group)).reduce(|a, b| a + b)?;
+        let groups = || self.brief.load.groups.iter();
+        let anywhere = groups().filter(|group| group.is_anywhere);
+        let rate = anywhere.map(|group| group.writes_per_second).reduce(|a, b| a + b)?;
         if name == CheckName::RecoversWithin
             && rate * Duration::from_nanos(limit).as_secs_f64() < WRITES_PER_DEADLINE_MIN
         {
             return Some("the clients write too seldom to tell: raise their `rate`");
         }
-        let readers = groups().filter(|group| reads && group.mix.get > 0);
-        let writers = groups().filter(|group| writes && write_share(group) > 0.0);
-        let longest =
-            [readers.map(|group| self.timeout(group)).max(), writers.map(|group| self.timeout(group)).max()];
+        let readers = groups().filter(|group| reads && group.reads);
+        let writers = groups().filter(|group| writes && group.writes_per_second > 0.0);
+        let longest = [readers.map(|group| group.timeout).max(), writers.map(|group| group.timeout).max()];
         let timeout = longest.into_iter().flatten().min()?;
         (timeout <= self.tolerated_delay(period) * DELAYS_PER_REQUEST)
             .then_some("the clients do not wait long enough for the delays in force: raise their `timeout`")
-    }
-
-    fn timeout(&self, group: &Group) -> Duration {
-        let scenario = self.scenario;
-        let failover_time = scenario.failover_time.map(|time| time.0).unwrap_or_default();
-        group.timeout.map_or(scenario.workload.timeout.0, |timeout| timeout.at(failover_time))
     }
 
     /// The delays in the middle of `period` that are too short to excuse the store.

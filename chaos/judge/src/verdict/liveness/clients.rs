@@ -9,10 +9,9 @@ use analysis::{Period, seconds};
 use record::answers::{Answer, Cause, Refusal, Refused};
 use record::format::count_all;
 use record::{CheckName, CheckStatus, Nanos, Observation};
-use scenario::Group;
-use scenario::workloads::KINDS;
 
 use super::{Facts, TimedCheck, conclude, last_error};
+use crate::brief::Group;
 use crate::verdict::RunRecord;
 
 /// An auxiliary client may run into this many timeouts at nodes that were unavailable before: it asks one node at a time.
@@ -60,7 +59,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
         ("no scan was answered", Attempts::beside(&[reads, writes], scans)),
         ("no write in a session was answered", Attempts::beside(&[&facts.services.sessions], sessions)),
     ];
-    let lost = TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
+    let lost = TIMEOUTS_LOST * facts.brief.load.timeout.as_nanos() as Nanos;
     let patience = facts.limit + lost;
     let silence = |what: &str, attempts: &Attempts, needs, calm: &[Period]| {
         // A client that never got an answer may not have been able to ask. That makes its own check inconclusive.
@@ -77,19 +76,17 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let auxiliary = auxiliary.iter();
     let auxiliary =
         auxiliary.filter_map(|(what, attempts)| silence(what, attempts, Needs::AllNodes, &[Period::ALWAYS]));
-    let (plan, histories) = (facts.scenario.workloads(), &facts.record.histories);
-    let requests = KINDS.iter().flat_map(|kind| kind.requests(&plan, histories));
-    let requests = requests.filter_map(|(what, attempts, errors)| {
+    let requests = facts.workloads.requests().into_iter().filter_map(|(what, attempts, errors)| {
         let missed = silence(what, &attempts, Needs::Majority, &facts.calm)?;
-        let is_slow = facts.tolerated_delay(missed.period?) * DELAYS_PER_REQUEST > plan.timeout;
+        let is_slow = facts.tolerated_delay(missed.period?) * DELAYS_PER_REQUEST > facts.brief.load.timeout;
         let doubt = is_slow.then_some("they may not fit into their `timeout` with the delays in force");
         Some(missed.unless(doubt).with_last_error(&errors))
     });
     let reads = outage(facts, name, reads, Needs::Majority, "no read was answered");
     let reads = reads.map(|missed| missed.with_last_error(&last_error::of_keys(&facts.record.events, true)));
     // Readers that stay with a single node show nothing about the others.
-    let (groups, nodes) = (&facts.scenario.workload.groups, facts.scenario.cluster.nodes.value);
-    let reads_anywhere = |group: &Group| group.mix.get > 0 && group.is_anywhere(nodes);
+    let groups = &facts.brief.load.groups;
+    let reads_anywhere = |group: &Group| group.reads && group.is_anywhere;
     let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
     let missed: Vec<TimedCheck> = reads.into_iter().chain(auxiliary).chain(requests).collect();
     let passed = format!("no kind of client waited in vain for {}", seconds(facts.limit));
@@ -118,7 +115,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
         common.flatten().is_some_and(|common| common.from <= common.until)
     };
     // A node whose shards have moved to others only has to refuse.
-    let optional = if facts.scenario.cluster.target.has_shards() { 2 } else { 0 };
+    let optional = if facts.brief.has_shards() { 2 } else { 0 };
     let services: Vec<_> = services.into_iter().skip(optional).filter(is_everywhere).collect();
     let missed = services.iter().flat_map(|(service, what)| {
         nodes.iter().filter_map(move |(node, attempts)| {
@@ -136,8 +133,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
     }
     // Without groups, clients follow the leader, and ask other nodes only to find it.
     let why = "not all nodes answered at the same time before the first fault";
-    (!facts.scenario.workload.groups.is_empty())
-        .then(|| name.check(CheckStatus::Skipped, why.to_owned()).into())
+    (!facts.brief.load.groups.is_empty()).then(|| name.check(CheckStatus::Skipped, why.to_owned()).into())
 }
 
 /// The result for the first outage of a service, if it had one.

@@ -15,8 +15,6 @@ mod writes;
 #[cfg(test)]
 mod pause_tests;
 #[cfg(test)]
-mod request_tests;
-#[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
@@ -26,14 +24,15 @@ use analysis::timeline::{Needs, Timeline};
 use analysis::writes::Writes;
 use analysis::{Period, seconds};
 use record::{Check, CheckName, CheckStatus, Nanos, Observation};
-use scenario::Scenario;
-use scenario::testbed::{Stall, stalled};
 
-use super::{Run, RunRecord};
+use super::{Run, RunRecord, Workloads};
+use crate::brief::Brief;
+use crate::facts::{Stall, stalled};
 
 /// What the checks are based on.
 struct Facts<'a> {
-    scenario: &'a Scenario,
+    brief: &'a Brief,
+    workloads: &'a dyn Workloads,
     record: &'a RunRecord,
     timeline: &'a Timeline<'a>,
     writes: &'a Writes,
@@ -106,7 +105,7 @@ fn every_check(facts: &Facts<'_>) -> Vec<Check> {
 
 /// The period that each liveness violation names, by the name of its check.
 pub(super) fn overdue_periods(run: Run<'_>) -> BTreeMap<String, Period> {
-    let miss = services::miss(run.scenario, run.record);
+    let miss = services::miss(run.brief, run.record);
     let all =
         Facts::new(run).map(|facts| of_load(&facts).chain(miss.map(|miss| services::judge(&facts, &miss))));
     let late = all.into_iter().flatten().filter(|timed| timed.check.status == CheckStatus::Liveness);
@@ -128,15 +127,16 @@ fn of_load(facts: &Facts<'_>) -> impl Iterator<Item = TimedCheck> + use<> {
 
 impl<'a> Facts<'a> {
     fn new(run: Run<'a>) -> Option<Facts<'a>> {
-        let (scenario, record, timeline) = (run.scenario, run.record, run.context.timeline);
-        let limit = record.recovery_limit(scenario)?;
-        let copy_limit = record.convergence_limit(scenario).unwrap_or_default().max(limit);
+        let (brief, record, timeline) = (run.brief, run.record, run.context.timeline);
+        let limit = record.recovery_limit(brief)?;
+        let copy_limit = record.convergence_limit(brief).unwrap_or_default().max(limit);
         let session_keys = record.observations.iter().filter_map(|observation| match observation {
             Observation::Stamped(answer) => Some(answer.key.as_str()),
             _ => None,
         });
         Some(Facts {
-            scenario,
+            brief,
+            workloads: run.workloads,
             record,
             timeline,
             writes: run.writes,
@@ -182,10 +182,10 @@ impl<'a> Facts<'a> {
         limit: Nanos,
     ) -> TimedCheck {
         let met = match needs {
-            Needs::Majority if !self.scenario.kinds().is_empty() => {
+            Needs::Majority if !self.brief.tolerance.kinds.is_empty() => {
                 "enough nodes of each kind were available".to_owned()
             }
-            Needs::Majority if self.scenario.is_drill() => "no fault was in force".to_owned(),
+            Needs::Majority if self.brief.cluster.is_drill => "no fault was in force".to_owned(),
             Needs::Majority => "the same majority was available".to_owned(),
             Needs::Node(node) | Needs::Place(node) => format!("{node} and the same majority were available"),
             Needs::AllBut(_) | Needs::AllNodes => "all nodes were available".to_owned(),
@@ -200,7 +200,7 @@ impl<'a> Facts<'a> {
     /// The result for a deadline that was missed in `period`: inconclusive if the clients could not have seen a service, or if the
     /// machine never ran for that long without a stall.
     fn missed(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> TimedCheck {
-        let deadline = self.record.recovery_deadline(self.scenario);
+        let deadline = self.record.recovery_deadline(self.brief);
         let origin = deadline.filter(|_| name == CheckName::RecoversWithin);
         let origin = origin.map_or_else(String::new, |deadline| format!("; the deadline is {deadline}"));
         let check = name.check(CheckStatus::Liveness, format!("{what} (limit {}){origin}", seconds(limit)));

@@ -6,7 +6,6 @@ use analysis::timeline::Needs;
 use analysis::{Period, seconds};
 use record::format::count;
 use record::{CheckName, CheckStatus, Nanos};
-use scenario::store::Assumption;
 
 use super::{Facts, TimedCheck, conclude};
 
@@ -17,14 +16,14 @@ const TENURES_PER_DEADLINE: Nanos = 4;
 /// converge, and skipped if their indexes cannot be compared.
 pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
     let name = CheckName::CatchesUp;
-    facts.scenario.checks.converges.deadline()?;
+    facts.brief.checks.deadlines.converges.deadline()?;
     let samples = &facts.record.samples;
     let has_index = |node: &String| samples.iter().any(|sample| sample.node == *node && sample.applied > 0);
     let obstacle = if facts.timeline.replicas.len() < 2 {
         return endless_wait(facts);
     } else if !facts.timeline.replicas.iter().all(has_index) {
         Some("not every node reports an index")
-    } else if !facts.scenario.assumes(Assumption::ComparableIndexes) {
+    } else if !facts.brief.cluster.has_comparable_indexes {
         Some("the store file does not have `assume: [comparable-indexes]`")
     } else {
         None
@@ -57,7 +56,7 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
 /// no leaders, has one period without any.
 fn histories<'a>(facts: &'a Facts<'_>) -> Vec<(Period, Vec<&'a str>)> {
     let mut periods = Vec::new();
-    if facts.scenario.guarantees(&facts.record.settings_in_force).may_fork() {
+    if facts.brief.guarantees.may_fork() {
         periods = facts.timeline.replication.periods();
         periods.retain(|(_, leaders)| !leaders.is_empty());
     }
@@ -81,7 +80,7 @@ fn lags<'a>(facts: &Facts<'a>, period: Period, leader: Option<&str>) -> Vec<Lag<
 
 /// The result if several nodes went on leading without a fault. A store that has to settle gets that time too, to demote the old leader.
 fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<TimedCheck> {
-    let settle_time = facts.scenario.tolerance().settle_time.unwrap_or_default();
+    let settle_time = facts.brief.tolerance.settle_time.unwrap_or_default();
     let limit = facts.copy_limit + settle_time.as_nanos() as Nanos;
     let [old, .., new] = leaders else { return None };
     let mut calm = facts.due(Needs::AllNodes, period.within(facts.load()));

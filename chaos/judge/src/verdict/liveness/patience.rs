@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use notation::units::Within;
 use record::{Check, CheckName, CheckStatus, Nanos};
-use scenario::syntax::Within;
 
 use super::{Facts, every_check};
 use crate::verdict::Run;
@@ -14,11 +14,11 @@ const OVERTIME: Nanos = 1_000_000_000;
 
 /// Makes a check inconclusive that passes only with a longer deadline, unless the run has seen the end of what it waited for.
 pub(super) fn doubt_passes(run: Run<'_>, checks: &mut Vec<Check>) {
-    let Some(ran) = run.record.with_own_deadlines(run.scenario) else {
+    let Some(ran) = run.record.with_own_deadlines(run.brief) else {
         return;
     };
-    let facts_of = |scenario| Facts::new(Run { scenario, ..run });
-    let Some((asked, own)) = facts_of(run.scenario).zip(facts_of(&ran)) else {
+    let facts_of = |brief| Facts::new(Run { brief, ..run });
+    let Some((asked, own)) = facts_of(run.brief).zip(facts_of(&ran)) else {
         return;
     };
     for missed in every_check(&own).into_iter().filter(is_missed) {
@@ -55,8 +55,7 @@ fn was_given_up(own: Facts<'_>, missed: &Check) -> bool {
     let is_missed_by = |facts: &Facts<'_>| {
         every_check(facts).iter().any(|check| check.name == missed.name && is_missed(check))
     };
-    let faults_wait =
-        own.scenario.checks.recovers_within == Within::Adaptive || own.scenario.steps().any(|step| step.hold);
+    let faults_wait = own.brief.checks.deadlines.recovers_within == Within::Adaptive || own.brief.holds_steps;
     let (limit, copy_limit, start) =
         (own.limit, own.copy_limit, own.end.saturating_sub(limit_of(&own, missed)));
     let overtime = Facts { limit: limit + OVERTIME, copy_limit: copy_limit + OVERTIME, ..own };

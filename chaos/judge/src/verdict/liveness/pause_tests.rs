@@ -2,10 +2,10 @@
 
 use record::answers::{Answer, Cause, Refusal, Refused};
 use record::{EventKind, Function, Observation, StampReply, StampedAnswer, WatchMessage};
-use scenario::probes::{Miss, NodeService};
 
-use super::tests::{NONE, SECOND, busy, fails_if, kill, nodes, operation, scenario, violated};
+use super::tests::{NONE, SECOND, brief, busy, fails_if, kill, nodes, operation, violated};
 use super::*;
+use crate::facts::{Miss, NodeService};
 use crate::verdict::with_timeline;
 
 /// n3 is down from 5 s to 6 s, and all operations fail meanwhile. No write begins within `pause`.
@@ -19,11 +19,11 @@ fn pausing(pause: std::ops::Range<u64>, fails_until: u64) -> RunRecord {
 
 #[test]
 fn the_time_in_which_nobody_writes_is_no_outage() {
-    assert_eq!(violated(&scenario(""), pausing(6..15, 6)), NONE);
-    assert_eq!(violated(&scenario(""), pausing(6..15, 16)), NONE);
-    assert_eq!(violated(&scenario(""), pausing(6..20, 6)), NONE);
-    assert_eq!(violated(&scenario(""), pausing(6..15, 19)), ["recovers_within", "nodes_serve"]);
-    assert_eq!(violated(&scenario(""), pausing(9..15, 9)), ["recovers_within", "nodes_serve"]);
+    assert_eq!(violated(&brief(), pausing(6..15, 6)), NONE);
+    assert_eq!(violated(&brief(), pausing(6..15, 16)), NONE);
+    assert_eq!(violated(&brief(), pausing(6..20, 6)), NONE);
+    assert_eq!(violated(&brief(), pausing(6..15, 19)), ["recovers_within", "nodes_serve"]);
+    assert_eq!(violated(&brief(), pausing(9..15, 9)), ["recovers_within", "nodes_serve"]);
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn a_single_write_that_hangs_counts_unless_a_fault_may_have_lost_it() {
     let hangs = |from| {
         let mut record = pausing(6..15, 6);
         record.events.extend(operation(Function::Write, "n1", from, 14 * SECOND, EventKind::Info));
-        violated(&scenario(""), record)
+        violated(&brief(), record)
     };
     assert_eq!(hangs(11 * SECOND / 2), NONE);
     assert_eq!(hangs(8 * SECOND), ["recovers_within", "nodes_serve"]);
@@ -52,7 +52,7 @@ fn a_session_that_pauses_is_owed_nothing() {
         let [mut unanswered, _] = operation(Function::Write, "n1", 2 * SECOND, 0, EventKind::Ok);
         (unanswered.process, unanswered.key) = (1, "session-0".to_owned());
         record.events.extend(keeps_trying.then_some(unanswered));
-        violated(&scenario(""), record)
+        violated(&brief(), record)
     };
     assert_eq!(silent(false), NONE);
     assert_eq!(silent(true), ["serves_clients"]);
@@ -83,7 +83,7 @@ fn a_watch_is_not_owed_the_changes_that_it_was_told_are_compacted() {
             cause: Cause::Compacted(12),
             message: String::new(),
         }));
-        violated(&scenario(""), record)
+        violated(&brief(), record)
     };
     assert_eq!(violated(12), NONE);
     assert_eq!(violated(8), ["serves_clients"], "another node had the changes");
@@ -103,7 +103,7 @@ fn a_miss_of_the_probes_accuses_the_store_unless_something_explains_it() {
             is_wrong: false,
         });
         change(&mut record);
-        let check = with_timeline(&scenario(""), &mut record, services::check).expect("there is a miss");
+        let check = with_timeline(&brief(), &mut record, services::check).expect("there is a miss");
         assert!(check.detail.contains("n2"), "{check:?}");
         check.status
     };
@@ -125,7 +125,7 @@ fn an_interrupted_run_has_missed_only_the_deadlines_that_ran_out_before_the_inte
     let is_late = |second| {
         let mut record = busy(&[], |f, _, at| fails_if(f == Function::Write && at >= 5));
         (record.interrupted, record.interrupted_at) = (true, Some(second * SECOND));
-        let verdict = crate::verdict::tests::verdict(&scenario(""), &nodes(), &mut record).verdict;
+        let verdict = crate::verdict::tests::verdict(&brief(), &nodes(), &mut record).verdict;
         verdict
             .checks
             .iter()

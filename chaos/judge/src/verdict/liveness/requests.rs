@@ -5,7 +5,6 @@ use analysis::{Period, seconds};
 use record::format::count;
 use record::requests::{Act, Request};
 use record::{CheckName, Nanos};
-use scenario::store::Assumption;
 
 use super::{Facts, TimedCheck, conclude};
 
@@ -27,7 +26,7 @@ pub(super) fn check(facts: &Facts<'_>) -> Option<TimedCheck> {
 /// The result for a request that has missed its deadline.
 fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
     let node = request.node.as_str();
-    let is_reference = facts.scenario.tolerance().is_reference;
+    let is_reference = facts.brief.tolerance.is_reference;
     let (needs, limit) = match request.act {
         Act::Transfer | Act::Snapshot => (Needs::Node(node), facts.copy_limit),
         // etcd, for one, refuses to change its members until all of them have been connected for a while.
@@ -51,7 +50,7 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
         Act::Replacement => format!("{node} was not replaced"),
     };
     let mut requests = facts.record.requests.iter();
-    let is_proven = facts.scenario.cluster.target.assumes(Assumption::CorrectAdapter)
+    let is_proven = facts.brief.cluster.has_correct_adapter
         || requests.any(|other| other.act == request.act && other.is_done);
     let doubt = "no such request succeeded in this run, so its command in the store file may be wrong";
     let missed = facts.overdue(CheckName::RequestsFinish, &what, wait, needs, limit);

@@ -5,20 +5,19 @@ use std::time::Duration;
 use analysis::seconds;
 use analysis::timeline::Needs;
 use record::{Check, CheckName, CheckStatus};
-use scenario::Scenario;
-use scenario::probes::{Miss, NodeService};
-use scenario::store::Assumption;
 
 use super::{Facts, TimedCheck};
+use crate::brief::Brief;
+use crate::facts::{Miss, NodeService};
 use crate::verdict::wait::not_awaited;
 use crate::verdict::{Run, RunRecord};
 
 /// What the reads at each node, the last write and the probes have shown, if the run got that far.
 pub(in crate::verdict) fn check(run: Run<'_>) -> Option<Check> {
     let (record, probes) = (run.record, &run.record.probes);
-    let (unread, _) = record.node_reads.judge(run.scenario, record);
+    let (unread, _) = record.node_reads.judge(run.brief, record);
     let final_reads = unread.filter(|_| !record.ended_for_missing_key).or_else(|| final_write(run));
-    let missed = miss(run.scenario, record).and_then(|miss| Some(judge(&Facts::new(run)?, &miss).check));
+    let missed = miss(run.brief, record).and_then(|miss| Some(judge(&Facts::new(run)?, &miss).check));
     let has_failed = final_reads.as_ref().is_some_and(|check| check.status == CheckStatus::Liveness);
     if let Some(missed) = missed.filter(|missed| missed.status != CheckStatus::Inconclusive || !has_failed) {
         return Some(missed);
@@ -42,30 +41,29 @@ pub(in crate::verdict) fn check(run: Run<'_>) -> Option<Check> {
 }
 
 /// The probe that has missed its deadline, or that the run has given up.
-pub(super) fn miss(scenario: &Scenario, record: &RunRecord) -> Option<Miss> {
+pub(super) fn miss(brief: &Brief, record: &RunRecord) -> Option<Miss> {
     let probes = &record.probes;
-    let limit_of =
-        |scenario: &Scenario| record.recovery_limit(scenario).max(record.convergence_limit(scenario));
-    if record.with_own_deadlines(scenario).is_none_or(|ran| limit_of(&ran) == limit_of(scenario)) {
+    let limit_of = |brief: &Brief| record.recovery_limit(brief).max(record.convergence_limit(brief));
+    if record.with_own_deadlines(brief).is_none_or(|ran| limit_of(&ran) == limit_of(brief)) {
         return probes.miss.clone();
     }
-    let limit = engine::clock::nanos(limit_of(scenario)?);
+    let limit = record::nanos::to_nanos(limit_of(brief)?);
     let late = probes.slowest.as_ref().filter(|slowest| slowest.period.length() > limit);
     Some(Miss { limit, ..probes.miss.as_ref().or(late)?.clone() })
 }
 
 /// What the write after the load has shown, if there was one.
 fn final_write(run: Run<'_>) -> Option<Check> {
-    let (name, scenario, record) = (CheckName::ServesAgain, run.scenario, run.record);
+    let (name, brief, record) = (CheckName::ServesAgain, run.brief, run.record);
     if record.final_write()? {
         return Some(name.check(CheckStatus::Pass, "a write after the run was acknowledged".to_owned()));
     }
     let since = run.context.timeline.last_healing().max(run.writes.acked.last().map(|write| write.acked));
     let ended = record.events.last().map_or(0, |last| last.time);
     let waited = Duration::from_nanos(ended.saturating_sub(since.unwrap_or(0)));
-    let own_limit = record.with_own_deadlines(scenario).map(|ran| record.recovery_limit(&ran));
+    let own_limit = record.with_own_deadlines(brief).map(|ran| record.recovery_limit(&ran));
     let is_longer = |limit: &Duration| *limit > waited && own_limit.is_some_and(|own| Some(*limit) > own);
-    let doubt = record.recovery_limit(scenario).filter(is_longer).map(not_awaited);
+    let doubt = record.recovery_limit(brief).filter(is_longer).map(not_awaited);
     let what = "the write after the run was not acknowledged, although all faults were over".to_owned();
     let missed = name.check(CheckStatus::Liveness, what + &super::last_error::of_last_writes(&record.events));
     Some(TimedCheck::from(missed).unless(doubt.as_deref()).check)
@@ -100,5 +98,5 @@ pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
 
 /// Whether the miss may be one of a transfer that nobody vouches for.
 fn is_unproven_command(facts: &Facts<'_>, miss: &Miss) -> bool {
-    miss.service == NodeService::Leading && !facts.scenario.cluster.target.assumes(Assumption::CorrectAdapter)
+    miss.service == NodeService::Leading && !facts.brief.cluster.has_correct_adapter
 }

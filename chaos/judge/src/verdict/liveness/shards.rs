@@ -19,7 +19,7 @@ pub struct ShardWait {
 /// Extends the result for the store as a whole. An overdue shard comes first: while all clients wait for it, the load has no
 /// acknowledged write even if the other shards serve.
 pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
-    if !facts.scenario.cluster.target.has_shards() {
+    if !facts.brief.has_shards() {
         return whole;
     }
     let stretches = facts.during_load(Needs::Majority);

@@ -3,38 +3,20 @@
 use std::time::Duration;
 
 use analysis::writes::AckedWrite;
+use notation::units::{Span, Within};
 use record::requests::{Act, Request};
 use record::{Event, EventKind, FaultWindow, Function, NodeSample, Role, Value};
-use scenario::Target;
-use scenario::fault::{Fault, PlannedFault};
 
 use super::*;
-use crate::verdict::tests::{empty_record, window};
+use crate::brief::WrittenDeadlines;
+use crate::fault::{Conduct, Cut, Data, Impact, NodeEffects, Process, RecordedFault};
+use crate::verdict::tests::{fault, window};
 use crate::verdict::with_timeline;
 
 pub(super) const SECOND: Nanos = 1_000_000_000;
 
-/// Parses a fault of a scenario, without its times.
-pub(super) fn action(fault: &str) -> Fault {
-    let text = format!("name: test\nduration: 30s\nfaults:\n- {fault}, at: 3s, for: 4s }}\n");
-    let text = text.replace("{, ", "{ ");
-    let scenario = Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-    scenario.faults[0].kind.clone()
-}
-
-pub(super) fn kill(targets: &[&str], at: Nanos, healed: Nanos) -> (FaultWindow, PlannedFault) {
-    let planned = PlannedFault {
-        of: None,
-        at: Duration::from_nanos(at),
-        when: None,
-        until: None,
-        length: Duration::from_nanos(healed - at),
-        kind: action("kill: { target: n1"),
-        target: Target::Leader,
-        fault: 0,
-        repetition: 0,
-    };
-    (window(targets, at, healed), planned)
+pub(super) fn kill(targets: &[&str], at: Nanos, healed: Nanos) -> (FaultWindow, RecordedFault) {
+    (window(targets, at, healed), fault(Process::Ends, Data::Kept))
 }
 
 fn writes(acked: &[f64]) -> Vec<AckedWrite> {
@@ -43,7 +25,7 @@ fn writes(acked: &[f64]) -> Vec<AckedWrite> {
 }
 
 /// Writes are acknowledged at the given times; after several, one more each second until the end.
-fn judge(faults: &[(FaultWindow, PlannedFault)], acked: &[f64], end: Nanos) -> CheckStatus {
+fn judge(faults: &[(FaultWindow, RecordedFault)], acked: &[f64], end: Nanos) -> CheckStatus {
     let mut acked = acked.to_vec();
     while acked.len() > 1 && acked[acked.len() - 1] + 1.0 < end as f64 / SECOND as f64 {
         acked.push(acked[acked.len() - 1] + 1.0);
@@ -52,12 +34,12 @@ fn judge(faults: &[(FaultWindow, PlannedFault)], acked: &[f64], end: Nanos) -> C
 }
 
 /// A client waits for a write all the time.
-fn judge_writes(faults: &[(FaultWindow, PlannedFault)], acked: &[AckedWrite], end: Nanos) -> CheckStatus {
+fn judge_writes(faults: &[(FaultWindow, RecordedFault)], acked: &[AckedWrite], end: Nanos) -> CheckStatus {
     let writes = Writes { acked: acked.to_vec(), started: vec![0], ended: Vec::new() };
     judge_all(faults, &writes, end)
 }
 
-fn judge_all(faults: &[(FaultWindow, PlannedFault)], writes: &Writes, end: Nanos) -> CheckStatus {
+fn judge_all(faults: &[(FaultWindow, RecordedFault)], writes: &Writes, end: Nanos) -> CheckStatus {
     let mut record = record(faults, end);
     for write in &writes.acked {
         record.events.extend(operation(Function::Write, "n1", write.started, write.acked, EventKind::Ok));
@@ -68,7 +50,7 @@ fn judge_all(faults: &[(FaultWindow, PlannedFault)], writes: &Writes, end: Nanos
             tenths.flat_map(|at| operation(Function::Write, "n1", at, at + SECOND / 10, EventKind::Fail));
         record.events.extend(failed);
     }
-    with_timeline(&scenario(""), &mut record, |run| {
+    with_timeline(&brief(), &mut record, |run| {
         let facts = Facts::new(run).expect("it has a deadline");
         writes::check(&Facts { writes, ..facts }).check.status
     })
@@ -78,13 +60,14 @@ pub(super) fn nodes() -> [String; 3] {
     ["n1", "n2", "n3"].map(str::to_owned)
 }
 
-pub(super) fn scenario(more: &str) -> Scenario {
-    let text = format!("name: test\nduration: 30s\nchecks: {{ recovers_within: 2s, converges: 2s }}\n{more}");
-    Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+pub(super) fn brief() -> Brief {
+    let (mut brief, within) = (crate::verdict::tests::brief(), Within::By(Span(Duration::from_secs(2))));
+    brief.checks.deadlines = WrittenDeadlines { recovers_within: within, converges: within };
+    brief
 }
 
-fn record(faults: &[(FaultWindow, PlannedFault)], end: Nanos) -> RunRecord {
-    let mut record = empty_record(&scenario(""));
+fn record(faults: &[(FaultWindow, RecordedFault)], end: Nanos) -> RunRecord {
+    let mut record = RunRecord::default();
     (record.windows, record.plan) = faults.iter().cloned().unzip();
     (record.nodes, record.load.ended) = (nodes().into(), end);
     record
@@ -99,7 +82,7 @@ pub(super) fn operation(f: Function, node: &str, from: Nanos, until: Nanos, end:
 
 /// A run of 20 s with ten reads, writes and samples per second at each node. `end` gives the outcome at a node in a second.
 pub(super) fn busy(
-    faults: &[(FaultWindow, PlannedFault)],
+    faults: &[(FaultWindow, RecordedFault)],
     end: impl Fn(Function, &str, u64) -> EventKind,
 ) -> RunRecord {
     let mut record = record(faults, 20 * SECOND);
@@ -122,8 +105,8 @@ pub(super) fn busy(
 }
 
 /// The names of the checks that find a violation.
-pub(super) fn violated(scenario: &Scenario, mut record: RunRecord) -> Vec<String> {
-    let checks = with_timeline(scenario, &mut record, checks).into_iter();
+pub(super) fn violated(brief: &Brief, mut record: RunRecord) -> Vec<String> {
+    let checks = with_timeline(brief, &mut record, checks).into_iter();
     let violated = checks.filter(|check| check.status == CheckStatus::Liveness);
     violated.map(|check| check.name).collect()
 }
@@ -185,7 +168,7 @@ fn overlapping_faults_can_remove_the_quorum_together() {
 #[test]
 fn a_joining_node_may_vote_and_be_in_the_minority() {
     let (window, mut fault) = kill(&["n1", "n2"], 5 * SECOND, 9 * SECOND);
-    fault.kind = action("partition: { shape: split, target: minority");
+    fault.kind = Conduct { cut: Some(Cut::Apart), impact: Impact::Minority, ..Conduct::default() };
     let split = (window, fault);
     let silent = [4.9, 9.5];
     assert_eq!(
@@ -194,15 +177,16 @@ fn a_joining_node_may_vote_and_be_in_the_minority() {
         "two of three nodes are connected"
     );
     let (window, mut fault) = kill(&["n4"], 4 * SECOND, 15 * SECOND);
-    fault.kind = action("membership: {");
+    let effects = NodeEffects { adds_member: true, ..NodeEffects::default() };
+    fault.kind = Conduct { effects, impact: Impact::None, ..Conduct::default() };
     let joined = [(window, fault), split];
     assert_eq!(judge(&joined, &silent, 20 * SECOND), CheckStatus::Pass, "two of four nodes are no majority");
 }
 
 #[test]
 fn a_restored_node_counts_until_the_restore_and_again_after_it_caught_up() {
-    let (mut window, mut fault) = kill(&["n1"], 2 * SECOND, 10 * SECOND);
-    fault.kind = action("backup-restore: { target: n1");
+    let (mut window, fault) =
+        (window(&["n1"], 2 * SECOND, 10 * SECOND), fault(Process::Runs, Data::Restored));
     (window.injected, window.healing) = (Some(9 * SECOND), Some(9 * SECOND));
     let restored = (window, fault);
     let away = |from, until| [restored.clone(), kill(&["n2"], from * SECOND, until * SECOND)];
@@ -252,16 +236,16 @@ fn no_progress_is_required_while_the_majority_changes() {
 fn reads_must_not_hang_while_writes_work() {
     let fault = [kill(&["n3"], 5 * SECOND, 6 * SECOND)];
     let hang = |until| busy(&fault, |f, _, at| fails_if(f == Function::Read && (5..until).contains(&at)));
-    assert_eq!(violated(&scenario(""), hang(6)), NONE);
-    assert_eq!(violated(&scenario(""), hang(9)), ["serves_clients", "nodes_serve"]);
+    assert_eq!(violated(&brief(), hang(6)), NONE);
+    assert_eq!(violated(&brief(), hang(9)), ["serves_clients", "nodes_serve"]);
 }
 
 #[test]
 fn a_node_has_to_serve_again_what_all_nodes_served_before() {
     let fault = [kill(&["n3"], 5 * SECOND, 9 * SECOND)];
     let silent = |until| busy(&fault, |_, node, at| fails_if(node == "n3" && (5..until).contains(&at)));
-    assert_eq!(violated(&scenario(""), silent(10)), NONE);
-    assert_eq!(violated(&scenario(""), silent(12)), ["nodes_serve"]);
+    assert_eq!(violated(&brief(), silent(10)), NONE);
+    assert_eq!(violated(&brief(), silent(12)), ["nodes_serve"]);
 }
 
 #[test]
@@ -273,8 +257,8 @@ fn a_follower_may_refuse_for_ever_but_not_hang() {
             _ => fails_if(node != "n1"),
         })
     };
-    assert_eq!(violated(&scenario(""), answers(EventKind::Fail)), NONE);
-    assert_eq!(violated(&scenario(""), answers(EventKind::Info)), ["nodes_serve"]);
+    assert_eq!(violated(&brief(), answers(EventKind::Fail)), NONE);
+    assert_eq!(violated(&brief(), answers(EventKind::Info)), ["nodes_serve"]);
 }
 
 #[test]
@@ -284,30 +268,10 @@ fn a_node_has_to_catch_up_under_load() {
         for sample in record.samples.iter_mut().filter(|sample| sample.node == "n3") {
             sample.applied = sample.applied.min(50);
         }
-        violated(&scenario(""), record)
+        violated(&brief(), record)
     };
     assert_eq!(behind(19 * SECOND), NONE);
     assert_eq!(behind(9 * SECOND), ["catches_up"]);
-}
-
-#[test]
-#[allow(clippy::unwrap_used)]
-fn the_store_file_decides_whether_a_node_has_to_catch_up() {
-    let catches_up = |text: &str, applied_max| {
-        let mut scenario = scenario("");
-        let file = storefile::StoreFile::parse("/copy/etcd.yaml".as_ref(), text).unwrap();
-        scenario.cluster.target = scenario::store::Store::File(file).into();
-        let mut record = busy(&[kill(&["n3"], 5 * SECOND, 9 * SECOND)], |_, _, _| EventKind::Ok);
-        for sample in record.samples.iter_mut().filter(|sample| sample.node == "n3") {
-            sample.applied = sample.applied.min(applied_max);
-        }
-        let mut checks = with_timeline(&scenario, &mut record, checks).into_iter();
-        checks.find(|check| check.name == "catches_up").unwrap().status
-    };
-    let copy = stores::builtin::text("etcd").unwrap();
-    assert_eq!(catches_up(copy, 50), CheckStatus::Liveness);
-    assert_eq!(catches_up(copy, u64::MAX), CheckStatus::Pass);
-    assert_eq!(catches_up(&copy.replace("comparable-indexes, ", ""), 50), CheckStatus::Skipped);
 }
 
 #[test]
@@ -322,7 +286,7 @@ fn a_node_that_is_restarted_in_no_time_may_apply_its_log_again() {
             sample.applied = 1;
         }
     }
-    assert_eq!(violated(&scenario(""), record), NONE);
+    assert_eq!(violated(&brief(), record), NONE);
 }
 
 #[test]
@@ -336,7 +300,7 @@ fn a_request_has_to_finish_while_its_node_and_a_majority_are_there() {
             ended: Some(10 * SECOND),
             is_done: false,
         });
-        violated(&scenario(""), record)
+        violated(&brief(), record)
     };
     assert_eq!(unfinished(Act::Transfer, &["n3"]), ["requests_finish"]);
     assert_eq!(unfinished(Act::Transfer, &["n2"]), NONE);
@@ -352,7 +316,7 @@ fn elections_have_to_end_although_writes_get_through() {
         for sample in &mut record.samples {
             sample.term = 1 + sample.time / period;
         }
-        violated(&scenario(""), record)
+        violated(&brief(), record)
     };
     assert_eq!(elects_every(3 * SECOND), NONE);
     assert_eq!(elects_every(SECOND / 4), ["elections_end"]);
@@ -368,32 +332,7 @@ fn a_trickle_of_writes_is_no_service() {
     for at in (1..8).map(|second| second * SECOND) {
         record.events.extend(operation(Function::Write, "n1", at, at + 1, EventKind::Ok));
     }
-    assert_eq!(violated(&scenario(""), record), ["recovers_within"]);
-}
-
-#[test]
-fn delays_excuse_an_outage_only_if_they_add_up_to_much_of_the_failover_time() {
-    let outage_in = |store: &str, delays: &[&str]| {
-        let slow = |fault: &&str| {
-            let (window, mut planned) = kill(&["n1", "n2", "n3"], SECOND, 19 * SECOND);
-            planned.kind = action(fault);
-            (window, planned)
-        };
-        let faults: Vec<_> = delays.iter().map(slow).collect();
-        let record = busy(&faults, |f, _, at| fails_if(f == Function::Write && (5..9).contains(&at)));
-        let mut scenario = scenario("failover_time: 1s");
-        scenario.cluster.target.value = scenario::store::Store::built_in(store).expect("a built-in store");
-        !violated(&scenario, record).is_empty()
-    };
-    let outage = |delays: &[&str]| outage_in("raft", delays);
-    let (disks, links) =
-        ("disk: { target: all, effect: slow, delay: 150ms", "latency: { target: all, delay: 150ms");
-    assert!(outage(&[disks]) && outage(&[links]) && !outage(&[disks, links]));
-    // NATS and Galera sync each write by itself.
-    for (store, has_group_commit) in [("etcd", true), ("nats", false), ("galera", false)] {
-        assert_eq!(outage_in(store, &[disks]), has_group_commit, "{store}");
-        assert!(outage_in(store, &[links]), "{store}");
-    }
+    assert_eq!(violated(&brief(), record), ["recovers_within"]);
 }
 
 #[test]
@@ -401,69 +340,10 @@ fn a_stall_of_the_machine_excuses_only_an_outage_that_it_divides() {
     let with_stall_at = |second: u64| {
         let mut record = busy(&[], |f, _, at| fails_if(f == Function::Write && (5..9).contains(&at)));
         record.stalls.push(Stall { from: second * SECOND - SECOND / 2, to: second * SECOND + SECOND / 2 });
-        violated(&scenario(""), record)
+        violated(&brief(), record)
     };
     assert_eq!(with_stall_at(7), NONE);
     assert_eq!(with_stall_at(5), ["recovers_within", "nodes_serve"]);
-}
-
-/// n1 is cut off and gets far ahead. n2 leads from 5 s on, and n1 follows it from `demoted` on.
-fn forked(demoted: u64) -> RunRecord {
-    let (window, mut cut) = kill(&["n1"], 4 * SECOND, 6 * SECOND);
-    cut.kind = action("partition: { shape: isolate, target: n1");
-    let mut record = busy(&[(window, cut)], |_, _, _| EventKind::Ok);
-    for sample in record.samples.iter_mut().filter(|sample| sample.time >= 5 * SECOND) {
-        match sample.node.as_str() {
-            "n1" if sample.time < demoted * SECOND => sample.applied += 1000,
-            "n2" => sample.role = Role::Leader,
-            _ => sample.role = Role::Follower,
-        }
-    }
-    record
-}
-
-#[test]
-fn indexes_are_only_compared_within_the_history_of_one_leader() {
-    for store in ["redis", "valkey", "postgres"] {
-        let scenario = scenario(&format!("cluster: {{ target: {store} }}"));
-        assert_eq!(violated(&scenario, forked(15)), [""; 0], "{store}");
-        assert_eq!(violated(&scenario, forked(99)), ["catches_up"], "{store} keeps two primaries");
-        let mut stuck = forked(15);
-        for sample in stuck.samples.iter_mut().filter(|sample| sample.node == "n3") {
-            sample.applied = sample.applied.min(150);
-        }
-        assert_eq!(violated(&scenario, stuck), ["catches_up"], "{store}");
-    }
-    assert_eq!(violated(&scenario(""), forked(15)), ["catches_up"], "Raft has one history");
-}
-
-#[test]
-fn only_the_reference_store_has_to_replace_a_leader_whose_disk_stalls() {
-    let (window, mut stall) = kill(&["n1"], 4 * SECOND, 9 * SECOND);
-    stall.kind = action("disk: { effect: stall, target: n1");
-    let faults = [(window, stall)];
-    let record = || busy(&faults, |_, _, second| fails_if((4..9).contains(&second)));
-    assert!(violated(&scenario(""), record()).contains(&"recovers_within".to_owned()));
-    assert_eq!(violated(&scenario("cluster: { target: etcd }"), record()), [""; 0]);
-}
-
-#[test]
-fn only_a_store_that_needs_an_operator_may_stay_down_after_it_has_lost_its_majority() {
-    for (store, targets, down_from, expected) in [
-        ("galera", &["n1", "n2"][..], 9, CheckStatus::Inconclusive),
-        ("galera", &["n1", "n2"], 3, CheckStatus::Liveness),
-        ("galera", &["n1", "n2"], 14, CheckStatus::Liveness),
-        ("galera", &["n1"], 9, CheckStatus::Liveness),
-        ("etcd", &["n1", "n2"], 9, CheckStatus::Liveness),
-    ] {
-        let scenario = scenario(&format!("cluster: {{ target: {store} }}"));
-        let mut record =
-            busy(&[kill(targets, 9 * SECOND, 10 * SECOND)], |_, _, second| fails_if(second >= down_from));
-        let judged = crate::verdict::tests::verdict(&scenario, &nodes(), &mut record);
-        let mut checks = judged.verdict.checks;
-        checks.retain(|check| check.name == CheckName::RecoversWithin);
-        assert_eq!(checks[0].status, expected, "{store} without {targets:?}, down from {down_from} s");
-    }
 }
 
 #[test]
@@ -472,6 +352,6 @@ fn damage_excuses_a_node_only_from_then_on() {
         let fault = [kill(&["n2"], 4 * SECOND, 5 * SECOND)];
         let mut record = busy(&fault, |_, node, second| fails_if(node == "n2" && (4..12).contains(&second)));
         record.errors.damage.begin("n2", damaged_at * SECOND);
-        assert_eq!(violated(&scenario(""), record), expected);
+        assert_eq!(violated(&brief(), record), expected);
     }
 }

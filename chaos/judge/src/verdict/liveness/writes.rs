@@ -114,7 +114,7 @@ fn waits<'a>(facts: &'a Facts<'_>, period: Period) -> impl Iterator<Item = Perio
 
 /// Whether one node led throughout `period`, and all writes went to others. Pools that write seldom may all be at followers for long.
 fn is_leader_unasked(facts: &Facts<'_>, period: Period) -> bool {
-    if facts.scenario.workload.groups.is_empty() || period.length() <= facts.limit {
+    if facts.brief.load.groups.is_empty() || period.length() <= facts.limit {
         return false;
     }
     // The write that ends an outage is no part of it.

@@ -7,9 +7,10 @@ mod attempt;
 
 use std::time::Duration;
 
+use judge::facts::Cause;
 use record::requests::Act;
 use record::{Evidence, Nanos, NodeLog, NodeSample, Role, neutral_evidence};
-use scenario::testbed::{Cause, ClusterError, Injection, Occurrence, Result, evidence_of};
+use scenario::testbed::{ClusterError, Injection, Occurrence, Result, evidence_of};
 use tokio::task::JoinSet;
 
 use super::Processes;

@@ -6,9 +6,10 @@
 
 use std::time::{Duration, Instant};
 
+use judge::facts::{Cause, Deviation, FailedNode};
 use record::Nanos;
 use record::format::count;
-use scenario::testbed::{Cause, Deviation, DiskTrouble, FailedNode, Injection, Result, Testbed};
+use scenario::testbed::{DiskTrouble, Injection, Result, Testbed};
 use storefile::model::OnDiskError;
 use tracer::{Action, Hits, Report, Request, Rule, RuleId};
 

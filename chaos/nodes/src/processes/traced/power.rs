@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use scenario::testbed::{Deviation, Injection, PowerCut, Result, Testbed};
+use judge::facts::Deviation;
+use scenario::testbed::{Injection, PowerCut, Result, Testbed};
 use tracer::{Action, Model, Operation, Request, Rule, RuleId};
 
 use super::super::process;
@@ -50,7 +51,7 @@ impl Processes {
                     false,
                     format!(
                         "{unseen}, which the power cut has therefore kept; {}",
-                        scenario::testbed::UNSEEN_ADVICE
+                        judge::crash_states::UNSEEN_ADVICE
                     ),
                 );
             } else if !report.has_written {

@@ -40,7 +40,7 @@ impl Driver<'_> {
                         .to_owned(),
                 });
         }
-        let deadline = record.convergence_deadline(scenario);
+        let deadline = record.convergence_deadline(&scenario.brief(record));
         let nodes = self.replicas();
         let keys = self.all_keys(workload);
         let (sound, since) = (record.awaited(damage.sound(&nodes)), Instant::now());

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use analysis::Period;
 use judge::RunRecord;
+use judge::facts::Deviation;
 use nodes::processes::Processes;
 use nodes::proxy::ManualFault;
+use record::nanos::to_nanos;
 use record::{FaultWindow, Nanos, Recovery};
 use scenario::fault::{Fault, PlannedFault};
 use scenario::monitor::Disturbance;
-use scenario::syntax::{Span, Target, to_nanos};
-use scenario::testbed::{Deviation, Testbed, evidence_of};
+use scenario::syntax::{Span, Target};
+use scenario::testbed::{Testbed, evidence_of};
 use tokio::sync::watch;
 
 use super::{Driver, Run, RunEvent};
@@ -91,7 +93,7 @@ impl Driver<'_> {
             evidence: signs.into_iter().map(|sign| evidence_of(true, sign)).collect(),
             recovery: Recovery::default(),
         });
-        record.plan.push(PlannedFault {
+        let planned = PlannedFault {
             at: Duration::from_nanos(from),
             length: Duration::from_nanos(period.until - from),
             when: None,
@@ -101,6 +103,7 @@ impl Driver<'_> {
             of: None,
             fault: record.plan.len(),
             repetition: 0,
-        });
+        };
+        record.plan.push(planned.recorded());
     }
 }

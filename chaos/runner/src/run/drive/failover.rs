@@ -4,11 +4,11 @@ use std::pin::pin;
 use std::time::Duration;
 
 use engine::client::Client;
+use judge::fault::Process;
 use nodes::processes::Processes;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use record::Role;
-use scenario::fault::Process;
 use scenario::monitor::SAMPLE_INTERVAL;
 use scenario::store::Capability;
 use scenario::syntax::Span;

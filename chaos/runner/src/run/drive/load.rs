@@ -280,7 +280,7 @@ impl Driver<'_> {
             latencies: Some(load.latencies),
             shard_waits: self.shards.iter().flat_map(ShardProbes::take_waits).collect(),
             deadlines: self.deadlines(period.ended.saturating_sub(period.started)),
-            ..RunRecord::after_load(period, faults)
+            ..faults.into_record(period)
         };
         (record, final_read_input)
     }

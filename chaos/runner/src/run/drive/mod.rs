@@ -27,14 +27,14 @@ use std::time::Duration;
 
 use engine::client::{Client, ClientOptions, Route};
 use engine::clock::RunClock;
-use judge::folder::or_warn;
+use judge::facts::{Abort, Stall};
 use judge::{RunRecord, invariants};
 use nodes::processes::{Processes, wait_for_interrupt};
 use record::NodeSample;
 use scenario::fault::Pacer;
 use scenario::monitor::Monitor;
 use scenario::store::{Settings, has_terms};
-use scenario::testbed::{Abort, Service, Stall, StallMonitor, Testbed};
+use scenario::testbed::{Service, StallMonitor, Testbed};
 use scenario::{AtEachNode, Reads, Scenario, workloads};
 use storefile::guarantees::Guarantees;
 use stores::target::{RangeOptions, Target};
@@ -51,6 +51,7 @@ use super::recorder::{ClientRecorder, Recorder};
 use super::{Run, RunEvent, adapter};
 use crate::clients::{self, Clients};
 use crate::doctor::PortWatch;
+use crate::folder::{Observed, or_warn};
 
 pub use self::crash_states::outcome_of_kept_state;
 pub(super) use self::failover::check_measurable;
@@ -110,7 +111,7 @@ pub(super) async fn drive(
     ports: PortWatch,
     proxy_api: Option<SocketAddr>,
     quota: Option<QuotaMeter>,
-) -> Result<RunRecord, Failure> {
+) -> Result<Observed, Failure> {
     let (scenario, service) = (run.scenario, testbed.service());
     let client = connect(scenario, &service, Reads::Linearizable)?;
     let (mut interrupt, began) = (run.interrupt.clone(), Instant::now());
@@ -155,9 +156,10 @@ pub(super) async fn drive(
     let grounds = Grounds::of(scenario, &guarantees, run.options.keep_going);
     let online = OnlineChecker::new(testbed.freezer(), clock, grounds);
     let (kind, is_drill) = (Arc::clone(testbed.cluster().kind()), scenario.is_drill());
-    let on_sample = online.sample_hook(invariants(scenario, &service.unsupported_checks), move || {
-        !is_drill && has_terms(&*kind)
-    });
+    let on_sample = online.sample_hook(
+        invariants(&scenario.brief(&RunRecord::default()), &service.unsupported_checks),
+        move || !is_drill && has_terms(&*kind),
+    );
     testbed.observe(clock, on_sample);
     let driver = Driver {
         run,
@@ -189,7 +191,7 @@ pub(super) async fn drive(
 }
 
 impl Driver<'_> {
-    async fn drive(self, testbed: &mut Processes) -> Result<RunRecord, Failure> {
+    async fn drive(self, testbed: &mut Processes) -> Result<Observed, Failure> {
         let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
         let monitor = match self.run.place {
             None if !scenario.is_drill() => StallMonitor::start(self.run.folder.path(), self.clock),
@@ -240,7 +242,7 @@ impl Driver<'_> {
                 record.final_reads_from = None;
             }
         }
-        record.histories = workloads.into_histories();
+        let histories = workloads.into_histories();
         record.probes = prober.into_report();
         if self.online.halt().is_none() {
             // A last sample, so that the final events of the run are checked too.
@@ -266,7 +268,7 @@ impl Driver<'_> {
         record.answers.extend(self.monitor.log().requests().calls().answers());
         (record.events, record.observations) = self.recorder.clone().finish()?;
         self.try_crash_states(testbed, &final_read_input, &mut record).await?;
-        Ok(record)
+        Ok(Observed { record, histories, ..Observed::default() })
     }
 
     /// Only the samples have shown what the nodes report.

@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 use analysis::timeline::DamageLog;
 use engine::client::Client;
 use futures_util::future::join_all;
+use judge::facts::stalled;
 use judge::node_reads::{KeyResponses, NodeReads, Response};
 use judge::{Round, RunRecord, Wait};
 use scenario::store::Assumption;
-use scenario::testbed::{Service, stalled};
+use scenario::testbed::Service;
 use scenario::{Reads, Scenario};
 use stores::outcome::Answer;
 use tokio::time::sleep;
@@ -125,7 +126,8 @@ impl Driver<'_> {
             wait: None,
             unread: Vec::new(),
         };
-        let (timeout, must_agree) = (reads.timeout(scenario, record), record.must_agree(scenario));
+        let brief = &scenario.brief(record);
+        let (timeout, must_agree) = (reads.timeout(brief, record), record.must_agree(brief));
         loop {
             let began = since.elapsed();
             let mut seen =

@@ -3,9 +3,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use judge::facts::{Basis, Deadline};
 use judge::{CONVERGE_TIMEOUT, Deadlines, has_enough_observations};
 use record::Nanos;
-use scenario::fault::{Basis, Deadline, Pacer, PlannedFault, TRAFFIC_PATIENCE};
+use scenario::fault::{Pacer, PlannedFault, TRAFFIC_PATIENCE};
 use scenario::monitor::SAMPLE_INTERVAL;
 use scenario::store::Assumption;
 use scenario::syntax::Within;
@@ -85,10 +86,11 @@ impl Driver<'_> {
     pub(super) async fn await_traffic(&self, workloads_have_enough: impl Fn() -> bool) {
         let scenario = self.run.scenario;
         let needed = Checks::ACKNOWLEDGED_MIN.min(scenario.checks.min_acknowledged.unwrap_or(u64::MAX));
+        let brief = scenario.brief(&judge::RunRecord::default());
         let has_enough = || {
             self.acknowledged.load(Ordering::Relaxed) >= needed
                 && (!has_writes(scenario) || self.pacer.as_ref().is_none_or(Pacer::has_seen_writes))
-                && self.recorder.with_observations(|all| has_enough_observations(scenario, all))
+                && self.recorder.with_observations(|all| has_enough_observations(&brief, all))
                 && workloads_have_enough()
         };
         let until = self.clock.now() + TRAFFIC_PATIENCE;

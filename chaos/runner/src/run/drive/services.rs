@@ -84,11 +84,12 @@ impl Driver<'_> {
         testbed: &mut Processes,
         record: &RunRecord,
     ) {
-        let serves =
-            record.final_write_acknowledged == Some(true) && record.were_nodes_read(self.run.scenario);
+        let serves = record.final_write_acknowledged == Some(true)
+            && record.were_nodes_read(&self.run.scenario.brief(record));
         if serves && self.online.halt().is_none() {
             let scenario = self.run.scenario;
-            let deadline = record.recovery_limit(scenario).max(record.convergence_limit(scenario));
+            let brief = &scenario.brief(record);
+            let deadline = record.recovery_limit(brief).max(record.convergence_limit(brief));
             if scenario.is_drill() {
                 prober.leave_out(&record.overdue_nodes);
             }

@@ -8,6 +8,7 @@ use engine::history::FinalReads;
 use engine::workload::Workload;
 use engine::{ReadBack, ReadPace};
 use judge::agreement::Comparison;
+use judge::node_reads::Unread;
 use judge::{CONVERGE_TIMEOUT, RunRecord, have_converged};
 use nodes::processes::Processes;
 use record::{Nanos, NodeSample};
@@ -94,7 +95,7 @@ impl Driver<'_> {
         if has_exact_samples {
             let since = Instant::now().into();
             if self.wait_for_convergence(testbed, from, clients, record).await == Digests::Missing {
-                let limit = record.convergence_deadline(self.run.scenario).limit;
+                let limit = record.convergence_deadline(&self.run.scenario.brief(record)).limit;
                 let readers = self.readers(damage, record)?;
                 let reads = readers.compare(&self.all_keys(workload), limit).await;
                 record.comparison = Some(Comparison::Reads(reads));
@@ -104,12 +105,12 @@ impl Driver<'_> {
             }
         }
         if plan.at_nodes
-            && record.must_agree(self.run.scenario)
+            && record.must_agree(&self.run.scenario.brief(record))
             && record.final_write_acknowledged == Some(true)
         {
             let (reads, unread) = keys.at_nodes(self.node_readers()?, self.keys.probe(), LAST_VALUE).await;
             self.record_reads(reads, record)?;
-            record.node_reads.unread = unread.into_iter().map(|(node, why)| (node, why.into())).collect();
+            record.node_reads.unread = unread.into_iter().map(|(node, why)| (node, recorded(why))).collect();
         }
         Ok(())
     }
@@ -190,7 +191,7 @@ impl Driver<'_> {
         record: &mut RunRecord,
     ) -> Digests {
         let serves = self.write_for_watches(testbed, FINAL_READS_TIMEOUT, clients, record).await;
-        let within = record.convergence_limit(self.run.scenario);
+        let within = record.convergence_limit(&self.run.scenario.brief(record));
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
         let names = self.replicas();
@@ -246,6 +247,14 @@ fn only_a_digest_is_missing(samples: &[NodeSample], nodes: &[String], since: Nan
             && latest.iter().any(|sample| sample.digest.is_none())
             && samples.iter().any(|sample| sample.digest.is_some())
     })
+}
+
+fn recorded(why: engine::Unread) -> Unread {
+    match why {
+        engine::Unread::NoReads => Unread::NoReads,
+        engine::Unread::Behind => Unread::Behind,
+        engine::Unread::Keys(keys) => Unread::Uncompared(keys),
+    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! What may stop a run: only a violation that no guarantee, no fault and no doubt about an adapter can excuse, whatever happens later.
 
+use judge::fault::{Data, Process};
 use record::EvidenceLevel;
 use scenario::Scenario;
-use scenario::fault::{Data, Process};
 use storefile::Adapter;
 use storefile::guarantees::Guarantees;
 

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use engine::groups::Shape;
+use record::nanos::to_nanos;
 use record::{EpisodeRun, Episodes, LoadChange, Nanos, ServiceWait};
 
 use super::order::{Faults, Order, Wakeup};
@@ -19,7 +20,7 @@ use super::roles::Inheritance;
 use super::steps::{POLL_INTERVAL, Steps};
 use super::{Episode, Step};
 use crate::fault::Obligations;
-use crate::syntax::{Occurrence, Spanned, Time, to_nanos};
+use crate::syntax::{Occurrence, Spanned, Time};
 use crate::testbed::{Awaited, Testbed};
 
 /// Twice what the check `traffic` needs before and after the faults.

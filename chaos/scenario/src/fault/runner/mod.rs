@@ -1,5 +1,6 @@
 //! Runs the faults of a plan on schedule, and the steps of episodes as they become due.
 
+mod recording;
 mod requests;
 
 use std::collections::BTreeSet;
@@ -101,7 +102,7 @@ impl FaultRunner {
     }
 
     /// A runner for an external cluster. It injects nothing more after the first fault that cannot be injected or healed, nor once a node
-    /// is down unexpectedly, and [aborts](crate::testbed::RunErrors::abort_after) the run: the next fault might take the majority for good.
+    /// is down unexpectedly, and [aborts](judge::facts::RunErrors::abort_after) the run: the next fault might take the majority for good.
     pub fn for_external_cluster(seed: u64) -> FaultRunner {
         FaultRunner { aborts: true, ..FaultRunner::new(seed) }
     }
@@ -223,7 +224,7 @@ impl FaultRunner {
             impaired: obligations.excused_nodes(testbed, injected_faults()),
             needs_leader: action == FaultAction::Inject && fault.needs_leader(),
             expects_election: injected_faults()
-                .any(|one| one.window.healed.is_none() && !one.fault.hits_running_disk()),
+                .any(|one| one.window.healed.is_none() && !one.fault.hits_running_disk),
         };
         pacer.before(testbed, step).await
     }

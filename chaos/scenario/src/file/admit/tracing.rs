@@ -52,7 +52,7 @@ impl Scenario {
                 .then_some(states.model),
             ..watch_files(&[])
         });
-        let all = kinds.map(|kind| kind.node_effects().watch).chain(events).chain(fast).chain(states);
+        let all = kinds.map(|kind| kind.watch()).chain(events).chain(fast).chain(states);
         all.filter(|watch| !watch.clocks || self.is_traced_for(Capability::Clocks))
             .fold(Watch::default(), Watch::and)
     }

@@ -5,10 +5,11 @@
 
 use std::ops::RangeInclusive;
 
+use judge::fault::{Data, NodeEffects, Process};
+
 use super::draft::DAMAGED;
 use super::limits::Limits;
 use crate::fault::episode::{Episode, NodeSelector, Step};
-use crate::fault::{Data, NodeEffects, Process};
 use crate::store::Capability;
 
 /// A lease of the reference store holds while no clock runs 10 % faster than another.

@@ -1,11 +1,11 @@
 //! What a run may do: what its store and its place offer, and what a correct store has to survive.
 
+use judge::fault::{Data, Impact, Process};
 use storefile::model::Episodes;
 
 use super::Generator;
 use super::exclusions::{EXCLUSIONS, Exclusion, has};
 use crate::fault::episode::{Episode, NodeSelector, Nodes, Step};
-use crate::fault::{Data, Impact, Process};
 use crate::file::{Scenario, Spanned, Target, lint};
 use crate::store::Capability;
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use judge::fault::Data;
 use sha2::{Digest, Sha256};
 
 use super::choice::Topic;
 use super::*;
-use crate::fault::Data;
 use crate::fault::episode::Episode;
 use crate::file::admit::Site;
 
@@ -132,7 +132,7 @@ fn damage_is_drawn_only_for_a_store_that_says_that_it_survives_it() {
         let scenario = parse(&format!("cluster: {{ target: {store} }}")).unwrap();
         let damages = |seed| {
             let drawn = scenario.drawn(seed);
-            drawn.has_fault(|effects| effects.data == crate::fault::Data::Damaged)
+            drawn.has_fault(|effects| effects.data == judge::fault::Data::Damaged)
         };
         assert_eq!((1..=12).any(damages), survives, "{store}");
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use judge::fault::Impact;
 use notation::yaml::nearest;
 
 use super::super::{Links, Location, Problem, Scenario, Shape, Span, Spanned, Target};
@@ -10,7 +11,7 @@ use super::faults::check_target;
 use super::overlaps::{RESTART_NOTE, restart_while_growing};
 use super::positive;
 use crate::fault::episode::{Episode, NodeSelector, Nodes, Relation, Step, Trigger};
-use crate::fault::{Context, Fault, INJECTIONS_MAX, Impact};
+use crate::fault::{Context, Fault, INJECTIONS_MAX};
 use crate::testbed::Route;
 
 /// The steps of one episode or of the background, with what they may refer to.

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use judge::fault::{Data, Process};
+
 use super::super::{Fault, Location, PlannedFault, Problem, Scenario, Target};
 use crate::fault::episode::{NodeSelector, Nodes};
-use crate::fault::{Data, Process};
 
 /// Checks faults that are active at the same time: some exclude each other, and some leave no majority.
 pub(super) fn check_overlaps(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {

@@ -5,16 +5,7 @@ use storefile::Claim;
 use storefile::guarantees::{Allows, Guarantees};
 
 use super::*;
-use crate::timeline::Demanded;
-use crate::timeline::{Events, Timeline};
-
-struct Lenient;
-
-impl Demanded for Lenient {
-    fn source(&self, _: CheckName) -> Option<String> {
-        None
-    }
-}
+use crate::timeline::{Demands, Events, Timeline};
 
 /// Operations on one key at n1, one after the other.
 #[derive(Default)]
@@ -88,7 +79,7 @@ impl Script {
         for allows in &self.allows {
             guarantees.allow(*allows, "it may", "manual");
         }
-        let (guarantees, demands) = (&guarantees, &Lenient);
+        let (guarantees, demands) = (&guarantees, &Demands::default());
         let events = Events {
             faults: &self.faults,
             effects: &Vec::from_iter(

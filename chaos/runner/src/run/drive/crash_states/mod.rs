@@ -10,15 +10,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use analysis::timeline::Demanded;
 use engine::ReadBack;
 use engine::workload::Workload;
 use judge::RunRecord;
 use judge::crash_states::{Demand, FailedState, LostKey, Origin, Purpose, StateSymptom, TriedStates};
+use judge::facts::Stall;
 use nodes::processes::Processes;
+use record::nanos::to_nanos;
 use record::{Nanos, Outcome, Value};
-use scenario::stalls::Stall;
-use scenario::syntax::to_nanos;
 use scenario::testbed::{ClusterError, Testbed};
 use scenario::{AskedBy, CrashStates, Reads};
 use serde::{Deserialize, Serialize};
@@ -185,7 +184,7 @@ impl Driver<'_> {
 
 /// The start of the first fault after which a node may lack data for other reasons than a power cut.
 fn first_harm(record: &RunRecord) -> Nanos {
-    let harm = record.windows.iter().zip(&record.plan).filter(|(_, fault)| fault.kind.harms_data());
+    let harm = record.windows.iter().zip(&record.plan).filter(|(_, fault)| fault.kind.effects.harms_data());
     harm.map(|(window, _)| window.injecting).min().unwrap_or(Nanos::MAX)
 }
 
@@ -357,14 +356,14 @@ impl Trials<'_> {
                 point: state.point.clone(),
                 files: state.files.clone(),
                 is_first_start: state.is_first_start,
-                model: state.model,
+                model: state.model.to_string(),
                 undone: state.undone.clone(),
             };
             let mut state =
                 KeptState { format: FORMAT, is_loss: false, origin, expected: writes.expected(*time) };
             if let Some(failure) = self.try_state(&data, &state).await? {
                 state.is_loss = failure.is_loss();
-                let directory = judge::folder::or_warn(self.keep(*index, &state).await);
+                let directory = crate::folder::or_warn(self.keep(*index, &state).await);
                 // One failure of a first start is enough, so that those with acknowledged writes get their turn.
                 tries_first_start &= !state.origin.is_first_start;
                 self.result.failures.push(FailedState { directory, ..failure });

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rand::RngExt;
+use record::nanos::to_nanos;
 use record::{EpisodeRun, Nanos, StepRun};
 
 use super::order::{Faults, Order, Wakeup};
@@ -16,7 +17,7 @@ use super::roles::{Choice, Inheritance, Missing, Roles};
 use super::{Episode, NodeSelector, Relation, Step, Trigger};
 use crate::fault::injector::HEAL_TIMEOUT;
 use crate::fault::target::TargetPicker;
-use crate::syntax::{Occurrence, to_nanos};
+use crate::syntax::Occurrence;
 use crate::testbed::{Awaited, ClusterEvent, Testbed};
 use breakpoints::Breakpoint;
 

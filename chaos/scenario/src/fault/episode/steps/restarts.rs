@@ -1,10 +1,11 @@
 //! Which nodes an episode may restart. A restart cures most of what can be wrong with a process, so it has to be looked at before.
 
+use judge::fault::{Data, Process};
+
 use super::Steps;
 use crate::fault::episode::NodeSelector;
 use crate::fault::episode::roles::Choice;
 use crate::fault::target::TargetPicker;
-use crate::fault::{Data, Process};
 use crate::syntax::Target;
 use crate::testbed::Testbed;
 

@@ -1,15 +1,11 @@
 //! Histories of one lock with a TTL of 2 s, on three nodes of which n1 leads at first. Times are in seconds.
 
-#![allow(clippy::unwrap_used)]
-
-use record::CheckStatus::{Inconclusive, Liveness, NotPromised, Pass, Skipped, Violation};
-use record::{Anomaly, Event, EventKind, FaultWindow, Function, Nanos, NodeSample, Recovery, Role, Value};
-use scenario::Scenario;
+use record::CheckStatus::{self, Inconclusive, Liveness, NotPromised, Pass, Skipped, Violation};
+use record::{Anomaly, Check, CheckName, Event, EventKind, Function, NodeSample, Recovery, Role, Value};
 use scenario::workloads::Workload;
 use scenario::workloads::locks::{LockOperation, LockOutcome, Locks, Verb};
 
 use super::*;
-use crate::verdict::{CheckOptions, RunRecord};
 
 const TWO_HOLDERS: &str = "9.5 grant a; 10.5 grant b";
 
@@ -71,22 +67,20 @@ impl Run {
         Run { scenario, failover: 100.0, traffic_until: 60 }
     }
 
-    fn record(&self, history: &str) -> RunRecord {
+    fn record(&self, history: &str) -> (RunRecord, Histories) {
+        let mut histories = Histories::default();
         let mut record = RunRecord {
             nodes: ["n1", "n2", "n3"].map(str::to_owned).into(),
-            plan: self.scenario.expand(),
+            plan: plan(&self.scenario),
             ..RunRecord::default()
         };
         record.load.ended = time(60.0);
-        record.histories.locks = history.split_terminator(';').map(operation).collect();
+        histories.locks = history.split_terminator(';').map(operation).collect();
         for at in (0..self.traffic_until).step_by(3) {
             let other = |text: String| LockOperation { name: "other".to_owned(), ..operation(&text) };
-            record
-                .histories
-                .locks
-                .extend([format!("{at} grant o{at}"), format!("{at}.5 held o{at}")].map(other));
+            histories.locks.extend([format!("{at} grant o{at}"), format!("{at}.5 held o{at}")].map(other));
         }
-        record.histories.locks.sort_by_key(|one| one.invoked);
+        histories.locks.sort_by_key(|one| one.invoked);
         for at in (0..600).map(|tenth| time(0.1) * tenth) {
             let write =
                 |kind| Event::bare(0, kind, Function::Write, "k".to_owned(), Value::One(at.to_string()), at);
@@ -97,7 +91,7 @@ impl Run {
                 NodeSample::bare(leader, at, Role::Leader),
             ]);
         }
-        for planned in &record.plan {
+        for planned in self.scenario.expand() {
             let target = planned.target.to_string();
             record.windows.push(FaultWindow {
                 kind: planned.kind.name().to_owned(),
@@ -112,12 +106,12 @@ impl Run {
                 targets: if target == "all" { record.nodes.clone() } else { vec![target] },
             });
         }
-        record
+        (record, histories)
     }
 
     fn judge(&self, history: &str) -> (Vec<Check>, Vec<Anomaly>) {
-        let judged =
-            crate::verdict::judge(&self.scenario, &mut self.record(history), &CheckOptions::default());
+        let (mut record, histories) = self.record(history);
+        let judged = self.scenario.judge(&mut record, &histories, &CheckOptions::default());
         let (mut checks, anomalies) = (judged.verdict.checks, judged.anomalies);
         checks.retain(|check| Locks::INFO.checks.iter().any(|(name, _)| check.name == *name));
         (checks, anomalies)

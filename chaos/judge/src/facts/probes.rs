@@ -5,17 +5,30 @@ use record::Nanos;
 use record::format::{count, count_all};
 use serde::{Deserialize, Serialize};
 
-use super::{NodeService, ProbePlan};
+/// What a node may owe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NodeService {
+    Write,
+    Watch,
+    Scan,
+    Read,
+    /// A new session and a write in it, at a node that takes writes.
+    Session,
+    Snapshot,
+    /// A leadership transfer to the node, and then a write and a read there.
+    Leading,
+}
 
 /// The results of all rounds.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ProbeReport {
-    services: Vec<NodeService>,
-    left_out: Vec<(NodeService, String)>,
+    pub services: Vec<NodeService>,
+    pub left_out: Vec<(NodeService, String)>,
     /// The nodes that a round has left out, each with the reason.
-    skipped: Vec<(String, String)>,
+    pub skipped: Vec<(String, String)>,
     /// The complete rounds before episodes.
-    pub(super) earlier_rounds: usize,
+    pub earlier_rounds: usize,
     /// When the round after the last healing began.
     pub last_round_from: Option<Nanos>,
     /// Absent unless that round is complete.
@@ -28,12 +41,12 @@ pub struct ProbeReport {
 /// What the nodes have shown in a complete round.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Shown {
-    pub(super) nodes: usize,
+    pub nodes: usize,
     /// Whether no node was left out.
-    pub(super) is_whole: bool,
-    pub(super) by_each: Vec<NodeService>,
+    pub is_whole: bool,
+    pub by_each: Vec<NodeService>,
     /// Whether only one node was asked for a session.
-    pub(super) has_one_session: bool,
+    pub has_one_session: bool,
 }
 
 /// A service that was not given.
@@ -88,15 +101,7 @@ impl Miss {
 }
 
 impl ProbeReport {
-    pub(super) fn of(plan: &ProbePlan) -> ProbeReport {
-        ProbeReport {
-            services: plan.services.clone(),
-            left_out: plan.left_out.iter().map(|&(service, why)| (service, why.to_owned())).collect(),
-            ..ProbeReport::default()
-        }
-    }
-
-    pub(super) fn skip(&mut self, node: String, why: &'static str) {
+    pub fn skip(&mut self, node: String, why: &'static str) {
         let skipped = (node, why.to_owned());
         if !self.skipped.contains(&skipped) {
             self.skipped.push(skipped);

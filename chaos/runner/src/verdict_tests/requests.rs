@@ -2,10 +2,11 @@
 
 use record::transaction::{Step, TransactionEvent};
 use record::{EventKind, Function};
+use scenario::workloads::Histories;
 use scenario::workloads::locks::{LockOperation, LockOutcome, Verb};
 use scenario::workloads::transactions::Transaction;
 
-use super::tests::{NONE, SECOND, action, busy, fails_if, kill, scenario, violated};
+use super::liveness::{NONE, SECOND, action, busy, fails_if, kill, scenario, violated, violated_with};
 
 /// The tenths of a second of a load, each with whether it lies between 5 s and `until`.
 fn attempts(until: u64) -> impl Iterator<Item = (u64, bool)> {
@@ -15,12 +16,13 @@ fn attempts(until: u64) -> impl Iterator<Item = (u64, bool)> {
 #[test]
 fn transactions_that_write_have_to_commit_while_a_majority_is_available() {
     let fail = |workload: &str, away: &[&str], until| {
-        let mut record = busy(&[kill(away, 5 * SECOND, 15 * SECOND)], |_, _, _| EventKind::Ok);
+        let record = busy(&[kill(away, 5 * SECOND, 15 * SECOND)], |_, _, _| EventKind::Ok);
+        let mut histories = Histories::default();
         for (at, fails) in attempts(until) {
             let (key, element) = ("t".to_owned(), at.to_string());
             let read = Step::Read { key: key.clone(), list: None };
             for (step, end) in [(Step::Append { key, element }, fails_if(fails)), (read, EventKind::Ok)] {
-                record.histories.transactions.push(Transaction {
+                histories.transactions.push(Transaction {
                     invocation: TransactionEvent::new(0, EventKind::Invoke, at, vec![step]),
                     completion: Some(TransactionEvent::new(0, end, at + 1, Vec::new())),
                 });
@@ -28,7 +30,7 @@ fn transactions_that_write_have_to_commit_while_a_majority_is_available() {
         }
         let more =
             format!("cluster: {{ target: etcd }}\nworkload: {{ timeout: 1s, transactions: {workload} }}");
-        violated(&scenario(&more), record)
+        violated_with(&scenario(&more), record, &histories)
     };
     assert_eq!(fail("{}", &["n3"], 15), ["serves_clients"]);
     assert_eq!(fail("{}", &["n3"], 8), NONE);
@@ -39,8 +41,9 @@ fn transactions_that_write_have_to_commit_while_a_majority_is_available() {
 #[test]
 fn each_request_for_a_lock_has_to_be_answered_while_a_majority_is_available() {
     let fail = |f, until| {
-        let mut record = busy(&[kill(&["n3"], 5 * SECOND, 15 * SECOND)], |_, _, _| EventKind::Ok);
-        record.histories.locks.extend(attempts(until).map(|(at, fails)| LockOperation {
+        let record = busy(&[kill(&["n3"], 5 * SECOND, 15 * SECOND)], |_, _, _| EventKind::Ok);
+        let mut histories = Histories::default();
+        histories.locks.extend(attempts(until).map(|(at, fails)| LockOperation {
             client: 0,
             f,
             name: "l".to_owned(),
@@ -50,7 +53,11 @@ fn each_request_for_a_lock_has_to_be_answered_while_a_majority_is_available() {
             completed: at + 1,
             outcome: if fails { LockOutcome::Fail { error: String::new() } } else { LockOutcome::NotHeld },
         }));
-        violated(&scenario("cluster: { target: etcd }\nworkload: { timeout: 1s, locks: {} }"), record)
+        violated_with(
+            &scenario("cluster: { target: etcd }\nworkload: { timeout: 1s, locks: {} }"),
+            record,
+            &histories,
+        )
     };
     for f in [Verb::Acquire, Verb::Renew, Verb::Release] {
         assert_eq!(fail(f, 15), ["serves_clients"]);

@@ -1,7 +1,5 @@
 //! Two properties of verdicts, on the runs in `chaos/records`: no fault excuses a bug outside its reach, and none reaches backwards.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -10,16 +8,18 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use record::transaction::{Step, TransactionEvent};
-use record::{Change, Event, EventKind, Function, Nanos, Observation, Role, ScanAnswer, Value};
+use record::{
+    Change, Check, CheckName, CheckStatus, Event, EventKind, Function, Observation, Outcome, Role,
+    ScanAnswer, Value,
+};
 use reports::open_run;
 use scenario::store::Assumption;
 use scenario::workloads::locks::{LockOperation, LockOutcome, Verb};
 use scenario::workloads::transactions::Transaction;
 use storefile::guarantees::Allows;
 
-use super::folder::{SavedRun, Terms};
 use super::*;
-use crate::verdict::tests::window;
+use crate::folder::{SavedRun, Terms};
 
 const SECOND: Nanos = 1_000_000_000;
 /// The time from one planted operation to the next.
@@ -80,19 +80,19 @@ impl Bug {
     }
 
     /// Adds operations on a key of their own, which `node` answers from `at` on.
-    fn plant(self, record: &mut RunRecord, node: &str, at: Nanos) {
+    fn plant(self, SavedRun { record, histories, .. }: &mut SavedRun, node: &str, at: Nanos) {
         let one = |value: &str| Value::One(value.to_owned());
         let swap = |new: &str| (Function::Cas, Value::Pair(Some("a".to_owned()), Some(new.to_owned())));
         let mut operations = vec![(Function::Write, one("a"))];
         match self {
             Bug::StaleRead => operations.extend([(Function::Write, one("b")), (Function::Read, one("a"))]),
             Bug::LostUpdate => operations.extend([swap("b"), swap("c")]),
-            Bug::CircularInformationFlow => record.histories.transactions.extend([
+            Bug::CircularInformationFlow => histories.transactions.extend([
                 reads_the_other(PROCESS, ["planted-x", "planted-y"], node, at),
                 reads_the_other(PROCESS + 1, ["planted-y", "planted-x"], node, at),
             ]),
             Bug::TwoHolders => {
-                record.histories.locks.extend([grant("a", node, at), grant("b", node, at + 2 * STEP)])
+                histories.locks.extend([grant("a", node, at), grant("b", node, at + 2 * STEP)])
             }
             Bug::InventedValueInScan => record.observations.push(Observation::Scan(ScanAnswer {
                 begun: at + 2 * STEP,
@@ -113,8 +113,8 @@ impl Bug {
             });
         }
         record.events.sort_by_key(|event| event.time);
-        record.histories.transactions.sort_by_key(|one| one.invocation.time);
-        record.histories.locks.sort_by_key(|one| one.invoked);
+        histories.transactions.sort_by_key(|one| one.invocation.time);
+        histories.locks.sort_by_key(|one| one.invoked);
     }
 }
 
@@ -166,7 +166,7 @@ fn read(path: &Path, is_wanted: impl Fn(&Scenario) -> bool) -> Option<SavedRun> 
 }
 
 fn checks(run: &mut SavedRun) -> Vec<Check> {
-    judge(&run.scenario, &mut run.record, &CheckOptions::default()).verdict.checks
+    run.scenario.judge(&mut run.record, &run.histories, &CheckOptions::default()).verdict.checks
 }
 
 fn has(checks: &[Check], name: CheckName, status: CheckStatus) -> bool {
@@ -212,7 +212,7 @@ fn with_planted_bugs(count: usize, mut test: impl FnMut(SavedRun, Bug, Nanos, &m
             let Some(mut run) = read(&path, |scenario| bug.fits(scenario)) else {
                 continue;
             };
-            let effects = run.record.effects(&run.scenario);
+            let effects = run.record.effects(&run.scenario.brief(&run.record));
             let answers = run.record.events.iter().filter(|event| event.kind == EventKind::Ok);
             let answers = answers.filter(|event| event.time < run.record.load.ended);
             let mut places =
@@ -224,7 +224,7 @@ fn with_planted_bugs(count: usize, mut test: impl FnMut(SavedRun, Bug, Nanos, &m
             let is_open = !has(&before, bug.check(), CheckStatus::Violation)
                 && !has(&before, CheckName::Adapter, CheckStatus::Inconclusive);
             if let Some((node, at)) = place.filter(|_| is_open) {
-                bug.plant(&mut run.record, &node, at);
+                bug.plant(&mut run, &node, at);
                 planted += 1;
                 test(run, bug, at, &mut random, &format!("{bug:?} at {node} at {at} in {}", path.display()));
             }
@@ -237,7 +237,7 @@ fn with_planted_bugs(count: usize, mut test: impl FnMut(SavedRun, Bug, Nanos, &m
 fn add_fault(record: &mut RunRecord, time: Nanos, random: &mut ChaCha8Rng) -> String {
     let kind = LATER_FAULTS.choose(random).unwrap();
     let text = format!("name: a\nduration: 9s\nfaults: [{kind} target: n1, at: 1s, for: 1s }}]");
-    let planned = Scenario::parse("a.yaml", &text).unwrap().expand().remove(0);
+    let planned = Scenario::parse("a.yaml", &text).unwrap().expand().remove(0).recorded();
     let mut targets = Vec::from_iter(record.nodes.iter().map(String::as_str));
     targets.shuffle(random);
     targets.truncate(random.random_range(1..=targets.len()));

@@ -4,21 +4,24 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use analysis::history::FIRST_STRONG_READER;
+use analysis::timeline::Demands;
 use checker::history::LoadError;
 use checker::history::read::locate;
+use judge::{CheckOptions, Company, Incomplete, Judgement, RunRecord};
 use record::answers::ANSWERS_FILE;
+use record::cost::FaultCost;
+use record::periods::FindingPeriods;
 use record::{
-    CheckName, Event, EvidenceLevel, HISTORY_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError,
-    RunFolder, RunKind, TIMELINE_FILE, Verdict,
+    CheckName, CheckStatus, Event, EvidenceLevel, HISTORY_FILE, Manifest, OBSERVATIONS_FILE, Outcome,
+    RecordError, RunFolder, TIMELINE_FILE, Verdict,
 };
-use scenario::fault::RandomKind;
+use scenario::fault::{PlannedFault, RandomKind};
 use scenario::syntax::{Span, Within};
-use scenario::workloads::KINDS;
-use scenario::{Demands, NamedChecks, Scenario, ScenarioError};
+use scenario::workloads::{Histories, KINDS};
+use scenario::{NamedChecks, Scenario, ScenarioError};
 use serde::Deserialize;
 
 use super::{FACTS_FILE, FORMAT, Facts, Unfinished, entries};
-use crate::verdict::{CheckOptions, Incomplete, Judgement, RunRecord, judge};
 
 /// Why a run folder cannot be judged.
 #[derive(Debug, thiserror::Error)]
@@ -66,6 +69,7 @@ impl Terms {
 pub struct SavedRun {
     pub scenario: Scenario,
     pub record: RunRecord,
+    pub histories: Histories,
     unfinished: Option<Unfinished>,
 }
 
@@ -88,9 +92,10 @@ impl SavedRun {
             facts.map(|facts| (facts.entries, facts.unfinished, facts.observed)).unwrap_or_default();
         let has_facts = observed.is_some();
         let mut record = observed.unwrap_or_else(|| from_manifest(&scenario, manifest.as_ref()));
-        let mut cut_files = read_other_files(folder, &scenario, &mut record)?;
-        let short =
-            entries(&record).filter(|(file, found)| expected.get(*file).is_some_and(|count| found < count));
+        let mut histories = Histories::default();
+        let mut cut_files = read_other_files(folder, &scenario, &mut record, &mut histories)?;
+        let short = entries(&record, &histories)
+            .filter(|(file, found)| expected.get(*file).is_some_and(|count| found < count));
         cut_files.extend(short.map(|(file, _)| file));
         cut_files.extend((has_facts && record.windows.len() != record.plan.len()).then_some(TIMELINE_FILE));
         cut_files.extend(has_lost_facts.then_some(FACTS_FILE));
@@ -109,16 +114,16 @@ impl SavedRun {
             }
             record.incomplete = Some(Incomplete {
                 effects: if record.windows.is_empty() { Vec::new() } else { folder.read_effects()? },
-                unfounded: unfounded(&record, &cut_files, has_open_end),
+                unfounded: unfounded(&record, &histories, &cut_files, has_open_end),
                 cut_files,
                 ..Incomplete::of(folder)?
             });
         }
-        Ok(SavedRun { scenario, record, unfinished })
+        Ok(SavedRun { scenario, record, histories, unfinished })
     }
 
     pub fn judge(&mut self, options: &CheckOptions) -> Judgement {
-        let judgement = judge(&self.scenario, &mut self.record, options);
+        let judgement = self.scenario.judge(&mut self.record, &self.histories, options);
         match &self.unfinished {
             // The error of a run hides no violation in the part of the history that it has written. A panic may have caused one.
             Some(unfinished)
@@ -129,26 +134,21 @@ impl SavedRun {
             _ => judgement,
         }
     }
-}
 
-impl Incomplete {
-    /// The results in a folder, if it is that of a run of `chaos`.
-    pub fn of(folder: &RunFolder) -> Result<Incomplete, RecordError> {
-        if folder.read_manifest()?.is_none_or(|run| run.kind != RunKind::Chaos) {
-            return Ok(Incomplete::default());
-        }
-        let unfinished = || Verdict {
-            outcome: Outcome::Inconclusive,
-            reason:
-                "the run was killed before its verdict, or files are missing, so only its history was checked"
-                    .to_owned(),
-            checks: Vec::new(),
-        };
-        Ok(Incomplete {
-            verdict: Some(folder.read_verdict()?.unwrap_or_else(unfinished)),
-            anomalies: folder.read_anomalies().unwrap_or_default(),
-            ..Incomplete::default()
-        })
+    pub fn company(&mut self, verdict: &Verdict) -> Company {
+        let (brief, workloads) =
+            (self.scenario.brief(&self.record), self.scenario.workloads_with(&self.histories));
+        Company::of(&brief, &mut self.record, &workloads, verdict)
+    }
+
+    pub fn finding_periods(&mut self, judgement: &Judgement) -> FindingPeriods {
+        let (brief, workloads) =
+            (self.scenario.brief(&self.record), self.scenario.workloads_with(&self.histories));
+        judge::finding_periods(&brief, &mut self.record, &workloads, judgement)
+    }
+
+    pub fn fault_costs(&mut self, judgement: &Judgement) -> Vec<FaultCost> {
+        judge::fault_costs(&self.scenario.brief(&self.record), &mut self.record, judgement)
     }
 }
 
@@ -161,6 +161,11 @@ fn read_facts(folder: &RunFolder) -> Result<Option<Facts<RunRecord>>, FolderErro
     struct Header {
         format: u32,
     }
+    /// The part of a record that takes the kinds of faults to read.
+    #[derive(Deserialize)]
+    struct Planned {
+        plan: Vec<PlannedFault>,
+    }
     let path = folder.file(FACTS_FILE);
     let text = match edges::input::read_document(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -168,7 +173,14 @@ fn read_facts(folder: &RunFolder) -> Result<Option<Facts<RunRecord>>, FolderErro
     };
     let malformed = |source| RecordError::Malformed { path: path.clone(), source };
     match serde_json::from_slice::<Header>(&text).map_err(malformed)?.format {
-        FORMAT => Ok(Some(serde_json::from_slice(&text).map_err(malformed)?)),
+        FORMAT => {
+            let mut facts: Facts<RunRecord> = serde_json::from_slice(&text).map_err(malformed)?;
+            let planned: Facts<Planned> = serde_json::from_slice(&text).map_err(malformed)?;
+            if let Some((record, planned)) = facts.observed.as_mut().zip(planned.observed) {
+                record.plan = planned.plan.into_iter().map(PlannedFault::recorded).collect();
+            }
+            Ok(Some(facts))
+        }
         found => Err(FolderError::Format { path, found }),
     }
 }
@@ -191,6 +203,7 @@ fn read_other_files(
     folder: &RunFolder,
     scenario: &Scenario,
     record: &mut RunRecord,
+    histories: &mut Histories,
 ) -> Result<Vec<&'static str>, FolderError> {
     let (mut events, is_cut) = read_events(folder)?;
     // Clients append to the history concurrently.
@@ -205,7 +218,7 @@ fn read_other_files(
     let mut cut = Vec::from_iter(timeline.is_none().then_some(TIMELINE_FILE));
     cut.extend(is_cut.then_some(HISTORY_FILE));
     for kind in scenario.workload.beside().kinds() {
-        cut.extend(kind.read(&mut record.histories, folder)?.then_some(kind.file()));
+        cut.extend(kind.read(histories, folder)?.then_some(kind.file()));
     }
     let (timeline, episodes) = timeline.unwrap_or_default();
     (record.windows, record.samples) = (timeline.faults, timeline.samples);
@@ -236,7 +249,12 @@ fn drop_reads_beyond_the_load(events: &mut Vec<Event>) {
 }
 
 /// The checks of histories that an incomplete record does not decide. If it `has_open_end`, its files end at different times.
-fn unfounded(record: &RunRecord, cut_files: &[&str], has_open_end: bool) -> Vec<CheckName> {
+fn unfounded(
+    record: &RunRecord,
+    histories: &Histories,
+    cut_files: &[&str],
+    has_open_end: bool,
+) -> Vec<(CheckName, CheckStatus)> {
     // That needs the counts of the clients.
     let mut checks = vec![CheckName::Integrity];
     let is_cut = |file| cut_files.contains(&file) || cut_files.contains(&TIMELINE_FILE);
@@ -249,13 +267,14 @@ fn unfounded(record: &RunRecord, cut_files: &[&str], has_open_end: bool) -> Vec<
             CheckName::OperatorAnswers,
         ]);
     }
+    let mut checks = Vec::from_iter(checks.into_iter().map(|name| (name, CheckStatus::Violation)));
     // Only the plan says how wrong a clock was.
     let has_skews = record.windows.iter().any(|window| window.kind == RandomKind::Clock.name());
     for kind in KINDS {
-        let lacks_all = kind.lines(&record.histories) == 0 || cut_files.contains(&TIMELINE_FILE);
-        let names = kind.info().checks.iter().map(|(name, _)| *name);
+        let lacks_all = kind.lines(histories) == 0 || cut_files.contains(&TIMELINE_FILE);
+        let names = kind.info().checks.iter().copied();
         checks.extend(
-            names.filter(|name| lacks_all || kind.needs_facts(*name, is_cut(kind.file()), has_skews)),
+            names.filter(|(name, _)| lacks_all || kind.needs_facts(*name, is_cut(kind.file()), has_skews)),
         );
     }
     checks

@@ -1,15 +1,11 @@
 //! Histories on three nodes, of which n1 leads at first. Times are in seconds.
 
-#![allow(clippy::unwrap_used)]
-
-use record::CheckStatus::{Inconclusive, NotPromised, Pass, Skipped, Violation};
+use record::CheckStatus::{self, Inconclusive, NotPromised, Pass, Skipped, Violation};
 use record::transaction::{Isolation, Step, TransactionEvent};
-use record::{Anomaly, EventKind, Nanos, NodeSample, Role};
-use scenario::Scenario;
+use record::{Anomaly, Check, CheckName, EventKind, NodeSample, Role};
 use scenario::workloads::transactions::Transaction;
 
 use super::*;
-use crate::verdict::{CheckOptions, RunRecord};
 
 const WRITE_SKEW: &str = "5 x= y+1; 5 y= x+1; 99 x=1 y=1";
 const READ_SKEW: &str = "5 x= y=1; 5 x+1 y+1; 99 x=1 y=1";
@@ -105,8 +101,9 @@ impl Run {
             interrupted: self.is_cut_short,
             ..RunRecord::default()
         };
-        (record.histories.transactions, record.load.ended) = (transactions, time(60.0));
-        let judged = crate::verdict::judge(&self.scenario, &mut record, &self.options);
+        record.load.ended = time(60.0);
+        let histories = Histories { transactions, ..Histories::default() };
+        let judged = self.scenario.judge(&mut record, &histories, &self.options);
         let mut checks = judged.verdict.checks;
         checks.retain(|check| check.name == CheckName::LostAppends || check.name == CheckName::Isolation);
         (checks, judged.anomalies)

@@ -1,24 +1,21 @@
 //! A record in its run folder. `facts.json` has all that the checks need beside the scenario, the histories and the timeline.
 
-pub(super) mod forms;
 mod read;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use edges::secrets::{mask_known, mask_settings};
+use judge::{CheckOptions, Judgement, RunRecord};
 use record::answers::ANSWERS_FILE;
 use record::cost::FaultCost;
 use record::{
     HISTORY_FILE, MANIFEST_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError, RunFolder, TIMELINE_FILE,
     Timeline, Verdict,
 };
-use scenario::workloads::KINDS;
+use scenario::workloads::{Histories, KINDS};
 use scenario::{SCENARIO_FILE, STORE_FILE, Scenario};
 use serde::{Deserialize, Serialize};
-
-use super::deadlines::WrittenDeadlines;
-use super::{CheckOptions, Judgement, RunRecord, validity, with_timeline};
 
 pub use self::read::{FolderError, SavedRun, Terms};
 
@@ -26,20 +23,29 @@ pub const FACTS_FILE: &str = "facts.json";
 /// The version of `facts.json`. A new field with a default needs no new one.
 const FORMAT: u32 = 1;
 
+/// What an engine has observed in a run.
+#[derive(Default)]
+pub(crate) struct Observed {
+    pub(crate) record: RunRecord,
+    pub(crate) histories: Histories,
+    /// Whether these and the answers are in the run folder.
+    pub(crate) has_written_histories: bool,
+    /// What the tracers have seen since the start of the load.
+    pub(crate) file_operations: Vec<tracer::SeenOperation>,
+    /// The crash points at which steps have cut the power at first sight.
+    pub(crate) crash_points: Vec<tracer::CrashPoint>,
+}
+
 /// The files that a verdict is made from. Not every run has all of them.
 pub fn record_files() -> impl Iterator<Item = &'static str> {
-    let histories = Vec::from_iter(entries(&RunRecord::default()).map(|(file, _)| file));
+    let histories =
+        Vec::from_iter(entries(&RunRecord::default(), &Histories::default()).map(|(file, _)| file));
     [MANIFEST_FILE, SCENARIO_FILE, STORE_FILE, FACTS_FILE].into_iter().chain(histories)
 }
 
 /// Reads a run folder or a packed run, and judges it as its run did. That needs nothing outside the folder, and starts no program.
 pub fn judge_folder(path: &Path) -> Result<Judgement, FolderError> {
     Ok(SavedRun::read(&reports::open_run(path)?, Terms::default())?.judge(&CheckOptions::default()))
-}
-
-/// The verdict that this build gives the record in a run folder, or the message why it cannot be read. It is for other packages.
-pub fn verdict_of_folder(path: &Path) -> Result<Verdict, String> {
-    judge_folder(path).map(|judgement| judgement.verdict).map_err(|error| record::with_causes(&error))
 }
 
 /// For a file that only helps debugging. No verdict depends on it, so its error must not replace a finding.
@@ -101,21 +107,22 @@ impl Unfinished {
 
 /// Writes all of a record but its events and observations, which the engine has written. Returns the timeline without its samples: they
 /// are too large to copy. A further call brings the errors of the run up to date.
-pub fn write_record(
+pub(crate) fn write_record(
     scenario: &Scenario,
     folder: &RunFolder,
     manifest: &mut Manifest,
-    record: &mut RunRecord,
+    observed: &mut Observed,
 ) -> Result<Timeline, RecordError> {
+    let Observed { record, histories, has_written_histories, .. } = observed;
+    let brief = &scenario.brief(record);
     assert_eq!(record.windows.len(), record.plan.len(), "each window has its planned fault");
-    record.written = Some(WrittenDeadlines::of(scenario));
+    record.written = Some(brief.checks.deadlines);
     mask_errors(record);
-    record.plan.iter_mut().for_each(|fault| fault.kind.hide_arguments());
     if !record.settings_in_force.is_empty() {
         let shown = mask_settings(record.settings_in_force.clone());
         manifest.configuration["cluster"]["in_force"] = serde_json::json!(shown);
     }
-    let guarantees = scenario.guarantees(&record.settings_in_force);
+    let guarantees = &brief.guarantees;
     let allowances = guarantees.allowances.iter();
     manifest.configuration["cluster"]["store"]["promises"] = serde_json::json!(record::Promises {
         holds: guarantees.guarantee.text.to_owned(),
@@ -127,21 +134,19 @@ pub fn write_record(
     if let Some(load) = record.load_statistics() {
         folder.write_load(load)?;
     }
-    if !record.has_written_histories {
+    if !*has_written_histories {
         // An attempt that has failed may have left a part of a file.
         for file in KINDS.iter().map(|kind| kind.file()).chain([ANSWERS_FILE]) {
             let _ = std::fs::remove_file(folder.file(file));
         }
         folder.write_answers(&record.answers)?;
         for kind in KINDS {
-            kind.write(&scenario.workloads(), &record.histories, folder)?;
+            kind.write(&scenario.workloads(), histories, folder)?;
         }
-        record.has_written_histories = true;
+        *has_written_histories = true;
     }
     // The judge will meet the same panic, and report it. The record is kept for a build that is mended.
-    let phases =
-        scenario::panics::catch(|| with_timeline(scenario, record, |run| validity::phases(run.record)))
-            .unwrap_or_default();
+    let phases = scenario::panics::catch(|| judge::phases(brief, record)).unwrap_or_default();
     let mut timeline = Timeline {
         phases,
         faults: record.windows.clone(),
@@ -152,7 +157,7 @@ pub fn write_record(
     write_timeline(scenario, folder, record, &mut timeline, &[])?;
     let facts = Facts {
         format: FORMAT,
-        entries: entries(record).map(|(file, count)| (file.to_owned(), count)).collect(),
+        entries: entries(record, histories).map(|(file, count)| (file.to_owned(), count)).collect(),
         unfinished: None,
         observed: Some(&*record),
     };
@@ -161,7 +166,7 @@ pub fn write_record(
 }
 
 /// Writes a timeline, which has no samples, with those of the record. The costs are known only after the verdict.
-pub fn write_timeline(
+pub(crate) fn write_timeline(
     scenario: &Scenario,
     folder: &RunFolder,
     record: &mut RunRecord,
@@ -169,7 +174,12 @@ pub fn write_timeline(
     costs: &[FaultCost],
 ) -> Result<(), RecordError> {
     std::mem::swap(&mut timeline.samples, &mut record.samples);
-    let written = folder.write_timeline_with(timeline, &record.effects(scenario), costs, &record.episodes);
+    let written = folder.write_timeline_with(
+        timeline,
+        &record.effects(&scenario.brief(record)),
+        costs,
+        &record.episodes,
+    );
     std::mem::swap(&mut timeline.samples, &mut record.samples);
     written
 }
@@ -188,13 +198,13 @@ fn mask_errors(record: &mut RunRecord) {
     record.errors.mask();
 }
 
-fn entries(record: &RunRecord) -> impl Iterator<Item = (&'static str, usize)> {
+fn entries(record: &RunRecord, histories: &Histories) -> impl Iterator<Item = (&'static str, usize)> {
     let own = [
         (HISTORY_FILE, record.events.len()),
         (OBSERVATIONS_FILE, record.observations.len()),
         (ANSWERS_FILE, record.answers.len()),
         (TIMELINE_FILE, record.windows.len() + record.samples.len()),
     ];
-    let of_workloads = KINDS.iter().map(|kind| (kind.file(), kind.lines(&record.histories)));
+    let of_workloads = KINDS.iter().map(|kind| (kind.file(), kind.lines(histories)));
     own.into_iter().chain(of_workloads)
 }

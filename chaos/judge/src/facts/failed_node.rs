@@ -3,8 +3,6 @@
 use record::Nanos;
 use serde::{Deserialize, Serialize};
 
-use crate::testbed::{Cause, ClusterError};
-
 /// One failure of a node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FailedNode {
@@ -30,21 +28,30 @@ pub enum FailureKind {
 }
 
 impl FailedNode {
-    pub fn of(error: &ClusterError, at: Nanos) -> FailedNode {
-        let (node, kind) = match error {
-            ClusterError::Segfault(crash) => return FailedNode::of(crash, at),
-            ClusterError::NotReady { node, .. } | ClusterError::Spawn { node, .. } => {
-                (Some(node), FailureKind::LateStart)
-            }
-            ClusterError::EndedEarly { node, .. } => (Some(node), FailureKind::ExitDuringStart),
-            ClusterError::OutOfMemory { node } => (Some(node), FailureKind::OutOfMemory),
-            ClusterError::Crashed { node, .. } => (Some(node), FailureKind::Exit),
-            _ => (None, FailureKind::Exit),
-        };
-        FailedNode { kind, ..FailedNode::exit(node.cloned(), at, error.to_string()) }
-    }
-
     pub fn exit(node: Option<String>, at: Nanos, message: String) -> FailedNode {
         FailedNode { node, at, kind: FailureKind::Exit, after: None, message }
+    }
+}
+
+/// Why a node may fail.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cause {
+    Removal,
+    Damage,
+    /// The damage is gone, but the node has run on it, and may have copied it. Nobody knows whether it then fails because of that.
+    EarlierDamage,
+    /// The node runs on an earlier copy of its data, so it lacks what it has confirmed. Some stores exit when they notice that.
+    Restore,
+    /// The node's disk has returned an error to this process.
+    DiskError,
+    /// The node's files lack the data of a sync that has failed in an earlier process.
+    FailedSync,
+}
+
+impl Cause {
+    /// Whether a failure may just as well have another cause.
+    pub fn is_uncertain(self) -> bool {
+        matches!(self, Cause::EarlierDamage | Cause::Restore | Cause::FailedSync)
     }
 }

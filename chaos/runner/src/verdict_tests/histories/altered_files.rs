@@ -4,7 +4,6 @@ use record::Outcome;
 
 use super::reach::BIT_FLIP;
 use super::*;
-use crate::verdict::Judgement;
 
 /// n1 leads until 41 s, and n2 is elected after that.
 fn elects(node: &str, at: u64) -> (Role, u64) {

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use analysis::history::shown_at;
 use analysis::situations::{self, Effect, NodeFault, Observed, Reached};
+use judge::RunRecord;
+use judge::crash_states::TriedStates;
+use judge::fault::RecordedFault;
 use record::{
     Cell, Cells, CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeInfo, TargetRole, Verdict,
 };
 use scenario::Scenario;
-use scenario::fault::PlannedFault;
 use scenario::store::Capability;
-
-use super::RunRecord;
 
 /// A wait for a recovery is worth shortening if it has lasted this long, and this many times `T`.
 const LONG_WAIT: Duration = Duration::from_secs(30);
@@ -44,11 +44,11 @@ pub struct Exploration {
     pub file_operations: Vec<tracer::SeenOperation>,
     /// The points at which the power was cut at first sight.
     pub crash_points: Vec<tracer::CrashPoint>,
-    pub crash_states: Option<super::crash_states::TriedStates>,
+    pub crash_states: Option<TriedStates>,
 }
 
 impl Exploration {
-    /// `scenario` is the one that ran, with its failover time.
+    /// `scenario` is the one that ran, with its failover time. What the tracers have seen is in no record, so a run adds that.
     pub fn of(scenario: &Scenario, nodes: &[NodeInfo], record: &RunRecord, verdict: &Verdict) -> Exploration {
         if scenario.episodes.is_empty() {
             return Exploration { has_crash: record.has_crash(), ..Exploration::default() };
@@ -72,7 +72,7 @@ impl Exploration {
             episodes: record.episodes.runs.len() as u64,
             proven_faults: record.windows.iter().filter(|window| window.doubt().is_none()).count() as u64,
             in_episodes: Duration::from_nanos(record.episodes.runs.iter().map(length).sum()),
-            has_judged_safety: super::validity::has_judged_safety(record, &verdict.checks),
+            has_judged_safety: judge::has_judged_safety(&scenario.brief(record), record, &verdict.checks),
             has_crash: record.has_crash(),
             acknowledged: record.load.load.counts.ok,
             load: Duration::from_nanos(record.load.ended.saturating_sub(record.load.started)),
@@ -81,11 +81,10 @@ impl Exploration {
             } else {
                 reached
             },
-            file_operations: record.file_operations.clone(),
-            crash_points: record.crash_points.clone(),
             crash_states: record.crash_states.clone().filter(|states| !states.is_store_down),
             long_wait: long_wait(scenario, record),
             suspect: suspect(verdict, &record.episodes.runs, record.halt.as_ref(), record.final_reads_from),
+            ..Exploration::default()
         }
     }
 }
@@ -129,9 +128,12 @@ fn long_wait(scenario: &Scenario, record: &RunRecord) -> Option<Nanos> {
 }
 
 /// What a fault did to each node. Nothing, if it was not injected, or if it has been shown to have had no effect.
-fn node_faults<'a>(nodes: &'a [String], window: &'a FaultWindow, fault: &PlannedFault) -> Vec<NodeFault<'a>> {
-    let effect = fault.kind.contribution();
-    let Some(effect) = effect.filter(|_| has_taken_effect(window)) else {
+fn node_faults<'a>(
+    nodes: &'a [String],
+    window: &'a FaultWindow,
+    fault: &RecordedFault,
+) -> Vec<NodeFault<'a>> {
+    let Some(effect) = fault.kind.contribution.filter(|_| has_taken_effect(window)) else {
         return Vec::new();
     };
     let targets: BTreeSet<&String> = window.targets.iter().collect();

@@ -1,20 +1,19 @@
 //! Histories with a loss, a stale read or a lost update, each with and without the cause that its excuse needs.
 
-#![allow(clippy::unwrap_used)]
-
 use analysis::history::{FIRST_STRONG_READER, is_violation, judge};
-use analysis::timeline::{CheckContext, Events, Judged, Timeline};
+use analysis::timeline::{CheckContext, Demands, Events, Judged, Timeline};
 use checker::Options;
 use checker::history::History;
+use judge::Judgement;
 use record::effects::FaultEffect;
 use record::{
     AnomalyKind, CheckName, CheckStatus, Event, EventKind, FaultWindow, Function, Nanos, NodeSample, Role,
     Value,
 };
 use scenario::fault::Fault;
-use scenario::{Demands, Scenario, Store};
+use scenario::{Scenario, Store};
 
-use crate::verdict::tests::window;
+use super::window;
 
 mod altered_files;
 mod proofs;
@@ -33,7 +32,7 @@ struct Story {
     /// The faults, as a scenario lists them.
     actions: Vec<Fault>,
     /// How each of the faults has deviated from its kind.
-    deviations: Vec<scenario::testbed::Deviation>,
+    deviations: Vec<judge::facts::Deviation>,
     /// The role and the index of a node at a time, instead of `failover`.
     states: Option<States>,
     /// From when on n2 leads, and from when on n1 follows.
@@ -120,7 +119,7 @@ impl Story {
         self.actions
             .iter()
             .zip(&self.faults)
-            .map(|(action, window)| action.effect(window, &self.deviations, 100_000))
+            .map(|(action, window)| action.conduct().effect(window, &self.deviations, 100_000))
             .collect()
     }
 
@@ -336,7 +335,7 @@ fn galera_may_only_lose_updates_of_concurrent_transactions() {
 
 #[test]
 fn a_demand_forbids_what_the_manual_allows() {
-    let no_loss = Demands::named_in("checks: { lost_writes: none }");
+    let no_loss = Scenario::demands_in("checks: { lost_writes: none }");
     let failover = |story: Story| story.fault(40_000, "partition", &["n1"]).failover(44_000, 50_000);
     // The second one is hidden from the final reads.
     let rewritten = Story::default().write(100, "a").write(45_000, "b").read(50_100, "n2", Some("a"));
@@ -364,7 +363,7 @@ fn a_loss_is_called_a_loss_even_if_its_key_is_written_again() {
     for cluster in ["target: redis", "target: zookeeper, with: { forceSync: no }"] {
         assert_eq!(story.finding(cluster), Some((AnomalyKind::ReadsOfLostWrites, true)), "{cluster}");
         let Judged { checks, anomalies, .. } = story.judge(cluster, &Demands::default());
-        let judgement = crate::verdict::Judgement::new(checks, anomalies, Some("none lost".to_owned()));
+        let judgement = Judgement::new(checks, anomalies, Some("none lost".to_owned()));
         assert_eq!(judgement.verdict.reason, "acknowledged writes lost: 1 of 2 reads missed them");
     }
 }

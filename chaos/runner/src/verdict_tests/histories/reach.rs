@@ -3,7 +3,7 @@
 use record::{Anomaly, Outcome};
 
 use super::*;
-use crate::verdict::Judgement;
+use crate::verdict_tests::{RecordedFault, empty_record, verdict};
 
 const DURABLE_REDIS: &str = "target: redis, with: { appendonly: yes, appendfsync: always }";
 pub(super) const BIT_FLIP: &str = "disk, effect: bit-flip";
@@ -189,7 +189,7 @@ fn a_kill_excuses_the_same_within_any_fault() {
         );
     }
     let mut forced = loss(20_000).fault(40_000, "stop", &["n1"]);
-    forced.deviations.push(scenario::testbed::Deviation::KilledAfterSigterm);
+    forced.deviations.push(judge::facts::Deviation::KilledAfterSigterm);
     assert_eq!(forced.finding("target: redis"), ALLOWED_LOSS);
 }
 
@@ -203,7 +203,7 @@ fn a_node_that_a_command_has_ended_may_be_back_before_the_healing() {
     let story = loss(20_000).read(40_600, "n1", Some("a")).fault(40_000, "kill", &["n1"]);
     let mut story = Story { states: Some(states), ..story };
     assert_eq!(story.outcome("target: redis", &Demands::default()), Outcome::Violation);
-    story.deviations.push(scenario::testbed::Deviation::AllFellSilent);
+    story.deviations.push(judge::facts::Deviation::AllFellSilent);
     assert_eq!(story.finding("target: redis"), ALLOWED_LOSS);
 }
 
@@ -314,7 +314,7 @@ fn a_history_that_could_not_show_a_loss_does_not_pass() {
 #[test]
 fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
     let scenario = Scenario::parse("a.yaml", "name: a\nduration: 5s\ncluster: { target: nats }").unwrap();
-    let mut record = crate::verdict::tests::empty_record(&scenario);
+    let mut record = empty_record(&scenario);
     // n2 forgets its term.
     record.samples = (0..100)
         .map(|second| NodeSample {
@@ -330,26 +330,10 @@ fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
         (20_500, &["n2"], CheckStatus::Violation),
     ] {
         let story = Story::default().fault(at, "power-loss", targets);
-        let (guarantees, demands) =
-            (&scenario.guarantees(&scenario.given_settings(&[])), &Demands::default());
-        let events = Events {
-            faults: &story.faults,
-            effects: &story.effects(),
-            samples: &record.samples,
-            replicas: &ALL.map(str::to_owned),
-        };
-        let context = CheckContext {
-            guarantees,
-            demands,
-            timeline: &Timeline::new(events, guarantees, demands, analysis::timeline::Layout::Replicas),
-        };
-        let (scenario, record, writes) = (&scenario, &record, &Default::default());
-        let checks = crate::verdict::nodes::invariant_checks(crate::verdict::Run {
-            scenario,
-            record,
-            writes,
-            context,
-        });
+        record.windows = story.faults;
+        let recorded = |action: &Fault| RecordedFault { kind: action.conduct(), ..RecordedFault::default() };
+        record.plan = story.actions.iter().map(recorded).collect();
+        let checks = verdict(&scenario, &ALL.map(str::to_owned), &mut record).verdict.checks;
         let check = checks.iter().find(|check| check.name == CheckName::Monotonic).unwrap();
         assert_eq!(check.status, expected, "{targets:?} at {at}");
     }

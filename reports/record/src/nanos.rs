@@ -12,6 +12,6 @@ pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Er
     u64::deserialize(from).map(Duration::from_nanos)
 }
 
-pub fn to_nanos(time: Duration) -> record::Nanos {
-    time.as_nanos() as record::Nanos
+pub fn to_nanos(time: Duration) -> crate::Nanos {
+    time.as_nanos() as crate::Nanos
 }

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use analysis::lag;
 use analysis::timeline::{Availability, Impaired, Impairment, Tolerance};
+use record::requests::Act;
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
-use super::latency::HARMLESS_DELAY_MAX;
-use super::{Data, Fault, Impact};
-use crate::syntax::{Links, Shape};
-use crate::testbed::Route;
+use super::{Conduct, Cut, Data, Impact};
 
+/// Every store must work with this much extra latency in each direction.
+pub const HARMLESS_DELAY_MAX: Duration = Duration::from_millis(50);
 /// Maximum age of a node's last sample before a fault: two samples that both took until their timeout.
 const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
 /// Delays are harmless while they add up to this part of the failover time. A write meets each of them up to four times.
@@ -26,7 +26,7 @@ type FirstServed<'a> = &'a dyn Fn(Option<&str>, Nanos) -> Option<Nanos>;
 #[derive(Clone, Copy)]
 pub struct InjectedFault<'a> {
     pub window: &'a FaultWindow,
-    pub fault: &'a Fault,
+    pub fault: Conduct,
     /// If the fault has hit only the links between two sides: how many of its targets are on the first.
     pub first_side: Option<usize>,
 }
@@ -66,10 +66,10 @@ pub fn availability(
                 impaired.clone().unwrap_or_default()
             },
             impaired,
-            removes: fault.node_effects().removes_member,
+            removes: fault.effects.removes_member,
             is_erratic: impact != Impact::None && !takes_away(fault),
-            is_delay: fault.delay().is_some(),
-            harmless_delay: fault.delay().filter(|_| impact == Impact::None).unwrap_or_default(),
+            is_delay: fault.delay.is_some(),
+            harmless_delay: fault.delay.filter(|_| impact == Impact::None).unwrap_or_default(),
             joins: injected.joins(),
         });
         all.extend(injected.silences(samples));
@@ -82,7 +82,7 @@ impl<'a> InjectedFault<'a> {
     /// When its effect begins; `None` without targets. It may take nodes down one by one before it counts as injected, and so may a fault
     /// that fails halfway. A node whose data is being copied serves until the copy is restored.
     fn begins(self) -> Option<Nanos> {
-        let from = match self.fault.node_effects().data {
+        let from = match self.fault.effects.data {
             Data::Restored => self.window.healing?,
             _ => self.window.injecting,
         };
@@ -100,7 +100,7 @@ impl<'a> InjectedFault<'a> {
                 None => first_served(Some(node), healed),
             }
         };
-        let is_altered = self.fault.node_effects().data != Data::Kept;
+        let is_altered = self.fault.effects.data != Data::Kept;
         let altered = self.window.targets.iter().filter(|_| is_altered);
         altered.fold(healed, |ends, node| restored(node).unwrap_or(Nanos::MAX).max(ends))
     }
@@ -109,7 +109,7 @@ impl<'a> InjectedFault<'a> {
     /// until it answers again. The cluster has to.
     fn silences(self, samples: &'a [NodeSample]) -> Vec<Impairment<'a>> {
         let (from, healed) = (self.window.injecting, self.window.healed.unwrap_or(Nanos::MAX));
-        let targets = self.window.targets.iter().filter(|_| matches!(self.fault, Fault::Command(_)));
+        let targets = self.window.targets.iter().filter(|_| self.fault.is_command);
         let silence = |node: &'a String| {
             let later = &samples[samples.partition_point(|sample| sample.time < from)..];
             let own = later.iter().filter(|sample| sample.node == *node);
@@ -136,7 +136,7 @@ impl<'a> InjectedFault<'a> {
 
     /// The nodes that it adds to the cluster.
     fn joins(self) -> &'a [String] {
-        if self.fault.node_effects().adds_member { &self.window.targets } else { &[] }
+        if self.fault.effects.adds_member { &self.window.targets } else { &[] }
     }
 
     /// The smaller side of a cut between two sides. The other nodes are connected without it.
@@ -149,7 +149,7 @@ impl<'a> InjectedFault<'a> {
 
     /// The smaller half of a bridge, whose first node connects the halves. The other nodes are connected without it.
     fn smaller_half(self) -> Option<BTreeSet<&'a str>> {
-        let is_bridge = self.fault.on_links()?.route == Route::Cut(Shape::Bridge);
+        let is_bridge = self.fault.cut == Some(Cut::Bridge);
         let order = &self.window.targets;
         let half = order.get(order.len() / 2 + 1..)?;
         // A cut between two nodes is recorded as a bridge too.
@@ -160,12 +160,11 @@ impl<'a> InjectedFault<'a> {
 
 /// The impact of a fault while harmless ones already add this delay. Only the failover time tells what is slow for a store, and only
 /// their timeout what is slow for its clients.
-fn impact(tolerance: Tolerance, fault: &Fault, delayed: Duration) -> Impact {
-    let is_of_clients = fault.on_links().is_some_and(|links| links.route == Route::All(Links::Clients));
+fn impact(tolerance: Tolerance, fault: Conduct, delayed: Duration) -> Impact {
     let fits = |delay| (delayed + delay) * DELAYS_PER_CONNECTION <= tolerance.timeout;
-    let impact = match fault.impact() {
-        _ if is_of_clients && fault.delay().is_some_and(fits) => return Impact::None,
-        _ if tolerance.settle_time.is_some() && matches!(fault, Fault::Transfer(_)) => Impact::Cluster,
+    let impact = match fault.impact {
+        _ if fault.is_of_clients && fault.delay.is_some_and(fits) => return Impact::None,
+        _ if tolerance.settle_time.is_some() && fault.request == Some(Act::Transfer) => Impact::Cluster,
         Impact::Targets if !tolerance.is_reference && !takes_away(fault) => Impact::TargetsOrLeader,
         impact => impact,
     };
@@ -174,8 +173,8 @@ fn impact(tolerance: Tolerance, fault: &Fault, delayed: Duration) -> Impact {
     };
     let harmless = failover_time / DELAYS_PER_FAILOVER;
     let harmless = if tolerance.survives_delays { harmless } else { harmless.min(HARMLESS_DELAY_MAX) };
-    let keeps_up = tolerance.survives_slow_disks || !matches!(fault, Fault::Disk(_));
-    match (fault.delay(), impact) {
+    let keeps_up = tolerance.survives_slow_disks || !fault.is_of_disk;
+    match (fault.delay, impact) {
         (Some(delay), _) if keeps_up && delayed + delay <= harmless => Impact::None,
         (Some(_), Impact::None | Impact::Targets) => Impact::TargetsOrLeader,
         (_, impact) => impact,
@@ -183,9 +182,8 @@ fn impact(tolerance: Tolerance, fault: &Fault, delayed: Duration) -> Impact {
 }
 
 /// Whether a fault ends, suspends or cuts off its nodes, instead of making them slow or unreliable.
-fn takes_away(fault: &Fault) -> bool {
-    let cuts = fault.on_links().is_some_and(|links| matches!(links.route, Route::Cut(_)));
-    cuts || fault.node_effects().is_outage()
+fn takes_away(fault: Conduct) -> bool {
+    fault.cut.is_some() || fault.effects.is_outage()
 }
 
 /// The nodes that a fault keeps from serving, among the permanent and the joining ones.
@@ -232,7 +230,7 @@ fn may_have_led(targets: &BTreeSet<&str>, window: &FaultWindow, samples: &[NodeS
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::tests::window;
+    use crate::verdict::tests::window;
 
     const SECOND: Nanos = 1_000_000_000;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use record::Nanos;
-use scenario::store::Settings;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use storefile::Settings;
 
 pub(crate) fn masked_settings<S: Serializer>(settings: &Settings, to: S) -> Result<S::Ok, S::Error> {
     edges::secrets::mask_settings(settings.clone()).serialize(to)
@@ -74,46 +74,5 @@ pub(crate) mod latencies {
         }
         Latencies::from_parts(histogram, form.min, form.max, form.sum)
             .ok_or_else(|| D::Error::custom("the response times contradict their sum"))
-    }
-}
-
-/// The requests of the operator.
-pub(crate) mod requests {
-    use record::requests::{Act, Request};
-
-    use super::{Deserialize, Deserializer, Nanos, Serialize, Serializer};
-
-    #[derive(Serialize, Deserialize)]
-    #[serde(remote = "Act", rename_all = "kebab-case")]
-    enum ActForm {
-        Transfer,
-        Snapshot,
-        Join,
-        Move,
-        Promotion,
-        Removal,
-        Replacement,
-    }
-
-    #[derive(Serialize, Deserialize)]
-    #[serde(remote = "Request")]
-    struct RequestForm {
-        #[serde(with = "ActForm")]
-        act: Act,
-        node: String,
-        asked: Nanos,
-        ended: Option<Nanos>,
-        is_done: bool,
-    }
-
-    #[derive(Serialize, Deserialize)]
-    struct Form(#[serde(with = "RequestForm")] Request);
-
-    pub(crate) fn serialize<S: Serializer>(requests: &[Request], to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(requests.iter().cloned().map(Form))
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Request>, D::Error> {
-        Ok(Vec::<Form>::deserialize(from)?.into_iter().map(|form| form.0).collect())
     }
 }

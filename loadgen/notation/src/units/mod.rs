@@ -1,6 +1,9 @@
-//! Numbers with units in scenario files, such as `30s`, `400/s` or `64KB/s`.
+//! Numbers with units, such as `30s`, `400/s` or `64KB/s`.
 //!
 //! A number without a unit is an error, whose message shows the expected form.
+
+mod schema;
+mod time;
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,7 +13,9 @@ use edges::units::{self, BYTE_RATE_FORM, DURATION_FORM, not_in_form};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::time::{TIME_FORM, Time};
+use self::time::TIME_FORM;
+
+pub use self::time::Time;
 
 /// A duration, or a time since the start of the load: `30s`, `500ms`, `1.5s`, `2m`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -34,14 +39,6 @@ pub struct Jump {
 /// Change of a clock's speed in percent: `20%` for faster, `-20%` for slower.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd, Default)]
 pub struct Drift(pub f64);
-
-impl Drift {
-    /// Combines drifts by multiplying the speeds. The result is limited to between 0.01 and 11 times normal speed, so
-    /// the clock never stops.
-    pub fn together(drifts: impl IntoIterator<Item = Drift>) -> Drift {
-        Drift(simulator::combined_drift(drifts.into_iter().map(|drift| drift.0)))
-    }
-}
 
 /// A percentage of a whole: `75%`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -85,7 +82,7 @@ const JUMP_FORM: &str = "a duration such as 5s for forward, or -5s for back";
 const DRIFT_FORM: &str = "a percentage such as 20% for faster, or -20% for slower";
 
 /// Splits `1.5T` into `1.5` and `T`.
-pub(super) fn number_and_unit(text: &str) -> Option<(f64, &str)> {
+fn number_and_unit(text: &str) -> Option<(f64, &str)> {
     let text = text.trim();
     let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let number: f64 = text[..end].parse().ok()?;

@@ -2,15 +2,11 @@
 
 use std::time::Duration;
 
-use proxy::ToxicKind;
 use record::FaultWindow;
 use record::effects::{Closes, FaultEffect, OnData, OnProcess};
-use tracer::Watch;
 
-use super::Fault;
-use crate::store::Capability;
-use crate::syntax::Links;
-use crate::testbed::Deviation;
+use super::Conduct;
+use crate::facts::Deviation;
 
 /// With no more delay than this for each message or sync, a replica stays within the lag that every excuse allows for.
 const UNBLOCKED_DELAY_MAX: Duration = Duration::from_millis(250);
@@ -26,8 +22,6 @@ pub struct NodeEffects {
     pub data: Data,
     /// The node injects the fault into itself, so it must be started with fault injection.
     pub needs_fault_injection: bool,
-    /// What the tracer has to watch, if it injects the fault instead.
-    pub watch: Watch,
     /// The node's disk returns errors, after which it may exit.
     pub fails_calls: bool,
     /// Data may stay off the disk although later syncs succeed.
@@ -40,7 +34,7 @@ pub struct NodeEffects {
     /// The node leaves the cluster, and one with empty data takes its place.
     pub removes_member: bool,
     /// The node comes back at another address.
-    pub(crate) changes_address: bool,
+    pub changes_address: bool,
 }
 
 /// What happens to the process of a target node.
@@ -68,11 +62,12 @@ pub enum Data {
 }
 
 /// How a fault affects the cluster's availability.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Impact {
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Impact {
     /// All nodes can serve.
     None,
     /// The target nodes cannot serve.
+    #[default]
     Targets,
     /// The nodes on the minority side of a partition cannot serve.
     Minority,
@@ -84,20 +79,14 @@ pub(crate) enum Impact {
     Leader,
 }
 
-impl Impact {
-    /// The impact of slow or lossy links. Clients follow the leader and notice only by timeout that it is unreachable. A leader whose
-    /// heartbeats still get through keeps its leadership, even if little else does.
-    pub(super) fn of_slow(links: Links) -> Impact {
-        match links {
-            Links::Clients => Impact::Leader,
-            Links::Peers | Links::All => Impact::TargetsOrLeader,
-        }
-    }
-}
-
 impl NodeEffects {
+    /// Whether a node may lack data afterwards that it has synced, or has other data than its own.
+    pub fn harms_data(self) -> bool {
+        self.data != Data::Kept || self.fails_calls || self.removes_member
+    }
+
     /// Whether the node can be removed meanwhile: neither its membership, nor its data, nor its address is at stake.
-    pub(crate) fn allows_removal(self) -> bool {
+    pub fn allows_removal(self) -> bool {
         !self.removes_member && self.data == Data::Kept && !self.changes_address
     }
 
@@ -116,22 +105,10 @@ impl NodeEffects {
     }
 }
 
-impl Fault {
-    /// Whether the fault delays or fails the disk of a node that runs on.
-    pub(super) fn hits_running_disk(&self) -> bool {
-        let capabilities = self.capabilities();
-        capabilities.contains(&Capability::SlowSyncs) || capabilities.contains(&Capability::Disks)
-    }
-
-    /// Whether a node may lack data afterwards that it has synced, or has other data than its own.
-    pub fn harms_data(&self) -> bool {
-        let effects = self.node_effects();
-        effects.data != Data::Kept || effects.fails_calls || effects.removes_member
-    }
-
+impl Conduct {
     /// What this fault did to the targets of `window`, under a load of so many bytes a second.
     pub fn effect(&self, window: &FaultWindow, deviations: &[Deviation], load: u64) -> FaultEffect {
-        let effects = self.node_effects();
+        let effects = self.effects;
         let process = match effects.process {
             _ if deviations.contains(&Deviation::AllFellSilent) => OnProcess::Killed,
             Process::Runs if effects.data == Data::Kept => OnProcess::Ran,
@@ -147,27 +124,22 @@ impl Fault {
         };
         let mut effect = FaultEffect::on_node(process, data);
         effect.restarts_unseen = deviations.contains(&Deviation::AllFellSilent);
-        let carries_load = self.throughput().is_some_and(|limit| limit / UNBLOCKED_HEADROOM >= load);
-        if self.impact() != Impact::None
+        let carries_load = self.throughput.is_some_and(|limit| limit / UNBLOCKED_HEADROOM >= load);
+        if self.impact != Impact::None
             && !carries_load
-            && self.delay().is_none_or(|delay| delay > UNBLOCKED_DELAY_MAX)
+            && self.delay.is_none_or(|delay| delay > UNBLOCKED_DELAY_MAX)
         {
-            effect.blocks_syncs |= self.hits_running_disk();
-            effect.blocks_replication |= effect.blocks_syncs
-                || self
-                    .capabilities()
-                    .iter()
-                    .any(|one| matches!(one, Capability::PeerLinks | Capability::Commands));
+            effect.blocks_syncs |= self.hits_running_disk;
+            effect.blocks_replication |= effect.blocks_syncs || self.hits_peers;
         }
-        let only_delays =
-            process == OnProcess::Paused || self.delay().is_some() || self.throughput().is_some();
-        effect.closes = match self.on_links().and_then(|links| links.toxic) {
-            Some(ToxicKind::LimitData { .. } | ToxicKind::ResetPeer { .. }) => Closes::AnyTime,
-            // A removed node exits when it learns of its removal.
-            _ if effects.removes_member => Closes::AnyTime,
-            _ if matches!(self, Fault::Command(_)) => Closes::AnyTime,
-            _ if only_delays => Closes::Never,
-            _ => Closes::AtChanges,
+        let only_delays = process == OnProcess::Paused || self.delay.is_some() || self.throughput.is_some();
+        // A removed node exits when it learns of its removal.
+        effect.closes = if self.closes_connections || effects.removes_member || self.is_command {
+            Closes::AnyTime
+        } else if only_delays {
+            Closes::Never
+        } else {
+            Closes::AtChanges
         };
         as_observed(effect, effects, window, deviations)
     }

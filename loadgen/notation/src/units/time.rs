@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use edges::units::{self, not_in_form};
 
-use super::Span;
-use super::units::number_and_unit;
+use super::{Span, number_and_unit};
 
 pub(super) const TIME_FORM: &str =
     "a duration such as 300ms, or a multiple of the failover time such as 1.5T";
@@ -30,7 +29,7 @@ impl Time {
     }
 
     /// Whether the time depends on `T`.
-    pub(crate) fn is_relative(self) -> bool {
+    pub fn is_relative(self) -> bool {
         matches!(self, Time::Relative(_))
     }
 

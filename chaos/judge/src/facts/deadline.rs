@@ -3,21 +3,20 @@
 use std::fmt;
 use std::time::Duration;
 
+use notation::units::Span;
 use serde::{Deserialize, Serialize};
-
-use crate::syntax::Span;
 
 /// Some stores start at once, and wait half a minute before they replace a leader.
 const MEASURED_MIN: Duration = Duration::from_secs(60);
 /// An election may need several rounds, each with a random timeout.
 const MEASURED_FACTOR: u32 = 4;
 /// A deadline is at least so many times the failover time `T`, if that is known.
-pub(crate) const FAILOVERS_PER_DEADLINE: u32 = 20;
+pub const FAILOVERS_PER_DEADLINE: u32 = 20;
 
 /// A time limit, and where it comes from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deadline {
-    #[serde(with = "crate::syntax::nanos")]
+    #[serde(with = "record::nanos")]
     pub limit: Duration,
     pub basis: Basis,
 }
@@ -34,7 +33,7 @@ pub enum Basis {
     /// A multiple of the time that a step took.
     Slowest {
         step: TimedStep,
-        #[serde(with = "crate::syntax::nanos")]
+        #[serde(with = "record::nanos")]
         took: Duration,
     },
     NeedNotAgree,
