@@ -6,16 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use judge::Exploration;
 use judge::crash_states::Demand;
 use record::CrashPointCount;
+use runner::exploration::Exploration;
 use scenario::Scenario;
 use scenario::fault::episode::Episode;
 use scenario::syntax::FileEvent;
 use scenario::testbed::CutPoints;
 use serde::Deserialize;
 use serde_json::json;
-use stores::store::Allows;
+use storefile::guarantees::Allows;
 use tracer::{CrashPoint, Model, Moment, Operation};
 
 /// Beyond this many, a point is listed only once it is cut.

@@ -6,6 +6,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use analysis::timeline::Demands;
 use edges::secrets::{MASK, mask_options, mask_setting};
 use hosts::place::Inventory;
 use judge::symptom::Symptom;
@@ -15,7 +16,7 @@ use record::{
 };
 use reports::cli::run_path;
 use runner::{Changes, Engine, PLACE_FILE, SCENARIO_FILE, hazards, is_sealed};
-use scenario::{Demands, Overrides, STORE_FILE, Scale, Scenario, admit_here, masked_url};
+use scenario::{Overrides, STORE_FILE, Scale, Scenario, admit_here, masked_url};
 
 use crate::flags::RunFlags;
 use crate::selection::{ScenarioSource, SelectedScenario, refusal_errors};
@@ -97,7 +98,7 @@ impl RecordedRun {
     pub(crate) fn suspect(&self) -> Option<usize> {
         let (verdict, timeline) = (self.folder.read_verdict().ok()??, self.folder.read_timeline().ok()??);
         let episodes = self.folder.read_episodes().ok()?.runs;
-        judge::suspect(&verdict, &episodes, timeline.halt.as_ref(), timeline.final_reads_from)
+        runner::exploration::suspect(&verdict, &episodes, timeline.halt.as_ref(), timeline.final_reads_from)
     }
 
     /// Reads a run by its directory or name. With the file `on`, the nodes run where it says, and not where they ran

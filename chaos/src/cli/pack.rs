@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use judge::folder::judge_folder;
 use record::{Outcome, RunFolder, with_causes};
 use reports::cli::run_path;
 use reports::{is_archive, open_output};
+use runner::folder::judge_folder;
 use runner::pack::{pack, packed_files};
 
 use super::{exit_code, print_stderr, print_stdout, usage_error};

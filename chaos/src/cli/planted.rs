@@ -1,7 +1,7 @@
 //! Plants the bugs that the environment names.
 
-use hosts::yaml::nearest;
 use hunt::program::MUTANT_VARIABLE;
+use notation::yaml::nearest;
 use record::format::printable;
 use server::mutants::{self, Mutant};
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::error::Error;
 
 use hosts::place::Inventory;
-use hosts::yaml::show_problems;
 use hunt::flags::RunFlags;
 use hunt::selection::{ScenarioSource, SelectedScenario};
 use hunt::suite::{self, Event, Follower, Observer, Options, PlannedRuns, SuiteResult};
+use notation::yaml::show_problems;
 use record::{Outcome, OutputFile, SUITE_FILE, Suite};
 use reports::{JudgedRun, RESULTS_PAGE, Results, SideBySide};
 use runner::Finished;

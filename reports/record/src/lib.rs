@@ -48,9 +48,12 @@ mod history;
 #[cfg(feature = "runs")]
 pub mod hlog;
 mod member_names;
+pub mod nanos;
 mod observation;
 #[cfg(feature = "runs")]
 pub mod percentiles;
+#[cfg(feature = "runs")]
+pub mod periods;
 pub mod requests;
 #[cfg(feature = "runs")]
 mod run_folder;
@@ -59,6 +62,8 @@ pub mod sample_log;
 pub mod statistics;
 mod timeline;
 pub mod transaction;
+#[cfg(feature = "runs")]
+pub mod values;
 mod verdict;
 
 pub use anomaly::{Anomaly, AnomalyKind, Citation};

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use judge::folder::{FACTS_FILE, judge_folder};
 use record::{Verdict, with_causes};
+use runner::folder::{FACTS_FILE, judge_folder};
 
 use super::{Cell, CellRun, Results, Signature};
 

@@ -4,8 +4,8 @@ use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
 
-use judge::Exploration;
 use record::{Hunt, Reproduction, Verdict};
+use runner::exploration::Exploration;
 use scenario::Scenario;
 
 /// All jobs of a hunt call it, each from its thread.

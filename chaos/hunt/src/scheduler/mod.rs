@@ -18,7 +18,7 @@ use std::{io, thread};
 
 use hosts::place::Inventory;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use runner::{self, Engine, Executed, RunEvent, RunOptions, Steering};
+use runner::{Engine, Executed, RunEvent, RunOptions, Steering};
 use scenario::Scenario;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
@@ -179,9 +179,8 @@ impl Scheduler {
                 continue;
             };
             // The command reports a panic at its end, when the other jobs have healed their faults.
-            let flow = scenario::panics::catch_async(async {
-                Ok::<_, scenario::panics::Panic>(job(&mut slot).await)
-            });
+            let flow =
+                scenario::panics::catch_async(async { Ok::<_, judge::facts::Panic>(job(&mut slot).await) });
             if !matches!(flow.await, Ok(ControlFlow::Continue(()))) {
                 self.state().is_closed = true;
             }

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hosts::place::Inventory;
-use judge::last_relevant;
 use judge::symptom::{Rate, Symptom};
 use record::Outcome;
+use runner::exploration::last_relevant;
 use runner::{Engine, Finished, RunEvent, SCENARIO_FILE, sim};
 use scenario::Scenario;
 use tokio::time::Instant;

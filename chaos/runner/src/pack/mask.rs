@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use edges::secrets::{mask_line, mask_yaml_line, secrets_of_setting};
-use judge::folder::FolderError;
 use nix::unistd::{Uid, User};
 use record::{Manifest, NodeInfo, RunFolder};
 use scenario::{SCENARIO_FILE, STORE_FILE, Scenario};

@@ -10,12 +10,14 @@ use std::path::Path;
 
 use edges::output::Destination;
 use judge::Judgement;
-use judge::folder::{judge_folder, record_files};
+use record::periods::PERIODS_FILE;
 use record::{
     LATENCY_FILE, LOAD_FILE, LOG_FILE, LogTimes, MESSAGES_FILE, RecordError, RunFolder, VERDICT_FILE,
     io_error,
 };
-use reports::{PERIODS_FILE, private_directory, write_archive};
+use reports::{private_directory, write_archive};
+
+use crate::folder::{judge_folder, record_files};
 
 use self::mask::Mask;
 

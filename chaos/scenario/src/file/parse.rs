@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use hosts::yaml::{Variables, misplaced_variables, parse_yaml, read_yaml};
+use notation::yaml::{Variables, misplaced_variables, parse_yaml, read_yaml};
 use record::{RecordError, RunFolder};
 use schemars::generate::SchemaSettings;
 use serde::Deserialize;
@@ -14,8 +14,8 @@ use serde_json::Value;
 use storefile::FileError;
 
 use super::{
-    Checks, Demands, Included, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, Scenario,
-    ScenarioError, Setting, Severity, Spanned, Store, Within, Workload, lint,
+    Checks, Included, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, Scenario, ScenarioError,
+    Setting, Severity, Spanned, Store, Within, Workload, lint,
 };
 
 /// What a command line changes in a scenario.
@@ -142,7 +142,7 @@ impl Scenario {
     /// Parses a scenario without validating it, as for a run that has happened already. A store file that it names is not read.
     pub fn unchecked(text: &str) -> Result<Scenario, Problem> {
         let mut scenario: Scenario = parse_yaml(text)?;
-        scenario.demands = Demands::named_in(text);
+        scenario.demands = Scenario::demands_in(text);
         if !scenario.cluster.with.is_empty() {
             for (name, text) in Written::parse(text)?.cluster.with {
                 let setting = scenario.cluster.with.entry(name);
@@ -157,7 +157,7 @@ impl Scenario {
     pub fn schema() -> Value {
         let schema = SchemaSettings::draft07().into_generator().into_root_schema_for::<Scenario>();
         let mut schema = schema.to_value();
-        hosts::yaml::allow_extensions(&mut schema);
+        notation::yaml::allow_extensions(&mut schema);
         schema
     }
 
@@ -172,8 +172,9 @@ impl Scenario {
         let shown = self.cluster.shown_settings().into_values();
         for (setting, text) in scenario.cluster.with.values_mut().zip(shown) {
             let written = setting.value.to_string();
-            let is_variable = hosts::template::whole(&written).and_then(hosts::variables::named_by).is_some();
-            if text != hosts::variables::fill(&written) && !is_variable {
+            let is_variable =
+                notation::template::whole(&written).and_then(notation::variables::named_by).is_some();
+            if text != notation::variables::fill(&written) && !is_variable {
                 setting.value = Setting::Text(text);
             }
         }
@@ -214,7 +215,7 @@ impl Scenario {
             serde_yaml::with::singleton_map_recursive::serialize(self, serde_yaml::value::Serializer)
                 .expect("all keys are strings");
         let checks = document["checks"].as_mapping_mut().expect("the checks are a struct");
-        for check in self.demands.implied_in(&self.checks) {
+        for check in self.implied_checks() {
             checks.shift_remove(check.as_str());
         }
         serde_yaml::to_string(&document).expect("writing to memory cannot fail")

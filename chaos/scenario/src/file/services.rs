@@ -1,14 +1,15 @@
 //! Which services the nodes of a run have to show.
 
 use hosts::place::Inventory;
+use judge::facts::NodeService;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use stores::store::Allows;
+use storefile::guarantees::{Allows, Guarantees};
 
 use super::admit::Site;
 use super::{Scenario, Spanned};
-use crate::probes::{NodeService, ProbePlan};
-use crate::store::{Assumption, Capability, Guarantees};
+use crate::probes::ProbePlan;
+use crate::store::{Assumption, Capability};
 use crate::syntax::Within;
 
 /// What each node has to show when the suite asks it.

@@ -1,10 +1,10 @@
 //! What may stop a run: only a violation that no guarantee, no fault and no doubt about an adapter can excuse, whatever happens later.
 
+use judge::fault::{Data, Process};
 use record::EvidenceLevel;
 use scenario::Scenario;
-use scenario::fault::{Data, Process};
-use scenario::store::Guarantees;
-use stores::declared::Adapter;
+use storefile::Adapter;
+use storefile::guarantees::Guarantees;
 
 use super::values::ValueRules;
 

@@ -1,20 +1,11 @@
 #![allow(clippy::unwrap_used)]
 
 use record::{FaultWindow, Function, MISMATCH, Recovery, Value};
-use stores::declared::answer::Claim;
-use stores::store::{Allows, Guarantees};
+use storefile::Claim;
+use storefile::guarantees::{Allows, Guarantees};
 
 use super::*;
-use crate::timeline::Demanded;
-use crate::timeline::{Events, Timeline};
-
-struct Lenient;
-
-impl Demanded for Lenient {
-    fn source(&self, _: CheckName) -> Option<String> {
-        None
-    }
-}
+use crate::timeline::{Demands, Events, Timeline};
 
 /// Operations on one key at n1, one after the other.
 #[derive(Default)]
@@ -57,7 +48,7 @@ impl Script {
 
     fn error(self, value: &str, claim: Claim<'_>, words: &str) -> Script {
         let kind = if claim == Claim::NoRule { EventKind::Info } else { EventKind::Fail };
-        let error = format!("no answer, at 127.0.0.1:1: {}", claim.error(words).message);
+        let error = format!("no answer, at 127.0.0.1:1: {}", claim.error(words));
         self.add(Function::Write, one(value), one(value), kind, Some(error))
     }
 
@@ -88,7 +79,7 @@ impl Script {
         for allows in &self.allows {
             guarantees.allow(*allows, "it may", "manual");
         }
-        let (guarantees, demands) = (&guarantees, &Lenient);
+        let (guarantees, demands) = (&guarantees, &Demands::default());
         let events = Events {
             faults: &self.faults,
             effects: &Vec::from_iter(
