@@ -43,11 +43,11 @@ impl<'a> Certificate<'a> {
         }
     }
 
-    /// Whether the common name of the certificate matches `name`. `*` stands for the first label.
+    /// Whether the common name of the certificate matches `name`. `*` stands for the first of three or more labels.
     pub(super) fn has_common_name(&self, name: &ServerName<'_>) -> bool {
         let wanted = name.to_str();
         let wildcard = match (name, wanted.split_once('.')) {
-            (ServerName::DnsName(_), Some((_, domain))) => format!("*.{domain}"),
+            (ServerName::DnsName(_), Some((_, domain))) if domain.contains('.') => format!("*.{domain}"),
             _ => wanted.to_string(),
         };
         let mut names = self.0.subject().iter_common_name().map(|name| name.as_slice());

@@ -2,7 +2,7 @@
 //!
 //! No certificate passes that OpenSSL, and so the stores' own tools, would refuse: see [`chain`](super::chain). With the authorities of the
 //! system, the rules of the Web PKI apply too. With a file that the user names, a certificate may have version 1, and without alternative
-//! names its common name counts.
+//! names its common name counts for a host name.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 use serde::{Deserialize, Serialize};
 
 use super::certificate::Certificate;
-use super::chain::Trusted;
+use super::chain::{Trusted, refusal};
 
 /// In place of a file: the certificate authorities of the system.
 pub const SYSTEM: &str = "system";
@@ -84,10 +84,17 @@ impl Verifier {
     ) -> Result<(), Error> {
         if shown.has_alternative_names() || !self.is_own {
             verify_server_name(&ParsedCertificate::try_from(der)?, name)
-        } else if shown.has_common_name(name) {
-            Ok(())
-        } else {
+        } else if !shown.has_common_name(name) {
             Err(CertificateError::NotValidForName.into())
+        } else if let ServerName::IpAddress(_) = name {
+            let address = name.to_str();
+            Err(refusal(&format!(
+                "a common name does not count for an IP address; issue the certificate with `subjectAltName=IP:{address}`, or add \
+                 `sslmode=verify-ca` to the URL to verify only its authority"
+            ))
+            .into())
+        } else {
+            Ok(())
         }
     }
 }
@@ -209,7 +216,7 @@ mod tests {
             (SELF_SIGNED, Full, SELF_SIGNED, "db.example", 2000, "NotValidYet"),
             (AUTHORITY, Authority, SELF_SIGNED, "db.example", 2040, "UnknownIssuer"),
             (AUTHORITY, Nothing, SELF_SIGNED, "other", 2200, "accepted"),
-            (AUTHORITY, Full, VERSION_1, "db.example", 2040, "accepted"),
+            (AUTHORITY, Authority, VERSION_1, "db.example", 2040, "accepted"),
             (AUTHORITY, Full, VERSION_1, "a.db.example", 2040, "NotValidForName"),
             (AUTHORITY, Full, VERSION_1, "db.example", 2200, "Expired"),
             (IMPOSTOR, Authority, VERSION_1, "db.example", 2040, "UnknownIssuer"),
@@ -217,6 +224,35 @@ mod tests {
             let verifier = Verifier::with_certificates(vec![certificate(own)], verify).unwrap();
             let found = verdict(&verifier, &certificate(shown), name, year);
             assert!(found.contains(expected), "{own} {shown} {name} {year}: {found}");
+        }
+    }
+
+    #[test]
+    fn a_common_name_counts_where_it_does_for_openssl() {
+        for (common, name, expected) in [
+            ("db", "db", "accepted"),
+            ("*.shop.example", "db.shop.example", "accepted"),
+            ("*.shop.example", "a.db.shop.example", "NotValidForName"),
+            ("*.example", "db.example", "NotValidForName"),
+            ("127.0.0.1", "127.0.0.1", "`subjectAltName=IP:127.0.0.1`"),
+            ("::1", "::1", "`subjectAltName=IP:::1`"),
+            ("db", "127.0.0.1", "NotValidForName"),
+        ] {
+            let mut parameters = rcgen::CertificateParams::default();
+            parameters.distinguished_name.push(rcgen::DnType::CommonName, common);
+            let issued = parameters.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+            let verifier = Verifier::with_certificates(vec![issued.der().clone()], Verify::Full).unwrap();
+            let found = verdict(&verifier, issued.der(), name, 2040);
+            assert!(found.contains(expected), "{common} {name}: {found}");
+
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, issued.pem()).unwrap();
+            let option =
+                if name.parse::<std::net::IpAddr>().is_ok() { "-verify_ip" } else { "-verify_hostname" };
+            let mut openssl = std::process::Command::new("openssl");
+            let theirs =
+                openssl.args(["verify", option, name, "-CAfile"]).args([file.path(); 2]).output().unwrap();
+            assert_eq!(theirs.status.success(), expected == "accepted", "{common} {name}: {theirs:?}");
         }
     }
 
@@ -232,7 +268,7 @@ mod tests {
 
     #[test]
     fn no_damaged_certificate_is_accepted() {
-        let verifier = Verifier::with_certificates(vec![certificate(AUTHORITY)], Verify::Full).unwrap();
+        let verifier = Verifier::with_certificates(vec![certificate(AUTHORITY)], Verify::Authority).unwrap();
         let whole = certificate(VERSION_1).to_vec();
         let signed =
             Certificate::read(&whole).unwrap().key_info().as_ptr_range().end.addr() - whole.as_ptr().addr();

@@ -19,6 +19,18 @@ use super::{CodecError, Security};
 #[error("TLS: {0}")]
 pub(super) struct TlsError(String);
 
+impl From<rustls::Error> for TlsError {
+    fn from(error: rustls::Error) -> TlsError {
+        TlsError(match error {
+            // A refusal in our own words, which `rustls` would show as `Debug` does.
+            rustls::Error::InvalidCertificate(rustls::CertificateError::Other(why)) => {
+                format!("invalid peer certificate: {why}")
+            }
+            other => other.to_string(),
+        })
+    }
+}
+
 /// Size of the buffer for encrypted data: a few TLS records (RFC 8446, section 5.1).
 const TLS_BUFFER_BYTES: usize = 64 << 10;
 
@@ -262,7 +274,7 @@ impl Tls {
         while !records.is_empty() {
             self.session.read_tls(&mut records)?;
             let processed = self.session.process_new_packets();
-            processed.map_err(|error| io::Error::other(TlsError(error.to_string())))?;
+            processed.map_err(|error| io::Error::other(TlsError::from(error)))?;
         }
         Ok(())
     }

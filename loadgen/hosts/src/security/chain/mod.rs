@@ -201,7 +201,7 @@ fn escapes(constraints: &NameConstraints<'_>, below: &[Link<'_>]) -> bool {
         || has_email && bases().any(|name| matches!(name, GeneralName::RFC822Name(_)))
 }
 
-fn refusal(why: &str) -> CertificateError {
+pub(super) fn refusal(why: &str) -> CertificateError {
     CertificateError::Other(OtherError(Arc::from(Box::<dyn std::error::Error + Send + Sync>::from(why))))
 }
 
