@@ -22,7 +22,8 @@ pub(super) fn begin(scenario: &Scenario, options: &RunOptions, folder: &RunFolde
         name: scenario.name.value.clone(),
         about: scenario.about.clone(),
         started_at: rfc3339(unix_time_ms()),
-        duration: scenario.duration.0.as_nanos() as u64,
+        // Unknown until the load has ended, which a run that is killed never records.
+        duration: 0,
         seed: options.seed,
         command: options.command.clone(),
         tool_version: env!("CARGO_PKG_VERSION").to_owned(),

@@ -29,6 +29,8 @@ every_ending() {
     drill --duration 3s "$@"; leaves 0
     begin "$@"; kill -INT $!; wait $!; leaves 0
     begin "$@"; kill -KILL $!; wait $! || true
+    # Its record does not take the planned duration for the real one.
+    grep -q '^  "duration": 0,' run/manifest.json
     new_run
 }
 

@@ -181,7 +181,10 @@ fn from_manifest(scenario: &Scenario, manifest: Option<&Manifest>) -> RunRecord 
             record.settings_in_force = in_force;
         }
         record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
-        (record.interrupted, record.load.ended) = (manifest.partial, manifest.duration);
+        // A run that was killed has recorded no duration.
+        let planned = scenario.duration.0.as_nanos() as u64;
+        record.load.ended = if manifest.duration == 0 { planned } else { manifest.duration };
+        record.interrupted = manifest.partial;
     }
     record
 }
