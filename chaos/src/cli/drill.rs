@@ -5,9 +5,11 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use edges::secrets::MASK;
 use hosts::security::client::SecurityFiles;
 use record::MANIFEST_FILE;
 use reports::ResultArgs;
+use scenario::fault::Words;
 use scenario::workloads::WorkloadFlags;
 use scenario::{Rate, Refusal, Span};
 use serde_json::{Value, json};
@@ -134,6 +136,50 @@ impl DrillArgs {
         }
         Ok(fault)
     }
+
+    /// The command of the fault and that of `--heal`, as a record has them.
+    fn masked_words(&self) -> [Vec<String>; 2] {
+        let heal = self.heal.as_deref().and_then(shlex::split).unwrap_or_default();
+        [&self.command, &heal].map(|words| Words::without_arguments(words))
+    }
+
+    /// Whether the recorded scenario lacks a part of a command, so that it cannot be run.
+    fn has_private_words(&self) -> bool {
+        self.masked_words().iter().flatten().any(|word| word == MASK)
+    }
+
+    /// The command that repeats a drill with a fault, once the user has filled in its masks. It names no file to write.
+    fn masked_command(&self) -> Vec<String> {
+        let [fault, heal] = self.masked_words();
+        let mut words = vec![super::program(), "drill".to_owned()];
+        // The URL needs no `--target`.
+        words.extend(StoreArgs::of_url(self.url.clone(), self.with.clone()).words().into_iter().skip(1));
+        words.extend(self.access.words());
+        let switches = self.workloads.chosen().chain(self.strict.then_some("strict"));
+        words.extend(switches.chain(["allow-faults"]).map(|name| format!("--{name}")));
+        let heals = self.heal.is_some();
+        let shown = |span: Option<Span>| span.map(|span| span.to_string());
+        for (flag, value) in [
+            ("--rate", Some(self.rate.to_string())),
+            ("--times", (self.times > 1).then(|| self.times.to_string())),
+            ("--pause", shown(Some(self.pause))),
+            ("--heal", heals.then(|| heal.join(" "))),
+            ("--for", shown(heals.then_some(self.length))),
+            ("--timeout", shown(self.timeout)),
+            ("--within", shown(self.within)),
+            ("--recovers-within", shown(self.recovers_within)),
+        ] {
+            words.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
+        }
+        [words, vec!["--".to_owned()], fault].concat()
+    }
+
+    /// The options beside the scenario.
+    pub(super) fn into_run_arguments(self) -> RunArgs {
+        let DrillArgs { url, with, access, strict, out, show, json, results, .. } = self;
+        let store = StoreArgs::of_url(url, with);
+        RunArgs { store, access, strict, out, show, json, results, ..plain_arguments() }
+    }
 }
 
 pub(super) fn main(drill: DrillArgs) -> ExitCode {
@@ -142,9 +188,8 @@ pub(super) fn main(drill: DrillArgs) -> ExitCode {
         Ok(text) => text,
         Err(error) => return usage_error(error),
     };
-    let DrillArgs { url, with, access, strict, out, show, json, results, .. } = drill;
-    let store = StoreArgs::of_url(url, with);
-    let mut arguments = RunArgs { store, access, strict, out, show, json, results, ..plain_arguments() };
+    let private_command = drill.has_private_words().then(|| drill.masked_command());
+    let mut arguments = RunArgs { private_command, ..drill.into_run_arguments() };
     let mut selected =
         match Conditions::of(&arguments, None, None).select_one("drill", ScenarioSource::Flags(text)) {
             Ok(selected) => selected,

@@ -213,10 +213,11 @@ pub(super) fn plain_arguments() -> RunArgs {
         .expect("a scenario is all that `chaos run` needs")
 }
 
-/// The options of a command line of `chaos run`.
+/// The options of a command line of `chaos run` or `chaos drill`.
 pub(super) fn parse(command: &[String]) -> Option<RunArgs> {
     match Cli::try_parse_from(planted::split(command).1).ok()?.command {
         Command::Run(arguments) => Some(arguments),
+        Command::Drill(drill) => Some(drill.into_run_arguments()),
         _ => None,
     }
 }

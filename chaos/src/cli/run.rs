@@ -176,6 +176,10 @@ pub(super) struct RunArgs {
 
     #[command(flatten)]
     pub(super) results: ResultArgs,
+
+    /// Takes the place of `chaos run` in the record, for a drill whose recorded scenario lacks the arguments of its commands.
+    #[arg(skip)]
+    pub(super) private_command: Option<Vec<String>>,
 }
 
 impl RunArgs {
@@ -308,7 +312,7 @@ pub(super) fn options(
         engine: arguments.engine,
         folder,
         seed,
-        command: super::planted::with_variable(command),
+        command: super::planted::with_variable(arguments.private_command.clone().unwrap_or(command)),
         node_command: super::node_command()?,
         node_arguments: arguments.node_arguments.clone(),
         toxiproxy: arguments.toxiproxy.clone(),
