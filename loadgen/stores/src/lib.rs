@@ -49,6 +49,7 @@ pub mod outcome;
 pub mod postgres;
 pub mod raft;
 pub mod redis;
+pub mod room;
 pub mod store;
 pub mod target;
 pub mod wire;

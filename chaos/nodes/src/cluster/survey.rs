@@ -11,6 +11,8 @@ use super::Cluster;
 
 /// Nothing is under load yet, and each node is only asked once.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// What a client creates may have to elect a leader.
+const CREATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Cluster {
     /// How clients with this security reach the node at an address.
@@ -45,6 +47,17 @@ impl Cluster {
             }
         }
         None
+    }
+
+    /// Asks a cluster at a URL for the status that its survey may have left out: see [`Survey::software`]. An error says what its client
+    /// cannot create.
+    pub async fn prepare_for_clients(&self) -> Result<(), String> {
+        if !self.url.as_ref().is_some_and(|surveyed| surveyed.lacks_status) {
+            return Ok(());
+        }
+        let address = self.address_for_clients(0);
+        let connection = self.contact(&address, self.security()).connect(CREATION_TIMEOUT);
+        connection.status(CREATION_TIMEOUT).await.map(drop).map_err(|error| format!("{address}: {error}"))
     }
 
     /// A gauge for each member, with its name and host. None if the store has no quota.

@@ -7,6 +7,7 @@ use record::NodeInfo;
 use scenario::monitor::OnSample;
 use scenario::store::Surveyed;
 use scenario::testbed::{Freeze, Result, RunErrors, Service, Stall};
+use stores::room::RoomAlarm;
 use tokio::sync::watch;
 
 use super::{HostMonitor, Processes, wait_for_interrupt};
@@ -72,6 +73,7 @@ impl Processes {
             security: self.cluster.security().clone(),
             connections: self.cluster.connections(),
             serves_anywhere: self.cluster.serves_anywhere(),
+            room_alarm: if self.cluster.is_external() { self.room_alarm() } else { RoomAlarm::default() },
             unsupported_checks: self
                 .cluster
                 .unsupported_checks()
@@ -79,6 +81,16 @@ impl Processes {
                 .map(|&(check, reason)| (check.to_owned(), reason.to_owned()))
                 .collect(),
         }
+    }
+
+    fn room_alarm(&self) -> RoomAlarm {
+        let abort = self.errors.abort.clone();
+        RoomAlarm::new(move |words| {
+            abort.request(format!(
+                "the cluster has no room, so it may refuse its other users too; make room, or lower the duration or the rate. It said: {}",
+                record::format::printable(words)
+            ));
+        })
     }
 
     /// Redirects the connections between the nodes of an external cluster through the proxies. Until then, nothing has been done to them.

@@ -13,6 +13,7 @@ use scenario::testbed::{Service, Testbed};
 use scenario::workloads::Rehearsal;
 use scenario::{Reads, Scenario};
 use stores::outcome::Outcome;
+use stores::room::RoomAlarm;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -76,13 +77,14 @@ pub(super) async fn take_over(
         if let Some(harm) = cluster.harm().await {
             return Err(Failure::Untouched(harm));
         }
+        let volume = WriteVolume::of(run.scenario);
+        let quota =
+            QuotaGuard::start(cluster.quota_gauges(), volume, &abort).await.map_err(Failure::Untouched)?;
+        cluster.prepare_for_clients().await.map_err(Failure::Untouched)?;
         if cluster.is_at_url() && !cluster.wait_until_settled(ONE_LEADER_TIMEOUT).await {
             let why = "several addresses of the URL take writes, although only one node of such a cluster should; name one primary and its replicas";
             return Err(Failure::Untouched(why.to_owned()));
         }
-        let volume = WriteVolume::of(run.scenario);
-        let quota =
-            QuotaGuard::start(cluster.quota_gauges(), volume, &abort).await.map_err(Failure::Untouched)?;
         let tell = |what| (run.on_event)(RunEvent::Host { what });
         tell(quota.as_ref().map_or_else(
             || "the cluster reports no limit of its size, so the run does not watch its room".to_owned(),
@@ -99,6 +101,7 @@ pub(super) async fn take_over(
     };
     let quota = tokio::select! {
         checked = checks => checked?,
+        () = abort.requested() => return Err(Failure::Aborted),
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     };
     if !run.scenario.is_drill() {
@@ -107,9 +110,10 @@ pub(super) async fn take_over(
     Ok(quota)
 }
 
-/// The same service with a client that leaves no trace of the keys that it deletes.
+/// The same service with a client that leaves no trace of the keys that it deletes. It goes on in a cluster that has no room.
 pub(super) fn removing(cluster: &Cluster, service: &Service) -> Service {
     let ((name, value), mut service) = (stores::store::REMOVING, service.clone());
+    service.room_alarm = RoomAlarm::default();
     if service.target.client_settings().contains(&name) {
         service.target =
             cluster.target_with([(name.to_owned(), value.to_owned())].into()).unwrap_or(service.target);
@@ -155,6 +159,9 @@ async fn try_operations(
     };
     for (number, (_, name, client, call)) in calls.iter().filter(|(is_used, ..)| *is_used).enumerate() {
         if let Err(why) = patiently(client, call).await {
+            if service.room_alarm.has_rung() {
+                return Err(Failure::Aborted);
+            }
             let why = format!("the cluster accepts no {name}: {why}\n{advice}");
             return Err(if number == 0 { Failure::Untouched(why) } else { Failure::Unfit(why) });
         }

@@ -5,7 +5,8 @@
 //!
 //! A response or a sample that shows a safety violation stops the run at once, and the state of the nodes is kept
 //! (`online`). An external cluster keeps running, whatever happens, and the run deletes its `keys` there. To spare
-//! that cluster, the run may `abort`: after a fault that cannot be healed, or before the cluster's `quota` is full.
+//! that cluster, the run may `abort`: after a fault that cannot be healed, before the cluster's `quota` is full, or when it says that it
+//! has no room.
 //!
 //! Where the nodes run is a matter of the [`Engine`], and of an [`Inventory`] if they are not on this machine. `live` runs real processes,
 //! and `simulator` simulated ones. A run that is not admitted starts nothing, and its outcome is an error. The results stay in memory

@@ -71,7 +71,7 @@ impl QuotaGuard {
         abort: &Abort,
     ) -> Result<Option<QuotaGuard>, String> {
         let mut members = Vec::new();
-        for (name, mut gauge) in gauges {
+        for (number, (name, mut gauge)) in gauges.into_iter().enumerate() {
             let usage = read_patiently(&mut *gauge).await.map_err(|error| {
                 format!("{name} does not report the size of its database, which a run must not fill; check that it is healthy: {error}")
             })?;
@@ -79,9 +79,9 @@ impl QuotaGuard {
                 return Err(alarm);
             }
             let bytes = volume.bytes().unwrap_or(volume.bytes_each);
-            if room(&usage) > bytes {
+            if number == 0 && room(&usage) > bytes {
                 let tried = gauge.try_room(bytes, QUOTA_PERCENT_MAX).await;
-                tried.map_err(|why| format!("{name} has no room for {volume}: {why}"))?;
+                tried.map_err(|why| format!("the cluster has no room for {volume}: {why}"))?;
             }
             members.extend((usage.quota.is_some() || usage.keeps_history).then_some((name, usage, gauge)));
         }
@@ -296,6 +296,27 @@ mod tests {
 
     fn invocation(function: Function) -> Event {
         Event::bare(0, EventKind::Invoke, function, "k".to_owned(), Value::Absent, 0)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_member_is_asked_for_room_that_none_reports() {
+        struct Silent(Arc<Mutex<u32>>);
+        impl QuotaGauge for Silent {
+            fn read(&mut self) -> Attempt<'_, QuotaUsage> {
+                Box::pin(async { Ok(QuotaUsage::default()) })
+            }
+
+            fn try_room(&mut self, _: u64, _: u64) -> Attempt<'_, ()> {
+                *self.0.lock().unwrap() += 1;
+                Box::pin(async { Ok(()) })
+            }
+        }
+        let tries = Arc::default();
+        let gauges =
+            ["n1", "n2", "n3"].map(|name| (name.to_owned(), Box::new(Silent(Arc::clone(&tries))) as _));
+        let volume = WriteVolume { writes: Some(1), bytes_each: 1 };
+        assert!(QuotaGuard::start(gauges.into(), volume, &Abort::default()).await.unwrap().is_none());
+        assert_eq!(*tries.lock().unwrap(), 1);
     }
 
     #[tokio::test(start_paused = true)]

@@ -37,6 +37,8 @@ pub struct Surveyed {
     pub addresses: Vec<String>,
     /// What the nodes call their software, such as `etcd 3.5.16`.
     pub software: Vec<String>,
+    /// Whether the nodes were not asked for their status, since that would have changed them.
+    pub lacks_status: bool,
     /// The leader's settings that decide the guarantees.
     pub settings: Settings,
     /// How many connections the load may open to each node; 0 if its protocol needs no more than two.
@@ -139,6 +141,7 @@ pub async fn survey(presumed: &Store, mut access: Access, visitor: &Visitor<'_>)
         nodes.iter().find(|node| !node.status.node.is_empty() && node.status.node == node.status.leader);
     Ok(Surveyed {
         settings: leader.unwrap_or(&nodes[0]).survey.settings.clone(),
+        lacks_status: nodes[0].survey.software.is_some(),
         connections: if client.codec(None).is_some() { connections as usize } else { 0 },
         store,
         access,
@@ -184,9 +187,12 @@ async fn ask(kind: &dyn StoreKind, contact: Contact<'_>, advice: &str) -> Result
     let survey = survey
         .unwrap_or_else(|_| Err(format!("no answer within {FIRST_ANSWER_TIMEOUT:?}")))
         .map_err(silent)?;
-    // Before the status, for which the client of NATS creates its bucket.
     if let Some(harm) = &survey.harm {
         return Err(format!("{address}: {harm}"));
+    }
+    if let Some(software) = survey.software.clone() {
+        let status = NodeStatus { software, ..NodeStatus::default() };
+        return Ok(Node { address: address.to_owned(), survey, status, shards: Vec::new() });
     }
     let answer = contact.connect(FIRST_ANSWER_TIMEOUT).survey(FIRST_ANSWER_TIMEOUT).await;
     let (status, shards) = answer.map_err(|error| silent(error.to_string()))?;

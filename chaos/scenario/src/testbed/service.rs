@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use engine::client::Security;
 use record::NodeInfo;
+use stores::room::RoomAlarm;
 use stores::target::Target;
 
 use crate::testbed::NodeNames;
@@ -28,6 +29,8 @@ pub struct Service {
     pub connections: usize,
     /// Whether every node accepts every operation, so that clients should use all of them.
     pub serves_anywhere: bool,
+    /// Aborts the run when an external cluster says that it has no room.
+    pub room_alarm: RoomAlarm,
     /// Checks that need more information than the nodes provide, each with the reason.
     pub unsupported_checks: Vec<(String, String)>,
 }

@@ -179,6 +179,35 @@ fn the_owner_of_redis_is_unharmed() {
     beside("redis", 0, script);
 }
 
+/// The server is one beside the set-up, since a full one refuses its owner too.
+#[test]
+#[ignore = "needs redis-server"]
+fn redis_stops_a_drill_when_it_says_that_it_has_no_room() {
+    let script = r#"redis-server --bind 127.0.0.1 --port $P4 --save '' >full.log &
+        until redis-cli -p $P4 set stock 1 2>/dev/null; do sleep 0.1; done
+        echo "redis-cli -p $P4 keys 'whitewater*' | grep -c . || true" >left
+        URL=redis://127.0.0.1:$P4 begin
+        redis-cli -p $P4 config set maxmemory 1
+        wait $! || code=$?; leaves 0; redis-cli -p $P4 get stock | grep -x 1; exit $code"#;
+    let (scratch, printed) = beside("redis", 5, script);
+    assert_says(&printed, &["the run was aborted: the cluster has no room", "OOM command not allowed"]);
+    // The load was to go on for more than half a minute, with a hundred operations a second.
+    let history = fs::read_to_string(scratch.out().join("history.jsonl")).unwrap();
+    assert!((1..100).contains(&history.matches("OOM").count()), "{history}");
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn redis_is_drilled_again_by_the_rerun_line_with_its_masks_filled_in() {
+    let script = r#"drill --timeout 1s --heal 'touch healed' -- sleep 600 >said || true; rm healed
+        line=$(sed -n 's/^ *rerun: *//p' said); echo "$line"
+        line=${line/\*\*\*/$PASSWORD}; line=${line/\*\*\*/healed}; line=${line/\*\*\*/600}
+        eval "${line/#*chaos drill/./chaos drill --out again}" || test $? = 5; rm healed"#;
+    let line =
+        "--allow-faults --rate 200/s --pause 20s --heal 'touch ***' --for 10s --timeout 1s -- sleep '***'\n";
+    assert_says(&beside("redis", 0, script).1, &[line, "after its `timeout`"]);
+}
+
 #[test]
 #[ignore = "needs redis-server"]
 fn the_owner_of_a_cluster_of_redis_is_unharmed() {
@@ -204,6 +233,17 @@ fn the_owner_of_postgres_is_unharmed_also_while_commits_wait_for_the_standby() {
     beside("postgres 16", 0, &script);
     let script = format!("every_ending --transactions; drill --transactions {stall}");
     beside("postgres 28", 0, &script);
+}
+
+/// A trigger stands in for a full disk, which only the transactions meet.
+#[test]
+#[ignore = "needs postgresql"]
+fn postgres_stops_a_drill_when_a_transaction_finds_no_room() {
+    let script = r#"begin --transactions
+        ./sql $P1 "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full USING MESSAGE = ''No space left on device''; END';
+            CREATE TRIGGER refuse BEFORE INSERT OR UPDATE ON whitewater_lists EXECUTE FUNCTION refuse()"
+        wait $! || code=$?; leaves 0; exit $code"#;
+    assert_says(&beside("postgres 28", 5, script).1, &["the cluster has no room", "No space left on device"]);
 }
 
 #[test]
@@ -261,7 +301,21 @@ fn a_replica_of_mariadb_that_has_a_replica_is_refused_and_the_primary_of_a_pair_
 #[test]
 #[ignore = "needs nats-server 2.10 or later"]
 fn newer_nats_has_an_owner_who_is_unharmed() {
-    beside("nats", 0, "refused 'max_file_store' --pause 1h; every_ending");
+    beside(
+        "nats",
+        0,
+        "refused 'max_file_store' --pause 1h; ./request '$JS.API.STREAM.NAMES' | grep -v whitewater; every_ending",
+    );
+}
+
+#[test]
+#[ignore = "needs nats-server 2.10 or later"]
+fn newer_nats_stops_a_drill_whose_bucket_is_full_or_cannot_be_created() {
+    let script = r#"URL="$URL&replicas=5" refused 'cannot create the bucket'
+        ./request '$JS.API.STREAM.CREATE.KV_whitewater' '{"name": "KV_whitewater", "subjects": ["$KV.whitewater.>"], "num_replicas": 3,
+            "max_msgs_per_subject": 1, "discard": "new", "max_bytes": 20000}'
+        drill --duration 60s || code=$?; leaves 0; exit $code"#;
+    assert_says(&beside("nats", 5, script).1, &["the cluster has no room", "maximum bytes exceeded"]);
 }
 
 #[test]

@@ -27,6 +27,7 @@ use record::{EndpointLoad, OutcomeKind};
 use serde::{Deserialize, Serialize};
 use stores::outcome::{Disposition, Failure, OperationResult, Outcome};
 use stores::raft::client::Raft;
+use stores::room::RoomAlarm;
 use stores::target::{NodeStatus, Target, encode};
 use stores::wire::CallError;
 use thiserror::Error;
@@ -77,6 +78,9 @@ pub struct ClientOptions {
     pub dial_hints: bool,
     /// TLS and authentication.
     pub security: Security,
+    /// Hears the error of every attempt.
+    #[serde(skip)]
+    pub room_alarm: RoomAlarm,
 }
 
 impl Default for ClientOptions {
@@ -94,6 +98,7 @@ impl Default for ClientOptions {
             follow_redirects: true,
             dial_hints: false,
             security: Security::default(),
+            room_alarm: RoomAlarm::default(),
         }
     }
 }
@@ -417,6 +422,9 @@ impl Shared {
 
     /// How to react to an error of `endpoint`, and what to report of it.
     fn classify(&self, error: &AttemptError, endpoint: &Endpoint) -> (Disposition, Failure) {
+        if let AttemptError::Wire(CallError::Status(status)) = error {
+            self.options.room_alarm.hear(status);
+        }
         let (disposition, reason) = (self.disposition(error), error.to_string());
         let failure = match error {
             AttemptError::Wire(CallError::Status(status)) if disposition == Disposition::Again => {

@@ -137,6 +137,7 @@ impl TargetArgs {
             follow_redirects: !self.no_redirects,
             dial_hints: self.dial_hints,
             security,
+            ..ClientOptions::default()
         })
     }
 

@@ -69,7 +69,7 @@ impl Inspector for NatsInspector {
     fn survey<'a>(&self, contact: Contact<'a>) -> Attempt<'a, Survey> {
         Box::pin(async move {
             if contact.at_url {
-                return Ok(Survey { harm: account::harm(contact).await?, ..Survey::default() });
+                return account::survey(contact).await;
             }
             let status = Status::ask(&mut Http::open(&page_address(contact.address)).await?).await;
             let config = status.ok_or("its monitoring page shows no status")?.config;

@@ -12,7 +12,8 @@ pub trait QuotaGauge: Send {
     /// Reads the usage. An error is the node's own, or says why the node has not responded.
     fn read(&mut self) -> Attempt<'_, QuotaUsage>;
 
-    /// Fails if so many more bytes would fill more than `percent` of a limit that the node does not report. The error has the remedy.
+    /// Fails if so many more bytes would fill more than `percent` of a limit that nodes do not report. The error has the remedy.
+    /// One node answers for all.
     fn try_room(&mut self, _bytes: u64, _percent: u64) -> Attempt<'_, ()> {
         Box::pin(async { Ok(()) })
     }

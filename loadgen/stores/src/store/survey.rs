@@ -44,6 +44,8 @@ pub struct Survey {
     pub free_connections: Option<u64>,
     /// Set if the cluster is not built as the store file says.
     pub topology: Option<Topology>,
+    /// The name and version of its software, if it must not be asked for its status yet: for that, the client of NATS creates its bucket.
+    pub software: Option<String>,
     /// The ID and the address of each node that it knows, if its shards may leave some out.
     pub members: Vec<(String, String)>,
 }

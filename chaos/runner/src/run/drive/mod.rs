@@ -381,6 +381,7 @@ fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> Clien
         reads,
         names: service.for_clients.iter().map(|node| node.id.clone()).collect(),
         security: service.security.clone(),
+        room_alarm: service.room_alarm.clone(),
         ..ClientOptions::default()
     }
 }

@@ -8,7 +8,9 @@ use engine::clock::{RunClock, nanos};
 use rand_chacha::ChaCha8Rng;
 use record::EventKind;
 use record::transaction::{Step, TransactionEvent};
+use stores::room::RoomAlarm;
 use stores::target::{TransactionClient, TransactionError, TransactionOptions};
+use stores::wire::RpcStatus;
 use tokio::time::{Instant, sleep};
 
 use super::generator::{Generator, final_append};
@@ -53,6 +55,7 @@ pub(super) fn start(workload: &Transactions, mut launch: Launch<'_, Transaction>
         shared: Arc::clone(&shared),
         log: log.clone(),
         clock: start.clock,
+        room_alarm: start.service.room_alarm.clone(),
     };
     for number in 0..clients {
         launch.spawn(client(number).run(workload.clone(), start.monitor.clone(), launch.rng(number)));
@@ -101,6 +104,7 @@ struct Client {
     shared: Arc<Mutex<Shared>>,
     log: Log<Transaction>,
     clock: RunClock,
+    room_alarm: RoomAlarm,
 }
 
 impl Client {
@@ -108,7 +112,7 @@ impl Client {
         let period = nanos(workload.period());
         loop {
             sleep(Duration::from_nanos(period - self.clock.now() % period)).await;
-            if monitor.load_shape().stops_writes() {
+            if monitor.load_shape().stops_writes() || self.room_alarm.has_rung() {
                 continue;
             }
             match workload.at.value {
@@ -182,6 +186,9 @@ impl Client {
             }
             Err(TransactionError::Unknown(error)) => (EventKind::Info, steps, Some(error)),
         };
+        if let Some(error) = &error {
+            self.room_alarm.hear(&RpcStatus::of_store(error));
+        }
         self.log.complete(position, |one| {
             one.completion = Some(TransactionEvent { error, ..event(kind, steps) })
         });

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::codec::{Nats, STREAM};
 use crate::store::connect::DirectConnection;
-use crate::store::{Attempt, Contact, GAUGE_TIMEOUT, QuotaGauge, QuotaUsage, as_client};
+use crate::store::{Attempt, Contact, GAUGE_TIMEOUT, QuotaGauge, QuotaUsage, Survey, as_client};
 use crate::wire::Security;
 
 /// The error of a server without a cluster for a stream with replicas.
@@ -21,6 +21,8 @@ pub(crate) struct Account {
     address: String,
     security: Security,
     connection: Option<DirectConnection<Nats>>,
+    /// The version of the server, once it has been asked something.
+    version: String,
 }
 
 /// The answer to `$JS.API.INFO`, or one of its tiers. A negative limit is none.
@@ -41,17 +43,11 @@ struct Limits {
     max_streams: i64,
 }
 
-/// Why the bucket must not be created.
-pub(crate) async fn harm(contact: Contact<'_>) -> Result<Option<String>, String> {
+/// Asks a server about itself and the account, and creates nothing.
+pub(crate) async fn survey(contact: Contact<'_>) -> Result<Survey, String> {
     let mut account = Account::at(contact);
-    let usage = account.usage().await?;
-    if usage.streams.checked_add(1) != Some(usage.limits.max_streams) {
-        return Ok(None);
-    }
-    let bucket: Value = account.ask(&format!("$JS.API.STREAM.INFO.{STREAM}"), "").await?;
-    Ok(bucket.get("config").is_none().then(|| {
-        "the bucket `whitewater` would be the last stream that the account may have; raise its `max_streams`, or use another account".to_owned()
-    }))
+    let harm = account.harm().await?;
+    Ok(Survey { harm, software: Some(format!("NATS {}", account.version)), ..Survey::default() })
 }
 
 impl Account {
@@ -60,7 +56,20 @@ impl Account {
             address: contact.address.to_owned(),
             security: as_client(contact.security),
             connection: None,
+            version: String::new(),
         }
+    }
+
+    /// Why the bucket must not be created.
+    async fn harm(&mut self) -> Result<Option<String>, String> {
+        let usage = self.usage().await?;
+        if usage.streams.checked_add(1) != Some(usage.limits.max_streams) {
+            return Ok(None);
+        }
+        let bucket: Value = self.ask(&format!("$JS.API.STREAM.INFO.{STREAM}"), "").await?;
+        Ok(bucket.get("config").is_none().then(|| {
+            "the bucket `whitewater` would be the last stream that the account may have; raise its `max_streams`, or use another account".to_owned()
+        }))
     }
 
     async fn usage(&mut self) -> Result<Usage, String> {
@@ -106,9 +115,11 @@ impl Account {
                 .await?
             }
         };
-        let Ok(Ok(answer)) =
-            timeout(GAUGE_TIMEOUT, connection.ask(|codec, out| codec.ask_api(subject, body, out))).await
-        else {
+        let asked = connection.ask(|codec, out| {
+            codec.version().clone_into(&mut self.version);
+            codec.ask_api(subject, body, out);
+        });
+        let Ok(Ok(answer)) = timeout(GAUGE_TIMEOUT, asked).await else {
             return Ok(T::default());
         };
         self.connection = Some(connection);

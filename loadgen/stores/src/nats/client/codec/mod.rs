@@ -101,6 +101,10 @@ impl Nats {
         Nats { purges, ..self }
     }
 
+    pub(super) fn version(&self) -> &str {
+        &self.server.version
+    }
+
     /// Sends any request to JetStream.
     pub(super) fn ask_api(&mut self, subject: &str, body: &str, out: &mut Vec<u8>) {
         self.send(0, Step::Api, subject, "", body.as_bytes(), out);
