@@ -112,7 +112,7 @@ mod tests {
             ..NodeOptions::default()
         };
         let kind = INFO.kind(Installed::new(PathBuf::new(), None), options).unwrap();
-        let process = kind.command(&Plan::new(Path::new("/run"), 2, &[7001, 7002]), 1).unwrap();
+        let process = kind.command(&Plan::new(Path::new("/run"), 2, &[7001, 7002]), 1);
         let last = process.get_args().last().unwrap().to_string_lossy();
         assert!(last.ends_with(r#","--log=n2.log"]"#), "{last}");
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use engine::client::{Client, ClientOptions, SecurityFiles};
 use prost::Message;
 use stores::etcd::client::Etcd;
-use stores::target::{Installed, Launch, Plan, Ports};
+use stores::target::{Installed, Plan, Ports, Target};
 use stores::wire::{CallError, Connection, Method, Options, Security};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
@@ -55,16 +55,17 @@ impl Member {
         let (cert, key) = (file("cert"), file("key"));
         issue(&cert, &key);
         issue(&file("other"), &file("other-key"));
-        let plan = Plan::new(folder.path(), 1, &ports.take(Etcd.ports()).unwrap());
+        let launch = Etcd.launch().unwrap();
+        let plan = Plan::new(folder.path(), 1, &ports.take(launch.ports()).unwrap());
         let address = plan.seats[0].address();
-        let mut node = Etcd.command(&plan, 0);
-        for argument in &mut node.arguments {
+        let mut node = launch.arguments(&plan, 0, &[]);
+        for argument in &mut node {
             if *argument == format!("http://{address}") {
                 *argument = format!("https://{address}");
             }
         }
-        let mut command = Command::from(Installed::new(EXECUTABLE.into(), None).command(&node).unwrap());
-        command.args(["--cert-file=cert", "--key-file=key"]).args(arguments);
+        let mut command = Command::from(Installed::new(EXECUTABLE.into(), None).run("etcd".as_ref()));
+        command.args(node).args(["--cert-file=cert", "--key-file=key"]).args(arguments);
         command.current_dir(&folder).stderr(File::create(file("log")).unwrap());
         let security = Security::default().with_tls(&cert, Some((&cert, &key))).unwrap();
         let member = Member {

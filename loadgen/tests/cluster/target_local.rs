@@ -178,6 +178,15 @@ async fn a_cluster_whose_port_is_taken_starts_on_others() {
     assert!(folder.path().join("program.failed").exists());
 }
 
+#[test]
+fn what_the_command_version_has_started_ends_with_it() {
+    let text = "{ name: a, version: [sh, -c, 'setsid sleep 600 & echo $!'], ports: [p], node: { command: [a, '{p}'] }, client: { builtin: redis } }";
+    let file = storefile::StoreFile::parse("a.yaml".as_ref(), text).unwrap();
+    let installed = stores::target::Installed::new(EXECUTABLE.into(), None);
+    let pid = stores::declared::version(&installed, file, &Default::default()).unwrap();
+    assert_eq!(hosts::proc::ProcessStat::read(pid.parse().unwrap()), None);
+}
+
 /// Options for nodes that run this shell script instead of the program.
 fn nodes_of(folder: &Path, script: &str) -> LocalOptions {
     let program = folder.join("program");

@@ -19,7 +19,6 @@ type Job = Box<dyn FnOnce(&mut Worker) + Send>;
 /// Dropping it deletes the proxies created through it, in the background; [`Remote::shutdown`] waits for that.
 #[derive(Debug)]
 pub struct Remote {
-    server: SocketAddr,
     thread: Mutex<Option<Thread>>,
 }
 
@@ -49,14 +48,9 @@ impl Remote {
             .map_err(|error| ProxyError::Invalid {
                 what: format!("cannot start a thread for the toxiproxy client: {error}"),
             })?;
-        let remote = Self { server, thread: Mutex::new(Some(Thread { jobs, handle })) };
+        let remote = Self { thread: Mutex::new(Some(Thread { jobs, handle })) };
         remote.call("report its version", |worker| worker.version()).await?;
         Ok(remote)
-    }
-
-    /// The server's resolved address.
-    pub fn server(&self) -> SocketAddr {
-        self.server
     }
 
     /// Creates an enabled proxy and returns its address.

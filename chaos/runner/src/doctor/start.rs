@@ -41,7 +41,11 @@ pub(super) fn check_programs(
         tell.skipped("there is no `version`, so reports do not say which one was tested");
         return Ok(());
     };
-    match declared::version(file, &spec.settings) {
+    match declared::version(
+        &stores::target::Installed::new(spec.executable().to_owned(), None),
+        file,
+        &spec.settings,
+    ) {
         Some(printed) => tell.passed(format!("version: {}", printed.lines().next().unwrap_or_default())),
         None => tell.warning(
             Finding::new("the command `version` fails")

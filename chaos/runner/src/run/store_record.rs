@@ -70,10 +70,13 @@ pub(super) async fn install(
     if store.file().is_none() || (run.is_external() && !is_of_user) || run.scenario.is_drill() {
         return Ok(());
     }
+    let executable = run.options.executable().to_owned();
     let versions = async {
         match hosts {
             Some(hosts) => hosts.install(&store, &settings).await,
-            None => Ok(Vec::from_iter(spawn_blocking(move || store.declared_version(&settings)).await.ok())),
+            None => Ok(Vec::from_iter(
+                spawn_blocking(move || store.declared_version(executable, &settings)).await.ok(),
+            )),
         }
     };
     let mut interrupt = run.interrupt.clone();

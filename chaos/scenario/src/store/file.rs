@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use storefile::model::Kind;
 use storefile::{FileError, StoreFile};
 use stores::declared;
+use stores::target::Installed;
 
 use super::{Settings, Store};
 
@@ -89,9 +90,9 @@ impl Store {
     }
 
     /// What the command `version` of the store file prints on this machine: the version number, or else the first line. Blocks until
-    /// it has ended.
-    pub fn declared_version(&self, settings: &Settings) -> Option<String> {
-        let printed = declared::version(self.file()?, settings)?;
+    /// it has ended. `executable` supervises it.
+    pub fn declared_version(&self, executable: PathBuf, settings: &Settings) -> Option<String> {
+        let printed = declared::version(&Installed::new(executable, None), self.file()?, settings)?;
         Some(declared::short_version(&printed)).filter(|version| !version.is_empty())
     }
 

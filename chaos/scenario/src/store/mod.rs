@@ -197,7 +197,8 @@ impl Store {
         let Some(file) = self.file().filter(|file| file.version.is_some()) else {
             return Some(env!("CARGO_PKG_VERSION").to_owned());
         };
-        let text = stores::declared::version(file, &Settings::new())?;
+        let installed = Installed::new(std::env::current_exe().ok()?, None);
+        let text = stores::declared::version(&installed, file, &Settings::new())?;
         let version = stores::declared::version_number(&text);
         Some(version.unwrap_or("of an unknown version").to_owned())
     }

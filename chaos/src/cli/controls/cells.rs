@@ -133,7 +133,7 @@ pub(super) fn in_table(row: &Row, seed: u64) -> Vec<Cell<'_>> {
 /// The cells of a store in the version that is installed.
 pub(super) fn on_this_machine(row: &Row, seed: u64) -> Vec<Cell<'_>> {
     let version = match row.store.user_file() {
-        Some(_) => row.store.declared_version(&row.settings),
+        Some(_) => row.store.declared_version(crate::cli::executable(), &row.settings),
         None => row.store.version(),
     };
     let missing = missing(row, version.as_deref());

@@ -100,8 +100,8 @@ pub(super) struct Driver {
 pub(super) struct Baseline {
     pub(super) at: Nanos,
     pub(super) cpu: Option<Nanos>,
-    /// The CPU time of each process of a client program.
-    pub(super) programs: Vec<(u32, Nanos)>,
+    /// The CPU time of a client program.
+    pub(super) program_cpu: Nanos,
     pub(super) endpoints: Vec<EndpointLoad>,
 }
 

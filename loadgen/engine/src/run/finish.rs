@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hosts::proc::{machine_time, process_cpu, steal_share, tree_cpu};
+use hosts::proc::{machine_time, process_cpu, steal_share};
 use record::{EndpointLoad, Load, LoadPhase, Nanos};
 
 use super::driver::{Baseline, Driver};
@@ -84,16 +84,12 @@ impl Driver {
             let both = cpu_before.zip(after);
             both.map(|(before, after)| after.saturating_sub(before))
         };
-        let of_program = |pid: u32| {
-            let mut known = baseline.into_iter().flat_map(|baseline| &baseline.programs);
-            let before = known.find(|(known, _)| *known == pid).map_or(0, |(_, before)| *before);
-            Some(tree_cpu(pid)?.saturating_sub(before))
-        };
-        let programs = self.client.target().client_processes().into_iter();
+        let program_before = baseline.map_or(0, |baseline| baseline.program_cpu);
+        let of_program = self.client.target().client_cpu().saturating_sub(program_before);
         CpuUsed {
             since: baseline.map_or(ended, |baseline| baseline.at),
             by_plan: since(self.cpu_at_plan_end),
-            by_now: since(process_cpu()).map(|own| own + programs.filter_map(of_program).sum::<Nanos>()),
+            by_now: since(process_cpu()).map(|own| own + of_program),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use hosts::proc::{process_cpu, tree_cpu};
+use hosts::proc::process_cpu;
 use record::{Nanos, Operation, OutcomeKind};
 use stores::outcome::{Answer, Failure, OperationResult, Outcome};
 use stores::wire::Completion;
@@ -70,11 +70,10 @@ impl Driver {
     /// Notes the counters, if this is the first operation after the warm-up.
     pub(super) fn begin_measuring(&mut self) {
         if self.baseline.is_none() {
-            let programs = self.client.target().client_processes().into_iter();
             self.baseline = Some(Baseline {
                 at: self.clock.now(),
                 cpu: process_cpu(),
-                programs: programs.filter_map(|pid| Some((pid, tree_cpu(pid)?))).collect(),
+                program_cpu: self.client.target().client_cpu(),
                 endpoints: self.client.endpoint_loads(),
             });
         }

@@ -10,9 +10,9 @@ pub fn process_cpu() -> Option<Nanos> {
     Some(stat.cpu_user + stat.cpu_system)
 }
 
-/// CPU time of a process and its descendants.
+/// CPU time of a process and its descendants. That of a process that has ended is known until it is reaped.
 pub fn tree_cpu(root: u32) -> Option<Nanos> {
-    let tree = sampled_tree(&mut Reader::default(), root, ProcessStat::of(root.cast_signed())?);
+    let tree = sampled_tree(&mut Reader::default(), root, ProcessStat::read(root.cast_signed())?);
     Some(tree.iter().map(|(_, stat)| stat.cpu_user + stat.cpu_system).sum())
 }
 

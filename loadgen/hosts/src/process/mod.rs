@@ -1,7 +1,8 @@
 //! The processes that this one starts on this machine: nodes, commands of the user, and steps of a benchmark.
 //!
 //! [`Child`] starts, signals and reaps them, for `loadgen` and `chaos` alike. Each is [`Supervised`] by the hidden command `node-group` of
-//! the running executable, so that it does not outlive its parent. For a node of a single process, `node-exec` has the kernel see to that.
+//! the running executable, so that it does not outlive its parent. For a node of a single process, `node-exec` has the kernel see to that:
+//! below a supervisor, its PID and the signal that has ended it would not be those that a run samples and judges.
 //! [`ProcessGroups`] finds the orphans of nodes.
 
 mod child;

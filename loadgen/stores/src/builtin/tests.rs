@@ -3,13 +3,14 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use storefile::Placeholders;
 use storefile::model::BUILTIN_CLIENTS;
 
 use super::*;
 use crate::call::Reads;
 use crate::declared::{self, Launcher};
-use crate::store::{Allows, NodeOptions, Setup, StoreError, settings};
-use crate::target::{Installed, Launch, Package, Plan};
+use crate::store::{Allows, NodeOptions, Settings, Setup, StoreError, settings};
+use crate::target::{Installed, Package, Plan};
 
 type Pairs = &'static [(&'static str, &'static str)];
 
@@ -81,9 +82,9 @@ fn start_of_a_node(name: &str, given: Pairs) -> String {
     for words in launcher.commands(&behind_proxies, 1, true) {
         writeln!(text, "$ {}", record::format::command(&words)).unwrap();
     }
-    let measured = launch.command_with(&plan(3, launch.ports()), 1, &additional);
+    let measured = launch.arguments(&plan(3, launch.ports()), 1, &additional);
     if file.for_load().node.command != file.node.command {
-        writeln!(text, "loadgen: {}", record::format::command(&measured.arguments)).unwrap();
+        writeln!(text, "loadgen: {}", record::format::command(&measured)).unwrap();
     }
     let values = launcher.values(&behind_proxies);
     for (name, content) in file.node.files.iter().filter(|(name, _)| !name.ends_with(".sh")) {
@@ -97,7 +98,10 @@ fn start_of_a_node(name: &str, given: Pairs) -> String {
 #[test]
 fn nodes_get_the_expected_commands_and_files() {
     let text: String = CASES.iter().map(|(name, given)| start_of_a_node(name, given)).collect();
-    let text = text.replace(&zookeeper::client::Zookeeper::class_path(), "CLASSES");
+    let text = text.replace(
+        &Placeholders::without_nodes(*zookeeper::FILE, &Settings::new()).fill(0, "{classes}"),
+        "CLASSES",
+    );
     let text = text.replace("'CLASSES'", "CLASSES");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/builtin/started.txt");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
@@ -112,8 +116,8 @@ fn each_name_is_that_of_its_file_and_its_client() {
         assert_eq!([store.file.name.as_str(), (store.client)().scheme()], [store.name; 2]);
         assert!(BUILTIN_CLIENTS.contains(&store.name), "{}", store.name);
     }
-    let valkey = redis::client::Redis::VALKEY.program();
-    assert_eq!(valkey, ("valkey-server", Package::Debian("valkey-server")));
+    let valkey = declared::info(*redis::VALKEY_FILE).program;
+    assert_eq!(valkey, Some(("valkey-server", Package::Debian("valkey-server"))));
 }
 
 #[test]
@@ -144,17 +148,21 @@ fn wrong_settings_are_refused_also_by_a_copy() {
 
 #[test]
 fn the_first_node_and_a_single_one_have_nobody_to_follow() {
-    let redis = redis::client::Redis::REDIS.configured(&settings::of(&[("appendonly", "on"), ("wait", "1")]));
-    let (redis, two) = (redis.unwrap(), plan(2, 1));
-    let lines = |node| {
-        let directives = redis.configuration(&two, node).into_iter();
-        directives.map(|(name, value)| format!("{name} {value}; ")).collect::<String>()
-    };
-    let middle = "/data; repl-diskless-sync-delay 0;";
-    assert_eq!(lines(0), format!("port 1100; bind 127.0.0.1; dir /a \"b\"/n1{middle} appendonly yes; "));
-    assert!(lines(1).ends_with(&format!("{middle} replicaof 127.0.0.1 1100; appendonly yes; ")));
-    let single = nats::client::Nats::default().files(&plan(1, 2), 0);
-    assert!(!single[0].1.contains("cluster"), "{single:?}");
+    let redis =
+        redis::client::Redis::REDIS.with_settings(&settings::of(&[("appendonly", "on"), ("wait", "1")]));
+    let (redis, two) = (redis.unwrap().launch().unwrap(), plan(2, 1));
+    let line = |node| redis.arguments(&two, node, &[]).join(" ");
+    let middle = "/data --repl-diskless-sync-delay 0";
+    assert_eq!(line(0), format!("--port 1100 --bind 127.0.0.1 --dir /a \"b\"/n1{middle} --appendonly yes"));
+    assert!(
+        line(1).ends_with(&format!("{middle} --replicaof 127.0.0.1 1100 --appendonly yes")),
+        "{}",
+        line(1)
+    );
+    let nats = nats::FILE.for_load();
+    let values = declared::placeholders(nats, &Settings::new(), &plan(1, nats.ports.len()));
+    let single = Vec::from_iter(nats.files_of(0).into_iter().map(|(_, text)| values.fill(0, text)));
+    assert!(!single[0].contains("cluster"), "{single:?}");
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::store::{
     Answer, Attempt, Contact, Inspector, Introduction, NodeOptions, Observer, Operators, Protocol,
     QuotaGauge, Settings, StoreError, StoreInfo, StoreKind, Survey,
 };
-use crate::target::{ClusterState, Installed, LocalError, Plan, Startup, Target};
+use crate::target::{ClusterState, Installed, Plan, Startup, Target};
 
 /// What is known of a file's store before anything is started. The same file gives the same reference.
 pub fn info(file: &'static StoreFile) -> &'static StoreInfo {
@@ -157,7 +157,7 @@ impl StoreKind for DeclaredStore {
         Some(&self.launcher)
     }
 
-    fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {
+    fn command(&self, plan: &Plan, node: usize) -> Command {
         self.launcher.process(plan, node, false)
     }
 
@@ -188,7 +188,7 @@ impl StoreKind for DeclaredStore {
     }
 
     fn version(&self) -> Option<String> {
-        programs::version_with(&self.launcher.installed, self.file, &self.launcher.settings)
+        programs::version(&self.launcher.installed, self.file, &self.launcher.settings)
             .map(|printed| programs::short_version(&printed))
     }
 
@@ -218,9 +218,9 @@ impl StoreKind for DeclaredStore {
                 (None, Some(borrowed)) if self.file.is_built_in() => borrowed.survey(contact).await,
                 // The file says how the store is built and what it guarantees, and its server may speak only a part of the protocol.
                 (None, Some(borrowed)) => {
-                    let Survey { harm, free_connections, members, .. } =
+                    let Survey { harm, free_connections, software, members, .. } =
                         borrowed.survey(contact).await.unwrap_or_default();
-                    Ok(Survey { harm, free_connections, members, ..Survey::default() })
+                    Ok(Survey { harm, free_connections, software, members, ..Survey::default() })
                 }
                 (None, None) => Ok(Survey::default()),
             }

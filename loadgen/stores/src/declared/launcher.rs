@@ -62,19 +62,14 @@ pub(super) fn files(values: &Placeholders, node: usize) -> Vec<(PathBuf, String)
     files.map(|(name, text)| (folder.join(name), values.fill(node, text))).collect()
 }
 
-/// The place of `{arguments}` in a command.
-pub(super) fn place_of_arguments(command: &[Text]) -> Option<usize> {
-    command.iter().position(|text| template::whole(text) == Some(ARGUMENTS))
-}
-
 /// The `words` of each command. If none has a place for the `arguments`, they follow the first.
-fn filled(
+pub(super) fn filled(
     texts: &[&model::Command],
     arguments: &[String],
     words: impl Fn(&model::Command) -> Vec<String>,
 ) -> Vec<Vec<String>> {
     let mut commands: Vec<Vec<String>> = texts.iter().copied().map(words).collect();
-    if texts.iter().all(|command| place_of_arguments(command).is_none()) {
+    if texts.iter().flat_map(|command| command.iter()).all(|text| template::whole(text) != Some(ARGUMENTS)) {
         commands[0].extend(arguments.iter().cloned());
     }
     commands
@@ -267,9 +262,9 @@ impl Startup for Launcher {
         })
     }
 
-    fn process(&self, plan: &Plan, node: usize, is_first: bool) -> Result<Command, LocalError> {
+    fn process(&self, plan: &Plan, node: usize, is_first: bool) -> Command {
         let texts = start_commands(self.file, node, is_first);
-        Ok(self.process_of(plan, &self.values(plan), node, &texts))
+        self.process_of(plan, &self.values(plan), node, &texts)
     }
 
     fn check_ready<'a>(

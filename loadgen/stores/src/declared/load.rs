@@ -1,21 +1,18 @@
 //! The local cluster that `loadgen` starts from a store file.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use storefile::model::Anomaly;
 use storefile::{Placeholders, StoreFile};
 
-use super::launcher::{files, place_of_arguments};
+use super::launcher::filled;
 use super::{Launcher, addresses, parts, placeholders, programs, start_commands};
 use crate::store::settings::has;
 use crate::store::{Settings, settings};
-use crate::target::{
-    BoxFuture, ClusterState, Installed, Launch, LocalError, NodeCommand, NodeStatus, Plan, Program, Startup,
-};
+use crate::target::{BoxFuture, ClusterState, Installed, Launch, LocalError, NodeStatus, Plan, Startup};
 
-/// A store file with its settings. Its nodes start through [`Launch::startup`]; `command` and `files` only describe them.
+/// A store file with its settings. Its nodes start through [`Launch::startup`].
 #[derive(Debug, Clone)]
 pub(super) struct FileLaunch {
     /// The store file, with the fields under `loadgen` in force.
@@ -23,8 +20,22 @@ pub(super) struct FileLaunch {
     /// The settings that were given.
     pub(super) settings: Settings,
     pub(super) has_leader: bool,
-    /// `node.withhold` as [`NodeCommand`] needs it. Only a file that is compiled in has such a function.
-    pub(super) withheld: fn(&str) -> bool,
+    /// Whether the status of a node names its software as well as the command `version` does.
+    pub(super) reports_software: bool,
+}
+
+/// What the URL of a built-in client starts: `redis://` starts what `redis/store.yaml` says. `has_leader` is whether its probes name one.
+pub(crate) fn launch_for_client(
+    file: &'static StoreFile,
+    settings: &Settings,
+    has_leader: bool,
+) -> Box<dyn Launch> {
+    Box::new(FileLaunch {
+        file: file.for_load(),
+        settings: settings.clone(),
+        has_leader,
+        reports_software: true,
+    })
 }
 
 impl Launch for FileLaunch {
@@ -44,29 +55,14 @@ impl Launch for FileLaunch {
         !self.has_leader && self.file.observer.is_none()
     }
 
-    fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
-        files(&placeholders(self.file, &self.settings, plan), node)
+    fn arguments(&self, plan: &Plan, node: usize, additional: &[String]) -> Vec<String> {
+        let (values, commands) =
+            (placeholders(self.file, &self.settings, plan), start_commands(self.file, node, true));
+        filled(&commands[..1], additional, |command| values.words_with(node, &command[1..], additional))
+            .remove(0)
     }
 
-    fn command(&self, plan: &Plan, node: usize) -> NodeCommand {
-        let command = start_commands(self.file, node, true)[0];
-        NodeCommand {
-            program: Program::Installed {
-                name: &command[0],
-                package: programs::package(self.file),
-                withheld: self.withheld,
-            },
-            arguments: placeholders(self.file, &self.settings, plan).words(node, &command[1..]),
-        }
-    }
-
-    fn last_arguments(&self) -> usize {
-        let command = start_commands(self.file, 0, true)[0];
-        let last = &command[place_of_arguments(command).unwrap_or(command.len())..];
-        Placeholders::without_nodes(self.file, &self.settings).words(0, last).len()
-    }
-
-    fn creates_data_folder(&self) -> bool {
+    fn has_own_nodes(&self) -> bool {
         false
     }
 
@@ -103,9 +99,15 @@ impl Launch for FileLaunch {
             .or_else(size_error)
     }
 
-    fn software(&self, probed: &NodeStatus) -> String {
+    fn software(&self, installed: &Installed, probed: &NodeStatus) -> String {
+        if self.reports_software {
+            return probed.software.clone();
+        }
         let name: &str = &self.file.name;
-        match programs::version(self.file, &self.settings).as_deref().and_then(programs::version_number) {
+        match programs::version(installed, self.file, &self.settings)
+            .as_deref()
+            .and_then(programs::version_number)
+        {
             Some(version) => format!("{name} {version}"),
             None if probed.software.starts_with(name) => probed.software.clone(),
             None => name.to_owned(),

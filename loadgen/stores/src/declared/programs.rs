@@ -2,15 +2,14 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 use std::time::Duration;
 
-use hosts::process::{find_program, why_not_runnable};
+use hosts::process::{Exit, find_program, why_not_runnable};
 use storefile::model::Text;
 use storefile::{Placeholders, StoreFile, template};
 
-use super::Step;
+use super::step;
 use crate::builtin;
 use crate::store::Settings;
 use crate::target::{Installed, LocalError, Package, node_name};
@@ -127,29 +126,24 @@ fn lookup(
 }
 
 /// What the command `version` prints. `None` if there is none, or if it fails. Blocks until it has ended.
-pub fn version(file: &'static StoreFile, settings: &Settings) -> Option<String> {
-    version_with(&Installed::new(PathBuf::new(), None), file, settings)
+pub fn version(installed: &Installed, file: &'static StoreFile, settings: &Settings) -> Option<String> {
+    let values = Placeholders::without_nodes(file, settings);
+    let mut words = values.words(0, file.version.as_ref()?);
+    let program = words.first_mut()?;
+    *program = find(installed, &values, 0, program)?;
+    printed_version(installed, &words)
 }
 
-/// Like [`version`], with the programs that `installed` finds.
-pub(super) fn version_with(
-    installed: &Installed,
-    file: &'static StoreFile,
-    settings: &Settings,
-) -> Option<String> {
-    let (version, values) = (file.version.as_ref()?, Placeholders::without_nodes(file, settings));
-    let words = values.words(0, version);
-    let (program, arguments) = words.split_first()?;
-    let mut command = Command::new(find(installed, &values, 0, program)?);
-    command.args(arguments).envs(installed.search_path().map(|path| ("PATH", path)));
-    let place = file.cite(version.location());
-    let step = Step { words: super::step::shown_words(&values, 0, version, &[]), place, command };
+/// What a program prints when these words ask for its version. What it has started ends with it, and with this process.
+pub(crate) fn printed_version(installed: &Installed, words: &[String]) -> Option<String> {
+    let mut command = installed.run_task(words);
+    command.envs(installed.search_path().map(|path| ("PATH", path)));
     // On a thread of its own, since the caller may be inside a runtime.
     let thread = std::thread::spawn(|| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        runtime.ok()?.block_on(step.succeed(VERSION_TIMEOUT)).ok()
+        runtime.ok()?.block_on(step::run(command, VERSION_TIMEOUT)).ok()
     });
-    let ran = thread.join().ok()??;
+    let ran = thread.join().ok()?.filter(|ran| ran.exit.is_some_and(Exit::is_success))?;
     // Some programs print their version to standard error.
     Some(format!("{}\n{}", ran.output, ran.errors).trim().to_owned())
 }

@@ -40,19 +40,7 @@ pub struct StepOutput {
 impl Step {
     /// Runs the command. Nothing that it has started is left afterwards, even if this future is dropped.
     pub async fn run(self, limit: Duration) -> io::Result<StepOutput> {
-        let (mut output, mut errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
-        let mut command = tokio::process::Command::from(self.command);
-        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(errors.try_clone()?);
-        let mut child = Child::spawn(&mut command, true)?;
-        let exit = match child.wait(limit).await {
-            Ok(exit) => Some(exit),
-            Err(ChildError::StillRunning(_)) => {
-                child.end(Supervised::Task).await.map_err(io::Error::other)?;
-                None
-            }
-            Err(error) => return Err(io::Error::other(error)),
-        };
-        Ok(StepOutput { exit, output: end_of(&mut output)?, errors: end_of(&mut errors)? })
+        run(self.command, limit).await
     }
 
     /// Runs the command, and demands the exit code 0. An error has the command, and the cause in its output.
@@ -77,6 +65,23 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}` ({})", record::format::command(&self.words), self.place)
     }
+}
+
+/// See [`Step::run`].
+pub(super) async fn run(command: Command, limit: Duration) -> io::Result<StepOutput> {
+    let (mut output, mut errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
+    let mut command = tokio::process::Command::from(command);
+    command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(errors.try_clone()?);
+    let mut child = Child::spawn(&mut command, true)?;
+    let exit = match child.wait(limit).await {
+        Ok(exit) => Some(exit),
+        Err(ChildError::StillRunning(_)) => {
+            child.end(Supervised::Task).await.map_err(io::Error::other)?;
+            None
+        }
+        Err(error) => return Err(io::Error::other(error)),
+    };
+    Ok(StepOutput { exit, output: end_of(&mut output)?, errors: end_of(&mut errors)? })
 }
 
 /// Like [`Placeholders::words_with`], for messages and records. A secret is known by the name of its setting or variable, so it is masked

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::security::client::Security;
-use record::Operation;
+use record::{Nanos, Operation};
 use storefile::{StoreFile, model};
 
 use super::load::FileLaunch;
@@ -44,8 +44,8 @@ pub fn with_client(file: &'static StoreFile, settings: Settings, client: Arc<dyn
             has_leader: file.client.builtin.is_some()
                 && file.shards.is_none()
                 && file.operations().contains(&model::Operation::Status)
-                && client.launch().is_none_or(Launch::has_leader),
-            withheld: |_| false,
+                && client.launch().is_none_or(|launch| launch.has_leader()),
+            reports_software: false,
         },
         client,
     })
@@ -67,8 +67,8 @@ impl Target for Declared {
         target(self.file, settings)
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(&self.launch)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        Some(Box::new(self.launch.clone()))
     }
 
     fn supports(&self, operation: Operation) -> bool {
@@ -135,6 +135,10 @@ impl Target for Declared {
 
     fn client_processes(&self) -> Vec<u32> {
         self.client.client_processes()
+    }
+
+    fn client_cpu(&self) -> Nanos {
+        self.client.client_cpu()
     }
 
     fn carrier(&self, address: &str) -> Option<Arc<dyn Carrier>> {

@@ -17,7 +17,7 @@ use record::{Operation, OutcomeKind};
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
 use crate::target::protobuf::{Fields, put_message, put_number};
-use crate::target::{Launch, Malformed, NodeCommand, NodeStatus, Plan, Program, Reply, Target};
+use crate::target::{Installed, Launch, Malformed, NodeStatus, Plan, Reply, Target};
 use crate::wire::{Method, RpcStatus};
 
 /// The target `echo://`.
@@ -112,8 +112,8 @@ impl Target for Echo {
         }
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(self)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        Some(Box::new(Echo))
     }
 }
 
@@ -126,15 +126,12 @@ impl Launch for Echo {
         false
     }
 
-    fn command(&self, plan: &Plan, node: usize) -> NodeCommand {
-        let port = plan.seats[node].ports[0];
-        NodeCommand {
-            program: Program::Own,
-            arguments: ["node-echo", "--port", &port.to_string()].map(str::to_owned).into(),
-        }
+    fn arguments(&self, plan: &Plan, node: usize, additional: &[String]) -> Vec<String> {
+        let port = plan.seats[node].ports[0].to_string();
+        [&["node-echo", "--port", &port].map(str::to_owned), additional].concat()
     }
 
-    fn software(&self, _probed: &NodeStatus) -> String {
+    fn software(&self, _: &Installed, _probed: &NodeStatus) -> String {
         concat!("bare tonic echo of whitewater ", env!("CARGO_PKG_VERSION")).into()
     }
 

@@ -164,8 +164,8 @@ impl Target for Raft {
         Ok(node_status)
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(self)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        Some(Box::new(Raft))
     }
 }
 

@@ -1,7 +1,7 @@
 //! How the nodes of the reference store are started.
 
 use super::client::Raft;
-use crate::target::{Launch, NodeCommand, NodeStatus, Plan, Program};
+use crate::target::{Installed, Launch, NodeStatus, Plan};
 
 impl Raft {
     /// Arguments that run the reference store as node number `node` of `plan`, until its standard input is closed.
@@ -27,15 +27,12 @@ impl Raft {
 }
 
 impl Launch for Raft {
-    fn command(&self, plan: &Plan, node: usize) -> NodeCommand {
-        let first = ["node", "--log", "warn"].map(str::to_owned).into_iter();
-        NodeCommand {
-            program: Program::Own,
-            arguments: first.chain(Raft::node_arguments(plan, node)).collect(),
-        }
+    fn arguments(&self, plan: &Plan, node: usize, additional: &[String]) -> Vec<String> {
+        [&["node", "--log", "warn"].map(str::to_owned)[..], &Raft::node_arguments(plan, node), additional]
+            .concat()
     }
 
-    fn software(&self, _probed: &NodeStatus) -> String {
+    fn software(&self, _: &Installed, _probed: &NodeStatus) -> String {
         // Nodes do not report their version, but they are this executable.
         concat!("whitewater ", env!("CARGO_PKG_VERSION")).into()
     }

@@ -75,7 +75,7 @@ impl Target for LeaseReads {
         Raft.probed(body)
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
+    fn launch(&self) -> Option<Box<dyn Launch>> {
         Raft.launch()
     }
 }

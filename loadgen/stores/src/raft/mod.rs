@@ -19,7 +19,7 @@ use crate::store::{
     Attempt, Capability, Introduction, NodeOptions, Observer, Settings, StoreError, StoreInfo, StoreKind,
     observe_each,
 };
-use crate::target::{Installed, LocalError, Plan, Target};
+use crate::target::{Installed, Plan, Target};
 use observe::StateObserver;
 
 /// What is known of the store before anything is started.
@@ -64,7 +64,7 @@ impl StoreKind for Raft {
         }
     }
 
-    fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {
+    fn command(&self, plan: &Plan, node: usize) -> Command {
         let (program, first) = self.options.command.split_first().expect("a command has a program");
         let mut command = self.installed.run(OsStr::new(program).as_ref());
         command.args(first);
@@ -75,7 +75,7 @@ impl StoreKind for Raft {
         }
         command.args(self.options.fault_injection.then_some("--obey"));
         command.args(self.options.with_flags());
-        Ok(command)
+        command
     }
 
     fn relaunched(
@@ -103,8 +103,15 @@ impl StoreKind for Raft {
 
     /// Builds between two releases have the same number, so the commit counts too.
     fn version(&self) -> Option<String> {
-        let printed = Command::new(self.options.command.first()?).arg("--version").output().ok()?.stdout;
-        Some(String::from_utf8_lossy(&printed).lines().next()?.split_once(' ')?.1.to_owned())
+        let words = [self.options.command.first()?.clone(), "--version".to_owned()];
+        Some(
+            crate::declared::printed_version(&self.installed, &words)?
+                .lines()
+                .next()?
+                .split_once(' ')?
+                .1
+                .to_owned(),
+        )
     }
 
     fn is_reference_store(&self) -> bool {

@@ -15,7 +15,7 @@ use super::settings::yaml_switch;
 use super::{
     Capability, Contact, Guarantees, Operators, Protocol, QuotaGauge, Settings, Setup, StoreError, Survey,
 };
-use crate::target::{BoxFuture, Installed, Launch, LocalError, Package, Plan, Startup, Target};
+use crate::target::{BoxFuture, Installed, Package, Plan, Startup, Target};
 
 /// What is known of a store before anything is started.
 pub struct StoreInfo {
@@ -94,10 +94,9 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     /// The client for the load.
     fn target(&self) -> Arc<dyn Target>;
 
-    /// The number of ports for each node. The first is for clients, the last for the other nodes. By default, as many as the load
-    /// generator gives it.
+    /// The number of ports for each node. The first is for clients, the last for the other nodes.
     fn ports(&self) -> usize {
-        launch(&*self.target()).ports()
+        1
     }
 
     /// Whether all nodes must know a node by the same address. Otherwise each node gets its own addresses for the others. A node may not
@@ -111,7 +110,7 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         false
     }
 
-    /// For a store file: what starts its nodes, instead of `files`, `command` and the probes of `protocol`.
+    /// For a store file: what starts its nodes, instead of `command` and the probes of `protocol`.
     fn startup(&self) -> Option<&dyn Startup> {
         None
     }
@@ -121,17 +120,15 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         None
     }
 
-    /// Files to write before a node is started for the first time. If there are any, its data directory is created as well. By default,
-    /// they are those that the load generator writes.
-    fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
-        launch(&*self.target()).files(plan, node)
+    /// The files that a store file gives a node, with their paths.
+    fn files(&self, _plan: &Plan, _node: usize) -> Vec<(PathBuf, String)> {
+        Vec::new()
     }
 
     /// Returns `Some` once all nodes agree on who leads, and follow. Before that, a fault shows nothing about the store, and a read may go
     /// to a node that is about to give up its data. Only needed if nodes respond before. `limit` is the time for each response of a node.
-    /// By default, what the load generator waits for.
-    fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> Answer<'a, ()> {
-        Box::pin(async move { launch(&*self.target()).is_settled(plan, limit).await })
+    fn is_settled<'a>(&'a self, _plan: &'a Plan, _limit: Duration) -> Answer<'a, ()> {
+        Box::pin(std::future::ready(Some(())))
     }
 
     /// Asks a node about itself, and changes nothing there. Fails only if it takes no connection.
@@ -140,7 +137,7 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     }
 
     /// The command that starts node number `node` of `plan`. The plan contains the addresses that this node should use.
-    fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError>;
+    fn command(&self, plan: &Plan, node: usize) -> Command;
 
     /// The same cluster with these settings changed, and with a directory that is searched first for its programs.
     fn relaunched(
@@ -308,10 +305,4 @@ pub fn setting_flag(name: &str, value: &str) -> String {
         Some(on) => format!("--{name}={on}"),
         None => format!("--{name}={value}"),
     }
-}
-
-/// How the load generator starts nodes of the same store.
-fn launch(target: &dyn Target) -> &dyn Launch {
-    let launch = target.launch();
-    launch.expect("a store that the load generator does not start names its own ports and files")
 }

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::security::client::Security;
-use record::{Operation, OutcomeKind};
+use record::{Nanos, Operation, OutcomeKind};
 use thiserror::Error;
 
 use crate::call::Call;
@@ -38,9 +38,8 @@ pub use connection::{NodeConnection, encode};
 pub use leader_service::{LeaderService, Remarks};
 pub use local::{
     Addressing, Attempts, BoxFuture, ClusterState, Description, Exit, Installed, Launch, Learnt,
-    LocalCluster, LocalError, LocalNode, LocalOptions, Log, NodeCommand, NodeSpec, Package, PlainFolder,
-    Plan, Ports, Program, StartOrder, Started, StartingNodes, Startup, TemporaryFolder, node_name, stop_all,
-    subnet,
+    LocalCluster, LocalError, LocalNode, LocalOptions, Log, NodeSpec, Package, PlainFolder, Plan, Ports,
+    StartOrder, Started, StartingNodes, Startup, TemporaryFolder, node_name, stop_all, subnet,
 };
 pub(crate) use local::{aliases_of, create_private_folder, has_plain_characters, other_user, plain_here};
 pub use locks::{Acquisition, LockClient, LockError, LockOptions};
@@ -121,6 +120,11 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// The PIDs of the client program that sends the load, once it has been started. Their descendants belong to them.
     fn client_processes(&self) -> Vec<u32> {
         Vec::new()
+    }
+
+    /// The CPU time of that client program so far, with that of its processes that have ended.
+    fn client_cpu(&self) -> Nanos {
+        0
     }
 
     /// What takes requests to the node at `address`, if that is not a socket of this process.
@@ -257,7 +261,7 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     }
 
     /// How to start a local cluster; `None` if that is not supported or not needed.
-    fn launch(&self) -> Option<&dyn Launch> {
+    fn launch(&self) -> Option<Box<dyn Launch>> {
         None
     }
 }

@@ -135,7 +135,8 @@ impl Host {
             Request::Upload(piece) => piece.write(&self.folder).map(json).map_err(|error| refusal(&error)),
             Request::ReadVersion(store, settings) => {
                 let store = uploaded(&store, &self.folder).map_err(|error| refusal(&error))?;
-                let version = spawn_blocking(move || store.declared_version(&settings)).await;
+                let executable = std::env::current_exe().map_err(|error| refusal(&error))?;
+                let version = spawn_blocking(move || store.declared_version(executable, &settings)).await;
                 version.map(json).map_err(|error| refusal(&error))
             }
             Request::PrepareNode { node, mut config } => {

@@ -88,17 +88,17 @@ pub(super) fn command(
         (_, Some(operators), Some(replacement)) if is_first => {
             operators.rejoin(plan, node, &replacement.absent)
         }
-        (Some(startup), ..) => startup.process(plan, node, is_first)?,
+        (Some(startup), ..) => startup.process(plan, node, is_first),
         (None, _, Some(replacement)) => {
             let mut plan = plan.clone();
             for (seat, name) in plan.seats.iter_mut().zip(&replacement.names) {
                 seat.name.clone_from(name);
             }
-            let mut command = kind.command(&plan, node)?;
+            let mut command = kind.command(&plan, node);
             command.arg("--join");
             command
         }
-        (None, _, None) => kind.command(plan, node)?,
+        (None, _, None) => kind.command(plan, node),
     });
     command.env(NODES_VARIABLE, nodes);
     Ok(command)

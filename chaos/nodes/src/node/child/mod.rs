@@ -99,7 +99,7 @@ impl ChildNode {
         // Only once: programs that change their files while they run find their own version after a restart.
         match kind.startup() {
             Some(startup) => startup.write_files(plan, node)?,
-            None => plan.prepare(node, kind.files(plan, node))?,
+            None => plan.prepare(node)?,
         }
         let command = command(kind, plan, node, true, None)?;
         Ok(ChildNode {

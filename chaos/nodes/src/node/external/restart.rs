@@ -10,7 +10,8 @@ use tokio::process::{Child, Command};
 /// The last lines of the output that an error quotes.
 const LINES_MAX: usize = 5;
 
-/// A command that starts a store, and may wait until that is ready. It goes on if this is dropped: it may be the store itself.
+/// A command that starts a store, and may wait until that is ready. Unlike other commands, it has no supervisor, and goes
+/// on if this is dropped: it may be the store itself, which has to outlive the run, and which may still be recovering when a wait for it ends.
 #[derive(Debug)]
 pub(super) struct Restart {
     shell: Child,

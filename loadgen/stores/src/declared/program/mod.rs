@@ -105,6 +105,10 @@ impl Target for Program {
         pool.map_or_else(Vec::new, |pool| pool.pids())
     }
 
+    fn client_cpu(&self) -> record::Nanos {
+        self.pools.as_ref().map_or(0, |pools| lock(&pools.running).cpu())
+    }
+
     fn carrier(&self, address: &str) -> Option<Arc<dyn Carrier>> {
         Some(Arc::new(ProgramCarrier {
             route: self.pools.as_ref().and_then(|pools| Route::to(pools, address)),
@@ -166,12 +170,18 @@ struct Running {
     pools: [Option<Arc<Pool>>; 2],
     /// The breaks of the pools that were stopped.
     earlier_breaks: Vec<ClientBreak>,
+    /// The CPU time of the pools of the load that were stopped.
+    earlier_cpu: record::Nanos,
 }
 
 impl Running {
     fn new(timeout: Duration) -> Running {
         let pools = [None, None];
-        Running { timeout, pools, earlier_breaks: Vec::new() }
+        Running { timeout, pools, earlier_breaks: Vec::new(), earlier_cpu: 0 }
+    }
+
+    fn cpu(&self) -> record::Nanos {
+        self.earlier_cpu + self.pools[PoolKind::Load as usize].as_ref().map_or(0, |pool| pool.cpu())
     }
 }
 
@@ -195,6 +205,7 @@ impl Pools {
     /// Ends all processes. Returns the timeout that they were told.
     fn stop(&self) -> Duration {
         let mut running = lock(&self.running);
+        running.earlier_cpu = running.cpu();
         for pool in std::mem::take(&mut running.pools).into_iter().flatten() {
             let breaks = pool.dispatch().breaks(Instant::now());
             running.earlier_breaks.extend(breaks);

@@ -12,7 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use hosts::proc::tree_cpu;
 use hosts::process::Child;
+use record::Nanos;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};
 use tokio::sync::watch;
@@ -66,14 +68,29 @@ pub(super) struct Pool {
 struct Shared {
     spawn: Spawn,
     dispatch: Mutex<Dispatch>,
-    /// The last process of each slot.
-    pids: Mutex<BTreeMap<usize, u32>>,
+    usage: Mutex<BTreeMap<usize, Usage>>,
+}
+
+/// The processes of one slot.
+#[derive(Debug, Default)]
+struct Usage {
+    /// The last one.
+    pid: u32,
+    is_serving: bool,
+    /// The CPU time of those that serve no more.
+    earlier_cpu: Nanos,
+}
+
+impl Usage {
+    fn cpu(&self) -> Nanos {
+        self.earlier_cpu + self.is_serving.then_some(self.pid).and_then(tree_cpu).unwrap_or(0)
+    }
 }
 
 impl Pool {
     pub(super) fn start(spawn: Spawn, dispatch: Dispatch) -> Pool {
         let dispatch = Mutex::new(dispatch);
-        let shared = Arc::new(Shared { spawn, dispatch, pids: Mutex::default() });
+        let shared = Arc::new(Shared { spawn, dispatch, usage: Mutex::default() });
         let (stop, stopped) = watch::channel(false);
         let own = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("client-program".to_owned());
@@ -91,7 +108,12 @@ impl Pool {
     }
 
     pub(super) fn pids(&self) -> Vec<u32> {
-        lock(&self.shared.pids).values().copied().collect()
+        lock(&self.shared.usage).values().map(|usage| usage.pid).collect()
+    }
+
+    /// The CPU time of all processes so far.
+    pub(super) fn cpu(&self) -> Nanos {
+        lock(&self.shared.usage).values().map(Usage::cpu).sum()
     }
 
     /// Waits until all processes have answered `open`. Fails with what has happened to the first that has not.
@@ -135,7 +157,6 @@ async fn keep_running(shared: Arc<Shared>, slot: usize, mut stopped: watch::Rece
     loop {
         match shared.start(slot) {
             Ok((mut child, log)) => {
-                lock(&shared.pids).insert(slot, child.pid().as_raw().cast_unsigned());
                 let what = tokio::select! {
                     what = shared.serve(slot, &mut child) => Some(what),
                     _ = stopped.changed() => None,
@@ -174,8 +195,16 @@ impl Shared {
         Ok((Child::spawn(&mut command.into(), true)?, log))
     }
 
+    /// Notes that the process of a slot begins or ceases to serve. Its CPU time is lost once it is reaped.
+    fn account(&self, slot: usize, child: &Child, is_serving: bool) {
+        let mut slots = lock(&self.usage);
+        let usage = slots.entry(slot).or_default();
+        *usage = Usage { pid: child.pid().as_raw().cast_unsigned(), is_serving, earlier_cpu: usage.cpu() };
+    }
+
     /// Serves a process until it breaks.
     async fn serve(&self, slot: usize, child: &mut Child) -> String {
+        self.account(slot, child, true);
         let (input, output) = child.take_pipes().expect("both are pipes");
         let hang = async {
             loop {
@@ -192,6 +221,7 @@ impl Shared {
             never = self.write(slot, input) => match never {},
             what = hang => Err(what),
         };
+        self.account(slot, child, false);
         match read {
             Err(what) => what,
             Ok(()) => match child.wait(EXIT_TIMEOUT).await {
@@ -288,5 +318,36 @@ impl Log {
             [] => String::new(),
             last => format!("; its last lines on standard error: {}", last.join(", ")),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::super::dispatch::PoolConfig;
+    use super::*;
+
+    #[test]
+    fn a_program_that_is_restarted_keeps_its_earlier_cpu_time() {
+        // In the place of the supervisor, a shell runs the script `node-group`. Its first process works for 100 ms of CPU time, and ends.
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name| folder.path().join(name);
+        let script = r#"mkdir first || { mkdir second; exec sleep 60; }
+            until read -r stat </proc/$$/stat; set -- $stat; [ $((${14} + ${15})) -ge 10 ]; do :; done"#;
+        fs::write(path("node-group"), script).unwrap();
+        let spawn = Spawn {
+            installed: Installed::new("sh".into(), None),
+            words: Vec::new(),
+            directory: Box::leak(folder.path().into()),
+            open: String::new(),
+            logs: None,
+            name: "load",
+        };
+        let config =
+            PoolConfig { nodes: 1, processes_per_node: 1, timeout: OPEN_TIMEOUT, cite: String::new() };
+        let pool = Pool::start(spawn, Dispatch::new(config));
+        testkit::eventually("the second process", || path("second").metadata());
+        assert!(pool.cpu() >= 100_000_000, "{}", pool.cpu());
     }
 }

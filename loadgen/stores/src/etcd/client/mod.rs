@@ -200,8 +200,8 @@ impl Target for Etcd {
         })
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(self)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        Some(crate::declared::launch_for_client(*super::FILE, &crate::store::Settings::new(), true))
     }
 }
 

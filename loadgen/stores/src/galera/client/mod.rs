@@ -52,7 +52,7 @@ pub struct Galera {
     options: SessionOptions,
     isolation: Level,
     /// The settings of the servers of a local cluster.
-    pub(crate) servers: BTreeMap<String, String>,
+    servers: BTreeMap<String, String>,
 }
 
 impl Galera {
@@ -175,8 +175,8 @@ impl Target for Galera {
         })
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(self)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        Some(crate::declared::launch_for_client(*super::FILE, &self.servers, false))
     }
 }
 

@@ -48,7 +48,7 @@ pub struct Nats {
     /// Whether a deletion purges its key, instead of leaving a marker.
     purges: bool,
     /// All settings, for a local cluster.
-    pub(crate) settings: BTreeMap<String, String>,
+    settings: BTreeMap<String, String>,
 }
 
 impl Target for Nats {
@@ -122,8 +122,8 @@ impl Target for Nats {
         }
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(self)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        Some(crate::declared::launch_for_client(*super::FILE, &self.settings, true))
     }
 }
 

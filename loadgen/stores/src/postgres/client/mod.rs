@@ -43,7 +43,7 @@ pub struct Postgres {
     settings: BTreeMap<String, String>,
     isolation: Level,
     /// The settings of the servers of a local cluster.
-    pub(crate) servers: BTreeMap<String, String>,
+    servers: BTreeMap<String, String>,
 }
 
 impl Postgres {
@@ -153,8 +153,8 @@ impl Target for Postgres {
         })
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(self)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        Some(crate::declared::launch_for_client(*super::FILE, &self.servers, true))
     }
 }
 

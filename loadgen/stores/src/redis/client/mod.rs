@@ -59,7 +59,7 @@ pub struct Redis {
     /// Set if it asks them, once the cluster has its addresses.
     following: Option<Arc<Following>>,
     /// All settings, for a local cluster.
-    pub(crate) settings: BTreeMap<String, String>,
+    settings: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -213,17 +213,14 @@ impl Target for Redis {
         status::node_status(body)
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(self)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        Some(crate::declared::launch_for_client(self.file(), &self.settings, true))
     }
 }
 
 impl Redis {
-    /// The same store with these settings.
-    ///
-    /// # Errors
-    /// If a value is invalid.
-    pub fn configured(&self, settings: &BTreeMap<String, String>) -> Result<Redis, String> {
+    /// The same store with these settings. Fails if a value is invalid.
+    fn configured(&self, settings: &BTreeMap<String, String>) -> Result<Redis, String> {
         let wait = settings.get(WAIT).map(|replicas| match replicas.parse() {
             Ok(0) | Err(_) => Err(format!("`{WAIT}={replicas}`: expected a number of replicas from 1")),
             Ok(replicas) => Ok(replicas),
@@ -248,7 +245,7 @@ impl Redis {
     }
 
     /// The store file of Redis or Valkey.
-    pub(crate) fn file(&self) -> &'static StoreFile {
+    fn file(&self) -> &'static StoreFile {
         match self.kind {
             Kind::Redis => *super::FILE,
             Kind::Valkey => *super::VALKEY_FILE,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::{Exit, Package, Ports, Program};
+use super::{Exit, Package, Ports};
 
 /// How the system says that a port is in use. Installed stores pass that on to their log, and have no exit code for it.
 const PORT_TAKEN: &str = "address already in use";
@@ -71,12 +71,12 @@ pub enum LocalError {
         source: io::Error,
     },
     /// A node exited unexpectedly.
-    #[error("node {node} ended by {how}; from its log: {tail}")]
+    #[error("node {node} ended by {exit}; from its log: {tail}")]
     Ended {
         /// Name of the node.
         node: String,
         /// Exit code or signal.
-        how: String,
+        exit: Exit,
         /// The errors in the node's log, and its last lines.
         tail: String,
     },
@@ -99,30 +99,11 @@ pub enum LocalError {
     KeeperGone,
 }
 
-/// An error, with the exit status of the node if it is about one.
-#[derive(Debug)]
-pub(super) struct StartFailure {
-    pub(super) error: LocalError,
-    pub(super) exit: Option<Exit>,
-}
-
-impl From<LocalError> for StartFailure {
-    fn from(error: LocalError) -> StartFailure {
-        StartFailure { error, exit: None }
-    }
-}
-
-impl StartFailure {
-    /// The same failure, for nodes that run this program. Only the exit codes of our own servers have a known meaning.
-    pub(super) fn of_program(self, program: Program) -> StartFailure {
-        let exit = self.exit.filter(|_| matches!(program, Program::Own));
-        StartFailure { exit, ..self }
-    }
-
-    /// Whether a node may have ended because one of its ports was in use.
-    pub(super) fn may_be_port_conflict(&self) -> bool {
-        self.exit.is_some_and(Exit::blames_surroundings)
-            || matches!(&self.error, LocalError::Ended { tail, .. } if tail.to_lowercase().contains(PORT_TAKEN))
+impl LocalError {
+    /// Whether a node may have ended because one of its ports was in use. Only the exit codes of our own nodes have a known meaning.
+    pub(super) fn may_be_port_conflict(&self, has_own_nodes: bool) -> bool {
+        let LocalError::Ended { exit, tail, .. } = self else { return false };
+        (has_own_nodes && exit.blames_surroundings()) || tail.to_lowercase().contains(PORT_TAKEN)
     }
 }
 
@@ -148,22 +129,15 @@ mod tests {
 
     #[test]
     fn a_port_conflict_shows_in_the_exit_code_or_in_the_error_of_the_system() {
-        let ended = |code: i32, tail: &str| {
-            let (node, how, tail) = (String::new(), String::new(), tail.to_owned());
-            StartFailure {
-                error: LocalError::Ended { node, how, tail },
-                exit: Some(Exit::from_raw(code << 8)),
-            }
+        let ended = |code: i32, tail: &str| LocalError::Ended {
+            node: String::new(),
+            exit: Exit::from_raw(code << 8),
+            tail: tail.to_owned(),
         };
-        let is_retried = |program| ended(5, "in any words").of_program(program).may_be_port_conflict();
-        assert!(is_retried(Program::Own));
-        assert!(!is_retried(Program::Installed {
-            name: "patroni",
-            package: Package::Debian("patroni"),
-            withheld: |_| false,
-        }));
-        assert!(ended(1, "bind: Address already in use").may_be_port_conflict());
-        assert!(!ended(1, "no such flag").may_be_port_conflict());
+        assert!(ended(5, "in any words").may_be_port_conflict(true));
+        assert!(!ended(5, "in any words").may_be_port_conflict(false));
+        assert!(ended(1, "bind: Address already in use").may_be_port_conflict(false));
+        assert!(!ended(1, "no such flag").may_be_port_conflict(true));
     }
 
     #[test]

@@ -8,9 +8,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use hosts::process::{Supervised, exec_command, find_program, group_command};
-
-use super::{LocalError, NodeCommand, Package, Program};
+use hosts::process::{Supervised, exec_command, group_command};
 
 /// Finds programs and builds their commands.
 #[derive(Debug, Clone)]
@@ -26,24 +24,9 @@ impl Installed {
         Installed { executable, search_path: search_path.or_else(|| std::env::var_os("PATH")) }
     }
 
-    /// The command that starts a node, with its arguments.
-    ///
-    /// # Errors
-    /// If the node's program is not installed.
-    pub fn command(&self, node: &NodeCommand) -> Result<Command, LocalError> {
-        let mut command = match node.program {
-            Program::Own => self.run(&self.executable),
-            Program::Installed { name, package, withheld } => {
-                let mut command = self.run(&self.program(name, package)?);
-                let variables = std::env::vars_os().map(|(variable, _)| variable);
-                for variable in variables.filter(|variable| variable.to_str().is_some_and(withheld)) {
-                    command.env_remove(variable);
-                }
-                command
-            }
-        };
-        command.args(&node.arguments);
-        Ok(command)
+    /// The command that starts this project's binary as a node, without arguments.
+    pub(super) fn run_own(&self) -> Command {
+        self.run(&self.executable)
     }
 
     /// The command that starts a program, without arguments.
@@ -61,14 +44,6 @@ impl Installed {
         Supervised::Task.command(&self.executable, words)
     }
 
-    /// Finds a program that belongs to this package.
-    ///
-    /// # Errors
-    /// If the program is not installed.
-    pub fn program(&self, name: &'static str, package: Package) -> Result<PathBuf, LocalError> {
-        self.find(OsStr::new(name)).ok_or(LocalError::NotInstalled { name, package })
-    }
-
     /// The same, with a directory that is searched first.
     pub(crate) fn preferring(&self, directory: Option<&Path>) -> Installed {
         let others = self.search_path.iter().flat_map(std::env::split_paths);
@@ -79,10 +54,5 @@ impl Installed {
     /// The search path for programs, in the format of `PATH`.
     pub(crate) fn search_path(&self) -> Option<&OsStr> {
         self.search_path.as_deref()
-    }
-
-    /// Finds an executable file: at `name` if it is a path, otherwise by searching the path.
-    pub fn find(&self, name: &OsStr) -> Option<PathBuf> {
-        find_program(name, self.search_path.as_deref())
     }
 }

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::future::ready;
-use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,42 +29,22 @@ pub trait Launch: fmt::Debug + Send + Sync {
         true
     }
 
-    /// Files that a node needs, such as its configuration: path and content. They are written before it starts, when its
-    /// data directory exists.
-    fn files(&self, _plan: &Plan, _node: usize) -> Vec<(PathBuf, String)> {
-        Vec::new()
-    }
+    /// The arguments of node number `node` of `plan`, counted from zero, with additional ones such as those of `--node-arg`. If a node
+    /// consists of several programs, those of the main one.
+    fn arguments(&self, plan: &Plan, node: usize, additional: &[String]) -> Vec<String>;
 
-    /// The command of node number `node` of `plan`, counted from zero. If a node consists of several programs, the command of the main one.
-    fn command(&self, plan: &Plan, node: usize) -> NodeCommand;
-
-    /// How many arguments of [`Launch::command`] must stay the last ones, such as a data directory.
-    fn last_arguments(&self) -> usize {
-        0
-    }
-
-    /// [`Launch::command`] with additional arguments, such as those of `--node-arg`.
-    fn command_with(&self, plan: &Plan, node: usize, additional: &[String]) -> NodeCommand {
-        let mut command = self.command(plan, node);
-        let place = command.arguments.len() - self.last_arguments();
-        command.arguments.splice(place..place, additional.iter().cloned());
-        command
-    }
-
-    /// Whether a node without [files](Launch::files) creates its data directory by itself.
-    fn creates_data_folder(&self) -> bool {
+    /// Whether the nodes are this executable. All others have a [startup](Launch::startup).
+    fn has_own_nodes(&self) -> bool {
         true
     }
 
     /// Name and version of the software; `probed` is the status of a node.
-    fn software(&self, probed: &NodeStatus) -> String {
-        probed.software.clone()
-    }
+    fn software(&self, installed: &Installed, probed: &NodeStatus) -> String;
 
     /// When an acknowledged write is on disk, as text for reports.
     fn durability(&self) -> &'static str;
 
-    /// For a store file: what starts its nodes, instead of the files and commands above. Fails if a program is not installed.
+    /// For a store file: what starts its nodes. Fails if a program is not installed.
     fn startup(&self, _: &Installed, _additional: &[String]) -> Result<Option<Arc<dyn Startup>>, LocalError> {
         Ok(None)
     }
@@ -90,28 +69,6 @@ pub trait Launch: fmt::Debug + Send + Sync {
     fn ready_timeout(&self) -> Duration {
         Duration::from_secs(30)
     }
-}
-
-#[derive(Debug, Clone)]
-pub struct NodeCommand {
-    pub program: Program,
-    /// The program's arguments.
-    pub arguments: Vec<String>,
-}
-
-/// The program of a node.
-#[derive(Debug, Clone, Copy)]
-pub enum Program {
-    /// This executable.
-    Own,
-    /// An installed program, found in the search path.
-    Installed {
-        name: &'static str,
-        /// The package that contains the program.
-        package: Package,
-        /// Selects environment variables to remove, because they would change the program's behaviour.
-        withheld: fn(&str) -> bool,
-    },
 }
 
 /// The package that contains a program. The text says how to install it.

@@ -29,7 +29,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{ClusterView, Target};
-use error::StartFailure;
 use folder::{prepare_folder, remove_node_folders};
 use ready::ReadinessProbe;
 use starting::Starting;
@@ -42,7 +41,7 @@ pub(crate) use folder::create_private_folder;
 pub use hosts::place::node_name;
 pub use hosts::process::Exit;
 pub use installed::Installed;
-pub use launch::{BoxFuture, Launch, NodeCommand, Package, Program};
+pub use launch::{BoxFuture, Launch, Package};
 pub use log::Log;
 pub use plain_folder::PlainFolder;
 pub(crate) use plain_folder::{aliases_of, has_plain_characters, other_user, plain_here};
@@ -74,7 +73,7 @@ impl LocalOptions {
     /// Why a cluster of this target can never serve with its settings. [`LocalCluster::start`] would only find that out by trying.
     pub fn settings_error(&self, target: &dyn Target) -> Option<String> {
         let launch = target.launch()?;
-        launch.settings_error(count(launch, self.nodes).ok()?)
+        launch.settings_error(count(&*launch, self.nodes).ok()?)
     }
 }
 
@@ -143,11 +142,14 @@ impl LocalCluster {
     /// empty, a node exits, or the cluster is not ready within half a minute (two minutes for PostgreSQL and Galera). Nothing is left
     /// running then.
     pub async fn start(target: Arc<dyn Target>, options: &LocalOptions) -> Result<LocalCluster, LocalError> {
+        let launch = target.launch().ok_or(LocalError::NotLocal { scheme: target.scheme() })?;
         let mut starts = 1;
         loop {
-            match LocalCluster::start_once(&target, options).await {
-                Err(failed) if failed.may_be_port_conflict() && starts < STARTS_MAX => starts += 1,
-                ended => return ended.map_err(|failed| failed.error),
+            match LocalCluster::start_once(&target, &*launch, options).await {
+                Err(failed) if failed.may_be_port_conflict(launch.has_own_nodes()) && starts < STARTS_MAX => {
+                    starts += 1
+                }
+                ended => return ended,
             }
             if let Some(folder) = &options.dir {
                 remove_node_folders(folder);
@@ -157,10 +159,9 @@ impl LocalCluster {
 
     async fn start_once(
         target: &Arc<dyn Target>,
+        launch: &dyn Launch,
         options: &LocalOptions,
-    ) -> Result<LocalCluster, StartFailure> {
-        let scheme = target.scheme();
-        let launch = target.launch().ok_or(LocalError::NotLocal { scheme })?;
+    ) -> Result<LocalCluster, LocalError> {
         let count = count(launch, options.nodes)?;
         let executable = match &options.executable {
             Some(executable) => executable.clone(),
@@ -183,8 +184,7 @@ impl LocalCluster {
             supervisor: &supervisor,
             pids: Vec::new(),
         };
-        let of_program = |failed: StartFailure| failed.of_program(launch.command(&plan, 0).program);
-        let pids = starting.run().await.map_err(of_program)?;
+        let pids = starting.run().await?;
         let view = ClusterView::of_plan(&plan, startup.as_deref(), installed.clone());
         let client = target.for_cluster(&view);
         let client = client.unwrap_or_else(|| Arc::clone(target));
@@ -193,17 +193,17 @@ impl LocalCluster {
         let for_clients = view.nodes.iter().enumerate().filter(|(node, _)| takes_clients(*node));
         let for_clients = Vec::from_iter(for_clients.map(|(_, node)| node.clone()));
         let probe = ReadinessProbe::new(&client, launch, &plan, &for_clients);
-        let status = probe.wait(&supervisor, startup.as_deref()).await.map_err(of_program)?;
+        let status = probe.wait(&supervisor, startup.as_deref()).await?;
         let (filesystem, in_memory) = filesystem(&folder);
         Ok(LocalCluster {
             target: client,
             nodes: nodes(&view, &pids),
             endpoints: for_clients.iter().map(|node| node.endpoint.clone()).collect(),
             description: Description {
-                scheme,
-                software: launch.software(&status),
+                scheme: target.scheme(),
+                software: launch.software(&installed, &status),
                 nodes: count,
-                flags: launch.command_with(&plan, 0, additional).arguments,
+                flags: launch.arguments(&plan, 0, additional),
                 durability: if additional.is_empty() {
                     launch.durability()
                 } else {
@@ -252,7 +252,7 @@ impl LocalCluster {
     /// # Errors
     /// Names a node that has exited, and how it ended.
     pub async fn check(&self) -> Result<(), LocalError> {
-        self.supervisor.check().await.map_err(|failed| failed.error)
+        self.supervisor.check().await
     }
 
     /// Kills the nodes without a graceful shutdown, and removes the temporary directory.

@@ -1,7 +1,6 @@
 //! The layout of a cluster on this machine: names, ports, directories and files of its nodes.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use hosts::place::node_name;
@@ -31,22 +30,9 @@ impl Plan {
         }
     }
 
-    /// Creates the directory of node number `node` and writes its files, given by path and content. If there are any, its
-    /// data directory is created as well.
-    ///
-    /// # Errors
-    /// If a directory or file cannot be created.
-    pub fn prepare(&self, node: usize, files: Vec<(PathBuf, String)>) -> Result<(), LocalError> {
-        let node_spec = &self.seats[node];
-        if files.is_empty() {
-            create_private_folder(&self.folder.join(&node_spec.name))?;
-        } else {
-            create_private_folder(&node_spec.data)?;
-        }
-        for (path, text) in files {
-            fs::write(&path, text).map_err(|source| LocalError::Folder { path, source })?;
-        }
-        Ok(())
+    /// Creates the directory of node number `node`, for a node that creates its data directory by itself.
+    pub fn prepare(&self, node: usize) -> Result<(), LocalError> {
+        create_private_folder(&self.folder.join(&self.seats[node].name))
     }
 
     /// Peer addresses of all nodes except number `without`: `n1=127.0.0.1:1234,n2=127.0.0.1:1235`.

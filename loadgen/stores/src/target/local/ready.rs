@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::error::StartFailure;
 use super::supervisor::Supervisor;
 use super::{Attempts, Launch, LocalError, Log, Plan, Startup};
 use crate::call::Call;
@@ -53,7 +52,7 @@ impl<'a> ReadinessProbe<'a> {
         &self,
         supervisor: &Supervisor,
         startup: Option<&dyn Startup>,
-    ) -> Result<NodeStatus, StartFailure> {
+    ) -> Result<NodeStatus, LocalError> {
         let waited = self.launch.ready_timeout();
         let attempts = Attempts::within(waited);
         loop {
@@ -67,7 +66,7 @@ impl<'a> ReadinessProbe<'a> {
             if !attempts.pause().await {
                 let missing: Vec<String> = [missing].into_iter().chain(Log::worst(self.logs())).collect();
                 let missing = missing.join("; ");
-                return Err(LocalError::NotReady { waited, missing }.into());
+                return Err(LocalError::NotReady { waited, missing });
             }
         }
     }

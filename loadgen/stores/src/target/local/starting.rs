@@ -7,8 +7,6 @@ use std::sync::Arc;
 
 use hosts::proc::process_tree;
 
-use super::error::StartFailure;
-use super::folder::create_private_folder;
 use super::supervisor::{Start, Supervisor};
 use super::{
     Attempts, BoxFuture, Installed, Launch, LocalError, Plan, StartOrder, Started, StartingNodes, Startup,
@@ -29,18 +27,11 @@ pub(super) struct Starting<'a> {
 
 impl Starting<'_> {
     /// Writes the files of all nodes, and starts them. Returns their process ids.
-    pub(super) async fn run(mut self) -> Result<Vec<u32>, StartFailure> {
-        let (plan, launch) = (self.plan, self.launch);
-        // Before anything is written, because a missing program is the most likely error.
-        self.process(0)?;
-        for (node, node_spec) in plan.seats.iter().enumerate() {
-            if let Some(startup) = &self.startup {
-                startup.write_files(plan, node)?;
-                continue;
-            }
-            plan.prepare(node, launch.files(plan, node))?;
-            if !launch.creates_data_folder() {
-                create_private_folder(&node_spec.data)?;
+    pub(super) async fn run(mut self) -> Result<Vec<u32>, LocalError> {
+        for node in 0..self.plan.seats.len() {
+            match &self.startup {
+                Some(startup) => startup.write_files(self.plan, node)?,
+                None => self.plan.prepare(node)?,
             }
         }
         self.order().apply(&mut self).await?;
@@ -52,23 +43,22 @@ impl Starting<'_> {
         startup.map_or_else(|| StartOrder::at_once(nodes), |startup| startup.order(nodes))
     }
 
-    fn process(&self, node: usize) -> Result<Command, LocalError> {
-        match &self.startup {
-            Some(startup) => startup.process(self.plan, node, true),
-            None => self.installed.command(&self.launch.command_with(self.plan, node, self.additional)),
-        }
-    }
-
     /// The process of a node, with its output in its log.
-    fn logged_process(&self, node: usize) -> Result<Command, LocalError> {
+    fn process(&self, node: usize) -> Result<Command, LocalError> {
         let path = &self.plan.seats[node].log;
         let log = File::create(path).and_then(|log| Ok((log.try_clone()?, log)));
         let (output, errors) = log.map_err(|source| LocalError::Folder { path: path.clone(), source })?;
-        let mut command = self.process(node)?;
+        let mut command = match &self.startup {
+            Some(startup) => startup.process(self.plan, node, true),
+            None => self.installed.run_own(),
+        };
         match self.startup {
             Some(_) => command.stdin(Stdio::null()).stdout(output),
-            // The node sees end-of-file when this process exits.
-            None => command.stdin(Stdio::piped()).stdout(Stdio::null()),
+            None => {
+                command.args(self.launch.arguments(self.plan, node, self.additional));
+                // The node sees end-of-file when this process exits.
+                command.stdin(Stdio::piped()).stdout(Stdio::null())
+            }
         };
         command.stderr(errors);
         Ok(command)
@@ -76,9 +66,9 @@ impl Starting<'_> {
 }
 
 impl StartingNodes for Starting<'_> {
-    type Error = StartFailure;
+    type Error = LocalError;
 
-    fn prepare(&mut self, node: usize) -> BoxFuture<'_, Result<(), StartFailure>> {
+    fn prepare(&mut self, node: usize) -> BoxFuture<'_, Result<(), LocalError>> {
         Box::pin(async move {
             let Some(startup) = &self.startup else {
                 return Ok(());
@@ -88,10 +78,9 @@ impl StartingNodes for Starting<'_> {
         })
     }
 
-    fn start(&mut self, node: usize) -> BoxFuture<'_, Result<(), StartFailure>> {
+    fn start(&mut self, node: usize) -> BoxFuture<'_, Result<(), LocalError>> {
         Box::pin(async move {
-            let start =
-                Start { node_spec: self.plan.seats[node].clone(), command: self.logged_process(node)? };
+            let start = Start { node_spec: self.plan.seats[node].clone(), command: self.process(node)? };
             let pid = self.supervisor.start(start).await?;
             self.pids.push(pid);
             Ok(())
@@ -99,7 +88,7 @@ impl StartingNodes for Starting<'_> {
     }
 
     /// Waits only for a node of a store file. Other nodes are probed together, by their client.
-    fn ready(&mut self, node: usize) -> BoxFuture<'_, Result<(), StartFailure>> {
+    fn ready(&mut self, node: usize) -> BoxFuture<'_, Result<(), LocalError>> {
         Box::pin(async move {
             let Some(startup) = &self.startup else {
                 return Ok(());
@@ -120,17 +109,13 @@ impl StartingNodes for Starting<'_> {
                     let node_spec = &self.plan.seats[node];
                     let missing =
                         format!("{}: {why}; from its log: {}", node_spec.name, node_spec.log_tail());
-                    return Err(LocalError::NotReady { waited, missing }.into());
+                    return Err(LocalError::NotReady { waited, missing });
                 }
             }
         })
     }
 
-    fn set_up(
-        &mut self,
-        node: usize,
-        part: usize,
-    ) -> BoxFuture<'_, Result<Result<(), String>, StartFailure>> {
+    fn set_up(&mut self, node: usize, part: usize) -> BoxFuture<'_, Result<Result<(), String>, LocalError>> {
         Box::pin(async move {
             let Some(startup) = &self.startup else {
                 return Ok(Ok(()));
@@ -140,8 +125,8 @@ impl StartingNodes for Starting<'_> {
         })
     }
 
-    fn setup_error(&self, node: usize, what: String) -> StartFailure {
+    fn setup_error(&self, node: usize, what: String) -> LocalError {
         let (node, source) = (self.plan.seats[node].name.clone(), io::Error::other(what));
-        LocalError::Spawn { node, source }.into()
+        LocalError::Spawn { node, source }
     }
 }

@@ -37,7 +37,7 @@ pub trait Startup: fmt::Debug + Send + Sync {
     fn prepare<'a>(&'a self, plan: &'a Plan, node: usize) -> BoxFuture<'a, Result<(), String>>;
 
     /// The process of a node. `is_first` holds until the node has been ready once.
-    fn process(&self, plan: &Plan, node: usize, is_first: bool) -> Result<Command, LocalError>;
+    fn process(&self, plan: &Plan, node: usize, is_first: bool) -> Command;
 
     /// Checks once whether a node is ready, and says what is missing.
     fn check_ready<'a>(

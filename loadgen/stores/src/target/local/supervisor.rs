@@ -19,7 +19,6 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::error::StartFailure;
 use super::folder::TemporaryFolder;
 use super::{LocalError, NodeSpec, PlainFolder};
 
@@ -33,7 +32,7 @@ pub(super) struct Start {
 }
 
 /// Where to report that all is well, or a process that has exited by itself.
-type Reply = oneshot::Sender<Result<(), StartFailure>>;
+type Reply = oneshot::Sender<Result<(), LocalError>>;
 
 enum Request {
     /// The reply is the process id.
@@ -113,20 +112,20 @@ impl Supervisor {
     }
 
     /// Fails if a process has exited by itself.
-    pub(super) async fn check(&self) -> Result<(), StartFailure> {
+    pub(super) async fn check(&self) -> Result<(), LocalError> {
         self.request(Request::Check).await
     }
 
     /// Kills all processes and removes the temporary directory. Fails if a process had exited before.
     pub(super) async fn stop(self) -> Result<(), LocalError> {
-        self.request(Request::Stop).await.map_err(|failed| failed.error)
+        self.request(Request::Stop).await
     }
 
-    async fn request(&self, request: fn(Reply) -> Request) -> Result<(), StartFailure> {
+    async fn request(&self, request: fn(Reply) -> Request) -> Result<(), LocalError> {
         let (reply, answer) = oneshot::channel();
         // If the thread is gone, the request is dropped, and the reply with it.
         let _ = self.requests.send(request(reply));
-        answer.await.unwrap_or(Err(LocalError::KeeperGone.into()))
+        answer.await.unwrap_or(Err(LocalError::KeeperGone))
     }
 }
 
@@ -149,7 +148,7 @@ fn supervise(temporary: Option<TemporaryFolder>, plain: PlainFolder, requests: &
                 children.end();
                 drop(plain);
                 let removed = temporary.take().map_or(Ok(()), TemporaryFolder::close);
-                let removed = removed.map_err(|source| LocalError::NotRemoved { source }.into());
+                let removed = removed.map_err(|source| LocalError::NotRemoved { source });
                 let _ = reply.send(checked.and(removed));
                 return;
             }
@@ -179,15 +178,14 @@ impl Children {
     }
 
     /// Fails if a child has exited.
-    fn check(&mut self) -> Result<(), StartFailure> {
+    fn check(&mut self) -> Result<(), LocalError> {
         for (node_spec, child) in &mut self.nodes {
             if let Some(exit) = child.try_wait() {
-                let error = LocalError::Ended {
+                return Err(LocalError::Ended {
                     node: node_spec.name.clone(),
-                    how: exit.to_string(),
+                    exit,
                     tail: node_spec.log_tail(),
-                };
-                return Err(StartFailure { error, exit: Some(exit) });
+                });
             }
         }
         Ok(())

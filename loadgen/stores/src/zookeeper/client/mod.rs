@@ -45,7 +45,7 @@ pub struct Zookeeper {
     /// Empty, or an absolute path.
     chroot: String,
     /// All settings, for a local cluster.
-    pub(crate) settings: BTreeMap<String, String>,
+    settings: BTreeMap<String, String>,
 }
 
 impl Target for Zookeeper {
@@ -120,8 +120,9 @@ impl Target for Zookeeper {
         })
     }
 
-    fn launch(&self) -> Option<&dyn Launch> {
-        Some(self)
+    fn launch(&self) -> Option<Box<dyn Launch>> {
+        // A node opens sessions only while there is a leader, but does not name it.
+        Some(crate::declared::launch_for_client(*super::FILE, &self.settings, false))
     }
 }
 
