@@ -14,7 +14,7 @@ use scenario::{RunOption, Scale, admit_options};
 
 use crate::program;
 
-/// Each field but the first is the flag of its name.
+/// Each field without a comment is the flag of its name.
 #[derive(Debug, Clone, Default)]
 pub struct RunFlags {
     /// The flags that choose the store, its settings and its new release, without passwords and tokens.
@@ -32,6 +32,8 @@ pub struct RunFlags {
     pub keep_going: bool,
     pub keep_data: bool,
     pub node_arguments: Vec<String>,
+    /// Takes the place of `chaos run` in the record, for a drill whose recorded scenario lacks the arguments of its commands.
+    pub private_command: Option<Vec<String>>,
 }
 
 impl RunFlags {
@@ -76,6 +78,9 @@ impl RunFlags {
 
     /// The command that repeats a run. It must contain everything that affects the run, because `replay` reads it from the record.
     pub fn command(&self, scenario: impl Display, seed: u64) -> Vec<String> {
+        if let Some(command) = &self.private_command {
+            return command.clone();
+        }
         let switch = |flag: &str, is_set: bool| is_set.then(|| flag.to_owned());
         let mut command = vec![program::name(), "run".to_owned(), scenario.to_string()];
         command.extend(words("--seed", Some(seed)));
@@ -94,7 +99,7 @@ impl RunFlags {
         program::with_planted_bugs(command)
     }
 
-    pub(crate) fn words_of_url_files(&self) -> Vec<String> {
+    pub fn words_of_url_files(&self) -> Vec<String> {
         let SecurityFiles { ca, certificate, key, token } = &self.url_files;
         let flags =
             [("--token-file", token), ("--tls-ca", ca), ("--tls-cert", certificate), ("--tls-key", key)];

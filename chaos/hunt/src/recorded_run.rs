@@ -22,7 +22,7 @@ use crate::flags::RunFlags;
 use crate::selection::{ScenarioSource, SelectedScenario, refusal_errors};
 use crate::{OnNote, program};
 
-/// Parses a command line of `chaos run`.
+/// Parses a command line of `chaos run` or `chaos drill`.
 pub type ParseRun = fn(&[String]) -> Option<RunFlags>;
 
 pub struct RecordedRun {

@@ -176,12 +176,17 @@ pub(super) struct RunArgs {
 
     #[command(flatten)]
     pub(super) results: ResultArgs,
+
+    /// Takes the place of `chaos run` in the record, for a drill whose recorded scenario lacks the arguments of its commands.
+    #[arg(skip)]
+    pub(super) private_command: Option<Vec<String>>,
 }
 
 impl RunArgs {
     fn parse(command: &[String]) -> Option<RunArgs> {
         match Cli::try_parse_from(command).ok()?.command {
             Command::Run(arguments) => Some(arguments),
+            Command::Drill(drill) => Some(drill.into_run_arguments()),
             _ => None,
         }
     }
@@ -207,6 +212,7 @@ impl RunArgs {
             keep_going: self.keep_going,
             keep_data: self.keep_data,
             node_arguments: self.node_arguments.clone(),
+            private_command: self.private_command.clone(),
         }
     }
 

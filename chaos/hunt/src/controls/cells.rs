@@ -121,7 +121,7 @@ pub fn in_table(row: &Row, seed: u64) -> Vec<Cell<'_>> {
 /// The cells of a store in the version that is installed.
 pub fn on_this_machine(row: &Row, seed: u64) -> Vec<Cell<'_>> {
     let version = match row.store.user_file() {
-        Some(_) => row.store.declared_version(&row.settings),
+        Some(_) => row.store.declared_version(crate::program::executable(), &row.settings),
         None => row.store.version(),
     };
     let missing = missing(row, version.as_deref());

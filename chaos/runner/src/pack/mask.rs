@@ -14,6 +14,7 @@ use serde_yaml::Value;
 use storefile::StoreFile;
 
 use super::commands::Commands;
+use crate::folder::FolderError;
 use crate::run::PLACE_FILE;
 
 /// What stands for the directory of a path.

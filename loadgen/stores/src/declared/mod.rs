@@ -17,13 +17,14 @@ mod ready;
 mod setup;
 mod step;
 mod target;
-mod views;
 
 pub use addresses::placeholders;
 pub use guarantees::guarantees;
 pub use kind::info;
 pub(crate) use kind::store_kind;
 pub use launcher::{Launcher, start_commands};
+pub(crate) use load::launch_for_client;
+pub(crate) use programs::printed_version;
 pub use programs::{short_version, version, version_number};
 pub use step::{Step, StepOutput};
 pub use target::{target, with_client};
