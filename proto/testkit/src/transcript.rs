@@ -15,6 +15,7 @@
 //! Each command runs in a `bash` of its own, and all of a file in one new directory, which the output calls `[DIR]`. `$PACKAGE` is the
 //! directory of the package. Standard output and standard error are one text. An exit code other than 0 follows it in brackets.
 //! `[..]` stands for any text within a line, and `...` for any lines; `UPDATE_GOLDEN=1` keeps both where they still fit.
+//! Commands can call the functions of `transcript.sh`, and those of the package's `tests/functions.sh`.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -27,12 +28,22 @@ use crate::golden;
 const INDENT: &str = "  ";
 
 /// Declares a test for each `NAME.t` in `tests/transcripts`, and one that no file is left out. `PATH` begins with the folder of the program.
+///
+/// After `with` comes a function that prepares each test. It returns what has to stay alive, and variables, which the output shows by name.
 #[macro_export]
 macro_rules! transcripts {
     ($program:literal: $($name:ident),+ $(,)?) => {
+        fn nothing() -> ((), [(&'static str, String); 0]) {
+            ((), [])
+        }
+        $crate::transcripts!($program with nothing: $($name),+);
+    };
+    ($program:literal with $prepare:ident: $($name:ident),+ $(,)?) => {
         $(#[test]
         fn $name() {
-            $crate::transcript(env!("CARGO_MANIFEST_DIR"), env!(concat!("CARGO_BIN_EXE_", $program)), stringify!($name));
+            let (_alive, variables) = $prepare();
+            let program = env!(concat!("CARGO_BIN_EXE_", $program));
+            $crate::transcript(env!("CARGO_MANIFEST_DIR"), program, stringify!($name), &variables);
         })+
 
         #[test]
@@ -44,11 +55,11 @@ macro_rules! transcripts {
 }
 
 /// Runs the commands of a transcript, and asserts that they print what it shows. [`transcripts!`] calls it.
-pub fn transcript(package: &str, program: &str, name: &str) {
+pub fn transcript(package: &str, program: &str, name: &str, variables: &[(&str, String)]) {
     let file = Path::new(package).join("tests/transcripts").join(name).with_extension("t");
     let text = fs::read_to_string(&file).expect("the transcript can be read");
     let scratch = tempfile::tempdir().expect("there is a place for temporary files");
-    let shell = Shell { package, program: Path::new(program), directory: scratch.path() };
+    let shell = Shell { package, program: Path::new(program), directory: scratch.path(), variables };
     let (mut lines, mut written) = (text.split_inclusive('\n').peekable(), String::new());
     while let Some(line) = lines.next() {
         written += line;
@@ -78,6 +89,7 @@ struct Shell<'a> {
     package: &'a str,
     program: &'a Path,
     directory: &'a Path,
+    variables: &'a [(&'a str, String)],
 }
 
 impl Shell<'_> {
@@ -89,14 +101,19 @@ impl Shell<'_> {
             .current_dir(self.directory)
             .env("PATH", format!("{}:{}", programs.display(), env::var("PATH").unwrap_or_default()))
             .envs([("PACKAGE", self.package), ("LC_ALL", "C.UTF-8"), ("COLUMNS", "100")])
+            .env("BASH_ENV", concat!(env!("CARGO_MANIFEST_DIR"), "/src/transcript.sh"))
+            .envs(self.variables.iter().cloned())
             // The results of a test do not belong in the summary of the CI job.
             .env_remove("GITHUB_STEP_SUMMARY")
             .stdin(Stdio::null())
             .output()
             .expect("bash starts");
-        let printed = String::from_utf8_lossy(&output.stdout)
+        let mut printed = String::from_utf8_lossy(&output.stdout)
             .replace(&*self.directory.to_string_lossy(), "[DIR]")
             .replace(self.package, "$PACKAGE");
+        for (name, value) in self.variables {
+            printed = printed.replace(value, &format!("${name}"));
+        }
         let is_code =
             |line: &&str| line.starts_with('[') && line.trim_matches(['[', ']']).parse::<u8>().is_ok();
         let shown = shown
