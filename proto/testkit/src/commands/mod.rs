@@ -9,6 +9,7 @@ mod tree;
 mod trial;
 
 use std::cell::{Cell, RefCell};
+use std::collections::HashSet;
 use std::fs;
 use std::io;
 use std::os::unix::fs::{FileTypeExt, symlink};
@@ -54,7 +55,13 @@ impl Commands<'_> {
     /// Runs all checks, and panics with a list of the failures.
     pub fn check(&self) {
         let nodes = tree::walk(self.program, Vec::new());
-        let check = Check { commands: self, nodes: &nodes, trials: Cell::new(0), wrong: RefCell::default() };
+        let check = Check {
+            commands: self,
+            nodes: &nodes,
+            trials: Cell::new(0),
+            parsed: RefCell::default(),
+            wrong: RefCell::default(),
+        };
         let checked = fs::write(self.folder.join("plain"), "").and_then(|()| check.version());
         let checked = checked.and_then(|()| nodes.iter().try_for_each(|node| check.command(node)));
         let checked = checked.and_then(|()| check.manuals());
@@ -73,6 +80,8 @@ struct Check<'a> {
     commands: &'a Commands<'a>,
     nodes: &'a [Node],
     trials: Cell<u32>,
+    /// Commands that share a flag share its parser, so it is tried once.
+    parsed: RefCell<HashSet<Value>>,
     wrong: RefCell<Vec<String>>,
 }
 
@@ -130,7 +139,9 @@ impl Check<'_> {
             self.unattended(example, usual)?;
         }
         for value in &node.values {
-            self.parsing(node, value)?;
+            if self.parsed.borrow_mut().insert(value.clone()) {
+                self.parsing(node, value)?;
+            }
             let Some(example) = slow.as_ref().or(quick.as_ref()) else {
                 continue;
             };
@@ -195,7 +206,7 @@ impl Check<'_> {
         };
         let with =
             |given: &str| [&node.words[..], &[flag.clone(), given.to_owned(), "--help".to_owned()]].concat();
-        let words = with(&format!("\u{1b}[2J\u{202e}{}", "y".repeat(100_000)));
+        let words = with(&format!("\u{1b}[2J\u{202e}{}", "y".repeat(2 * ERROR_BYTES_MAX)));
         let ended = self.run(&words)?;
         let is_brief = ended.stderr.len() < ERROR_BYTES_MAX && !ended.stderr.contains(['\u{1b}', '\u{202e}']);
         self.expect(is_brief && [Some(0), USAGE].contains(&ended.code), &words, "a short error", &ended);

@@ -15,12 +15,14 @@ pub(super) struct Node {
 }
 
 /// A flag that takes a value, or the last argument.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Value {
     /// The flag; `None` for the last argument.
     pub(super) flag: Option<String>,
     /// The name of the value, such as `FILE`.
     pub(super) name: String,
+    /// Its line of the help and the next, which are the same in all commands that share the flag.
+    pub(super) about: String,
 }
 
 /// The command with these words, and all its subcommands.
@@ -40,7 +42,11 @@ pub(super) fn walk(program: &str, words: Vec<String>) -> Vec<Node> {
     let mut nodes = vec![Node {
         words: words.clone(),
         is_leaf: names.is_empty(),
-        values: help.lines().filter_map(value).collect(),
+        values: help
+            .lines()
+            .zip(help.lines().skip(1).chain([""]))
+            .filter_map(|(line, next)| value(line, next))
+            .collect(),
     }];
     for name in names {
         nodes.extend(walk(program, [&words[..], &[name.to_owned()]].concat()));
@@ -48,14 +54,15 @@ pub(super) fn walk(program: &str, words: Vec<String>) -> Vec<Node> {
     nodes
 }
 
-fn value(line: &str) -> Option<Value> {
+fn value(line: &str, next: &str) -> Option<Value> {
+    let about = format!("{line}\n{next}");
     let name = |text: &str| Some(text.strip_prefix('<')?.split_once('>')?.0.to_owned());
     if line.starts_with("Usage: ") {
         let name = name(line.rsplit(' ').next()?)?;
-        return Some(Value { flag: None, name });
+        return Some(Value { flag: None, name, about });
     }
     // Descriptions are indented further.
     let line = line.strip_prefix("      ").or_else(|| line.strip_prefix("  -")?.get(3..))?;
     let (flag, rest) = line.split_once(' ').filter(|(flag, _)| flag.starts_with("--"))?;
-    Some(Value { flag: Some(flag.to_owned()), name: name(rest)? })
+    Some(Value { flag: Some(flag.to_owned()), name: name(rest)?, about })
 }
