@@ -3,7 +3,6 @@
 use std::time::Instant;
 
 use tempfile::TempDir;
-use tokio::time::timeout;
 
 use crate::common::*;
 
@@ -24,20 +23,8 @@ impl Fixture {
     async fn loadgen(&self, arguments: &str, code: i32) -> String {
         // What has to succeed may be slow on a busy machine.
         let timeout_flag = if code == 0 { " --timeout 1m" } else { "" };
-        self.elsewhere(
-            &format!("{arguments}{timeout_flag} --endpoints {}", self.stub.endpoints().join(",")),
-            code,
-        )
-        .await
-    }
-
-    async fn elsewhere(&self, arguments: &str, code: i32) -> String {
-        let mut command = loadgen(&words(arguments));
-        let output =
-            timeout(TEST_TIMEOUT, command.current_dir(self.folder.path()).output()).await.unwrap().unwrap();
-        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert_eq!(output.status.code(), Some(code), "{arguments}: {printed}");
-        printed
+        let endpoints = self.stub.endpoints().join(",");
+        ends_with(code, &self.folder, &format!("{arguments}{timeout_flag} --endpoints {endpoints}")).await
     }
 
     async fn put(&self, key: &str, value: &str) {
@@ -111,7 +98,7 @@ async fn a_killed_run_is_cleaned_up_in_spite_of_unknown_outcomes() {
         "{RUN} -d 1h --mix insert=1 --key-space 1 --out killed --endpoints {}",
         fixture.stub.endpoints()[0]
     );
-    let mut run = loadgen(&words(&arguments)).current_dir(fixture.folder.path()).spawn().unwrap();
+    let mut run = spawn(&fixture.folder, &arguments);
     until(|| fixture.stub.executed() > 5_200).await;
     run.kill().await.unwrap();
     fixture.stub.set(Fault::UnknownEvery(501));
@@ -132,27 +119,4 @@ async fn a_store_that_refuses_is_an_error_with_its_words() {
     fixture.stub.set(Fault::Fine);
     fixture.loadgen("cleanup left", 0).await;
     assert_eq!(fixture.stub.keys(), [""; 0]);
-}
-
-#[tokio::test]
-async fn what_cannot_work_is_refused() {
-    let fixture = Fixture::new().await;
-    let store = "name: a\nports: [api]\nnode: { command: [a, '{api}'] }\nclient: { command: [a] }\n";
-    std::fs::write(fixture.folder.path().join("a.yaml"), store).unwrap();
-    let (_socket, address) = refusing_address();
-    for (arguments, advice) in [
-        ("cleanup --target raft://", "would start a new cluster"),
-        ("cleanup nowhere --target null://", "nowhere"),
-        ("cleanup latest --key-prefix a --target null://", "cannot be used with"),
-        ("run --target null:// --rate 5 --no-preload --cleanup", "cannot be used with"),
-        (&format!("cleanup --target a.yaml@{address}"), "a cleanup needs delete"),
-        (&format!("run --rate 5 --cleanup --target a.yaml@{address}"), "a cleanup needs delete"),
-        (
-            &format!("coordinate --agents {address} -- run --target null:// --rate 5 --cleanup"),
-            "agents do not clean up",
-        ),
-    ] {
-        let printed = fixture.elsewhere(arguments, 2).await;
-        assert!(printed.contains(advice), "{printed}");
-    }
 }

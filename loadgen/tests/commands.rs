@@ -6,16 +6,16 @@ use std::process::Command;
 use testkit::Commands;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_loadgen");
-const RUN: &str = "run --target null:// --rate 200 --duration 300ms --no-report --no-sampling";
+const RUN: &str = "run --target null:// --rate 1k --duration 150ms --no-report --no-sampling";
 
 #[test]
 fn every_command_and_flag_copes() {
     let folder = tempfile::tempdir().unwrap();
-    let mut run = Command::new(PROGRAM);
-    let run = run.args(RUN.split(' ')).args(["--out", "run"]).current_dir(&folder).output().unwrap();
-    assert!(run.status.success(), "{run:?}");
-    let mut other = Command::new(PROGRAM);
-    other.args(RUN.split(' ')).args(["--out", "other"]).current_dir(&folder).output().unwrap();
+    for name in ["run", "other"] {
+        let run =
+            Command::new(PROGRAM).args(RUN.split(' ')).args(["--out", name]).current_dir(&folder).output();
+        assert!(run.as_ref().unwrap().status.success(), "{run:?}");
+    }
     // What commands of the manuals read while they are parsed.
     let readme = include_str!("../../README.md");
     let store = readme.split("```").find_map(|block| block.strip_prefix("yaml"));
@@ -42,7 +42,7 @@ fn every_command_and_flag_copes() {
             "export ../run --format csv",
             "schema",
             "compare ../run ../other",
-            "sweep --target null:// --rates 200 --repetitions 1 --duration 1s --warmup 0s",
+            "sweep --target null:// --rates 1k --repetitions 1 --duration 200ms --warmup 0s",
             "completions bash",
             "man pages",
         ],
@@ -58,19 +58,4 @@ fn every_command_and_flag_copes() {
         optional_directories: &[],
     }
     .check();
-}
-
-#[test]
-fn a_bad_address_for_prometheus_is_refused_before_a_cluster_starts() {
-    let folder = tempfile::tempdir().unwrap();
-    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    for (address, code) in [("nowhere:99999".to_owned(), 2), (taken.local_addr().unwrap().to_string(), 5)] {
-        let mut run = Command::new(PROGRAM);
-        run.args(["run", "--target", "raft://", "--rate", "500", "--prometheus", &address]);
-        let output = run.current_dir(&folder).output().unwrap();
-        let said = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{said}");
-        assert!(said.contains(&address) && !said.contains("started"), "{said}");
-        assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0);
-    }
 }

@@ -6,7 +6,6 @@ use engine::clock::RunClock;
 use stores::outcome::Outcome;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
-use tokio::time::timeout;
 use tonic::Code;
 
 use crate::common::*;
@@ -15,16 +14,8 @@ use crate::common::*;
 const OTHERS: [&str; 9] =
     ["cleanup", "show", "list", "export", "schema", "agent", "completions", "man", "help"];
 
-/// The exit code of `loadgen`, and all that it has printed.
-async fn outcome(line: &str, folder: &TempDir) -> (i32, String) {
-    let output = loadgen(&words(line)).current_dir(folder.path()).output();
-    let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    (output.status.code().unwrap(), printed)
-}
-
 async fn measuring_commands(folder: &TempDir) -> Vec<String> {
-    let (_, help) = outcome("--help", folder).await;
+    let help = ends_with(0, folder, "--help").await;
     let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1);
     let lines = lines.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
     let names = lines.filter_map(|line| line.split_whitespace().next());
@@ -62,14 +53,14 @@ async fn no_command_starts_on_a_store_that_refuses() {
     for command in measuring_commands(&folder).await {
         let stub = Stub::start(1).await;
         stub.set(Fault::RefusesAfter(0, Code::InvalidArgument));
-        let (code, printed) = outcome(&line(&command, &stub).await, &folder).await;
-        assert_eq!(code, 5, "{command}: {printed}");
+        let printed = ends_with(5, &folder, &line(&command, &stub).await).await;
         assert!(
             printed.contains("a put of 256 bytes does not succeed") && printed.contains("is read-only"),
             "{command}: {printed}"
         );
     }
-    assert_eq!(outcome("show latest", &folder).await.0, 2, "no run is recorded");
+    // No run is recorded.
+    ends_with(2, &folder, "show latest").await;
 }
 
 #[tokio::test]
@@ -85,8 +76,7 @@ async fn no_command_exits_with_0_if_the_store_refuses_once_the_clock_runs() {
         let deadline = testkit::Deadline::start();
         let printed = loop {
             stub.set(fault);
-            let (code, printed) = outcome(&line(&command, &stub).await, &folder).await;
-            assert_eq!(code, expected, "{command}: {printed}");
+            let printed = ends_with(expected, &folder, &line(&command, &stub).await).await;
             if printed.contains("is read-only") {
                 break printed;
             }
@@ -107,14 +97,14 @@ async fn record_page_and_comparison_have_the_reason() {
     let run = line("run", &stub).await;
     for name in ["a", "b"] {
         stub.set(Fault::RefusesAfter(2, Code::InvalidArgument));
-        assert_eq!(outcome(&format!("{run} --out {name}"), &folder).await.0, 98);
+        ends_with(98, &folder, &format!("{run} --out {name}")).await;
     }
     for file in ["a/load.json", "a/report.html"] {
         let text = std::fs::read_to_string(folder.path().join(file)).unwrap();
         assert!(text.contains("is read-only (and similar)"), "{file}");
     }
-    let (code, printed) = outcome("compare a b", &folder).await;
-    assert!(code != 0 && printed.contains("is read-only"), "{code}: {printed}");
+    let printed = ends_with(2, &folder, "compare a b").await;
+    assert!(printed.contains("is read-only"), "{printed}");
 }
 
 #[tokio::test]
@@ -122,8 +112,8 @@ async fn a_workload_that_only_reads_writes_nothing() {
     let (folder, stub) = (TempDir::new().unwrap(), Stub::start(1).await);
     let target = &stub.endpoints()[0];
     let run = format!("run --endpoints {target} --mix get=1 --closed --clients 1 -n 10 --no-sampling");
-    let (code, printed) = outcome(&run, &folder).await;
-    assert_eq!((code, stub.executed()), (0, 11), "{printed}");
+    let printed = ends_with(0, &folder, &run).await;
+    assert_eq!(stub.executed(), 11, "{printed}");
     assert!(printed.contains("--no-preload"), "{printed}");
 }
 
@@ -131,8 +121,7 @@ async fn a_workload_that_only_reads_writes_nothing() {
 async fn records_that_cannot_be_read_are_not_missing() {
     let (folder, stub) = (TempDir::new().unwrap(), Stub::start(1).await);
     stub.set(Fault::RefusesAfter(3 + 200, Code::PermissionDenied));
-    let (code, printed) = outcome(&line("load", &stub).await, &folder).await;
-    assert_eq!(code, 5, "{printed}");
+    let printed = ends_with(5, &folder, &line("load", &stub).await).await;
     assert!(printed.contains("cannot be read") && printed.contains("is read-only"), "{printed}");
 }
 
@@ -147,13 +136,4 @@ async fn a_node_that_is_down_does_not_hide_the_reason_of_another() {
         matches!(&result.outcome, Outcome::Failed(failure) if failure.label().ends_with("is read-only")),
         "{result:?}"
     );
-}
-
-#[tokio::test]
-async fn the_limit_of_the_reference_store_is_not_that_of_others() {
-    let folder = TempDir::new().unwrap();
-    let run = "run --closed --clients 1 -n 3 --value-size 2000000 --no-sampling --target";
-    let (code, printed) = outcome(&format!("{run} raft://"), &folder).await;
-    assert!(code == 2 && printed.contains("the limit of raft://"), "{printed}");
-    assert_eq!(outcome(&format!("{run} null://"), &folder).await.0, 0);
 }

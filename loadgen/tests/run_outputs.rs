@@ -19,6 +19,7 @@ use engine::writer::{HistoryTarget, Outputs};
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::Deserializer;
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
+use record::hlog::IntervalLog;
 use record::{EventKind, Function, Operation, Value};
 
 use crate::common::runs::*;
@@ -69,6 +70,30 @@ async fn the_histogram_log_has_every_ok_operation_once_per_measure() {
         assert_eq!(of_measure, ok, "{measure}: {by_tag:?}");
     }
     assert_eq!(by_tag["put.ok.response"], outcome.load.operations[&Operation::Put].counts.ok);
+
+    // Our own reader agrees with that of the crate.
+    let log = IntervalLog::read(text.as_slice()).unwrap();
+    assert_eq!(log.torn, None);
+    assert_eq!(log.total(None).unwrap().len(), ok);
+    // The record merges a short last interval into the previous one, the log does not.
+    let headline: Vec<_> = log.tagged(None).collect();
+    for interval in outcome.load.intervals.iter().rev().skip(1) {
+        // The log has millisecond resolution.
+        let is_same = |start: i64| start.abs_diff(interval.start as i64) <= 1_000_000;
+        let entry = headline.iter().find(|entry| is_same(entry.start));
+        let (Some(max), Some(min)) = (interval.latency.max, interval.latency.min) else {
+            assert!(entry.is_none_or(|entry| entry.histogram().is_empty()));
+            continue;
+        };
+        let histogram = entry.expect("the log has every interval").histogram();
+        assert_eq!(histogram.len(), interval.latency.count);
+        assert!(histogram.equivalent(max, histogram.max()), "{max}");
+        assert!(histogram.equivalent(min, histogram.min()), "{min}");
+    }
+    // Writing it again changes only the header.
+    let mut again = Vec::new();
+    log.write(&mut again).unwrap();
+    assert_eq!(IntervalLog::read(again.as_slice()).unwrap(), log);
 }
 
 fn decode(text: &str) -> Histogram<u64> {

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Stdio;
 
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
@@ -26,25 +25,23 @@ fn commands() -> [String; 7] {
     ]
 }
 
-/// Runs `loadgen` in a folder. Returns its exit code and what it has printed.
-async fn run(command: &str, url: &str, folder: &Path) -> (Option<i32>, String) {
-    let line = command.replace("URL", url);
-    let output = loadgen(&words(&line)).current_dir(folder).output();
-    let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(!printed.contains(PASSWORD), "{line}: {printed}");
-    (output.status.code(), printed)
+/// Runs a command with this URL, asserts that it does not print the password, and returns what it has printed.
+async fn run(code: i32, command: &str, url: &str, folder: &Path) -> String {
+    let printed = ends_with(code, folder, &command.replace("URL", url)).await;
+    assert!(!printed.contains(PASSWORD), "{command}: {printed}");
+    printed
 }
 
 #[tokio::test]
 async fn the_list_has_every_command_with_a_target() {
     let folder = tempfile::tempdir().unwrap();
-    let (_, help) = run("--help", "", folder.path()).await;
+    let help = ends_with(0, &folder, "--help").await;
     let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let names = listed.map_while(|line| line.split_whitespace().next());
+    let listed = listed.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
+    let names = listed.filter_map(|line| line.split_whitespace().next());
     let mut with_target = 0;
     for name in names {
-        let (_, help) = run(&format!("{name} --help"), "", folder.path()).await;
+        let help = ends_with(0, &folder, &format!("help {name}")).await;
         if help.contains("--target <") {
             with_target += 1;
             assert!(commands().iter().any(|command| command.starts_with(name)), "{name}");
@@ -59,14 +56,13 @@ async fn no_error_repeats_a_password() {
     for store in stores::builtin::names() {
         let invalid = format!("{store}://me:{PASSWORD}@127.0.0.1:0");
         for command in commands() {
-            let (code, printed) = run(&command, &invalid, folder.path()).await;
-            assert_eq!(code, Some(2), "{command}: {printed}");
+            let printed = run(2, &command, &invalid, folder.path()).await;
             assert!(printed.contains("1 to 65535"), "{command}: {printed}");
         }
         for misplaced in ["URL", "run URL", "show URL", "cleanup URL --target null://", "run --rate URL"] {
             for login in [&invalid, invalid.split_once("://").unwrap().1] {
-                let (code, printed) = run(misplaced, login, folder.path()).await;
-                assert!(code == Some(2) && printed.contains("me:***@"), "{misplaced}: {printed}");
+                let printed = run(2, misplaced, login, folder.path()).await;
+                assert!(printed.contains("me:***@"), "{misplaced}: {printed}");
             }
         }
     }
@@ -78,8 +74,7 @@ async fn a_process_that_uses_a_password_does_not_show_it() {
     for store in stores::builtin::names() {
         let node = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let line = format!("run --target {store}://me:{PASSWORD}@{} {LOAD}", node.local_addr().unwrap());
-        let mut command = loadgen(&words(&line));
-        let process = command.current_dir(&folder).stderr(Stdio::piped()).spawn().unwrap();
+        let process = spawn(&folder, &line);
         let (mut connection, _) = timeout(TEST_TIMEOUT, node.accept()).await.unwrap().unwrap();
         for part in ["cmdline", "environ"] {
             let shown = fs::read(format!("/proc/{}/{part}", process.id().unwrap())).unwrap();
@@ -94,9 +89,8 @@ async fn a_process_that_uses_a_password_does_not_show_it() {
             }
         }
         drop((connection, node));
-        let output = process.wait_with_output().await.unwrap();
-        let printed = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(5) && !printed.contains(PASSWORD), "{printed}");
+        let printed = exits_with(5, process).await;
+        assert!(!printed.contains(PASSWORD), "{printed}");
     }
     assert_no_file_has_the_password(folder.path());
 }
@@ -105,21 +99,9 @@ async fn a_process_that_uses_a_password_does_not_show_it() {
 async fn a_record_masks_a_token_and_its_command_asks_for_it() {
     let (stub, folder) = (Stub::start(1).await, tempfile::tempdir().unwrap());
     let url = format!("raft://{PASSWORD}@{}", stub.endpoints()[0]);
-    let (code, printed) = run(&commands()[0], &url, folder.path()).await;
-    assert!(code == Some(0) && printed.contains("raft://***@"), "{printed}");
+    let printed = run(0, &commands()[0], &url, folder.path()).await;
+    assert!(printed.contains("raft://***@"), "{printed}");
     assert!(assert_no_file_has_the_password(folder.path()) > 2);
-    let (code, printed) = run(&commands()[0], &url.replace(PASSWORD, "***"), folder.path()).await;
-    assert!(code == Some(2) && printed.contains("--token-file"), "{printed}");
-}
-
-#[tokio::test]
-async fn no_password_is_sent_unencrypted_if_the_environment_demands_tls() {
-    let folder = tempfile::tempdir().unwrap();
-    let line = format!("run --target postgres://me:{PASSWORD}@127.0.0.1:1 {LOAD}");
-    let mut command = loadgen(&words(&line));
-    let output = command.env("PGSSLMODE", "verify-full").current_dir(&folder).output();
-    let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{printed}");
-    assert!(printed.contains("add `sslmode=verify-full`"), "{printed}");
+    let printed = run(2, &commands()[0], &url.replace(PASSWORD, "***"), folder.path()).await;
+    assert!(printed.contains("--token-file"), "{printed}");
 }

@@ -1,7 +1,6 @@
 //! An allowed anomaly has a word and a colour of its own in every output, and is never green.
 
 use std::path::Path;
-use std::process::Command;
 
 use record::{
     Anomaly, AnomalyKind, CheckStatus, Citation, Finding, Outcome, RunFolder, ScenarioRuns, Suite, SuiteRun,
@@ -9,6 +8,7 @@ use record::{
 use serde_json::Value;
 
 use crate::common::fixture;
+use crate::several::output_of;
 
 const HEADLINE: &str = "3,579 of 4,219 acknowledged writes lost";
 const SOURCE: &str = "https://example.org/replication";
@@ -28,13 +28,6 @@ fn write_run(path: &Path) {
     folder.write_verdict_with(&verdict, &[anomaly]).unwrap();
 }
 
-fn reports(folder: &Path, line: &str) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_reports"));
-    let output = command.current_dir(folder).args(line.split(' ')).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
-}
-
 #[test]
 fn no_output_of_a_run_calls_it_a_pass() {
     let root = tempfile::tempdir().unwrap();
@@ -48,12 +41,13 @@ fn no_output_of_a_run_calls_it_a_pass() {
         ("export run --format junit", &["<skipped message=\"ALLOWED ANOMALY: "], "<failure"),
         ("export run --format html", &["banner allowed", HEADLINE, "&lt;n2&gt;", SOURCE], "banner good"),
     ] {
-        let text = reports(root, line);
+        let text = output_of(root, line);
         assert!(parts.iter().all(|part| text.contains(part)) && !text.contains(green), "{line}: {text}");
     }
-    let index = reports::render_index(&reports::index::Index::of(root), "runs");
+    let index =
+        std::fs::read_to_string(root.join(output_of(root, "index . --criterion none").trim())).unwrap();
     assert!(index.contains("badge allowed") && !index.contains("badge good"));
-    let json: Value = serde_json::from_str(&reports(root, "show run --json")).unwrap();
+    let json: Value = serde_json::from_str(&output_of(root, "show run --json")).unwrap();
     assert_eq!((&json["outcome"], &json["exit_code"]), (&"pass".into(), &0.into()));
     assert_eq!((&json["allowed_anomaly"], &json["anomalies"][0]["count"]), (&true.into(), &3579.into()));
 }

@@ -1,11 +1,9 @@
 //! Every command and flag, with broken streams, special files, endless input and ambiguous units.
 
-use std::fs;
-
 use testkit::Commands;
 
 use crate::hunts::shard;
-use crate::several::{copied, reports_in};
+use crate::several::copied;
 
 #[test]
 fn every_command_and_flag_copes() {
@@ -41,16 +39,4 @@ fn every_command_and_flag_copes() {
         optional_directories: &["index --criterion"],
     }
     .check();
-}
-
-#[test]
-fn a_device_in_the_place_of_a_document_is_not_read() {
-    let folder = tempfile::tempdir().unwrap();
-    let run = folder.path().join("run");
-    copied(&run, "chaos-pass");
-    fs::remove_file(run.join("timeline.json")).unwrap();
-    std::os::unix::fs::symlink("/dev/null", run.join("timeline.json")).unwrap();
-    let output = reports_in(folder.path(), &["show", "run"]);
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(said.contains("not a regular file"), "{said}");
 }

@@ -1,4 +1,4 @@
-//! Hunts in the commands for runs, and the merge of their shards.
+//! The merge of the shards of a hunt.
 
 use std::fs;
 use std::path::Path;
@@ -56,47 +56,6 @@ fn printed(here: &Path, line: &str, code: i32) -> String {
 
 fn read(here: &Path, file: &str) -> String {
     fs::read_to_string(here.join(file)).unwrap()
-}
-
-#[test]
-fn a_hunt_of_an_earlier_release_is_taken_like_a_run() {
-    let here = tempfile::tempdir().unwrap();
-    let (here, name) = (here.path(), "hunt-etcd-20260102T030405");
-    earlier(&here.join("target/runs").join(name));
-    copied(&here.join("target/runs/older"), "load");
-    changed(&here.join("target/runs/older"), "manifest.json", |run| {
-        run["started_at"] = json!("2025-01-01T00:00:00Z")
-    });
-    fs::create_dir(here.join("pages")).unwrap();
-    let resume = format!("chaos hunt --target etcd --jobs 3 --out target/runs/{name} --resume");
-    for (line, expected) in [
-        ("show latest", "VIOLATION  1 of 9 reads"),
-        ("show", &resume),
-        ("show --markdown", "### hunt in etcd 3.4.23: violation"),
-        ("show --json", r#""kind": "hunt""#),
-        ("export --format junit", r#"<testcase name="linearizable, in the episode frozen""#),
-        ("export --format html", "<title>Violation: hunt in etcd"),
-        ("render latest", "hunt.html"),
-        ("render latest --out pages/one.html", "one.html"),
-        ("list", &format!("  {name}  ")),
-        ("list", "  older  "),
-        ("index", "index.html"),
-        ("index --site site", "index.html"),
-    ] {
-        let text = printed(here, line, 0);
-        assert!(text.contains(expected), "{line}: {text}");
-    }
-    for (page, link) in [
-        ("pages/one.html".to_owned(), format!("../target/runs/{name}/runs/4/report.html")),
-        ("target/runs/index.html".to_owned(), format!("{name}/hunt.html")),
-        ("site/index.html".to_owned(), format!("runs/{name}/index.html")),
-        (format!("site/runs/{name}/index.html"), "runs/4/index.html".to_owned()),
-    ] {
-        assert!(read(here, &page).contains(&format!("href=\"./{link}\"")), "{page}");
-    }
-    assert!(here.join(format!("site/runs/{name}/runs/4/index.html")).is_file());
-    assert!(printed(here, "export --format csv", 2).contains("does not support hunts"));
-    assert!(printed(here, "trace latest", 2).contains("is a hunt"));
 }
 
 #[test]

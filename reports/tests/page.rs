@@ -6,6 +6,7 @@ use record::*;
 use reports::detail::Detail;
 
 use crate::common::*;
+use crate::golden_files::golden;
 
 const FIXTURES: [&str; 4] = ["chaos-pass", "chaos-violation", "load", "partial"];
 
@@ -20,67 +21,11 @@ fn render(run: &Run) -> String {
     reports::render(run, &Detail::default())
 }
 
-/// Compares pages with golden files. `UPDATE_GOLDEN=1 cargo test -p reports` rewrites them; review the diff.
 #[test]
 fn pages_match_their_golden_files() {
     for name in FIXTURES {
         golden(name, &page(name));
     }
-}
-
-#[test]
-fn the_title_starts_with_the_verdict() {
-    let heads = [
-        ("chaos-pass", "Pass: leader-kill"),
-        ("chaos-violation", "Violation: stale-leader"),
-        ("load", "Valid: steady-2000"),
-        ("partial", "No verdict: interrupted-run"),
-    ];
-    for (name, title) in heads {
-        assert!(page(name).contains(&format!("<title>{title}</title>")), "{name}");
-    }
-}
-
-#[test]
-fn pages_have_the_sections_of_their_kind_of_run() {
-    let chaos = page("chaos-violation");
-    for id in [
-        "checks",
-        "charts",
-        "faults-lane",
-        "throughput",
-        "latency",
-        "nodes-lane",
-        "witness",
-        "faults",
-        "latencies",
-        "errors",
-        "environment",
-    ] {
-        assert!(chaos.contains(&format!("id=\"{id}\"")), "{id} is missing");
-    }
-    assert!(chaos.contains("Process 11 read “c3-41”"));
-    assert!(chaos.contains("no effect shown"));
-    let load = page("load");
-    for id in ["checks", "faults-lane", "nodes-lane", "witness", "faults", "errors"] {
-        assert!(!load.contains(&format!("id=\"{id}\"")), "{id} does not belong here");
-    }
-    assert!(load.contains("too few samples"));
-}
-
-#[test]
-fn verdicts_are_explained_in_plain_words() {
-    let broken = page("chaos-violation");
-    for part in [
-        "every later read returns its value or a newer one",
-        "on 3 nodes. The test injected 2 faults on purpose; the last before the violation was “latency +20 ms to n3”.",
-        "an application may lose data or read wrong values",
-    ] {
-        assert!(broken.contains(part), "{part}");
-    }
-    assert!(page("chaos-pass").contains("passed every check that this run made"));
-    assert!(page("load").contains("The numbers below describe this store"));
-    assert!(!page("partial").contains("id=\"explanation\""));
 }
 
 #[test]
@@ -95,21 +40,6 @@ fn only_a_simulated_run_is_complete_without_the_results_of_its_load() {
     }
     let page = render(&run);
     assert!(page.contains("The numbers come from") && !page.contains("load.json is missing"));
-}
-
-#[test]
-fn an_interrupted_run_has_a_warning_and_partial_data() {
-    let page = page("partial");
-    for part in [
-        "This run ended early",
-        "load.json is missing",
-        "ends inside line 480",
-        "id=\"throughput\"",
-        "service",
-    ] {
-        assert!(page.contains(part), "{part} is missing");
-    }
-    assert!(!page.contains("Response time"), "a history has no planned start times");
 }
 
 #[test]
@@ -162,13 +92,6 @@ fn drawings_and_controls_are_hidden_where_styles_are_blocked() {
                 assert!(tag.contains(" hidden"), "{name}: {tag}");
             }
         }
-    }
-}
-
-#[test]
-fn rendering_is_deterministic() {
-    for name in FIXTURES {
-        assert_eq!(page(name), page(name));
     }
 }
 

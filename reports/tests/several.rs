@@ -17,6 +17,14 @@ pub(crate) fn reports_in(folder: &Path, arguments: &[&str]) -> Output {
     command.current_dir(folder).args(arguments).output().unwrap()
 }
 
+/// The standard output of a command that succeeds.
+#[track_caller]
+pub(crate) fn output_of(folder: &Path, line: &str) -> String {
+    let output = reports_in(folder, &Vec::from_iter(line.split(' ')));
+    assert!(output.status.success(), "{line}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
 /// Copies a fixture.
 pub(crate) fn copied(to: &Path, fixture_name: &str) {
     fs::create_dir_all(to).unwrap();
@@ -92,9 +100,7 @@ pub(crate) fn two_sides(broken: bool) -> TempDir {
 /// Writes the comparison page of [`two_sides`].
 pub(crate) fn comparison(folder: &Path) -> PathBuf {
     let side = |side: &str| (1..=6).map(|number| format!("{side}{number}")).collect::<Vec<_>>().join(",");
-    let output =
-        reports_in(folder, &["compare", "--base", &side("a"), "--new", &side("b"), "--out", "page.html"]);
-    assert!(output.status.success(), "{output:?}");
+    output_of(folder, &format!("compare --base {} --new {} --out page.html", side("a"), side("b")));
     folder.join("page.html")
 }
 
@@ -127,8 +133,7 @@ pub(crate) fn index() -> (TempDir, PathBuf) {
         fs::create_dir_all(&path).unwrap();
         fs::write(path.join("estimates.json"), estimate(of)).unwrap();
     }
-    let output = reports_in(folder.path(), &["index", "runs", "--criterion", "criterion"]);
-    assert!(output.status.success(), "{output:?}");
+    output_of(folder.path(), "index runs --criterion criterion");
     let page = runs.join("index.html");
     (folder, page)
 }

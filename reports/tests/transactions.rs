@@ -1,7 +1,6 @@
 //! Proofs of anomalies of transactions, in every output.
 
 use std::path::Path;
-use std::process::Command;
 
 use record::transaction::Proof;
 use record::{Anomaly, AnomalyKind, Check, CheckStatus, Outcome, Run, RunFolder, Verdict};
@@ -9,6 +8,7 @@ use reports::{JudgedRun, proof_lines, render_check};
 use serde_json::{Value, json};
 
 use crate::common::fixture;
+use crate::several::output_of;
 
 const HEADLINE: &str = "write skew (G2-item), which serializability forbids";
 const CLAUSE: &str = "T1 read key a as [], without the 1 that T2 appended";
@@ -58,10 +58,7 @@ fn write_run(path: &Path, proof: Value, is_allowed: bool) -> RunFolder {
 }
 
 fn reports(run: &RunFolder, line: &str) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_reports"));
-    let output = command.args(line.split(' ')).arg(run.path()).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
+    output_of(run.path(), &format!("{line} ."))
 }
 
 #[test]

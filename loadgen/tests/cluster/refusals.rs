@@ -2,7 +2,7 @@
 
 use tempfile::TempDir;
 
-use crate::common::{loadgen, words};
+use crate::common::loadgen_in;
 
 /// Options with which no write succeeds, and what the store says then.
 fn refusal(store: &str) -> Option<(&'static str, &'static str)> {
@@ -30,7 +30,7 @@ async fn every_store_says_why_it_refuses_before_the_run() {
         let folder = TempDir::new().unwrap();
         let line =
             format!("run --rate 100 --duration 1s --out run --target {options}").replace("LONG", &long);
-        let output = loadgen(&words(&line)).current_dir(&folder).output().await.unwrap();
+        let output = loadgen_in(&folder, &line).output().await.unwrap();
         let printed = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(5), "{options}: {printed}");
         assert!(printed.contains(reason), "{options}: {printed}");

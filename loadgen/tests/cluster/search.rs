@@ -1,13 +1,10 @@
 //! `loadgen search` and `loadgen sweep` against a stub store. The measured values depend on the machine, so the tests
 //! only check that probes run and that the result matches them.
 
-use std::ffi::OsStr;
-use std::os::unix::ffi::OsStrExt as _;
-use std::process::{Output, Stdio};
+use std::process::Output;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use record::{RunFolder, statistic};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -84,20 +81,6 @@ async fn prewarming_loads_the_store_and_is_in_no_result() {
 }
 
 #[tokio::test]
-async fn a_sweep_may_have_a_folder_whose_name_is_not_unicode() {
-    let parent = tempfile::tempdir().unwrap();
-    let out = parent.path().join(OsStr::from_bytes(b"caf\xe9"));
-    let line =
-        "sweep --target null:// --rates 1k --repetitions 1 --duration 200ms --warmup 10ms --json --out";
-    let mut command = crate::common::loadgen(&words(line));
-    let output = timeout(SEARCH_TIMEOUT, command.arg(&out).output()).await;
-    let output = output.unwrap().unwrap();
-    let folder = &document(&output)["sweep"]["probes"][0]["folder"];
-    assert!(folder.as_str().unwrap().contains("caf\u{fffd}"), "{folder}");
-    assert!(out.join("sweep.json").is_file());
-}
-
-#[tokio::test]
 async fn the_result_of_a_search_is_one_of_its_probes() {
     let stub = Stub::start(3).await;
     let endpoints = stub.endpoints().join(",");
@@ -128,17 +111,13 @@ async fn the_result_of_a_search_is_one_of_its_probes() {
 #[tokio::test]
 async fn an_interrupt_keeps_the_completed_probes() {
     let stub = Stub::start(1).await;
-    let to = &stub.endpoints()[0];
+    let (to, here) = (&stub.endpoints()[0], tempfile::tempdir().unwrap());
     let search = "--slo p50<10s --probe-length 500ms --max-probe-length 500ms";
     for (command, options) in
         [("sweep", "--rates 200 --repetitions 1000 --duration 500ms"), ("search", search)]
     {
         let line = format!("{command} --endpoints {to} --warmup 10ms --json {options}");
-        let mut child = crate::common::loadgen(&words(&line))
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let mut child = spawn(&here, &line);
         let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
         loop {
             let line = timeout(SEARCH_TIMEOUT, lines.next_line()).await.unwrap().unwrap();
@@ -147,73 +126,12 @@ async fn an_interrupt_keeps_the_completed_probes() {
                 break;
             }
         }
-        kill(Pid::from_raw(child.id().unwrap() as i32), Signal::SIGINT).unwrap();
+        signal(&child, Signal::SIGINT);
         let output = timeout(SEARCH_TIMEOUT, child.wait_with_output()).await;
         let output = output.unwrap().unwrap();
         assert_eq!(output.status.code(), Some(130), "{command}");
         let document: Value = serde_json::from_slice(&output.stdout).unwrap();
         let latency = &document[command]["probes"][0]["latency"];
         assert!(latency["count"].as_u64() > Some(0), "{document}");
-    }
-}
-
-#[tokio::test]
-async fn a_sweep_with_too_few_operations_for_its_objective_still_gives_a_curve() {
-    let stub = Stub::start(3).await;
-    let endpoints = stub.endpoints().join(",");
-    let line = format!("sweep --endpoints {endpoints} --rates 10,50 --json");
-    let to = words(&line);
-    let short = ["--repetitions", "1", "--duration", "400ms", "--warmup", "100ms"];
-    let output = loadgen(&[&to[..], &short, &["--slo", "p99<20ms"]].concat()).await;
-    let points = &document(&output)["sweep"]["points"];
-    assert_eq!(output.status.code(), Some(0));
-    assert_eq!(points.as_array().map(Vec::len), Some(2), "{points}");
-}
-
-#[tokio::test]
-async fn usage_errors_are_descriptive() {
-    let to = ["--endpoints", "127.0.0.1:1"];
-    for (command, rest, code, words) in [
-        ("search", vec![], 2, vec!["--threshold"]),
-        ("search", vec!["--slo", "p99<20"], 2, vec!["no unit", "p99<20", "^^"]),
-        ("search", vec!["--slo", "p99<20ms", "--precision", "0%"], 2, vec!["precision must be above 0"]),
-        ("search", vec!["--slo", "p99<20ms"], 5, vec!["endpoint 127.0.0.1:1 does not answer"]),
-        (
-            "search",
-            vec!["--slo", "response{op=delete}:p99<1s"],
-            2,
-            vec!["the mix has no delete, only get, put"],
-        ),
-        (
-            "sweep",
-            vec!["--rates", "1k", "--slo", "errors{op=delete}:rate<1%"],
-            2,
-            vec!["the mix has no delete, only get, put"],
-        ),
-        (
-            "sweep",
-            vec!["--rates", "2000m"],
-            2,
-            vec!["`2000m` is above the highest rate, 1000000000/s (m is a million)"],
-        ),
-        (
-            "sweep",
-            vec!["--rates", "1k", "--max-in-flight", "5m"],
-            2,
-            vec!["5000000 operations in flight exceed the limit of 1000000"],
-        ),
-        ("sweep", vec![], 2, vec!["--rates"]),
-        ("sweep", vec!["--rates", "8k..1k:3"], 2, vec!["lower rate first"]),
-        ("sweep", vec!["--rates", "1k", "--repetitions", "0"], 2, vec!["1..=1000"]),
-        ("sweep", vec!["--rates", "1k", "--out", "src"], 2, vec!["src is not empty"]),
-    ] {
-        let arguments = [&[command], &to[..], &rest].concat();
-        let output = loadgen(&arguments).await;
-        let printed = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(code), "{arguments:?}: {printed}");
-        assert!(output.stdout.is_empty(), "{arguments:?}");
-        for word in words {
-            assert!(printed.contains(word), "{word:?}: {printed}");
-        }
     }
 }

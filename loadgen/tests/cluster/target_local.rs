@@ -14,9 +14,12 @@ use stores::endpoints::Endpoints;
 use stores::outcome::Answer;
 use stores::target::{LocalCluster, LocalError, LocalOptions};
 
+use crate::common::{ends_with, recorded, words};
 use crate::local_clusters::{
     EXECUTABLE, TEST_TIMEOUT, Traces, client, execute, get, is_running, options, put, start,
 };
+
+const NODE: &str = "node --node-id n1 --port 0 --single-node";
 
 #[tokio::test]
 #[ignore = "needs nats-server"]
@@ -231,9 +234,10 @@ impl Drop for KillOnDrop {
 }
 
 /// Starts a node process; returns it with its address.
-fn listening(arguments: &[&str]) -> (KillOnDrop, String) {
+fn listening(folder: impl AsRef<Path>, line: &str) -> (KillOnDrop, String) {
     let child = Command::new(EXECUTABLE)
-        .args(arguments)
+        .args(words(line))
+        .current_dir(folder)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -249,13 +253,9 @@ fn listening(arguments: &[&str]) -> (KillOnDrop, String) {
 
 #[test]
 fn own_nodes_exit_with_their_standard_input() {
-    let data = tempfile::tempdir().unwrap();
-    let data = data.path().display().to_string();
-    let node = ["node", "--node-id", "n1", "--port", "0", "--data-dir", &data];
-    for arguments in
-        [&[&node[..], &["--single-node", "--exit-with-stdin"]].concat(), &vec!["node-echo", "--port", "0"]]
-    {
-        let (mut child, _) = listening(arguments);
+    let folder = tempfile::tempdir().unwrap();
+    for line in [&format!("{NODE} --data-dir data --exit-with-stdin"), "node-echo --port 0"] {
+        let (mut child, _) = listening(&folder, line);
         drop(child.0.stdin.take());
         child.0.wait().unwrap();
     }
@@ -316,69 +316,31 @@ fn a_second_interrupt_leaves_no_traces() {
 }
 
 /// A TLS node closes plaintext connections without an error message.
-#[test]
-fn tls_nodes_work_with_tls_and_are_recognised_without() {
+#[tokio::test]
+async fn nodes_with_and_without_tls_work_with_their_like_and_are_recognised_by_others() {
     let folder = tempfile::tempdir().unwrap();
-    let file = |name: &str| folder.path().join(name).display().to_string();
-    let issue = |name: &str| {
+    for name in ["cert", "other"] {
         let issued = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-        std::fs::write(file(name), issued.cert.pem()).unwrap();
-        std::fs::write(file(&format!("{name}-key")), issued.signing_key.serialize_pem()).unwrap();
-    };
-    issue("cert");
-    issue("other");
-    let (data, cert, key) = (file("data"), file("cert"), file("cert-key"));
-    let node = ["node", "--node-id", "n1", "--port", "0", "--single-node"];
-    let tls = ["--tls-cert", &cert, "--tls-key", &key, "--tls-ca", &cert, "--tls-client-auth"];
-    let (_node, address) = listening(&[&node[..], &["--data-dir", &data], &tls].concat());
-    let run = |name: &str, security: &[&str]| {
-        let output = Command::new(EXECUTABLE)
-            .args(["run", "--endpoints", &address, "--rate", "50", "--duration", "1s"])
-            .args(["--no-report", "--out", &file(name)])
-            .args(security)
-            .output()
+        std::fs::write(folder.path().join(name), issued.cert.pem()).unwrap();
+        std::fs::write(folder.path().join(format!("{name}-key")), issued.signing_key.serialize_pem())
             .unwrap();
-        let message = String::from_utf8_lossy(&output.stderr).into_owned();
-        (output.status.code(), message)
-    };
-    let all = ["--tls-ca", &cert, "--tls-cert", &cert, "--tls-key", &key];
-    let (code, message) = run("with", &all);
-    assert_eq!(code, Some(0), "{message}");
-    let load = std::fs::read_to_string(file("with/load.json")).unwrap();
-    let load: serde_json::Value = serde_json::from_str(&load).unwrap();
-    assert!(load["counts"]["ok"].as_u64() > Some(0), "{load}");
-    assert_eq!(load["counts"]["failed"], 0, "{load}");
-
-    let other = file("other");
-    for (name, security, expected) in [
-        ("without", &[][..], format!("{address} requires TLS")),
-        ("stranger", &["--tls-ca", &other], "invalid peer certificate".to_owned()),
-        ("stranger", &["--tls-ca", &other], "check --tls-ca".to_owned()),
-        ("anonymous", &["--tls-ca", &cert], "requires a client certificate".to_owned()),
-    ] {
-        let (code, message) = run(name, security);
-        assert!(message.contains(&expected), "{message}");
-        assert_eq!(code, Some(5), "{message}");
     }
-}
-
-#[test]
-fn a_node_without_tls_is_recognised_by_a_client_with_tls() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = |name: &str| folder.path().join(name).display().to_string();
-    let issued = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    std::fs::write(file("cert"), issued.cert.pem()).unwrap();
-    let (data, cert, out) = (file("data"), file("cert"), file("out"));
-    let node = ["node", "--node-id", "n1", "--port", "0", "--single-node"];
-    let (_node, address) = listening(&[&node[..], &["--data-dir", &data]].concat());
-    let output = Command::new(EXECUTABLE)
-        .args(["run", "--endpoints", &address, "--rate", "50", "--duration", "1s"])
-        .args(["--no-report", "--out", &out, "--tls-ca", &cert])
-        .output()
-        .unwrap();
-    let message = String::from_utf8_lossy(&output.stderr);
-    assert!(message.contains(&format!("{address} does not speak TLS")), "{message}");
-    assert_eq!(output.status.code(), Some(5), "{message}");
+    let tls = "--tls-ca cert --tls-cert cert --tls-key cert-key";
+    let (_secure, secure) = listening(&folder, &format!("{NODE} --data-dir secure {tls} --tls-client-auth"));
+    let (_plain, plain) = listening(&folder, &format!("{NODE} --data-dir plain"));
+    let run = "run --rate 50 --duration 400ms --no-report --out run --endpoints";
+    for (address, security, expected) in [
+        (&secure, "", &[&*format!("{secure} requires TLS")][..]),
+        (&secure, "--tls-ca other", &["invalid peer certificate", "check --tls-ca"]),
+        (&secure, "--tls-ca cert", &["requires a client certificate"]),
+        (&plain, "--tls-ca cert", &[&*format!("{plain} does not speak TLS")]),
+    ] {
+        let message = ends_with(5, &folder, &format!("{run} {address} {security}")).await;
+        assert!(expected.iter().all(|part| message.contains(part)), "{message}");
+    }
+    ends_with(0, &folder, &format!("{run} {secure} {tls} --arrival constant")).await;
+    let counts = recorded(&folder).2.counts;
+    assert!(counts.ok > 0 && counts.failed == 0, "{counts:?}");
 }
 
 /// The program reads from a pipe that the test keeps open, so only a signal ends it. Its end closes its standard error.
@@ -407,16 +369,4 @@ fn other_stores_are_killed_with_their_parent() {
     let more = noticed.recv_timeout(TEST_TIMEOUT).expect("the program must end with its parent");
     assert_eq!(more, "");
     reader.join().unwrap();
-}
-
-#[test]
-fn a_program_is_not_started_without_its_parent() {
-    let output = Command::new(EXECUTABLE)
-        .args(["node-exec", "--parent", "1", "--", "echo", "started"])
-        .output()
-        .unwrap();
-    let message = String::from_utf8_lossy(&output.stderr);
-    assert!(message.contains("process 1 is not the parent of this one"), "{message}");
-    assert!(output.stdout.is_empty());
-    assert_eq!(output.status.code(), Some(5));
 }

@@ -8,13 +8,12 @@
     reason = "each test file is a separate crate and uses only part of this; a failed unwrap fails the test"
 )]
 
-pub mod records;
+mod program;
 pub mod runs;
 pub mod secrets;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;
-use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -25,11 +24,12 @@ use proto::raft::key_value_service_server::{KeyValueService, KeyValueServiceServ
 use proto::raft::*;
 use record::{Event, EventKind, Function, Value};
 use tokio::net::{TcpListener, TcpSocket};
-use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Code, Request, Response, Status};
+
+pub use program::*;
 
 /// Timeout for everything that must happen eventually.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,18 +38,6 @@ pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 struct Map {
     index: u64,
     values: HashMap<String, (Option<String>, u64)>,
-}
-
-/// The arguments in a line without quotation marks.
-pub fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
-
-/// The program with these arguments. It ends with the test.
-pub fn loadgen(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_loadgen"));
-    command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
-    command
 }
 
 /// State shared by all nodes.

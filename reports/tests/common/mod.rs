@@ -17,51 +17,6 @@ pub(crate) fn fixture(name: &str) -> RunFolder {
     RunFolder::open(path).unwrap()
 }
 
-/// Compares a page with its golden file, which lacks the style sheet and the script: the page must have those of `src/html`.
-/// `UPDATE_GOLDEN=1` overwrites the file.
-pub(crate) fn golden(name: &str, page: &str) {
-    let script = match name {
-        "index" => include_str!("../../src/html/script/index.js"),
-        _ => include_str!("../../src/html/script/start.js"),
-    };
-    for part in [include_str!("../../src/html/style.css"), script] {
-        assert!(page.contains(part), "{name} lacks its style sheet or its script");
-    }
-    let page = &without_content(&without_content(page, "style"), "script");
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(format!("{name}.html"));
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&path, page).unwrap();
-    }
-    let golden = fs::read_to_string(&path).unwrap();
-    let difference = page.bytes().zip(golden.bytes()).position(|(a, b)| a != b);
-    let Some(at) = difference.or((page.len() != golden.len()).then_some(page.len().min(golden.len()))) else {
-        return;
-    };
-    let around = |text: &str| {
-        String::from_utf8_lossy(&text.as_bytes()[at.saturating_sub(60)..])
-            .chars()
-            .take(160)
-            .collect::<String>()
-    };
-    panic!(
-        "{name}: the page changed at byte {at}; if that is meant, run with UPDATE_GOLDEN=1\n was: {}\n  is: {}",
-        around(&golden),
-        around(page)
-    );
-}
-
-/// The page without what these elements contain.
-fn without_content(page: &str, element: &str) -> String {
-    let (start, end) = (format!("<{element}>"), format!("</{element}>"));
-    let mut parts = page.split(&start);
-    let mut rest = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let (_, after) = part.split_once(&end).expect("the element ends");
-        rest.extend([&*start, &*end, after]);
-    }
-    rest
-}
-
 pub(crate) fn event(process: u64, kind: EventKind, f: Function, value: Value, time: Nanos) -> Event {
     Event::bare(process, kind, f, "k".into(), value, time)
 }

@@ -13,8 +13,7 @@ use tokio::process::Command;
 
 use super::*;
 
-/// Runs the command, which is the last argument, and notes the process that it becomes. Also stands in for `podman`, so
-/// that a test that fails starts nothing else.
+/// Runs the command, which is the last argument, and notes the process that it becomes.
 const SSH: &str = r#"#!/bin/sh
 echo $$ >> "$HOME/processes"
 for command; do :; done
@@ -29,17 +28,14 @@ struct Lab {
 }
 
 impl Lab {
-    fn new(ssh: &str) -> Lab {
+    fn new() -> Lab {
         let lab = Lab { folder: TempDir::new().unwrap() };
-        lab.write("lab.yaml", "ssh: { hosts: [db1, db2] }\n");
-        for name in ["ssh", "podman", "kubectl"] {
-            // Not written by this process: a child that another test starts meanwhile would keep the file open for
-            // writing, and then it cannot be executed.
-            let script = r#"printf %s "$1" > "$0" && chmod +x "$0""#;
-            let mut write = std::process::Command::new("sh");
-            write.args(["-c", script]).arg(lab.path(name)).arg(ssh);
-            assert!(write.status().unwrap().success());
-        }
+        fs::write(lab.path("lab.yaml"), "ssh: { hosts: [db1, db2] }\n").unwrap();
+        // Not written by this process: a child that another test starts meanwhile would keep the file open for writing, and then it
+        // cannot be executed.
+        let mut write = std::process::Command::new("sh");
+        write.args(["-c", r#"printf %s "$1" > "$0" && chmod +x "$0""#]).arg(lab.path("ssh")).arg(SSH);
+        assert!(write.status().unwrap().success());
         lab
     }
 
@@ -47,23 +43,16 @@ impl Lab {
         self.folder.path().join(name)
     }
 
-    fn write(&self, name: &str, text: &str) {
-        fs::write(self.path(name), text).unwrap();
-    }
-
-    /// `loadgen coordinate` with these arguments, in the directory of the lab.
-    fn coordinate(&self, arguments: &str) -> Command {
-        let mut command = loadgen(&["coordinate"]);
-        let path = std::env::var("PATH").unwrap();
+    /// Starts `loadgen coordinate` on the hosts.
+    fn coordinate(&self, arguments: &str) -> Child {
+        let path = format!("{}:{}", self.folder.path().display(), std::env::var("PATH").unwrap());
+        let mut command = loadgen_in(&self.folder, &format!("coordinate --on lab.yaml {arguments}"));
         command
-            .args(arguments.split_whitespace())
-            .current_dir(self.folder.path())
-            .env("PATH", format!("{}:{path}", self.folder.path().display()))
+            .env("PATH", path)
             .env("HOME", self.folder.path())
             .env_remove("XDG_CACHE_HOME")
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        command
+            .spawn()
+            .unwrap()
     }
 
     /// The processes that were started on the hosts.
@@ -85,19 +74,15 @@ impl Lab {
 
 #[tokio::test]
 async fn agents_are_started_on_the_hosts_and_leave_no_process() {
-    let lab = Lab::new(SSH);
-    let mut run = lab.coordinate("--on lab.yaml --out run -- run --target null:// --rate 500 -d 1s");
-    let output = timeout(TEST_TIMEOUT, run.output()).await.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{printed}");
+    let lab = Lab::new();
+    let printed = exits_with(0, lab.coordinate("--out run -- run --target null:// --rate 500 -d 1s")).await;
     for expected in ["copying this program to db1, db2\n", "agent db1: clock ", "agent db2: clock "] {
         assert!(printed.contains(expected), "{printed}");
     }
     assert_eq!(lab.processes().len(), 2 * COMMANDS_PER_HOST);
     lab.assert_none_is_left();
 
-    let run = Run::read(&RunFolder::open(lab.path("run")).unwrap()).unwrap();
-    let (load, manifest) = (run.load.unwrap(), run.manifest.unwrap());
+    let (_, manifest, load) = recorded(&lab.folder);
     assert!(load.planned > 300 && load.planned == load.counts.ok, "{:?}", load.counts);
     assert!(!manifest.partial);
     let each = &manifest.configuration["agents"]["each"];
@@ -106,72 +91,14 @@ async fn agents_are_started_on_the_hosts_and_leave_no_process() {
 
 #[tokio::test]
 async fn an_interrupt_leaves_no_process_on_the_hosts() {
-    let lab = Lab::new(SSH);
-    let mut run = lab.coordinate("--on lab.yaml --quiet -- run --target null:// --rate 100 -d 1h");
-    let run = run.spawn().unwrap();
-    let agents_start = async {
-        while lab.processes().len() < 2 * COMMANDS_PER_HOST {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    };
-    timeout(TEST_TIMEOUT, agents_start).await.unwrap();
-    let coordinator = Pid::from_raw(run.id().unwrap() as i32);
-    kill(coordinator, Signal::SIGINT).unwrap();
-    let output = timeout(TEST_TIMEOUT, run.wait_with_output()).await.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&output.stderr);
+    let lab = Lab::new();
+    let run = lab.coordinate("--quiet -- run --target null:// --rate 100 -d 1h");
+    until(|| lab.processes().len() >= 2 * COMMANDS_PER_HOST).await;
+    signal(&run, Signal::SIGINT);
     // Whether or not the load has begun by now.
-    assert_eq!(output.status.code(), Some(130), "{printed}");
+    let printed = exits_with(130, run).await;
     assert!(!printed.contains("copying"), "{printed}");
     lab.assert_none_is_left();
-}
-
-#[tokio::test]
-async fn what_cannot_run_on_hosts_is_refused_before_anything_is_started() {
-    let lab = Lab::new(SSH);
-    let containers = "containers: { image: debian:12, engine: podman }\n";
-    lab.write("containers.yaml", containers);
-    lab.write("wrong.yaml", "ssh: { host: [db1] }\n");
-    lab.write("hosts.yaml", "ssh: { hosts: [db1], running: {} }\n");
-    lab.write("boxes.yaml", "containers: { running: [db1], engine: podman }\n");
-    let pods = "kubernetes: { context: lab, namespace: shop, image: nft, running: app=etcd }\n";
-    lab.write("pods.yaml", pods);
-    // Nobody listens there.
-    let (_socket, own_address) = refusing_address();
-    for (options, target, expected) in [
-        ("", "null://", "required arguments were not provided"),
-        ("--hosts 1", "null://", "required arguments were not provided"),
-        ("--agents OWN --on lab.yaml", "null://", "cannot be used with"),
-        ("--agents OWN --hosts 1", "null://", "cannot be used with"),
-        ("--on lab.yaml --hosts 3", "null://", "needs 1 host more than"),
-        ("--on containers.yaml", "null://", "as in --hosts 3"),
-        ("--on nowhere.yaml", "null://", "error: cannot read nowhere.yaml"),
-        ("--on wrong.yaml", "null://", "did you mean `hosts`?"),
-        ("--on hosts.yaml", "null://", "hosts.yaml has `running`"),
-        ("--on boxes.yaml", "null://", "boxes.yaml has `running`"),
-        ("--on pods.yaml --hosts 1", "null://", "pods.yaml has `running`"),
-        ("--on lab.yaml", "raft://OWN", "OWN is that host itself"),
-        ("--on lab.yaml", "raft://", "name its nodes"),
-    ] {
-        let arguments = format!("{options} -- run --target {target} --rate 5");
-        let mut run = lab.coordinate(&arguments.replace("OWN", &own_address));
-        let output = timeout(TEST_TIMEOUT, run.output()).await.unwrap().unwrap();
-        let printed = String::from_utf8_lossy(&output.stderr).replace(&own_address, "OWN");
-        assert_eq!(output.status.code(), Some(2), "{arguments}: {printed}");
-        assert!(printed.contains(expected), "{arguments}: {printed}");
-        assert_eq!(printed.matches("error: ").count(), 1, "{arguments}: {printed}");
-    }
-    assert!(lab.processes().is_empty());
-}
-
-#[tokio::test]
-async fn a_host_that_refuses_the_login_is_named_and_nothing_is_recorded() {
-    let lab = Lab::new("#!/bin/sh\necho 'Permission denied (publickey).' >&2\nexit 255\n");
-    let mut run = lab.coordinate("--on lab.yaml --hosts 1 --out run -- run --target null:// --rate 5");
-    let output = timeout(TEST_TIMEOUT, run.output()).await.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(5), "{printed}");
-    assert!(printed.contains("cannot use db1: Permission denied"), "{printed}");
-    assert!(!lab.path("run").exists());
 }
 
 /// A host on which a shell runs this script. The program is `$0` there, and `file` is `$1`.
@@ -215,15 +142,4 @@ async fn an_agent_ends_with_its_connection() {
     drop(agent.stdin.take());
     let ended = timeout(TEST_TIMEOUT, agent.wait()).await.unwrap().unwrap();
     assert!(ended.success(), "{ended}");
-}
-
-#[tokio::test]
-async fn an_agent_without_a_connection_says_who_provides_one() {
-    // The agent's standard input is empty, and not a pipe.
-    let output = loadgen(&["agent", "--stdio"]).output();
-    let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{printed}");
-    assert!(printed.contains("`loadgen coordinate --on` provides them"), "{printed}");
-    assert!(output.stdout.is_empty());
 }

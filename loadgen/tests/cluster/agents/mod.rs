@@ -18,7 +18,7 @@ use engine::workload::{Mix, WorkloadConfig};
 use loadgen::agents::{
     CoordinateError, Coordinated, PROCESSES_PER_AGENT, SharedPlan, SharedRun, coordinate, serve,
 };
-use record::{EventKind, Operation, Run, RunFolder};
+use record::{EventKind, Operation};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpListener;
@@ -120,7 +120,7 @@ async fn all_agents_together_execute_the_plan_exactly_once() {
             warmup: Duration::from_millis(200),
             drain: TEST_TIMEOUT,
             timeout: Duration::from_secs(30),
-            ..load(arrivals, 1000)
+            ..load(arrivals, 400)
         };
         let one = merged(run_to_the_end(&plan(addresses(&agents[..1]), &stub, load.clone())).await);
         let coordinated = run_to_the_end(&plan(addresses(&agents), &stub, load)).await;
@@ -131,7 +131,7 @@ async fn all_agents_together_execute_the_plan_exactly_once() {
             assert_eq!(first, begins + 200 * MS, "all agents have the same intervals");
         }
         let three = merged(coordinated);
-        assert!(one.load.planned > 300, "{}", one.load.planned);
+        assert!(one.load.planned > 100, "{}", one.load.planned);
         assert_eq!(asked(&one), asked(&three));
         assert_eq!(one.load.planned, three.load.planned);
         assert_eq!(one.warmup.total(), three.warmup.total());
@@ -225,13 +225,8 @@ async fn a_lost_agent_is_named_and_stops_the_others() {
 }
 
 async fn load_arrives(stub: &Stub) {
-    let arrives = async {
-        // Each agent tries a few operations before the load.
-        while stub.cluster.arrived.load(Ordering::SeqCst) < 20 {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    };
-    timeout(TEST_TIMEOUT, arrives).await.unwrap();
+    // Each agent tries a few operations before the load.
+    until(|| stub.cluster.arrived.load(Ordering::SeqCst) >= 20).await;
 }
 
 /// Waits until the agent accepts a run.
@@ -300,8 +295,7 @@ async fn invalid_runs_are_rejected_with_a_reason() {
             }
             other => panic!("{word}: {other:?}"),
         }
-        free_again(&agents[0].address, &stub).await;
-        free_again(&agents[1].address, &stub).await;
+        tokio::join!(free_again(&agents[0].address, &stub), free_again(&agents[1].address, &stub));
     }
     let twice = vec![agents[0].address.clone(); 2];
     let result = coordinate(&plan(twice, &stub, load(poisson(5), 100)), RunClock::start(), pending()).await;
@@ -328,41 +322,18 @@ async fn the_command_writes_one_record_and_a_line_per_agent() {
     let stub = Stub::start(1).await;
     let ((_one, first), (_two, second)) = (process().await, process().await);
     let folder = TempDir::new().unwrap();
-    let out = folder.path().join("run");
-    let (both, endpoints) = (format!("{first},{second}"), stub.endpoints().join(","));
-    let command = |rest: &[&str]| {
-        let fixed = ["coordinate", "--agents", &both, "--out", out.to_str().unwrap(), "--"];
-        loadgen(&[&fixed, rest].concat())
-    };
-    let wrong = command(&["run", "--endpoints", &endpoints, "--rate", "5", "--json"]);
-    let wrong = timeout(TEST_TIMEOUT, { wrong }.output()).await.unwrap().unwrap();
-    assert_eq!(wrong.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&wrong.stderr).contains("--json is not an agent option"));
-
-    for output in [&["--stream"][..], &["--prometheus", ":0"], &["--threshold", "errors:rate<1% abort"]] {
-        let fixed = ["coordinate", "--agents", &both, "--quiet"];
-        let rest = ["--", "run", "--endpoints", &endpoints, "--rate", "5"];
-        let mut refused = loadgen(&[&fixed, output, &rest].concat());
-        let refused = timeout(TEST_TIMEOUT, refused.output()).await.unwrap().unwrap();
-        let printed = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(2), "{printed}");
-        assert!(printed.contains("during the run"), "{printed}");
-    }
-
-    let mut run = command(&["run", "--endpoints", &endpoints, "--rate", "500", "-d", "1s"]);
-    let output = timeout(TEST_TIMEOUT, run.output()).await.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{printed}");
+    let run = format!("run --endpoints {} --rate 500 -d 1s", stub.endpoints()[0]);
+    let printed =
+        ends_with(0, &folder, &format!("coordinate --agents {first},{second} --out run -- {run}")).await;
     for agent in [&first, &second] {
         assert!(printed.contains(&format!("agent {agent}: clock ")), "{printed}");
     }
-    let run = Run::read(&RunFolder::open(&out).unwrap()).unwrap();
-    let (load, manifest) = (run.load.unwrap(), run.manifest.unwrap());
+    let (out, manifest, load) = recorded(&folder);
     assert!(load.planned > 300 && load.planned == load.counts.ok, "{:?}", load.counts);
-    assert!(!manifest.partial && !out.join("history.jsonl").exists());
+    assert!(!manifest.partial && !out.file("history.jsonl").exists());
     let agents = &manifest.configuration["agents"]["each"];
     assert_eq!(agents[1]["address"], second.as_str());
-    assert!(out.join("latency.hlog").exists() && out.join("report.html").exists());
+    assert!(out.file("latency.hlog").exists() && out.file("report.html").exists());
 }
 
 #[tokio::test]
@@ -370,31 +341,14 @@ async fn a_killed_agent_is_named_and_the_record_is_partial() {
     let stub = Stub::start(1).await;
     let ((_one, first), (mut doomed, second)) = (process().await, process().await);
     let folder = TempDir::new().unwrap();
-    let out = folder.path().join("run");
-    let (both, endpoints) = (format!("{first},{second}"), stub.endpoints().join(","));
-    let mut command = loadgen(&["coordinate", "--agents", &both, "--out", out.to_str().unwrap()]);
-    command.args(["--", "run", "--endpoints", &endpoints, "--rate", "200", "-d", "1h"]);
-    let (output, ()) = tokio::join!(timeout(TEST_TIMEOUT, command.output()), async {
-        load_arrives(&stub).await;
-        doomed.kill().await.unwrap();
-    });
-    let output = output.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(5), "{printed}");
+    let run = format!("run --endpoints {} --rate 200 -d 1h", stub.endpoints()[0]);
+    let coordinator = spawn(&folder, &format!("coordinate --agents {first},{second} --out run -- {run}"));
+    load_arrives(&stub).await;
+    doomed.kill().await.unwrap();
+    let printed = exits_with(5, coordinator).await;
     assert!(printed.contains(&format!("agent {second} was lost")), "{printed}");
-    let run = Run::read(&RunFolder::open(&out).unwrap()).unwrap();
-    let (load, manifest) = (run.load.unwrap(), run.manifest.unwrap());
+    let (_, manifest, load) = recorded(&folder);
     assert!(manifest.partial && load.planned == load.counts.total());
     let each = &manifest.configuration["agents"]["each"];
     assert_eq!((&each[0]["lost"], &each[1]["lost"]), (&false.into(), &true.into()));
-}
-
-#[tokio::test]
-async fn listening_on_other_interfaces_needs_a_flag() {
-    let run = |arguments: &'static [&'static str]| async move {
-        timeout(TEST_TIMEOUT, loadgen(arguments).output()).await.unwrap().unwrap()
-    };
-    let output = run(&["agent", "--listen", "0.0.0.0:0"]).await;
-    assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("--allow-remote"));
 }

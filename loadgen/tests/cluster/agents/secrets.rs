@@ -2,17 +2,16 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::process::Stdio;
 
 use tempfile::TempDir;
 use testkit::Deadline;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 use tokio::time::{sleep, timeout};
 
 use crate::common::secrets::{PASSWORD, assert_no_file_has_the_password};
-use crate::common::{Stub, TEST_TIMEOUT, loadgen, words};
+use crate::common::{Stub, TEST_TIMEOUT, exits_with, loadgen, loadgen_in, spawn};
 
 const LOAD: &str = "--rate 50 --duration 1s --timeout 1m";
 
@@ -37,18 +36,9 @@ async fn agent(folder: &Path) -> (Child, String) {
     }
 }
 
-fn coordinate(folder: &Path, arguments: &str) -> Command {
-    let mut command = loadgen(&["coordinate"]);
-    command.args(words(arguments)).current_dir(folder).stdout(Stdio::piped()).stderr(Stdio::piped());
-    command
-}
-
 /// Waits for the coordinator, and asserts its exit code, and that it has printed this text but no password.
 async fn assert_ends(coordinator: Child, code: i32, text: &str) {
-    let output = timeout(TEST_TIMEOUT, coordinator.wait_with_output()).await;
-    let output = output.unwrap().unwrap();
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert_eq!(output.status.code(), Some(code), "{printed}");
+    let printed = exits_with(code, coordinator).await;
     assert!(printed.contains(text) && !printed.contains(PASSWORD), "{printed}");
 }
 
@@ -67,8 +57,8 @@ async fn an_agent_logs_in_with_a_password_from_any_source_and_nobody_shows_it() 
         let (agent, address) = agent(folder.path()).await;
         let node = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let target = target.replacen("NODE", &node.local_addr().unwrap().to_string(), 1);
-        let arguments = format!("--agents {address} -- run --target {target} {LOAD}");
-        let coordinator = coordinate(folder.path(), &arguments).envs(variable).spawn().unwrap();
+        let arguments = format!("coordinate --agents {address} -- run --target {target} {LOAD}");
+        let coordinator = loadgen_in(&folder, &arguments).envs(variable).spawn().unwrap();
         let login = async {
             let (mut connection, _) = node.accept().await.unwrap();
             let mut received = Vec::new();
@@ -99,8 +89,7 @@ async fn the_record_and_the_errors_of_a_coordinator_have_no_token() {
         (format!("--agents {address} -- {run} --json"), 2, "not an agent option"),
         (format!("--agents=http://me:{PASSWORD}@{address} -- {run}"), 2, "no login"),
     ] {
-        let coordinator = coordinate(folder.path(), &arguments).spawn().unwrap();
-        assert_ends(coordinator, code, text).await;
+        assert_ends(spawn(&folder, &format!("coordinate {arguments}")), code, text).await;
     }
     let manifest = fs::read_to_string(folder.path().join("run/manifest.json")).unwrap();
     assert!(stub.executed() > 0 && manifest.contains("raft://***@"), "{manifest}");

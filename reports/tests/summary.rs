@@ -1,7 +1,5 @@
 //! Load results in the summary of a run.
 
-mod columns;
-
 use std::collections::BTreeMap;
 
 use record::{
@@ -12,6 +10,7 @@ use reports::{LINES_MAX, brief_summary, full_summary, summary, summary_json};
 use serde_json::json;
 
 use crate::common::{event, fixture, ten_minutes};
+use crate::golden_files::golden_path;
 
 const S: u64 = 1_000_000_000;
 
@@ -160,31 +159,21 @@ fn the_full_summary_omits_nothing() {
     }
 }
 
-/// The lines of the brief summary. `more` is a line of the caller.
-fn brief(run: &Run, more: &str) -> Vec<String> {
-    let more: Vec<String> = more.lines().map(str::to_owned).collect();
-    let mut lines: Vec<String> = brief_summary(run, &more).lines().map(str::to_owned).collect();
-    columns::remove_new(&mut lines);
-    lines
+/// The lines of the brief summary.
+fn brief(run: &Run) -> Vec<String> {
+    brief_summary(run, &[]).lines().map(str::to_owned).collect()
+}
+
+#[track_caller]
+fn golden(name: &str, run: &Run) {
+    testkit::golden(golden_path(&format!("brief-{name}.txt")), &brief_summary(run, &[]));
 }
 
 #[test]
 fn the_brief_summary_of_a_load_is_a_table() {
     let run = Run::read(&fixture("load")).unwrap();
-    let expected = [
-        "VALID  These measurements are valid: the load generator kept to its schedule.",
-        "",
-        "  1,988/s ok of 1,988/s offered; response times:",
-        "             rate      ok  failed  unknown      p50      p99    p99.9      max",
-        "  get     1,395/s  27,902       0        0   640 µs  23.8 ms  29.6 ms  36.4 ms",
-        "  put       496/s   9,924       0        0  1.28 ms  25.3 ms        -  40.9 ms",
-        "  delete   96.4/s   1,928       0        0  1.26 ms  24.7 ms        -  36.4 ms",
-        "  -  too few samples for this percentile",
-        "",
-        "  bottleneck: none",
-        "  rerun:  loadgen run --rate 2000/s --mix read=70,write=25,delete=5 --duration 20s --seed 11",
-    ];
-    assert_eq!(brief(&run, "  bottleneck: none"), expected);
+    // The caller has a line of its own.
+    testkit::golden(golden_path("brief-load.txt"), &brief_summary(&run, &["  bottleneck: none".to_owned()]));
 }
 
 #[test]
@@ -202,21 +191,7 @@ fn the_brief_summary_has_everything_that_qualifies_its_numbers() {
     get.response.as_mut().unwrap().confidence =
         Some(Box::new(Confidence { effective_count: 42.3, p50: Some((1, 2)), ..Confidence::default() }));
     get.scheduled.as_mut().unwrap().never = vec!["p99".into()];
-    let expected = [
-        "NOISY  These results may not be reproducible: two halves differ",
-        "",
-        "  40.0/s ok of 58.9/s offered; response times:",
-        "         rate   ok  failed  unknown     p50       p99     p99.9      max",
-        "  get  40.0/s  589       0        0  900 µs  ~4.00 ms  ~30.0 ms  40.0 ms",
-        "  ~  uncertain: too few independent samples for a confidence interval",
-        "  p99 including failures: get ∞",
-        "",
-        "  note: 588 of 589 reads found nothing: this run has not preloaded its keys, and reads of missing keys are cheaper. Pass \
-         --preload, or read the records of `loadgen load` with --no-preload and the same --key-prefix, --key-space and --key-size.",
-        "  most frequent error (3,160 of 3,160): unavailable: node 0 (and similar)",
-        "  rerun:  chaos run",
-    ];
-    assert_eq!(brief(&run, ""), expected);
+    golden("qualified", &run);
 }
 
 #[test]
@@ -229,7 +204,7 @@ fn the_brief_summary_counts_reads_that_found_nothing() {
     let line = "  12 of 589 reads found nothing".to_owned();
     for preload in [true, false] {
         run.manifest.as_mut().unwrap().configuration = json!({ "load": { "preload": preload } });
-        let lines = brief(&run, "");
+        let lines = brief(&run);
         assert!(lines.contains(&line), "{lines:#?}");
     }
 }
@@ -243,27 +218,13 @@ fn operations_that_were_never_sent_have_a_column() {
     (load.counts, load.ok_in_time) = (unsent, Some(0));
     let get = load.operations.get_mut(&Operation::Get).unwrap();
     (get.counts, get.ok_in_time, get.response) = (unsent, Some(0), None);
-    let expected = [
-        "  0/s ok of 58.9/s offered; response times:",
-        "       rate  ok  failed  unknown  unsent  p50  p99  p99.9  max",
-        "  get   0/s   0       0        0     589    -    -      -    -",
-        "  -  too few samples for this percentile",
-    ];
-    assert_eq!(brief(&run, "")[2..6], expected);
+    golden("unsent", &run);
 }
 
 #[test]
 fn the_brief_summary_of_a_chaos_run_has_a_line_each_for_load_and_faults() {
     let run = Run::read(&fixture("chaos-pass")).unwrap();
-    let expected = [
-        "PASS  Every check passed, all 4 faults had a measured effect, and 16 keys saw …",
-        "  Every check passed, all 4 faults had a measured effect, and 16 keys saw enough traffic to tell.",
-        "  load:   378/s ok of 400/s offered; 11,350 ok, 408 failed, 241 unknown",
-        "  faults: 4 of 4 took effect; slowest recovery: 702 ms to the first write after kill leader n1",
-        "  most frequent error (408 of 649): unavailable: no leader",
-        "  rerun:  chaos run scenarios/leader-kill.yaml --seed 42",
-    ];
-    assert_eq!(brief(&run, ""), expected);
+    golden("pass", &run);
 }
 
 #[test]
@@ -272,13 +233,13 @@ fn a_write_gap_after_the_first_write_counts_as_well() {
     let timeline = run.timeline.as_mut().unwrap();
     timeline.faults[3].recovery.longest_write_gap = Some(3 * S);
     assert_eq!(
-        brief(&run, "")[3],
+        brief(&run)[3],
         "  faults: 4 of 4 took effect; slowest recovery: 702 ms to the first write after kill leader n1; longest write gap: \
          3.00 s after isolate leader n2 (drop)"
     );
     // Without faults, no recovery time would show the write gap.
     run.timeline.as_mut().unwrap().faults.clear();
-    let load_line = |run: &Run| brief(run, "")[2].clone();
+    let load_line = |run: &Run| brief(run)[2].clone();
     assert!(!load_line(&run).contains("write gap"));
     run.load.as_mut().unwrap().longest_write_gap = Some((2 * S, S));
     let text = load_line(&run);
@@ -288,31 +249,14 @@ fn a_write_gap_after_the_first_write_counts_as_well() {
 #[test]
 fn a_failed_run_shows_what_failed_and_its_proof_once() {
     let mut run = Run::read(&fixture("chaos-violation")).unwrap();
-    let lines = brief(&run, "");
-    let expected = [
-        "VIOLATION  A read on k7 returned a value that had been overwritten before the read began.",
-        "  proof:   key k7: Process 11 read ",
-        "              invoked   completed  node  operation ",
-        "           8.",
-    ];
-    for (line, beginning) in lines.iter().zip(expected) {
-        assert!(line.starts_with(beginning), "{lines:#?}");
-    }
-    let expected = [
-        "  load:   289/s ok of 300/s offered; 4,342 ok, 97 failed, 61 unknown",
-        "  faults: 1 of 2 took effect; until the end of the load, no write that began after latency +20 ms to n3 succeeded",
-        "  most frequent error (97 of 158): unavailable: no leader",
-        "  rerun:  chaos run scenarios/stale-leader.yaml --seed 7",
-    ];
-    assert_eq!(lines[lines.len() - 4..], expected);
-    // `recovers_within` could not decide.
-    assert!(!lines.concat().contains("inconclusive"), "{lines:#?}");
+    // It is silent about `recovers_within`, which could not decide.
+    golden("violation", &run);
     // There is no recovery from a fault that never happened.
     run.timeline.as_mut().unwrap().faults[1].injected = None;
     let recovered = "  faults: 1 of 2 took effect; slowest recovery: 655 ms to the first write after isolate leader n2 (drop)";
-    assert!(brief(&run, "").contains(&recovered.to_owned()));
+    assert!(brief(&run).contains(&recovered.to_owned()));
     run.manifest.as_mut().unwrap().partial = true;
-    assert!(brief(&run, "").contains(&"  faults: 1 of 2 took effect".to_owned()));
+    assert!(brief(&run).contains(&"  faults: 1 of 2 took effect".to_owned()));
 }
 
 #[test]
@@ -321,7 +265,7 @@ fn a_proof_has_the_whole_sentence_of_its_witness() {
     let check = &mut run.verdict.as_mut().unwrap().checks[0];
     let sentence = "n3 returned 1 although 2 was acknowledged; before that, 1 was acknowledged";
     check.witness.as_mut().unwrap().sentence = sentence.to_owned();
-    assert_eq!(brief(&run, "")[1], format!("  proof:   key k7: {sentence}"));
+    assert_eq!(brief(&run)[1], format!("  proof:   key k7: {sentence}"));
 }
 
 #[test]
@@ -332,9 +276,9 @@ fn only_a_reason_of_the_first_release_is_taken_apart() {
     verdict.checks.truncate(1);
     let check = &mut verdict.checks[0];
     (check.status, check.witness) = (CheckStatus::NotPromised, None);
-    assert_eq!(brief(&run, "")[1], "  Reads may be");
+    assert_eq!(brief(&run)[1], "  Reads may be");
     run.manifest.as_mut().unwrap().tool_version = "0.2.0".to_owned();
-    assert_eq!(brief(&run, "")[0], "ALLOWED ANOMALY  k7 is stale. Reads may be");
+    assert_eq!(brief(&run)[0], "ALLOWED ANOMALY  k7 is stale. Reads may be");
 }
 
 #[test]
@@ -346,7 +290,7 @@ fn an_allowed_anomaly_is_shown_beside_another_outcome() {
     let check = &mut verdict.checks[0];
     (check.status, check.witness) = (CheckStatus::NotPromised, None);
     let line = "  allowed      linearizable: k7 is not linearizable; 15 other keys are.".to_owned();
-    assert!(brief(&run, "").contains(&line), "{:#?}", brief(&run, ""));
+    assert!(brief(&run).contains(&line), "{:#?}", brief(&run));
 }
 
 #[test]
