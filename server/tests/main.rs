@@ -14,6 +14,7 @@ mod formats_unknown;
 mod formats_v2;
 mod proof_checklist;
 mod snapshot_files;
+mod transcripts;
 mod wal_crash;
 mod wal_forged;
 mod wal_garbage;

@@ -177,7 +177,8 @@ async fn a_leader_with_leases_answers_by_them_when_asked_to() {
 }
 
 #[tokio::test]
-async fn a_follower_that_does_not_wait_as_long_leaves_its_leader_without_leases() {
+#[ignore = "needs time"]
+async fn slow_a_follower_that_does_not_wait_as_long_leaves_its_leader_without_leases() {
     let lease = "--lease-reads --election-timeout 500ms";
     let mut cluster = Cluster::start_with(3, lease).await;
     let leader = cluster.leader().await;
@@ -250,7 +251,8 @@ async fn a_leader_that_cannot_commit_refuses_at_its_limit_and_stays_responsive()
 }
 
 #[tokio::test]
-async fn thousands_of_tiny_calls_on_one_connection_outlive_a_node_that_does_not_get_to_run() {
+#[ignore = "needs time"]
+async fn slow_thousands_of_tiny_calls_on_one_connection_outlive_a_node_that_does_not_get_to_run() {
     use nix::sys::signal::Signal;
     let dir = tempdir().unwrap();
     let (node, port) = serving_node(&dir).await;

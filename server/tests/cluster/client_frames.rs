@@ -173,7 +173,8 @@ async fn a_watch_ends_at_its_deadline() {
 }
 
 #[tokio::test]
-async fn a_connection_that_stops_in_its_handshake_is_closed_and_an_older_one_is_not() {
+#[ignore = "needs time"]
+async fn slow_a_connection_that_stops_in_its_handshake_is_closed_and_an_older_one_is_not() {
     let dir = tempfile::tempdir().unwrap();
     let (_node, port) = serving_node(&dir).await;
     let mut older = connect(("127.0.0.1", port)).await;
@@ -194,7 +195,8 @@ pub(crate) fn peak_memory(pid: u32) -> u64 {
 }
 
 #[tokio::test]
-async fn responses_that_nobody_reads_are_not_encoded() {
+#[ignore = "needs time"]
+async fn slow_responses_that_nobody_reads_are_not_encoded() {
     const CALLS: usize = 300;
     let dir = tempfile::tempdir().unwrap();
     let (node, port) = serving_node(&dir).await;

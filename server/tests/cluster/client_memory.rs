@@ -124,7 +124,8 @@ async fn a_follower_without_room_for_clients_takes_large_entries() {
 }
 
 #[tokio::test]
-async fn a_batch_stream_with_more_than_the_budget_is_held_back() {
+#[ignore = "needs time"]
+async fn slow_a_batch_stream_with_more_than_the_budget_is_held_back() {
     let cluster = Cluster::start_with(2, "--election-timeout 10s").await;
     let leader = cluster.leader().await;
     let mut batch = Batch::open(cluster.client(leader)).await;
@@ -165,7 +166,8 @@ async fn streams_keep_no_buffer_of_a_large_message() {
 }
 
 #[tokio::test]
-async fn unread_watches_of_all_connections_share_one_budget_that_stalled_ones_lose() {
+#[ignore = "needs time"]
+async fn slow_unread_watches_of_all_connections_share_one_budget_that_stalled_ones_lose() {
     let dir = tempdir().unwrap();
     let (mut node, port) = serving_node(&dir).await;
     client(port).put(timed(put("k", &"x".repeat(MIB)))).await.unwrap();

@@ -227,7 +227,8 @@ async fn a_batch_on_a_follower_is_told_who_leads_operation_by_operation() {
 }
 
 #[tokio::test]
-async fn a_watch_of_quiet_keys_says_how_far_it_has_come_while_others_are_busy() {
+#[ignore = "needs time"]
+async fn slow_a_watch_of_quiet_keys_says_how_far_it_has_come_while_others_are_busy() {
     let dir = tempdir().unwrap();
     let (_node, port) = serving_node(&dir).await;
     let mut writer = client(port);

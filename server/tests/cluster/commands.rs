@@ -76,18 +76,3 @@ fn a_node_runs_although_its_log_cannot_be_written() {
     assert!(node.wait().unwrap().success());
     assert!(status.status.success(), "{}", said(&status));
 }
-
-#[test]
-fn a_mistyped_planted_bug_is_refused_by_name() {
-    let folder = tempfile::tempdir().unwrap();
-    let output = Command::new(server_program())
-        .args(["--node-id", "n1", "--port", "0", "--single-node"])
-        // The missing file ends a node that has accepted the variable.
-        .args(["--admin-token-file", "missing"])
-        .env("WHITEWATER_MUTANT", "M37,,m38")
-        .current_dir(folder.path())
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(2), "{}", said(&output));
-    assert!(said(&output).contains("no planted bug `m38`"), "{}", said(&output));
-}

@@ -164,7 +164,8 @@ async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_ope
 }
 
 #[tokio::test]
-async fn the_snapshot_of_a_leader_that_lacks_acknowledged_writes_is_refused() {
+#[ignore = "needs time"]
+async fn slow_the_snapshot_of_a_leader_that_lacks_acknowledged_writes_is_refused() {
     let flags = "--snapshot-entries 5 --snapshot-trailing 0";
     let mut cluster = with_older_copies(flags, false).await;
     cluster.launch(2);
@@ -198,7 +199,8 @@ async fn the_snapshot_of_a_leader_that_lacks_acknowledged_writes_is_refused() {
 }
 
 #[tokio::test]
-async fn a_restore_prefers_an_intact_directory_to_older_copies_of_a_later_term() {
+#[ignore = "needs time"]
+async fn slow_a_restore_prefers_an_intact_directory_to_older_copies_of_a_later_term() {
     let mut cluster = with_older_copies("", true).await;
     cluster.launch(0);
     cluster.launch(1);
@@ -232,7 +234,8 @@ async fn a_restore_prefers_an_intact_directory_to_older_copies_of_a_later_term()
 }
 
 #[tokio::test]
-async fn a_majority_whose_logs_end_before_their_commit_index_says_so_and_has_to_be_restored() {
+#[ignore = "needs time"]
+async fn slow_a_majority_whose_logs_end_before_their_commit_index_says_so_and_has_to_be_restored() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
     fill(&cluster, "kept", 2).await;

@@ -230,12 +230,8 @@ async fn a_node_gets_a_new_address_only_if_it_responds_there_unless_told_otherwi
 
 #[tokio::test]
 async fn changes_need_the_token_where_there_is_one() {
-    use std::os::unix::fs::PermissionsExt as _;
     let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("token");
-    std::fs::write(&file, "secret\n").unwrap();
-    std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).unwrap();
-    let path = file.to_str().unwrap();
+    let path = common::token_file(&dir, "token", "secret\n");
     let cluster = Cluster::start_with(3, &format!("--admin-token-file {path}")).await;
     cluster.leader().await;
     let without = refused(&cluster, "member list");
@@ -394,24 +390,6 @@ async fn status_can_wait_until_every_member_is_up_and_has_all_data() {
     let refilled = nodes.find(|node| node["node_id"] == name.as_str()).unwrap();
     assert_eq!(refilled["suspect_index"], 0, "{found}");
     assert!(refilled["applied_index"].as_u64().unwrap() >= 20, "{found}");
-}
-
-#[test]
-fn mistakes_on_the_command_line_are_told_from_refusals() {
-    let run = |line: &str| {
-        let output = server(line);
-        (output.status.code(), said(&output))
-    };
-    assert_eq!(run("ctl").0, Some(2));
-    assert_eq!(run("ctl member add onlyone").0, Some(2));
-    assert_eq!(run("ctl --endpoint nowhere status").0, Some(2));
-    let (code, text) = run("ctl --endpoint 127.0.0.1:1 --timeout 1s status");
-    assert_eq!(code, Some(5), "{text}");
-    assert!(text.contains("none of the nodes can be reached"), "{text}");
-    let (code, text) = run("ctl --endpoint 127.0.0.1:1 --timeout 1s status --wait");
-    assert_eq!(code, Some(5), "{text}");
-    let (code, text) = run("ctl --token-file /nonexistent/token status");
-    assert_eq!(code, Some(2), "{text}");
 }
 
 /// Replaces the third node with a fourth one, which becomes the leader.

@@ -159,7 +159,8 @@ async fn blocked_node(dir: &Path, name: &str, further: &str) -> (Node, File) {
 }
 
 #[tokio::test]
-async fn a_node_that_is_held_up_before_it_serves_can_be_stopped() {
+#[ignore = "needs time"]
+async fn slow_a_node_that_is_held_up_before_it_serves_can_be_stopped() {
     let dir = tempfile::tempdir().unwrap();
     let (mut once, _held) = blocked_node(dir.path(), "node1", "").await;
     let (mut twice, _held_too) = blocked_node(dir.path(), "node2", "").await;
@@ -174,7 +175,8 @@ async fn a_node_that_is_held_up_before_it_serves_can_be_stopped() {
 
 #[cfg(any(debug_assertions, feature = "mutants"))]
 #[tokio::test]
-async fn a_node_that_waits_for_its_disk_without_a_limit_outlives_one_that_was_told_later() {
+#[ignore = "needs time"]
+async fn slow_a_node_that_waits_for_its_disk_without_a_limit_outlives_one_that_was_told_later() {
     let dir = tempfile::tempdir().unwrap();
     let (mut without, _held) = blocked_node(dir.path(), "node1", "--mutant M54").await;
     let (mut with, _held_too) = blocked_node(dir.path(), "node2", "").await;

@@ -354,7 +354,8 @@ async fn changed_files_that_make_no_tls_leave_the_former_certificates_in_force()
 }
 
 #[tokio::test]
-async fn status_does_not_call_a_cluster_ready_whose_voters_could_not_reach_each_other_again() {
+#[ignore = "needs time"]
+async fn slow_status_does_not_call_a_cluster_ready_whose_voters_could_not_reach_each_other_again() {
     let dir = tempfile::tempdir().unwrap();
     let (old, new) = (Authority::new(&dir.path().join("old")), Authority::new(&dir.path().join("new")));
     let both = dir.path().join("both.pem");

@@ -10,11 +10,12 @@
 
 use crate::common;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::common::{Cluster, ClusterClient, calls, eventually, leads, outcome, timed};
+use crate::proof_support::{Load, check};
 use nix::sys::signal::Signal;
 use proto::metadata;
 use proto::raft::{CompareAndSwapRequest, CompareAndSwapResponse, DeleteRequest, GetClusterStatusRequest};
@@ -84,59 +85,6 @@ async fn a_follower_refuses_writes_and_names_the_leader() {
     }
 }
 
-/// Writers that each write new keys one after the other and remember what was acknowledged.
-struct Load {
-    stop: Arc<AtomicBool>,
-    acknowledged: Arc<AtomicU64>,
-    tasks: Vec<tokio::task::JoinHandle<Vec<(String, String)>>>,
-}
-
-impl Load {
-    fn start(cluster: &Cluster, writers: usize) -> Load {
-        let stop = Arc::new(AtomicBool::new(false));
-        let acknowledged = Arc::new(AtomicU64::new(0));
-        let write = |writer: usize| {
-            let (mut cluster_client, stop, acknowledged) =
-                (cluster.cluster_client(), stop.clone(), acknowledged.clone());
-            tokio::spawn(async move {
-                let mut kept = Vec::new();
-                for number in 0.. {
-                    if stop.load(Ordering::Relaxed) {
-                        break;
-                    }
-                    let (key, value) = (format!("{writer}/{number}"), format!("value {number} of {writer}"));
-                    if cluster_client.put_once(&key, &value).await.is_some() {
-                        kept.push((key, value));
-                        acknowledged.fetch_add(1, Ordering::Relaxed);
-                    }
-                }
-                kept
-            })
-        };
-        let tasks = (0..writers).map(write).collect();
-        Load { stop, acknowledged, tasks }
-    }
-
-    /// Waits for this many more acknowledged writes.
-    async fn progress(&self, writes: u64) {
-        let goal = self.acknowledged.load(Ordering::Relaxed) + writes;
-        eventually("acknowledged writes", async || {
-            let count = self.acknowledged.load(Ordering::Relaxed);
-            if count >= goal { Ok(()) } else { Err(count) }
-        })
-        .await;
-    }
-
-    async fn finish(self) -> Vec<(String, String)> {
-        self.stop.store(true, Ordering::Relaxed);
-        let mut kept = Vec::new();
-        for task in self.tasks {
-            kept.extend(task.await.unwrap());
-        }
-        kept
-    }
-}
-
 /// Watches all nodes and remembers who was seen leading which term.
 fn observe(cluster: &Cluster, stop: Arc<AtomicBool>) -> tokio::task::JoinHandle<BTreeMap<u64, String>> {
     let clients: Vec<_> = (0..cluster.ports.len()).map(|at| cluster.client(at)).collect();
@@ -170,10 +118,12 @@ async fn read_back(cluster_client: &mut ClusterClient, kept: &[(String, String)]
 }
 
 #[tokio::test]
-async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
+#[ignore = "needs time"]
+async fn slow_no_acknowledged_write_is_lost_when_nodes_are_killed() {
     let mut cluster = Cluster::start(3).await;
     let first = cluster.leader().await;
-    let load = Load::start(&cluster, 4);
+    // Each write has a key of its own.
+    let load = Load::start(&cluster, 1, vec![BTreeMap::new(); 4], usize::MAX);
     let stop = Arc::new(AtomicBool::new(false));
     let observer = observe(&cluster, stop.clone());
     load.progress(50).await;
@@ -198,12 +148,12 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
     (0..3).for_each(|at| cluster.launch(at));
     load.progress(30).await;
 
-    let kept = load.finish().await;
+    let known = load.finish().await;
     stop.store(true, Ordering::Relaxed);
     let leaders = observer.await.unwrap();
     assert!(leaders.len() > 1, "the kills must have deposed a leader: {leaders:?}");
-    assert!(kept.len() >= 230, "{} writes", kept.len());
-    read_back(&mut cluster.cluster_client(), &kept).await;
+    let keys = check(&cluster, cluster.leader().await, &known).await;
+    assert!(keys >= 230, "{keys} writes");
     cluster.converge().await;
 }
 

@@ -1,57 +1,23 @@
 //! Single processes and small misconfigured clusters: what a node refuses, with which message, and with which exit code.
 //!
-//! * wrong flags, a busy port, somebody else's data directory, one that is in use, a damaged log;
+//! * somebody else's data directory, one that is in use, a damaged log;
 //! * peers that are missing, that count the voters differently, that are the node itself;
 //! * `--port 0`, and exiting when standard input closes.
 
 use crate::common;
 use std::fs;
-use std::net::TcpListener;
 
 use crate::common::calls::{self, hello};
 use crate::common::ports;
-use crate::common::{Node, client, contents, eventually, lone_node, outcome, timed};
+use crate::common::{Node, client, contents, eventually, lone_node, outcome, status_of, timed};
 use nix::sys::signal::Signal;
 use proto::metadata;
 use proto::peer::message::Kind;
 use proto::peer::peer_service_client::PeerServiceClient;
 use proto::peer::{Frame, Heartbeat, Hello};
-use proto::raft::GetClusterStatusRequest;
 use tempfile::tempdir;
 use tokio_stream::StreamExt as _;
 use tonic::{Code, Status};
-
-#[tokio::test]
-async fn wrong_flags_end_with_code_2_and_name_the_flag() {
-    let dir = tempdir().unwrap();
-    for (number, (line, named)) in [
-        ("--single-node", "--port"),
-        ("--port 1", "--peers"),
-        ("--port 70000 --single-node", "--port"),
-        ("--port 1 --peers localhost", "--peers"),
-        ("--port 21000 --peers localhost:21000", "--peers"),
-        ("--port 0 --single-node --election-timeout 1ms", "--election-timeout"),
-        ("--port 0 --single-node --no-such-flag", "--no-such-flag"),
-    ]
-    .into_iter()
-    .enumerate()
-    {
-        let data_dir = dir.path().join(number.to_string());
-        let said = Node::start("node1", &data_dir, line).refuses_with(2).await;
-        assert!(said.contains(named), "{line}: {said}");
-        assert!(!data_dir.exists(), "{line}: nothing is created for a node that cannot be");
-    }
-}
-
-#[tokio::test]
-async fn a_busy_port_is_named_with_what_to_do() {
-    let dir = tempdir().unwrap();
-    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = taken.local_addr().unwrap().port();
-    let line = format!("--port {port} --single-node");
-    let said = Node::start("node1", &dir.path().join("data"), &line).refuses_with(5).await;
-    assert!(said.contains(&port.to_string()) && said.contains("choose another --port"), "{said}");
-}
 
 #[tokio::test]
 async fn the_data_of_another_node_is_refused_and_kept() {
@@ -213,8 +179,7 @@ async fn a_node_survives_what_strangers_say_to_it() {
     assert_eq!(status.code(), Code::FailedPrecondition);
     assert!(status.message().contains("another store"), "{status}");
     node.log_contains("an invalid message").await;
-    let status =
-        client(port).get_cluster_status(timed(GetClusterStatusRequest {})).await.unwrap().into_inner();
+    let status = status_of(client(port)).await.unwrap();
     assert!(status.header.unwrap().term < 1000 && node.ended().is_none());
 }
 
@@ -235,8 +200,7 @@ async fn a_node_that_is_its_own_peer_says_so() {
         }
     });
     node.log_contains("is this node itself; remove that address from --peers").await;
-    let status =
-        client(port).get_cluster_status(timed(GetClusterStatusRequest {})).await.unwrap().into_inner();
+    let status = status_of(client(port)).await.unwrap();
     assert_eq!(status.leader_id, "", "its own answers are nobody's votes");
     forwarding.abort();
 }

@@ -1,32 +1,18 @@
 //! Many connections and large values keep a node within its configured limits.
 use std::net::TcpStream;
 
-use crate::common::{Client, Node, calls, client, eventually, timed};
-use proto::raft::{GetClusterStatusRequest, GetClusterStatusResponse};
+use crate::common::{Client, calls, client, eventually, lone_node_with, status_of, timed};
 use tonic::Status;
-
-/// A lone node with further flags.
-async fn node(dir: &tempfile::TempDir, flags: &str) -> (Node, u16) {
-    let flags = format!("--port 0 --single-node {flags}");
-    let mut node = Node::start("node1", &dir.path().join("node1"), &flags);
-    let port = node.port().await;
-    (node, port)
-}
 
 async fn put(client: &mut Client, key: &str, bytes: usize) -> Result<(), Status> {
     let request = calls::put(key, &"x".repeat(bytes));
     client.put(timed(request)).await.map(drop)
 }
 
-async fn status(client: &mut Client) -> GetClusterStatusResponse {
-    let asked = client.get_cluster_status(timed(GetClusterStatusRequest {}));
-    asked.await.unwrap().into_inner()
-}
-
 #[tokio::test]
 async fn a_crowd_of_idle_connections_does_not_take_the_files_that_the_log_needs() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut node, port) = node(&dir, "--max-connections 16").await;
+    let (mut node, port) = lone_node_with(&dir, "--max-connections 16").await;
     let mut client = client(port);
     eventually("the first write", async || put(&mut client, "k", 10).await).await;
     let crowd: Vec<_> = (0..200).map(|_| TcpStream::connect(("127.0.0.1", port)).unwrap()).collect();
@@ -49,14 +35,14 @@ async fn a_crowd_of_idle_connections_does_not_take_the_files_that_the_log_needs(
 #[tokio::test]
 async fn large_values_make_a_snapshot_long_before_there_are_many_entries() {
     let dir = tempfile::tempdir().unwrap();
-    let (_node, port) = node(&dir, "--snapshot-bytes 4000000").await;
+    let (_node, port) = lone_node_with(&dir, "--snapshot-bytes 4000000").await;
     let mut client = client(port);
     eventually("the first write", async || put(&mut client, "k", 10).await).await;
     for _ in 0..20 {
         put(&mut client, "k", 1000 << 10).await.unwrap();
     }
     eventually("the log to be shortened to a quarter of the bytes", async || {
-        let status = status(&mut client).await;
+        let status = status_of(client.clone()).await.unwrap();
         let left = status.last_index - status.log_start_index;
         (status.snapshot_index > 0 && left <= 8).then_some(()).ok_or(left)
     })

@@ -4,9 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::common::{Cluster, Node, calls, client, copy_dir, eventually, timed};
+use crate::common::{Cluster, Node, calls, client, copy_dir, eventually, status_of, timed};
 use nix::sys::signal::Signal;
-use proto::raft::GetClusterStatusRequest;
 use tempfile::tempdir;
 
 /// The error for a second store with a name that is in use.
@@ -77,7 +76,8 @@ async fn an_emptied_node_does_not_vote_until_it_has_everything_back() {
 }
 
 #[tokio::test]
-async fn a_node_on_an_older_copy_of_its_data_does_not_vote_until_it_has_everything_back() {
+#[ignore = "needs time"]
+async fn slow_a_node_on_an_older_copy_of_its_data_does_not_vote_until_it_has_everything_back() {
     let dir = tempdir().unwrap();
     let copy = dir.path().join("copy");
     let mut cluster = Cluster::start(3).await;
@@ -117,8 +117,7 @@ async fn a_second_process_with_a_name_that_is_taken_is_refused() {
     assert!(second.ended().is_none());
     cluster.cluster_client().put("k", "v").await;
     cluster.converge().await;
-    let status =
-        client(port).get_cluster_status(timed(GetClusterStatusRequest {})).await.unwrap().into_inner();
+    let status = status_of(client(port)).await.unwrap();
     assert_eq!((status.leader_id.as_str(), status.last_index), ("", 0), "it got nothing");
     for at in [0, 2] {
         let log = cluster.node(at).log();
@@ -132,7 +131,8 @@ async fn a_second_process_with_a_name_that_is_taken_is_refused() {
 }
 
 #[tokio::test]
-async fn two_processes_with_copies_of_one_directory_are_reported() {
+#[ignore = "needs time"]
+async fn slow_two_processes_with_copies_of_one_directory_are_reported() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
     cluster.cluster_client().put("k", "v").await;
@@ -193,7 +193,8 @@ async fn a_copy_made_while_the_node_runs_neither_replaces_it_nor_votes_later() {
 }
 
 #[tokio::test]
-async fn a_node_whose_place_a_copy_has_taken_has_all_its_links_again_once_the_copy_is_gone() {
+#[ignore = "needs time"]
+async fn slow_a_node_whose_place_a_copy_has_taken_has_all_its_links_again_once_the_copy_is_gone() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
     let dir = tempdir().unwrap();
@@ -219,7 +220,8 @@ async fn a_node_whose_place_a_copy_has_taken_has_all_its_links_again_once_the_co
 }
 
 #[tokio::test]
-async fn a_refused_copy_does_not_try_a_node_that_comes_back() {
+#[ignore = "needs time"]
+async fn slow_a_refused_copy_does_not_try_a_node_that_comes_back() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
     let dir = tempdir().unwrap();

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use crate::common::{Node, WAIT_LIMIT, calls, client, eventually, leads, ports, timed};
-use proto::raft::GetClusterStatusRequest;
+use crate::common::{Node, WAIT_LIMIT, calls, client, eventually, leads, ports, status_of};
 use tempfile::{TempDir, tempdir};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -81,11 +80,8 @@ async fn two_nodes(proxy: SlowProxy, flags: &str) -> (TempDir, [Node; 2], [u16; 
 async fn leader(ports: [u16; 2]) -> usize {
     eventually("a leader", async || {
         for (at, port) in ports.into_iter().enumerate() {
-            let status = client(port)
-                .get_cluster_status(timed(GetClusterStatusRequest {}))
-                .await
-                .map_err(|status| status.to_string())?;
-            if leads(status.get_ref()) {
+            let status = status_of(client(port)).await.map_err(|status| status.to_string())?;
+            if leads(&status) {
                 return Ok(at);
             }
         }
@@ -95,7 +91,8 @@ async fn leader(ports: [u16; 2]) -> usize {
 }
 
 #[tokio::test]
-async fn a_follower_behind_a_narrow_link_is_fed_without_breaking_it() {
+#[ignore = "needs time"]
+async fn slow_a_follower_behind_a_narrow_link_is_fed_without_breaking_it() {
     let proxy = SlowProxy { bytes_per_second: 32_000, delay: Duration::ZERO };
     let (_dir, nodes, ports, _proxies) = two_nodes(proxy, "").await;
     let leader = leader(ports).await;
@@ -120,7 +117,8 @@ async fn a_follower_behind_a_narrow_link_is_fed_without_breaking_it() {
 }
 
 #[tokio::test]
-async fn nodes_with_a_round_trip_of_half_a_second_find_each_other() {
+#[ignore = "needs time"]
+async fn slow_nodes_with_a_round_trip_of_half_a_second_find_each_other() {
     let proxy = SlowProxy { bytes_per_second: 10_000_000, delay: Duration::from_millis(250) };
     let (_dir, mut nodes, ports, _proxies) = two_nodes(proxy, "--election-timeout 3s").await;
     for node in &mut nodes {

@@ -3,8 +3,7 @@
 
 use crate::common;
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::common::calls::hello;
 use crate::common::{Cluster, Node, ports};
@@ -75,13 +74,6 @@ fn store_in(data_dir: &Path) -> u64 {
     u64::from_str_radix(text.split(' ').next().unwrap(), 16).unwrap()
 }
 
-fn token_file(dir: &Path, token: &str) -> PathBuf {
-    let file = dir.join(format!("{token}.token"));
-    fs::write(&file, token).unwrap();
-    fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
-    file
-}
-
 #[tokio::test]
 async fn a_stranger_learns_no_store_number() {
     let dir = tempdir().unwrap();
@@ -140,8 +132,8 @@ async fn whoever_claims_the_leaders_term_is_shown_the_door_and_the_leader_stays(
 #[tokio::test]
 async fn nodes_with_a_token_replicate_and_take_nobody_for_a_node_who_does_not_bring_it() {
     let dir = tempdir().unwrap();
-    let file = token_file(dir.path(), "open-sesame");
-    let mut cluster = Cluster::start_with(3, &format!("--admin-token-file {}", file.display())).await;
+    let file = common::token_file(&dir, "token", "open-sesame");
+    let mut cluster = Cluster::start_with(3, &format!("--admin-token-file {}", file)).await;
     cluster.cluster_client().put("k", "v").await;
     cluster.converge().await;
     cluster.all_have_met().await;
@@ -174,8 +166,8 @@ async fn a_node_without_the_token_of_its_cluster_is_told_what_it_lacks() {
         let line = format!("--port {} --peers localhost:{} {flags}", ports[at], ports[1 - at]);
         Node::start(&name, &dir.path().join(&name), &line)
     };
-    let file = token_file(dir.path(), "ours");
-    let mut with = start(0, &format!("--admin-token-file {}", file.display()));
+    let file = common::token_file(&dir, "token", "ours");
+    let mut with = start(0, &format!("--admin-token-file {}", file));
     let mut without = start(1, "");
     let advice = "start all nodes with the same --admin-token-file";
     with.log_contains(advice).await;
@@ -186,16 +178,6 @@ async fn a_node_without_the_token_of_its_cluster_is_told_what_it_lacks() {
         assert!(line.contains("ERROR"), "{line}");
     }
     without.kill();
-    let mut without = start(1, &format!("--admin-token-file {}", file.display()));
+    let mut without = start(1, &format!("--admin-token-file {}", file));
     without.log_contains("link up").await;
-}
-
-#[tokio::test]
-async fn a_node_that_listens_everywhere_without_an_address_of_its_own_does_not_start() {
-    let dir = tempdir().unwrap();
-    let data = dir.path().join("data");
-    let said =
-        Node::start("node1", &data, "--port 0 --listen 0.0.0.0 --peers localhost:1").refuses_with(2).await;
-    assert!(said.contains("--advertise"), "{said}");
-    assert!(!data.exists());
 }

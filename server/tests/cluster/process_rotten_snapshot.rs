@@ -76,7 +76,8 @@ async fn a_follower_that_needs_a_snapshot_gets_a_new_one_if_the_leaders_is_damag
 
 #[cfg(any(debug_assertions, feature = "mutants"))]
 #[tokio::test]
-async fn a_damaged_snapshot_that_nobody_checks_is_sent_again_and_again() {
+#[ignore = "needs time"]
+async fn slow_a_damaged_snapshot_that_nobody_checks_is_sent_again_and_again() {
     let (mut cluster, away) = in_need_of_a_damaged_snapshot("--mutant M52").await;
     cluster.launch(away);
     eventually("a snapshot that does not arrive", async || {

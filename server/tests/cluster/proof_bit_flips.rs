@@ -18,7 +18,8 @@ use crate::proof_support::read;
 use crate::wal_support::Rng;
 use nix::sys::signal::Signal;
 
-const FLIPS: usize = 12;
+/// One for each kind of file.
+const FLIPS: usize = 7;
 const KEYS: usize = 24;
 /// Writes between two flips, so that there is something new to lose.
 const WRITES: usize = 60;

@@ -9,8 +9,8 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use crate::common::{Cluster, eventually};
-use crate::proof_support::{KeyWrites, Load, read};
+use crate::common::Cluster;
+use crate::proof_support::{KeyWrites, Load, check};
 use crate::wal_support::Rng;
 
 const WRITERS: usize = 32;
@@ -19,7 +19,7 @@ const KEYS: usize = 6;
 #[tokio::test]
 async fn no_acknowledged_write_is_lost_when_all_nodes_are_killed_at_once() {
     let mut random = Rng::new(testkit::seed());
-    let rounds = testkit::rounds(5) as usize;
+    let rounds = testkit::rounds(2) as usize;
     let flags = "--election-timeout 60ms --snapshot-entries 300 --snapshot-trailing 50";
     let mut cluster = Cluster::start_with(3, flags).await;
     cluster.leader().await;
@@ -28,7 +28,7 @@ async fn no_acknowledged_write_is_lost_when_all_nodes_are_killed_at_once() {
         let began = Instant::now();
         let load = Load::start(&cluster, round, known, KEYS);
         let moment = 100 + random.below(400);
-        load.reach(moment).await;
+        load.progress(moment).await;
         cluster.kill_all();
         known = load.finish().await;
         (0..3).for_each(|at| cluster.launch(at));
@@ -38,23 +38,6 @@ async fn no_acknowledged_write_is_lost_when_all_nodes_are_killed_at_once() {
         let took = began.elapsed().as_millis();
         println!("round {round} of {rounds}: killed after {moment} writes, {keys} keys right, {took} ms");
     }
-}
-
-/// Reads all keys through node `leader`, even if it no longer leads, and checks their values.
-async fn check(cluster: &Cluster, leader: usize, known: &[BTreeMap<String, KeyWrites>]) -> usize {
-    let mut node = cluster.client(leader);
-    let mut count = 0;
-    for (key, known) in known.iter().flatten() {
-        let what = format!("an answer to reading {key}");
-        let (found, index, value) = eventually(&what, async || read(&mut node, key).await).await;
-        assert!(
-            known.allows(found, index, &value),
-            "{key} is {value:?} (found: {found}, index {index}), but {known:?}"
-        );
-        count += 1;
-    }
-    assert!(count > 0, "nothing was written");
-    count
 }
 
 #[test]

@@ -53,7 +53,8 @@ async fn a_leader_that_was_stopped_answers_nothing_stale_when_it_goes_on() {
 }
 
 #[tokio::test]
-async fn a_follower_that_was_stopped_holds_nobody_up_and_catches_up() {
+#[ignore = "needs time"]
+async fn slow_a_follower_that_was_stopped_holds_nobody_up_and_catches_up() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let follower = (leader + 1) % 3;

@@ -10,6 +10,7 @@ pub(crate) mod ports;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::time::Duration;
@@ -262,8 +263,7 @@ impl Cluster {
     }
 
     pub(crate) async fn status(&self, at: usize) -> Result<GetClusterStatusResponse, Status> {
-        let request = timed(GetClusterStatusRequest {});
-        Ok(self.client(at).get_cluster_status(request).await?.into_inner())
+        status_of(self.client(at)).await
     }
 
     /// Waits for a node that leads and that all running nodes follow.
@@ -372,7 +372,12 @@ impl ClusterClient {
 
 /// A lone node on a port of the system's choice, for tests that need no peers.
 pub(crate) async fn lone_node(dir: &TempDir) -> (Node, u16) {
-    let mut node = Node::start("node1", &dir.path().join("node1"), "--port 0 --single-node");
+    lone_node_with(dir, "").await
+}
+
+pub(crate) async fn lone_node_with(dir: &TempDir, flags: &str) -> (Node, u16) {
+    let mut node =
+        Node::start("node1", &dir.path().join("node1"), &format!("--port 0 --single-node {flags}"));
     let port = node.port().await;
     (node, port)
 }
@@ -384,6 +389,18 @@ pub(crate) fn channel(port: u16) -> Channel {
 
 pub(crate) fn client(port: u16) -> Client {
     Client::new(channel(port))
+}
+
+pub(crate) async fn status_of(mut client: Client) -> Result<GetClusterStatusResponse, Status> {
+    Ok(client.get_cluster_status(timed(GetClusterStatusRequest {})).await?.into_inner())
+}
+
+/// Writes a file that only its owner can read, and returns its path.
+pub(crate) fn token_file(dir: impl AsRef<Path>, name: &str, token: &str) -> String {
+    let file = dir.as_ref().join(name);
+    fs::write(&file, token).unwrap();
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
+    file.display().to_string()
 }
 
 /// A request with a timeout.

@@ -1,4 +1,4 @@
-//! Shared by the `proof_*` tests: writers that record the outcomes of their writes.
+//! Writers that record the outcomes of their writes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,6 +53,23 @@ pub(crate) async fn put(node: &mut Client, key: &str, value: &str) -> Result<u64
     Ok(node.put(request).await?.into_inner().index)
 }
 
+/// Reads all keys through node `leader`, even if it no longer leads, and checks their values.
+pub(crate) async fn check(cluster: &Cluster, leader: usize, known: &[BTreeMap<String, KeyWrites>]) -> usize {
+    let mut node = cluster.client(leader);
+    let mut count = 0;
+    for (key, known) in known.iter().flatten() {
+        let what = format!("an answer to reading {key}");
+        let (found, index, value) = eventually(&what, async || read(&mut node, key).await).await;
+        assert!(
+            known.allows(found, index, &value),
+            "{key} is {value:?} (found: {found}, index {index}), but {known:?}"
+        );
+        count += 1;
+    }
+    assert!(count > 0, "nothing was written");
+    count
+}
+
 /// Closed-loop writers, each with its own connections and its own keys.
 pub(crate) struct Load {
     stop: Arc<AtomicBool>,
@@ -86,11 +103,12 @@ impl Load {
         Load { stop, acknowledged, tasks }
     }
 
-    /// Waits for this many acknowledged writes.
-    pub(crate) async fn reach(&self, writes: u64) {
+    /// Waits for this many more acknowledged writes.
+    pub(crate) async fn progress(&self, writes: u64) {
+        let goal = self.acknowledged.load(Ordering::Relaxed) + writes;
         eventually("acknowledged writes", async || {
             let count = self.acknowledged.load(Ordering::Relaxed);
-            if count >= writes { Ok(()) } else { Err(count) }
+            if count >= goal { Ok(()) } else { Err(count) }
         })
         .await;
     }
