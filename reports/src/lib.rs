@@ -2,7 +2,7 @@
 //!
 //! It renders the page of a run ([`render`], with [`detail`] computed from the large files), of a [comparison](compare)
 //! and of a directory of runs ([`index`]), summaries for the terminal ([`summary`],
-//! [`full_summary`], [`brief_summary`]) and for review comments ([`run_markdown`]), a [`trace`] for Perfetto, and the
+//! [`full_summary`], [`brief_summary`]) and for review comments, a [`trace`] for Perfetto, and the
 //! results of a [`suite`].
 //!
 //! This crate has no network access and no async code. Rendering is a pure function of records: no clock, no disk, no
@@ -35,12 +35,12 @@ pub use cli::sides::{columns_of, deciding_checks_of, for_people, read_columns, w
 pub use colour::ColorMode;
 pub use formats::comparison::comparison_markdown;
 pub use formats::{
-    LINES_MAX, SUMMARY_VERSION, brief_summary, full_summary, hgrm, hunt_summary, run_markdown, suite,
-    summary, summary_json, trace,
+    LINES_MAX, SUMMARY_VERSION, brief_summary, full_summary, hunt_summary, suite, summary, summary_json,
+    trace,
 };
 pub use html::{
     ComparedRuns, ComparisonHeadline, GalleryJudgement, render, render_check, render_gallery, render_hunt,
-    render_hunt_in, render_index,
+    render_hunt_in,
 };
 pub use hunt::verdict::judge as judge_hunt;
 pub use hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};

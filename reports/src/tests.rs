@@ -17,7 +17,7 @@ use record::{
 use crate::compare::{NOISE, Trial, compare};
 use crate::detail::Detail;
 use crate::formats::{FORMATS, FinishedRun, Selection, named};
-use crate::{brief_summary, render, run_markdown, summary, summary_json};
+use crate::{brief_summary, render, summary, summary_json};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -102,7 +102,9 @@ fn rendered(output: Output, folder: &RunFolder) -> String {
     };
     match output {
         // With faults, recovery times replace the median.
-        Output::Headline => run_markdown(&Run { timeline: None, ..run }),
+        Output::Headline => {
+            crate::formats::markdown::document(&crate::JudgedRun::of(&Run { timeline: None, ..run }))
+        }
         Output::List => crate::cli::list::list(folder.path().parent().unwrap(), false, None).unwrap(),
         Output::Page => render(&run, &Detail::read(folder, &run)),
         Output::Terminal => summary(&run),

@@ -31,36 +31,36 @@ use std::time::Duration;
 use engine::run_data::RunData;
 use record::{Bottleneck, BottleneckKind, Load, Nanos, OperationLoad, OutcomeKind, Resources};
 
-pub use engine::verdict::{CPU_LIMIT_SHARE, CPU_SHARE_MAX, WAITED_SHARE_MAX};
+pub(crate) use engine::verdict::{CPU_LIMIT_SHARE, CPU_SHARE_MAX, WAITED_SHARE_MAX};
 
 /// Minimum sampling time for a meaningful average.
-pub const SPAN_MIN: Duration = Duration::from_secs(1);
+pub(crate) const SPAN_MIN: Duration = Duration::from_secs(1);
 /// Accepted steal time.
-pub const STEAL_SHARE: f64 = 0.05;
+pub(crate) const STEAL_SHARE: f64 = 0.05;
 /// Accepted utilization of all cores together.
-pub const MACHINE_BUSY_SHARE: f64 = 0.95;
+pub(crate) const MACHINE_BUSY_SHARE: f64 = 0.95;
 /// Accepted share of a core for one thread.
-pub const THREAD_SHARE: f64 = 0.9;
+pub(crate) const THREAD_SHARE: f64 = 0.9;
 /// Accepted share of the time that a server's thread waits in the run queue.
-pub const RUN_QUEUE_SHARE: f64 = 0.2;
+pub(crate) const RUN_QUEUE_SHARE: f64 = 0.2;
 /// Minimum share of the machine's memory that must stay available.
-pub const MEMORY_LEFT_SHARE: f64 = 0.05;
+pub(crate) const MEMORY_LEFT_SHARE: f64 = 0.05;
 /// Accepted major page faults per second; above it, the server reads memory back from disk all the time.
-pub const MAJOR_FAULTS_PER_SECOND: f64 = 100.0;
+pub(crate) const MAJOR_FAULTS_PER_SECOND: f64 = 100.0;
 /// Share of the median write from which an fsync explains its latency.
-pub const FSYNC_SHARE: f64 = 0.5;
+pub(crate) const FSYNC_SHARE: f64 = 0.5;
 /// Accepted share of the time spent in fsyncs.
-pub const FSYNC_BUSY_SHARE: f64 = 0.9;
+pub(crate) const FSYNC_BUSY_SHARE: f64 = 0.9;
 /// Minimum number of fsyncs for a meaningful mean.
-pub const FSYNCS_MIN: u64 = 10;
+pub(crate) const FSYNCS_MIN: u64 = 10;
 /// Share of the median operation from which a round trip explains its latency.
-pub const ROUND_TRIP_SHARE: f64 = 0.5;
+pub(crate) const ROUND_TRIP_SHARE: f64 = 0.5;
 /// Share of the planned rate that counts as met: a Poisson process varies around its rate.
-pub const PLAN_MET_SHARE: f64 = 0.95;
+pub(crate) const PLAN_MET_SHARE: f64 = 0.95;
 
 /// The measurements of the load for [`bottleneck`]. By default, everything is unknown.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Evidence {
+pub(crate) struct Evidence {
     /// Planned operations per second; absent in a closed loop.
     pub rate: Option<f64>,
     /// Successful operations per second.
@@ -83,7 +83,7 @@ pub struct Evidence {
 
 /// How often an open loop reached the limit of operations in flight.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Waited {
+pub(crate) struct Waited {
     /// Arrivals.
     pub planned: u64,
     /// Arrivals that had to wait for a free slot.
@@ -93,7 +93,7 @@ pub struct Waited {
 impl Evidence {
     /// Extracts the evidence from the record of a load that lasted `measured`. The median write is taken from the most frequent type of
     /// write. Data that the record lacks (client cores, round trip, lateness limit, waits) keeps its default.
-    pub fn of_load(load: &Load, measured: Duration) -> Evidence {
+    pub(crate) fn of_load(load: &Load, measured: Duration) -> Evidence {
         let service = |operation: &OperationLoad| operation.service.as_ref().and_then(|times| times.p50);
         let writes = load.operations.iter().filter(|(operation, _)| operation.is_write());
         let most_frequent = writes.max_by_key(|(_, write)| write.counts.ok);
@@ -141,7 +141,7 @@ fn refusals(load: &Load) -> Option<Bottleneck> {
 }
 
 /// Determines what limited the run.
-pub fn bottleneck(resources: &Resources, evidence: &Evidence) -> Bottleneck {
+pub(crate) fn bottleneck(resources: &Resources, evidence: &Evidence) -> Bottleneck {
     rules::ORDER
         .iter()
         .find_map(|rule| rule(resources, evidence))

@@ -60,7 +60,7 @@ pub fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> ExitCode {
-    let name = cli.command.name();
+    let name: &'static str = (&cli.command).into();
     let result = match cli.command {
         Command::Run(args) => run_command::run(&args),
         Command::Load(args) => load_command::run(&args),

@@ -312,7 +312,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::search::sweep_until;
+    use crate::search::sweep_while;
 
     #[derive(Parser)]
     struct TestArgs {
@@ -330,7 +330,7 @@ mod tests {
         let mut measured = Vec::new();
         let (length, limits) = (Duration::from_millis(100), args.limits(&[]));
         let (watch, stop) = (args.watch(&mut measured), std::future::pending());
-        let swept = sweep_until(&mut probing.prober, &[1000.0], length, &limits, watch, stop);
+        let swept = sweep_while(&mut probing.prober, &[1000.0], length, &limits, watch, stop, |_| true);
         swept.await.unwrap();
 
         let failed: Result<(), LoadError> = Err(LoadError::StoppedEarly);

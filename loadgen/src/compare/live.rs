@@ -12,7 +12,7 @@ use reports::compare::Trial;
 /// One of the two sides of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum SideName {
+pub(crate) enum SideName {
     /// The baseline.
     Base,
     /// The candidate.
@@ -20,7 +20,7 @@ pub enum SideName {
 }
 
 /// Runs the trials of one side. Each trial starts a fresh system, runs the load, and stops everything again.
-pub trait Side {
+pub(crate) trait Side {
     /// Why a trial failed.
     type Error;
 
@@ -31,7 +31,7 @@ pub trait Side {
 
 /// The trials of both sides, in the form that [`reports::compare::compare`] expects.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Trials {
+pub(crate) struct Trials {
     /// Trials of the baseline.
     pub base: Vec<Trial>,
     /// Trials of the candidate.
@@ -39,7 +39,7 @@ pub struct Trials {
 }
 
 /// The order of `trials` trials per side: A B B A A B B A and so on.
-pub fn trial_order(trials: usize) -> Vec<SideName> {
+pub(crate) fn trial_order(trials: usize) -> Vec<SideName> {
     let pairs = (0..trials).flat_map(|pair| match pair % 2 {
         0 => [SideName::Base, SideName::New],
         _ => [SideName::New, SideName::Base],
@@ -49,7 +49,7 @@ pub fn trial_order(trials: usize) -> Vec<SideName> {
 
 /// Runs `trials` trials per side in [`trial_order`], one at a time, and calls `watch` before each. Stops at the first
 /// error.
-pub async fn interleave<B: Side, N: Side<Error = B::Error>>(
+pub(crate) async fn interleave<B: Side, N: Side<Error = B::Error>>(
     base: &mut B,
     new: &mut N,
     trials: usize,

@@ -6,8 +6,8 @@
 mod live;
 mod ratios;
 
-pub use live::{Side, SideName, Trials, interleave, trial_order};
-pub use ratios::{
-    Judged, Judgement, Party, Quantity, Ratio, RatioVerdict, Ratios, RatiosError, RatiosVerdict, Setup,
-    doubts, judge,
+pub(crate) use live::{Side, SideName, interleave};
+pub(crate) use ratios::{
+    Judged, Judgement, Quantity, Ratio, RatioVerdict, Ratios, RatiosError, RatiosVerdict, Setup, doubts,
+    judge,
 };

@@ -3,13 +3,11 @@
 //! | module | format | read by |
 //! |---|---|---|
 //! | [`ndjson`] | one JSON document per line | scripts that follow a run |
-//! | [`prometheus`] | text exposition format 0.0.4 | Prometheus |
+//! | `prometheus` | text exposition format 0.0.4 | Prometheus |
 //! | [`schema`] | JSON Schema, draft 2020-12 | validators, code generators |
 //!
 //! Formats of finished runs are in [`reports::formats`].
 
 pub mod ndjson;
-pub mod prometheus;
+pub(crate) mod prometheus;
 pub mod schema;
-
-pub use reports::formats::{bmf, csv};

@@ -9,16 +9,16 @@ use super::config::SearchConfig;
 use super::probe::{ProbeRecord, ProbeVerdict, Prober, Purpose};
 
 /// How often the highest passing rate is repeated; more than half of the runs must pass.
-pub const CONFIRMATIONS: usize = 3;
+pub(crate) const CONFIRMATIONS: usize = 3;
 
 /// Maximum number of recovery checks after a failed probe; the search then continues with a note.
-pub const RECOVERY_TRIES_MAX: usize = 10;
+pub(crate) const RECOVERY_TRIES_MAX: usize = 10;
 
 /// Maximum number of recovery checks in which the generator was the limit, because such a check shows nothing.
-pub const BLIND_LOOKS_MAX: usize = 2;
+pub(crate) const BLIND_LOOKS_MAX: usize = 2;
 
 /// How often the search may resume above a rate that failed first and passed later.
-pub const REOPENINGS_MAX: usize = 3;
+pub(crate) const REOPENINGS_MAX: usize = 3;
 
 /// Rate of the first probe relative to the guess.
 const BASELINE_SHARE: f64 = 0.05;
@@ -34,7 +34,7 @@ const RECOVERED: f64 = 1.1;
 
 /// The complete result of a search.
 #[derive(Debug, Clone, Serialize)]
-pub struct SearchResult {
+pub(crate) struct SearchResult {
     /// The measured capacity.
     pub capacity: Capacity,
     /// The run at 90 % of the capacity, if any.
@@ -47,7 +47,7 @@ pub struct SearchResult {
 
 /// Progress of a search.
 #[derive(Debug)]
-pub enum Step<'a> {
+pub(crate) enum Step<'a> {
     /// A probe starts.
     Begins {
         /// The probe's purpose.
@@ -61,18 +61,9 @@ pub enum Step<'a> {
     Ended(&'a ProbeRecord),
 }
 
-/// Searches for the highest rate at which a probe passes, and reports every step to `watch`. The configuration must
-/// have passed [`SearchConfig::check`].
-pub async fn search<P: Prober>(
-    prober: &mut P,
-    config: &SearchConfig,
-    watch: impl FnMut(Step<'_>),
-) -> Result<SearchResult, P::Error> {
-    search_until(prober, config, watch, std::future::pending()).await
-}
-
-/// Like [`search`], but ends when `stop` completes. The result then covers only the completed probes.
-pub async fn search_until<P: Prober>(
+/// Searches for the highest rate at which a probe passes, and reports every step to `watch`. The configuration must have passed
+/// [`SearchConfig::check`]. If `stop` completes first, the result covers only the completed probes.
+pub(crate) async fn search_until<P: Prober>(
     prober: &mut P,
     config: &SearchConfig,
     watch: impl FnMut(Step<'_>),

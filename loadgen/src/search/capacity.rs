@@ -5,7 +5,7 @@ use serde::Serialize;
 /// The result of a search.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[serde(tag = "is", rename_all = "kebab-case")]
-pub enum Capacity {
+pub(crate) enum Capacity {
     /// `= rate`: `rate` passed repeatedly, and `fails_at`, within the precision above it, failed and did not pass when it was repeated.
     Exactly {
         /// Operations per second.
@@ -43,7 +43,7 @@ pub enum Capacity {
 /// Why a search is inconclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Unknown {
+pub(crate) enum Unknown {
     /// The generator was the limit.
     GeneratorBound,
     /// [`super::SearchConfig::rate_max`] was reached.

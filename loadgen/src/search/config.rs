@@ -13,7 +13,7 @@ const BEYOND_WANTED: f64 = 25.0;
 
 /// The parameters of a search.
 #[derive(Debug, Clone)]
-pub struct SearchConfig {
+pub(crate) struct SearchConfig {
     /// Pass criteria of a probe.
     pub limits: Limits,
     /// Estimated capacity in operations per second. It affects only the number of probes.
@@ -38,7 +38,7 @@ pub struct SearchConfig {
 
 impl SearchConfig {
     /// Default parameters for `objectives`, with an error rate of at most 0.1 %.
-    pub fn new(objectives: Vec<Threshold>) -> SearchConfig {
+    pub(crate) fn new(objectives: Vec<Threshold>) -> SearchConfig {
         SearchConfig {
             limits: Limits { objectives, errors_max: 0.001 },
             guess: 10_000.0,
@@ -53,7 +53,7 @@ impl SearchConfig {
     }
 
     /// Rejects parameters that cannot lead to a result.
-    pub fn check(&self) -> Result<(), SearchConfigError> {
+    pub(crate) fn check(&self) -> Result<(), SearchConfigError> {
         let positive = |value: f64| value.is_finite() && value > 0.0;
         let invalid = |what: &str| Err(SearchConfigError(what.into()));
         if self.limits.objectives.is_empty() {
@@ -127,7 +127,7 @@ impl SearchConfig {
 /// Invalid parameters of a search.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{0}")]
-pub struct SearchConfigError(String);
+pub(crate) struct SearchConfigError(String);
 
 /// The number of operations that an objective needs.
 struct Requirement {

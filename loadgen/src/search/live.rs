@@ -17,14 +17,14 @@ use super::probe::{Probe, Prober};
 use crate::threshold::{Threshold, evidence_with_windows};
 
 /// Length of the intervals of a probe.
-pub const SLICE: Duration = Duration::from_millis(100);
+pub(crate) const SLICE: Duration = Duration::from_millis(100);
 
 /// The clients of a pre-warming. In a closed loop, they keep a store of any speed busy, and leave it no backlog.
 const PREWARM_CLIENTS: usize = 32;
 
 /// Probes a store through a client.
 #[derive(Debug)]
-pub struct LoadProber {
+pub(crate) struct LoadProber {
     client: Client,
     config: LoadConfig,
     objectives: Vec<Threshold>,
@@ -34,12 +34,12 @@ pub struct LoadProber {
 impl LoadProber {
     /// Takes the workload, warm-up, drain, timeout and limits from `config`; each probe sets its own arrivals and
     /// duration. The preload runs once, before the first probe.
-    pub fn new(client: Client, config: LoadConfig) -> LoadProber {
+    pub(crate) fn new(client: Client, config: LoadConfig) -> LoadProber {
         LoadProber { client, config, objectives: Vec::new(), probes: 0 }
     }
 
     /// Keeps the data by interval that these objectives need. Without it, `over` and phases cannot be evaluated.
-    pub fn with_objectives(self, objectives: Vec<Threshold>) -> LoadProber {
+    pub(crate) fn with_objectives(self, objectives: Vec<Threshold>) -> LoadProber {
         LoadProber { objectives, ..self }
     }
 }
@@ -55,7 +55,7 @@ impl Prober for LoadProber {
 
 impl LoadProber {
     /// Like [`Prober::probe`], but also returns the configuration and the whole result of the run.
-    pub async fn measure(
+    pub(crate) async fn measure(
         &mut self,
         rate: f64,
         length: Duration,

@@ -12,13 +12,13 @@ use serde::{Serialize, Serializer};
 use crate::threshold::{Aggregation, Evidence, MetricKind, Query, Sample, Threshold, evaluate};
 
 /// Minimum share of the planned operations that must complete within the measured time.
-pub const ACHIEVED_SHARE_MIN: f64 = 0.98;
+pub(crate) const ACHIEVED_SHARE_MIN: f64 = 0.98;
 
 /// Growth of the backlog, relative to the planned rate, that is still attributed to random variation.
-pub const GROWTH_SHARE_MAX: f64 = 0.005;
+pub(crate) const GROWTH_SHARE_MAX: f64 = 0.005;
 
 /// Runs probes against a store or a simulation.
-pub trait Prober {
+pub(crate) trait Prober {
     /// The error of a failed probe.
     type Error;
 
@@ -29,7 +29,7 @@ pub trait Prober {
 
 /// The measurements of a probe.
 #[derive(Debug)]
-pub struct Probe {
+pub(crate) struct Probe {
     /// Operations planned within the measured time.
     pub planned: u64,
     /// Operations completed within the measured time, whenever they were planned. In a steady state, this equals
@@ -57,7 +57,7 @@ pub struct Probe {
 
 /// Pass criteria of a probe.
 #[derive(Debug, Clone)]
-pub struct Limits {
+pub(crate) struct Limits {
     pub objectives: Vec<Threshold>,
     /// Maximum share of failed operations.
     pub errors_max: f64,
@@ -65,7 +65,7 @@ pub struct Limits {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum ProbeVerdict {
+pub(crate) enum ProbeVerdict {
     /// The store sustained the rate and met the objectives.
     Passed,
     /// The store did not sustain the rate, or missed an objective.
@@ -80,7 +80,7 @@ pub enum ProbeVerdict {
 
 /// A verdict with its reasons.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Judgement {
+pub(crate) struct Judgement {
     pub verdict: ProbeVerdict,
     /// Why the probe did not pass, one sentence each.
     pub reasons: Vec<String>,
@@ -91,7 +91,7 @@ pub struct Judgement {
 /// The purpose of a probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Purpose {
+pub(crate) enum Purpose {
     /// The first probe, far below the guess.
     Baseline,
     /// Doubles the rate.
@@ -116,7 +116,7 @@ pub enum Purpose {
 
 /// A probe in the result.
 #[derive(Debug, Clone, Serialize)]
-pub struct ProbeRecord {
+pub(crate) struct ProbeRecord {
     pub purpose: Purpose,
     /// Planned operations per second.
     pub rate: f64,
@@ -178,7 +178,7 @@ impl ProbeRecord {
 /// Decides whether a probe passes. The generator must have kept up, at least [`ACHIEVED_SHARE_MIN`] of the planned
 /// operations must complete in time, the error rate must be within its limit, the backlog must not grow, and each
 /// objective must hold over its whole 95 % confidence interval, or for every operation.
-pub fn judge(probe: &Probe, limits: &Limits) -> Judgement {
+pub(crate) fn judge(probe: &Probe, limits: &Limits) -> Judgement {
     let objectives: Vec<ThresholdResult> =
         limits.objectives.iter().map(|objective| evaluate(objective, probe.evidence.as_ref())).collect();
     let (verdict, reasons) = match &probe.generator_bound {
@@ -295,7 +295,7 @@ fn growing_backlog(probe: &Probe) -> Option<String> {
 
 /// Significant growth of a backlog in operations per second: the Theil-Sen slope through the medians of twenty windows,
 /// if its 95 % confidence interval is above zero. Points are (seconds, operations).
-pub fn backlog_growth(points: &[(f64, f64)]) -> Option<f64> {
+pub(crate) fn backlog_growth(points: &[(f64, f64)]) -> Option<f64> {
     let slope = theil_sen(&window_medians(points))?;
     (slope.interval?.low > 0.0).then_some(slope.estimate)
 }

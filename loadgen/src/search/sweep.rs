@@ -15,11 +15,11 @@ use super::algorithm::Step;
 use super::probe::{Limits, ProbeRecord, ProbeVerdict, Prober, Purpose};
 
 /// Maximum number of rates in a sweep.
-pub const RATES_MAX: usize = 1000;
+pub(crate) const RATES_MAX: usize = 1000;
 
 /// All repetitions at one rate. [`Sweep::latency`] also has the percentiles without a field of their own.
 #[derive(Debug, Clone, Serialize)]
-pub struct SweepPoint {
+pub(crate) struct SweepPoint {
     /// Planned operations per second.
     pub rate: f64,
     /// Median of the successful operations per second.
@@ -39,7 +39,7 @@ pub struct SweepPoint {
 
 /// The result of a sweep.
 #[derive(Debug, Clone, Serialize)]
-pub struct Sweep {
+pub(crate) struct Sweep {
     /// One point per rate, in ascending order.
     pub points: Vec<SweepPoint>,
     /// The rate at the knee, if any.
@@ -52,7 +52,7 @@ pub struct Sweep {
 
 impl Sweep {
     /// Median over the repetitions at `rate` of any point of their latencies, in nanoseconds; absent if a repetition lacks it.
-    pub fn latency(&self, rate: f64, point: Point) -> Option<f64> {
+    pub(crate) fn latency(&self, rate: f64, point: Point) -> Option<f64> {
         let repetitions = self.probes.iter().filter(|probe| probe.rate == rate);
         median_of_all(repetitions.map(|probe| probe.latency.at(point)))
     }
@@ -65,7 +65,7 @@ fn median_of_all(values: impl Iterator<Item = Option<u64>>) -> Option<f64> {
 }
 
 /// `count` rates from `low` to `high` in geometric progression. With a count of one, only `low`.
-pub fn geometric(low: f64, high: f64, count: usize) -> Vec<f64> {
+pub(crate) fn geometric(low: f64, high: f64, count: usize) -> Vec<f64> {
     let steps = count.saturating_sub(1).max(1) as f64;
     (0..count)
         .map(|i| {
@@ -80,7 +80,7 @@ pub fn geometric(low: f64, high: f64, count: usize) -> Vec<f64> {
 }
 
 /// The order of a sweep: each repetition contains all rates in a random order, which depends only on the seed.
-pub fn order(rates: &[f64], repetitions: usize, seed: u64) -> Vec<f64> {
+pub(crate) fn order(rates: &[f64], repetitions: usize, seed: u64) -> Vec<f64> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut order = Vec::with_capacity(rates.len() * repetitions);
     for _ in 0..repetitions {
@@ -95,36 +95,14 @@ pub fn order(rates: &[f64], repetitions: usize, seed: u64) -> Vec<f64> {
     order
 }
 
-/// Probes every rate of `order` for `length`.
-pub async fn sweep<P: Prober>(
-    prober: &mut P,
-    order: &[f64],
-    length: Duration,
-    limits: &Limits,
-    watch: impl FnMut(Step<'_>),
-) -> Result<Sweep, P::Error> {
-    sweep_until(prober, order, length, limits, watch, std::future::pending()).await
-}
-
-/// Like [`sweep`], but ends when `stop` completes. The result then covers only the completed probes.
-pub async fn sweep_until<P: Prober>(
-    prober: &mut P,
-    order: &[f64],
-    length: Duration,
-    limits: &Limits,
-    watch: impl FnMut(Step<'_>),
-    stop: impl Future<Output = ()>,
-) -> Result<Sweep, P::Error> {
-    sweep_while(prober, order, length, limits, watch, stop, |_| true).await
-}
-
 /// Whether a higher rate may show more: the store has served three quarters of one of the last two rates.
 pub(crate) fn is_below_saturation(probes: &[ProbeRecord]) -> bool {
     let is_saturated = |probe: &ProbeRecord| probe.achieved_rate < probe.rate * 0.75;
     !probes.last_chunk::<2>().is_some_and(|last| last.iter().all(is_saturated))
 }
 
-/// Like [`sweep_until`], but also ends when the probes so far are no reason to go on.
+/// Probes every rate of `order` for `length`, until `stop` completes or the probes so far are no reason to go on. The result covers
+/// only the completed probes.
 pub(crate) async fn sweep_while<P: Prober>(
     prober: &mut P,
     order: &[f64],
@@ -198,7 +176,7 @@ fn verdict(repetitions: &[&ProbeRecord]) -> ProbeVerdict {
 /// Deterministic Rules of Thumb for Probabilistic Problems in Computer Communications*, ICC 1979). Below the knee, more
 /// load adds more throughput than latency; above it, the reverse. Latency is the 99th percentile. `None` with fewer
 /// than three usable points, or if the highest power is at either end, because the knee then lies outside the sweep.
-pub fn knee(points: &[SweepPoint]) -> Option<f64> {
+pub(crate) fn knee(points: &[SweepPoint]) -> Option<f64> {
     let power = points.iter().filter(|point| point.verdict != ProbeVerdict::GeneratorBound);
     let power: Vec<(f64, f64)> = power
         .filter_map(|point| Some((point.rate, point.achieved_rate / point.p99.filter(|p99| *p99 > 0.0)?)))

@@ -4,7 +4,7 @@ use std::fmt;
 
 /// A parse error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ThresholdError {
+pub(crate) struct ThresholdError {
     /// The whole expression.
     pub expression: String,
     /// First byte of the wrong part; the length of the expression if something is missing at its end.

@@ -18,18 +18,18 @@ use super::evidence::{Evidence, Missing, Outages, Query, Sample, Tally, TimeWind
 use super::expression::{Aggregation, Metric, MetricKind, Percentile, Threshold};
 
 /// Maximum number of windows that `over` may create.
-pub const WINDOWS_MAX: u64 = 10_000;
+pub(crate) const WINDOWS_MAX: u64 = 10_000;
 
 /// Evaluates a threshold. With `over`, or if its phase occurs several times, each window is evaluated on its own, and
 /// the worst result counts. If the limit lies within the confidence interval, the result is inconclusive, even if the
 /// measured value is beyond the limit.
-pub fn evaluate(threshold: &Threshold, evidence: &dyn Evidence) -> ThresholdResult {
+pub(crate) fn evaluate(threshold: &Threshold, evidence: &dyn Evidence) -> ThresholdResult {
     evaluate_all(threshold, evidence, false)
 }
 
 /// Like [`evaluate`], but for a run that is not repeated: a measured value beyond the limit fails, however uncertain it
 /// is. Inconclusive results hold, but are not statistically certain.
-pub fn gate(threshold: &Threshold, evidence: &dyn Evidence) -> ThresholdResult {
+pub(crate) fn gate(threshold: &Threshold, evidence: &dyn Evidence) -> ThresholdResult {
     evaluate_all(threshold, evidence, true)
 }
 
@@ -56,20 +56,8 @@ fn evaluate_all(threshold: &Threshold, evidence: &dyn Evidence, is_final: bool) 
     result(threshold, &worst)
 }
 
-/// The first threshold that must stop the run: its `abort` delay has passed, and it fails with statistical certainty.
-/// Missing or insufficient measurements never stop a run, nor does a minimum count that can still be reached. `elapsed` is
-/// the measured time so far; with `over`, only the last window of that length counts.
-pub fn aborting(
-    thresholds: &[Threshold],
-    evidence: &dyn Evidence,
-    elapsed: Duration,
-) -> Option<ThresholdResult> {
-    thresholds
-        .iter()
-        .find_map(|threshold| broken(threshold, evidence, due_window(threshold, evidence, elapsed)?))
-}
-
-/// The window that a threshold checks after this measured time; the outer `None` if it must not stop the run yet.
+/// The window that a threshold checks after this measured time: with `over`, the last one of that length. The outer `None` if it must
+/// not stop the run yet, because its `abort` delay has not passed.
 pub(super) fn due_window(
     threshold: &Threshold,
     evidence: &dyn Evidence,
@@ -79,7 +67,8 @@ pub(super) fn due_window(
     latest_window(threshold, evidence)
 }
 
-/// The result of a threshold if it certainly fails within the window.
+/// The result of a threshold if it fails within the window with statistical certainty. Missing or insufficient measurements never
+/// stop a run, nor does a minimum count that can still be reached.
 pub(super) fn broken(
     threshold: &Threshold,
     evidence: &dyn Evidence,

@@ -11,7 +11,7 @@ use record::{Nanos, Operation, OutcomeKind};
 use super::expression::{Metric, Selector};
 
 /// Measurements by metric, operation, outcome, endpoint and time.
-pub trait Evidence: fmt::Debug {
+pub(crate) trait Evidence: fmt::Debug {
     /// The measured time: from the end of the warm-up to the end of the plan, or up to now during a run.
     fn measured(&self) -> TimeWindow;
 
@@ -36,7 +36,7 @@ pub trait Evidence: fmt::Debug {
 
 /// A query for measurements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Query<'a> {
+pub(crate) struct Query<'a> {
     pub metric: Metric,
     /// Only this operation; `None` for all.
     pub operation: Option<Operation>,
@@ -62,7 +62,7 @@ impl<'a> Query<'a> {
 
 /// A time window on the run's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TimeWindow {
+pub(crate) struct TimeWindow {
     /// Start, inclusive.
     pub start: Nanos,
     /// End, exclusive.
@@ -71,12 +71,12 @@ pub struct TimeWindow {
 
 impl TimeWindow {
     /// The window's length; zero if the end is before the start.
-    pub fn length(self) -> Nanos {
+    pub(crate) fn length(self) -> Nanos {
         self.end.saturating_sub(self.start)
     }
 
     /// The overlap; `None` if it is empty.
-    pub fn intersection(self, other: TimeWindow) -> Option<TimeWindow> {
+    pub(crate) fn intersection(self, other: TimeWindow) -> Option<TimeWindow> {
         let common = TimeWindow { start: self.start.max(other.start), end: self.end.min(other.end) };
         (common.length() > 0).then_some(common)
     }
@@ -84,7 +84,7 @@ impl TimeWindow {
 
 /// Latencies.
 #[derive(Debug, Clone)]
-pub struct Sample {
+pub(crate) struct Sample {
     /// Finite latencies in nanoseconds.
     pub histogram: Histogram<u64>,
     /// Number of all latencies, including the infinite ones of failed operations; at least the size of the histogram.
@@ -97,7 +97,7 @@ pub struct Sample {
 
 /// A count.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Tally {
+pub(crate) struct Tally {
     pub count: u64,
     /// Number of operations that the count refers to.
     pub of: u64,
@@ -111,7 +111,7 @@ pub struct Tally {
 
 /// Times without an acknowledged operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Outages {
+pub(crate) struct Outages {
     /// The length of each gap. Gaps shorter than 100 ms do not count as outages.
     pub lengths: Vec<Nanos>,
     /// Upper bound of the length of outages that are not listed; zero if the list is complete.
@@ -120,4 +120,4 @@ pub struct Outages {
 
 /// The reason why the record cannot answer a query.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Missing(pub String);
+pub(crate) struct Missing(pub String);

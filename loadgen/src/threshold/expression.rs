@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use record::statistics::{BEYOND_MIN, percentile_rank};
 use record::{Operation, OutcomeKind, ThresholdUnit};
+use strum::{Display, EnumString, VariantArray};
 
 /// One condition on a run. [`str::parse`] reads it, and its text parses to the same threshold.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Threshold {
+pub(crate) struct Threshold {
     /// The measurements.
     pub selector: Selector,
     /// The statistic of these measurements.
@@ -27,14 +28,14 @@ pub struct Threshold {
 
 /// When a threshold may stop the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Abort {
+pub(crate) struct Abort {
     /// Minimum measured time.
     pub after: Duration,
 }
 
 /// Selects measurements.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Selector {
+pub(crate) struct Selector {
     pub metric: Metric,
     /// Only this operation.
     pub operation: Option<Operation>,
@@ -47,20 +48,19 @@ pub struct Selector {
 }
 
 /// A tag of a selector.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tag {
-    /// `op`
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Tag {
+    #[strum(serialize = "op")]
     Operation,
-    /// `outcome`
     Outcome,
-    /// `phase`
     Phase,
-    /// `endpoint`
     Endpoint,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Metric {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Display, EnumString, VariantArray)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Metric {
     /// From the planned start to the outcome, of operations that ended ok.
     Response,
     /// From the first attempt to the outcome, of operations that ended ok.
@@ -87,7 +87,7 @@ pub enum Metric {
 
 /// The type of data behind a metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MetricKind {
+pub(crate) enum MetricKind {
     /// One duration per operation.
     Latency,
     /// A count.
@@ -98,7 +98,7 @@ pub enum MetricKind {
 
 /// A statistic of a metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Aggregation {
+pub(crate) enum Aggregation {
     /// `pN`
     Percentile(Percentile),
     /// `max`
@@ -117,23 +117,23 @@ pub enum Aggregation {
 
 /// A percentile strictly between 0 and 100, with up to four decimal places.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Percentile {
+pub(crate) struct Percentile {
     millionths: u32,
 }
 
 impl Percentile {
     /// Converts from millionths: 990,000 is the 99th percentile. `None` unless the value is between 0 and 1,000,000.
-    pub fn from_millionths(millionths: u32) -> Option<Percentile> {
+    pub(crate) fn from_millionths(millionths: u32) -> Option<Percentile> {
         (1..1_000_000).contains(&millionths).then_some(Percentile { millionths })
     }
 
     /// As a fraction of one.
-    pub fn quantile(self) -> f64 {
+    pub(crate) fn quantile(self) -> f64 {
         f64::from(self.millionths) / 1e6
     }
 
     /// The one-based rank of this percentile among `total` values.
-    pub fn rank(self, total: u64) -> u64 {
+    pub(crate) fn rank(self, total: u64) -> u64 {
         percentile_rank(self.millionths, total)
     }
 
@@ -144,21 +144,21 @@ impl Percentile {
 }
 
 /// A comparison operator.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Comparison {
-    /// `<`
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
+pub(crate) enum Comparison {
+    #[strum(serialize = "<")]
     Below,
-    /// `<=`
+    #[strum(serialize = "<=")]
     AtMost,
-    /// `>`
+    #[strum(serialize = ">")]
     Above,
-    /// `>=`
+    #[strum(serialize = ">=")]
     AtLeast,
 }
 
 impl Comparison {
     /// Whether `value` satisfies the comparison with `limit`.
-    pub fn holds(self, value: f64, limit: f64) -> bool {
+    pub(crate) fn holds(self, value: f64, limit: f64) -> bool {
         match self {
             Comparison::Below => value < limit,
             Comparison::AtMost => value <= limit,
@@ -168,14 +168,14 @@ impl Comparison {
     }
 
     /// Whether lower values are better.
-    pub fn wants_little(self) -> bool {
+    pub(crate) fn wants_little(self) -> bool {
         matches!(self, Comparison::Below | Comparison::AtMost)
     }
 }
 
 /// A limit as written.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Limit {
+pub(crate) struct Limit {
     /// The number, in `unit`.
     pub number: f64,
     /// The unit of `number`.
@@ -183,25 +183,25 @@ pub struct Limit {
 }
 
 /// Units of limits.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Unit {
-    /// `us`
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
+pub(crate) enum Unit {
+    #[strum(serialize = "us")]
     Microseconds,
-    /// `ms`
+    #[strum(serialize = "ms")]
     Milliseconds,
-    /// `s`
+    #[strum(serialize = "s")]
     Seconds,
-    /// `%`
+    #[strum(serialize = "%")]
     Percent,
-    /// `/s`
+    #[strum(serialize = "/s")]
     PerSecond,
-    /// No unit.
+    #[strum(serialize = "")]
     Count,
 }
 
 impl Limit {
     /// The number in its base unit: nanoseconds, a fraction of one, a rate per second, or a count.
-    pub fn value(self) -> f64 {
+    pub(crate) fn value(self) -> f64 {
         match self.unit {
             Unit::Microseconds => self.number * 1e3,
             Unit::Milliseconds => self.number * 1e6,
@@ -212,7 +212,7 @@ impl Limit {
     }
 
     /// The base unit.
-    pub fn measured_in(self) -> ThresholdUnit {
+    pub(crate) fn measured_in(self) -> ThresholdUnit {
         match self.unit {
             Unit::Microseconds | Unit::Milliseconds | Unit::Seconds => ThresholdUnit::Nanoseconds,
             Unit::Percent => ThresholdUnit::Share,
@@ -223,40 +223,8 @@ impl Limit {
 }
 
 impl Metric {
-    /// All metrics, in display order.
-    pub const ALL: [Metric; 11] = [
-        Metric::Response,
-        Metric::Service,
-        Metric::Attempt,
-        Metric::Lag,
-        Metric::Scheduled,
-        Metric::Errors,
-        Metric::Throughput,
-        Metric::Goodput,
-        Metric::Retries,
-        Metric::Redirects,
-        Metric::Unavailable,
-    ];
-
-    /// The name in expressions and reports.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Metric::Response => "response",
-            Metric::Service => "service",
-            Metric::Attempt => "attempt",
-            Metric::Lag => "lag",
-            Metric::Scheduled => "scheduled",
-            Metric::Errors => "errors",
-            Metric::Throughput => "throughput",
-            Metric::Goodput => "goodput",
-            Metric::Retries => "retries",
-            Metric::Redirects => "redirects",
-            Metric::Unavailable => "unavailable",
-        }
-    }
-
     /// The type of the metric's data.
-    pub fn kind(self) -> MetricKind {
+    pub(crate) fn kind(self) -> MetricKind {
         match self {
             Metric::Response | Metric::Service | Metric::Attempt | Metric::Lag | Metric::Scheduled => {
                 MetricKind::Latency
@@ -269,7 +237,7 @@ impl Metric {
     }
 
     /// The tags that the metric's selectors support.
-    pub fn tags(self) -> &'static [Tag] {
+    pub(crate) fn tags(self) -> &'static [Tag] {
         use Tag::{Endpoint, Operation, Outcome, Phase};
         match self {
             Metric::Response | Metric::Service | Metric::Attempt | Metric::Errors => {
@@ -278,34 +246,6 @@ impl Metric {
             Metric::Lag | Metric::Scheduled | Metric::Unavailable => &[Operation, Phase],
             Metric::Throughput | Metric::Goodput => &[Operation, Phase, Endpoint],
             Metric::Retries | Metric::Redirects => &[Phase, Endpoint],
-        }
-    }
-}
-
-impl Tag {
-    pub const ALL: [Tag; 4] = [Tag::Operation, Tag::Outcome, Tag::Phase, Tag::Endpoint];
-
-    /// The name in expressions.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Tag::Operation => "op",
-            Tag::Outcome => "outcome",
-            Tag::Phase => "phase",
-            Tag::Endpoint => "endpoint",
-        }
-    }
-}
-
-impl Unit {
-    /// Suffix in expressions.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Unit::Microseconds => "us",
-            Unit::Milliseconds => "ms",
-            Unit::Seconds => "s",
-            Unit::Percent => "%",
-            Unit::PerSecond => "/s",
-            Unit::Count => "",
         }
     }
 }
@@ -330,22 +270,16 @@ impl fmt::Display for Threshold {
 
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.metric.as_str())?;
+        write!(f, "{}", self.metric)?;
         let tags = [
             (Tag::Operation, self.operation.map(|operation| operation.to_string())),
             (Tag::Outcome, self.outcome.map(|outcome| outcome.to_string())),
             (Tag::Phase, self.phase.clone()),
             (Tag::Endpoint, self.endpoint.clone()),
         ];
-        let tags = tags.into_iter().filter_map(|(tag, text)| Some(format!("{}={}", tag.as_str(), text?)));
+        let tags = tags.into_iter().filter_map(|(tag, text)| Some(format!("{tag}={}", text?)));
         let tags: Vec<String> = tags.collect();
         if tags.is_empty() { Ok(()) } else { write!(f, "{{{}}}", tags.join(",")) }
-    }
-}
-
-impl fmt::Display for Metric {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
     }
 }
 
@@ -370,19 +304,8 @@ impl fmt::Display for Percentile {
     }
 }
 
-impl fmt::Display for Comparison {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Comparison::Below => "<",
-            Comparison::AtMost => "<=",
-            Comparison::Above => ">",
-            Comparison::AtLeast => ">=",
-        })
-    }
-}
-
 impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.number, self.unit.as_str())
+        write!(f, "{}{}", self.number, self.unit)
     }
 }

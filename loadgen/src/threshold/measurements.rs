@@ -19,7 +19,7 @@ const SLACK_MAX: Nanos = 10_000_000;
 
 /// Identifies a series of measurements.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Series {
+pub(crate) struct Series {
     pub metric: Metric,
     /// The operation; `None` for all operations.
     pub operation: Option<Operation>,
@@ -31,7 +31,7 @@ pub struct Series {
 
 impl Series {
     /// A metric over all operations, outcomes and endpoints.
-    pub fn total(metric: Metric) -> Series {
+    pub(crate) fn total(metric: Metric) -> Series {
         Series { metric, operation: None, outcome: None, endpoint: None }
     }
 
@@ -43,16 +43,11 @@ impl Series {
             endpoint: query.endpoint.map(str::to_owned),
         }
     }
-
-    /// A metric of one operation.
-    pub fn of(metric: Metric, operation: Operation) -> Series {
-        Series { operation: Some(operation), ..Series::total(metric) }
-    }
 }
 
 impl std::fmt::Display for Series {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.metric.as_str())?;
+        write!(f, "{}", self.metric)?;
         let tags = [
             (Tag::Operation, self.operation.map(Operation::as_str)),
             (Tag::Outcome, self.outcome.map(OutcomeKind::as_str)),
@@ -60,7 +55,7 @@ impl std::fmt::Display for Series {
         ];
         for (tag, text) in tags {
             if let Some(text) = text {
-                write!(f, " {}={text}", tag.as_str())?;
+                write!(f, " {tag}={text}")?;
             }
         }
         Ok(())
@@ -69,7 +64,7 @@ impl std::fmt::Display for Series {
 
 /// The measurements of one interval.
 #[derive(Debug, Clone)]
-pub struct Slice {
+pub(crate) struct Slice {
     /// The time of the interval.
     pub stretch: TimeWindow,
     /// Histograms of latencies in nanoseconds, and the number of infinite latencies.
@@ -82,11 +77,11 @@ pub struct Slice {
 }
 
 /// Counts by series, and the number of operations that they refer to.
-pub type Tallies = BTreeMap<Series, (u64, u64)>;
+pub(crate) type Tallies = BTreeMap<Series, (u64, u64)>;
 
 impl Slice {
     /// An interval without measurements.
-    pub fn empty(stretch: TimeWindow) -> Slice {
+    pub(crate) fn empty(stretch: TimeWindow) -> Slice {
         Slice { stretch, latencies: BTreeMap::new(), tallies: Tallies::new(), late: Tallies::new() }
     }
 
@@ -107,7 +102,7 @@ impl Slice {
 
 /// The measurements of a whole run.
 #[derive(Debug, Clone)]
-pub struct Measurements {
+pub(crate) struct Measurements {
     /// The whole measured time.
     pub whole: Slice,
     /// The same data by interval, in order; required for phases and windows.
@@ -128,7 +123,7 @@ pub struct Measurements {
 
 impl Measurements {
     /// A run without measurements.
-    pub fn empty(measured: TimeWindow) -> Measurements {
+    pub(crate) fn empty(measured: TimeWindow) -> Measurements {
         Measurements {
             whole: Slice::empty(measured),
             slices: Vec::new(),

@@ -41,16 +41,13 @@ mod recorded;
 #[cfg(test)]
 mod tests;
 
-pub use error::ThresholdError;
-pub use evaluate::{WINDOWS_MAX, aborting, evaluate, gate};
-pub use evidence::{Evidence, Missing, Outages, Query, Sample, Tally, TimeWindow};
-pub use expression::{
-    Abort, Aggregation, Comparison, Limit, Metric, MetricKind, Percentile, Selector, Tag, Threshold, Unit,
-};
+pub(crate) use error::ThresholdError;
+pub(crate) use evaluate::evaluate;
+pub(crate) use evidence::{Evidence, Query, Sample, TimeWindow};
+pub(crate) use expression::{Aggregation, Metric, MetricKind, Threshold};
 pub(crate) use live::LiveEvidence;
-pub use measurements::{Measurements, Series, Slice, Tallies};
-pub use plan_check::PlanCheck;
-pub use record::format::quantity;
-pub use record::statistics::BEYOND_MIN;
-pub use recorded::{evidence, evidence_for};
+#[cfg(test)]
+pub(crate) use measurements::{Measurements, Series};
+pub(crate) use plan_check::PlanCheck;
+pub(crate) use record::format::quantity;
 pub(crate) use recorded::{evidence_with_windows, results};

@@ -8,6 +8,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use record::{Operation, OutcomeKind};
+use strum::VariantArray as _;
 
 use super::error::ThresholdError;
 use super::expression::{
@@ -27,7 +28,7 @@ impl FromStr for Threshold {
 
 impl Threshold {
     /// Parses a threshold whose metric may be missing, as in `p99<20ms`; it then defaults to `metric`.
-    pub fn parse_with_default(expression: &str, metric: Metric) -> Result<Threshold, ThresholdError> {
+    pub(crate) fn parse_with_default(expression: &str, metric: Metric) -> Result<Threshold, ThresholdError> {
         Parser::new(expression)?.threshold(Some(metric))
     }
 }
@@ -86,11 +87,8 @@ impl<'a> Parser<'a> {
 
     fn selector(&mut self) -> Result<Selector, ThresholdError> {
         let (name, range) = self.token(|c| c.is_alphanumeric() || c == '_' || c == '-');
-        let metric = Metric::ALL.into_iter().find(|metric| metric.as_str() == name);
-        let metric = metric.ok_or_else(|| {
-            let names = join_names(Metric::ALL.map(Metric::as_str));
-            self.unknown("metric", name, range, &names)
-        })?;
+        let metric =
+            name.parse().map_err(|_| self.unknown("metric", name, range, &join_names(Metric::VARIANTS)))?;
         let mut selector = Selector { metric, operation: None, outcome: None, phase: None, endpoint: None };
         if self.take('{') {
             if !self.text[self.at..].contains('}') {
@@ -110,8 +108,8 @@ impl<'a> Parser<'a> {
     fn tag(&mut self, selector: &mut Selector) -> Result<(), ThresholdError> {
         let (name, range) = self.token(|c| c.is_alphanumeric() || c == '_' || c == '-');
         let allowed = selector.metric.tags();
-        let names = join_names(allowed.iter().map(|tag| tag.as_str()));
-        let Some(tag) = Tag::ALL.into_iter().find(|tag| tag.as_str() == name) else {
+        let names = join_names(allowed);
+        let Ok(tag) = name.parse::<Tag>() else {
             return Err(self.unknown("tag", name, range, &names));
         };
         if !allowed.contains(&tag) {
@@ -385,10 +383,10 @@ fn article(what: &str) -> String {
     if what.starts_with(['a', 'e', 'i', 'o', 'u']) { format!("an {what}") } else { format!("a {what}") }
 }
 
-fn join_names<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
-    let names: Vec<&str> = names.into_iter().collect();
+fn join_names(names: impl IntoIterator<Item: ToString>) -> String {
+    let names = Vec::from_iter(names.into_iter().map(|name| name.to_string()));
     match names.split_last() {
-        Some((last, [])) => (*last).to_owned(),
+        Some((last, [])) => last.clone(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
         None => String::new(),
     }

@@ -9,7 +9,7 @@ use super::expression::{Aggregation, Metric, MetricKind, Threshold};
 
 /// The plan of a run, as far as thresholds need it.
 #[derive(Debug, Clone)]
-pub struct PlanCheck {
+pub(crate) struct PlanCheck {
     /// Operations have planned start times. A closed loop has none, and therefore no response times.
     pub open_loop: bool,
     /// The measured phases, in order.
@@ -25,7 +25,7 @@ pub struct PlanCheck {
 
 impl PlanCheck {
     /// The reason why this plan can never evaluate a threshold, or never abort on it, if any.
-    pub fn rejection_reason(&self, threshold: &Threshold) -> Option<String> {
+    pub(crate) fn rejection_reason(&self, threshold: &Threshold) -> Option<String> {
         let reason = self
             .unknown_phase(threshold)
             .or_else(|| unrecorded(threshold))

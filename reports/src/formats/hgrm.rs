@@ -14,9 +14,9 @@ use record::hlog::fixed;
 use super::{FinishedRun, Format, FormatError};
 
 /// Rows per halving of the distance to 100 %, the default of the Java tools.
-pub const TICKS_PER_HALF_DISTANCE: u32 = 5;
+const TICKS_PER_HALF_DISTANCE: u32 = 5;
 /// Unit of the output: milliseconds, the default of the Java tools.
-pub const NANOSECONDS_AS_MILLISECONDS: f64 = 1e6;
+const NANOSECONDS_AS_MILLISECONDS: f64 = 1e6;
 
 /// Percentile distribution of HdrHistogram.
 pub(super) struct Hgrm;
@@ -43,46 +43,6 @@ impl Format for Hgrm {
         let comment = run.ending_comment().map(|comment| format!("#{comment}\n"));
         Ok(out.write_all((text + &comment.unwrap_or_default()).as_bytes())?)
     }
-}
-
-/// One row of a distribution.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Row {
-    /// Upper bound of the values at this percentile, in the unit of the file.
-    pub value: f64,
-    /// Percentile, from 0 to 1.
-    pub percentile: f64,
-    /// Values at or below `value`.
-    pub total_count: u64,
-}
-
-/// A parsed distribution.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Distribution {
-    /// The rows in ascending order; none for an empty histogram.
-    pub rows: Vec<Row>,
-    /// Mean, in the unit of the file.
-    pub mean: f64,
-    /// Standard deviation, in the unit of the file.
-    pub standard_deviation: f64,
-    /// Largest value, in the unit of the file.
-    pub max: f64,
-    /// Number of values.
-    pub total_count: u64,
-    /// Doublings of the value range.
-    pub buckets: u64,
-    /// Sub-buckets of equal width in each bucket.
-    pub sub_buckets: u64,
-}
-
-/// An invalid line.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} of the percentile distribution {problem}")]
-pub struct HgrmError {
-    /// Line number, counted from one.
-    pub line: usize,
-    /// The problem, as the end of a sentence.
-    pub problem: &'static str,
 }
 
 /// Prints the distribution: values divided by `unit`, `ticks` rows per half distance (0 counts as 1).
@@ -179,78 +139,12 @@ fn sub_buckets(digits: u8) -> u64 {
     (2 * 10_u64.pow(u32::from(digits))).next_power_of_two()
 }
 
-/// Parses a distribution written by this module or the Java library.
-pub fn read(text: &str) -> Result<Distribution, HgrmError> {
-    let mut distribution = Distribution::default();
-    let mut footers = 0;
-    let mut last = 0;
-    for (index, line) in text.lines().enumerate() {
-        last = index + 1;
-        let invalid = |problem| HgrmError { line: last, problem };
-        if index == 0 {
-            if !line.split_whitespace().eq(HEADER.split_whitespace()) {
-                return Err(invalid("is not the header `Value Percentile TotalCount 1/(1-Percentile)`"));
-            }
-        } else if let Some(footer) = line.strip_prefix("#[") {
-            read_footer(footer, &mut distribution)
-                .ok_or_else(|| invalid("is not a footer with two numbers"))?;
-            footers += 1;
-        } else if !line.trim().is_empty() && !line.starts_with("# ") {
-            let row = read_row(line).ok_or_else(|| invalid("is not a row of three or four numbers"))?;
-            let ordered = distribution.rows.last().is_none_or(|before| {
-                before.percentile <= row.percentile && before.total_count <= row.total_count
-            });
-            if !ordered {
-                return Err(invalid("is out of order: percentiles and counts must increase"));
-            }
-            distribution.rows.push(row);
-        }
-    }
-    if footers == FOOTERS {
-        Ok(distribution)
-    } else {
-        let problem = "is the last one, but one of the three footers is missing: the file is truncated";
-        Err(HgrmError { line: last, problem })
-    }
-}
-
-const HEADER: &str = "Value Percentile TotalCount 1/(1-Percentile)";
-const FOOTERS: u32 = 3;
-
-fn read_row(line: &str) -> Option<Row> {
-    let fields: Vec<&str> = line.split_whitespace().collect();
-    if !(3..=4).contains(&fields.len()) {
-        return None;
-    }
-    Some(Row {
-        value: fields[0].parse().ok()?,
-        percentile: fields[1].parse().ok().filter(|level| (0.0..=1.0).contains(level))?,
-        total_count: fields[2].parse().ok()?,
-    })
-}
-
-/// Parses a footer: `Name = number, Name = number]`.
-fn read_footer(footer: &str, distribution: &mut Distribution) -> Option<()> {
-    let (left, right) = footer.strip_suffix(']')?.split_once(',')?;
-    for part in [left, right] {
-        let (name, value) = part.split_once('=')?;
-        let value = value.trim();
-        match name.trim() {
-            "Mean" => distribution.mean = value.parse().ok()?,
-            "StdDeviation" => distribution.standard_deviation = value.parse().ok()?,
-            "Max" => distribution.max = value.parse().ok()?,
-            "Total count" => distribution.total_count = value.parse().ok()?,
-            "Buckets" => distribution.buckets = value.parse().ok()?,
-            "SubBuckets" => distribution.sub_buckets = value.parse().ok()?,
-            _ => return None,
-        }
-    }
-    Some(())
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+
+    use proptest::prelude::*;
+    use proptest::test_runner::TestRunner;
 
     use super::*;
 
@@ -285,54 +179,53 @@ mod tests {
         assert_eq!(render(&small, 5, 1.0), &expected[1..]);
     }
 
+    /// Value, percentile and total count of each row.
+    fn rows(text: &str) -> Vec<[f64; 3]> {
+        let rows = text.lines().skip(2).filter(|line| !line.starts_with('#'));
+        let numbers = |row: &str| Vec::from_iter(row.split_whitespace().map(|word| word.parse().unwrap()));
+        rows.map(|row| *numbers(row).first_chunk().unwrap()).collect()
+    }
+
     #[test]
     fn an_empty_histogram_has_a_header_and_footers_only() {
         let text = render(&histogram(&[]), 5, 1e6);
-        assert_eq!(text.lines().count(), 5);
-        let read = read(&text).unwrap();
-        assert_eq!((read.rows.len(), read.total_count, read.sub_buckets), (0, 0, 2048));
+        assert_eq!((text.lines().count(), rows(&text).len()), (5, 0));
+        assert!(text.contains("Total count    =            0]") && text.ends_with(" 2048]\n"), "{text}");
     }
 
     #[test]
     fn more_values_than_a_double_can_count_do_not_loop_forever() {
-        let text = render(&histogram(&[(10, 1 << 62), (20, 1)]), 5, 1.0);
-        let read = read(&text).unwrap();
-        assert!((200..400).contains(&read.rows.len()), "{}", read.rows.len());
-        assert_eq!(read.rows.last().map(|row| row.value), Some(20.0));
+        let rows = rows(&render(&histogram(&[(10, 1 << 62), (20, 1)]), 5, 1.0));
+        assert!((200..400).contains(&rows.len()), "{}", rows.len());
+        assert_eq!(rows.last().unwrap()[0], 20.0);
     }
 
     #[test]
-    fn distributions_round_trip() {
-        let large = histogram(&[(1_000_000, 900), (2_500_000, 90), (40_000_000, 10)]);
-        let read = read(&render(&large, TICKS_PER_HALF_DISTANCE, NANOSECONDS_AS_MILLISECONDS)).unwrap();
-        let last = read.rows.last().unwrap();
-        assert_eq!((last.percentile, last.total_count), (1.0, 1000));
-        assert_eq!(last.value, read.max);
-        assert!((read.max - 40.0).abs() < 0.04, "{}", read.max);
-        assert!((read.mean - (0.9 + 0.225 + 0.4)).abs() < 0.002, "{}", read.mean);
-        let median = read.rows.iter().find(|row| row.percentile >= 0.5).unwrap();
-        assert!((median.value - 1.0).abs() < 0.001);
-    }
-
-    #[test]
-    fn errors_have_a_line_number() {
-        let text = render(&histogram(&[(10, 1), (20, 3)]), 5, 1.0);
-        let line_of = |text: &str| read(text).unwrap_err().line;
-        assert_eq!(line_of(&text.replacen("Value", "Worth", 1)), 1);
-        assert_eq!(line_of(&text.replacen("10.000 0.0", "ten 0.0", 1)), 3);
-        assert_eq!(line_of(&text.replacen("0.100000000000", "1.100000000000", 1)), 4);
-        let cut = text.rfind("#[Buckets").unwrap();
-        assert_eq!(line_of(&text[..cut]), text.lines().count() - 1);
-        let mut lines: Vec<&str> = text.lines().collect();
-        lines.swap(3, 5);
-        assert!(read(&lines.join("\n")).is_err_and(|error| error.problem.contains("out of order")));
+    fn each_row_reaches_its_percentile_and_counts_all_values_up_to_its_own() {
+        let any = (prop::collection::vec(0_u64..1 << 40, 0..200), 1_u32..20);
+        let check = |(values, ticks): (Vec<u64>, u32)| {
+            let mut histogram = Histogram::<u64>::new(3).unwrap();
+            values.iter().for_each(|value| histogram.record(*value).unwrap());
+            let text = render(&histogram, ticks, 1.0);
+            let footer = format!("{:>8}.000, Total count    = {:>12}]", histogram.max(), values.len());
+            prop_assert!(text.contains(&footer), "{}", text);
+            let rows = rows(&text);
+            prop_assert!(rows.is_sorted());
+            for [value, percentile, count] in &rows {
+                let below = values.iter().filter(|other| **other as f64 <= *value).count() as f64;
+                prop_assert_eq!(*count, below);
+                prop_assert!(below / values.len() as f64 >= percentile - 1e-9);
+            }
+            prop_assert_eq!(rows.last().map(|row| row[1]), (!values.is_empty()).then_some(1.0));
+            Ok(())
+        };
+        TestRunner::new(testkit::properties(64)).run(&any, check).unwrap();
     }
 
     #[test]
     fn damaged_payloads_of_interval_logs_never_panic() {
         use base64::Engine;
         use hdrhistogram::serialization::{Serializer, V2Serializer};
-        use proptest::prelude::*;
         use record::hlog::{IntervalLog, merge};
 
         let mut values = Histogram::<u64>::new(3).unwrap();
@@ -357,7 +250,7 @@ mod tests {
             }
             Ok(())
         };
-        let mut runner = proptest::test_runner::TestRunner::new(testkit::properties(64));
+        let mut runner = TestRunner::new(testkit::properties(64));
         runner.run(&prop::collection::vec(change, 1..5), check).unwrap();
     }
 }

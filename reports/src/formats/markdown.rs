@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use record::{Run, Suite, format};
+use record::{Suite, format};
 
 use super::suite::{escaped, explain_item, markdown, one_line};
 use super::text::rerun_command;
@@ -34,11 +34,7 @@ impl Format for Markdown {
 const ROWS_MAX: usize = 100;
 
 /// Verdict, key numbers, failed checks, faults, and the command to repeat the run.
-pub fn run_markdown(run: &Run) -> String {
-    document(&JudgedRun::of(run))
-}
-
-fn document(judged: &JudgedRun<'_>) -> String {
+pub(crate) fn document(judged: &JudgedRun<'_>) -> String {
     let (run, verdict_view) = (judged.run, judged.verdict_view());
     let headline = &verdict_view.headline;
     let mut text = format!(

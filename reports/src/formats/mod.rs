@@ -19,7 +19,7 @@ pub(crate) mod hunt;
 mod json;
 mod junit;
 mod junit_xml;
-mod markdown;
+pub(crate) mod markdown;
 mod page;
 pub mod prometheus;
 pub mod schema;
@@ -38,7 +38,6 @@ use record::{Ending, LOAD_FILE, Load, RecordError, Run, RunFolder, Suite};
 
 use crate::view::JudgedRun;
 
-pub use markdown::run_markdown;
 pub(crate) use selection::with_histograms;
 pub use selection::{Selection, SelectionError};
 pub use text::hunt_summary;

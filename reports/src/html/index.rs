@@ -22,10 +22,6 @@ const TREND_MAX: usize = 40;
 const CELL: (f64, f64) = (240.0, 30.0);
 
 /// Renders the index page, with relative links to the pages of the runs.
-pub fn render_index(index: &Index, name: &str) -> String {
-    index_page(index, &[], name)
-}
-
 pub(crate) fn index_page(index: &Index, all_hunts: &[IndexedHunt], name: &str) -> String {
     let body = html! {
         header {

@@ -51,7 +51,6 @@ pub use self::gallery::{GalleryJudgement, render_gallery};
 pub(crate) use self::hunt::{Links, hunt_page};
 pub use self::hunt::{render_hunt, render_hunt_in};
 pub(crate) use self::index::index_page;
-pub use self::index::render_index;
 pub(crate) use self::notes::Note;
 use self::record_files::RecordFiles;
 use crate::detail::Detail;

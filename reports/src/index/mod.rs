@@ -65,11 +65,6 @@ pub(crate) struct IndexedHunt {
 }
 
 impl Index {
-    /// Reads all runs in a directory.
-    pub fn of(folder: &Path) -> Index {
-        Index::with_hunts(folder).0
-    }
-
     /// Reads all runs and hunts in a directory, newest first.
     pub(crate) fn with_hunts(folder: &Path) -> (Index, Vec<IndexedHunt>) {
         let (mut index, mut hunts) = (Index::default(), Vec::new());

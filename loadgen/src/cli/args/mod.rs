@@ -73,7 +73,8 @@ fn run_help() -> String {
     )
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Debug, Subcommand, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub(super) enum Command {
     /// Run one measurement.
     Run(Box<RunArgs>),
@@ -113,32 +114,6 @@ pub(super) enum Command {
     /// Run several programs as one node.
     #[command(hide = true)]
     NodeGroup(GroupArgs),
-}
-
-impl Command {
-    /// Name of the subcommand.
-    pub(super) fn name(&self) -> &'static str {
-        match self {
-            Command::Run(_) => "run",
-            Command::Load(_) => "load",
-            Command::Cleanup(_) => "cleanup",
-            Command::Show(_) => "show",
-            Command::List(_) => "list",
-            Command::Export(_) => "export",
-            Command::Schema(_) => "schema",
-            Command::Compare(_) => "compare",
-            Command::Search(_) => "search",
-            Command::Sweep(_) => "sweep",
-            Command::Agent(_) => "agent",
-            Command::Coordinate(_) => "coordinate",
-            Command::Manual(reports::Manual::Completions { .. }) => "completions",
-            Command::Manual(reports::Manual::Man(_)) => "man",
-            Command::Node(_) => "node",
-            Command::NodeEcho(_) => "node-echo",
-            Command::NodeExec(_) => "node-exec",
-            Command::NodeGroup(_) => "node-group",
-        }
-    }
 }
 
 /// Verdicts that `--fail-on` can turn into exit code 98.

@@ -32,7 +32,7 @@ const SNIFF_BYTES_MAX: u64 = 1 << 20;
 
 /// Why ratios could not be read or written.
 #[derive(Debug, Error)]
-pub enum RatiosError {
+pub(crate) enum RatiosError {
     /// The file cannot be read.
     #[error("cannot read {}: {source}", path.display())]
     Read {
@@ -69,7 +69,7 @@ pub enum RatiosError {
 
 impl Ratios {
     /// Reads recorded ratios. Unknown versions and fields are errors.
-    pub fn read(path: &Path) -> Result<Ratios, RatiosError> {
+    pub(crate) fn read(path: &Path) -> Result<Ratios, RatiosError> {
         let text =
             text_file::read(path).map_err(|source| RatiosError::Read { path: path.to_owned(), source })?;
         parse(text.as_bytes()).map_err(|reason| RatiosError::Malformed { path: path.to_owned(), reason })
@@ -77,7 +77,7 @@ impl Ratios {
 
     /// Checks that [`Ratios::write`] could write to `path`, without leaving anything behind. Fails if another kind of
     /// file is there, or if the directory is not writable.
-    pub fn check_writable(path: &Path) -> Result<(), RatiosError> {
+    pub(crate) fn check_writable(path: &Path) -> Result<(), RatiosError> {
         check_replaceable(path)?;
         if !Destination::of(path).map_err(write_error(path))?.is_file() {
             return Ok(());
@@ -88,7 +88,7 @@ impl Ratios {
 
     /// Writes the ratios atomically, replacing older ones. Creates the directory if it is missing. A pipe or a device is written
     /// into, and `-` is standard output.
-    pub fn write(&self, path: &Path) -> Result<(), RatiosError> {
+    pub(crate) fn write(&self, path: &Path) -> Result<(), RatiosError> {
         check_replaceable(path)?;
         let written = || {
             let destination = Destination::of(path)?;

@@ -25,15 +25,16 @@ use serde_json::Value;
 
 use super::SideName;
 
-pub use file::RatiosError;
-pub use verdict::{Judged, Judgement, RatioVerdict, RatiosVerdict, judge};
+pub(crate) use file::RatiosError;
+pub(crate) use verdict::{Judged, Judgement, RatioVerdict, RatiosVerdict, judge};
 
 /// Confidence level of the intervals of [`ratio`].
 const CONFIDENCE: f64 = 0.95;
 
 /// A quantity that ratios can have, as named by `--gate`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Quantity {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Quantity {
     /// Successful operations per second.
     Throughput,
     /// Median latency: response time in an open loop, service time in a closed one.
@@ -41,12 +42,13 @@ pub enum Quantity {
     /// 99th percentile of the latency.
     P99,
     /// CPU time of all servers per successful operation.
+    #[strum(serialize = "server CPU per operation")]
     Cpu,
 }
 
 impl Quantity {
     /// Default gates. The 99th percentile varies too much between trials to be one.
-    pub const GATES: [Quantity; 3] = [Quantity::Throughput, Quantity::P50, Quantity::Cpu];
+    pub(crate) const GATES: [Quantity; 3] = [Quantity::Throughput, Quantity::P50, Quantity::Cpu];
 
     /// All quantities, in the order of the file.
     const ALL: [Quantity; 4] = [Quantity::Throughput, Quantity::P50, Quantity::P99, Quantity::Cpu];
@@ -72,20 +74,9 @@ impl Quantity {
     }
 }
 
-impl std::fmt::Display for Quantity {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Quantity::Throughput => "throughput",
-            Quantity::P50 => "p50",
-            Quantity::P99 => "p99",
-            Quantity::Cpu => "server CPU per operation",
-        })
-    }
-}
-
 /// The target and the options of one side's trials.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Setup {
+pub(crate) struct Setup {
     /// Scheme of the target, such as `raft`.
     pub target: String,
     /// Options by name, without addresses and paths, and without those that differ between trials anyway.
@@ -96,7 +87,7 @@ pub struct Setup {
 
 impl Setup {
     /// Reads the setup from the configuration in a manifest; `None` if it is not a target.
-    pub fn of(configuration: &Value, nodes: Option<usize>) -> Option<Setup> {
+    pub(crate) fn of(configuration: &Value, nodes: Option<usize>) -> Option<Setup> {
         let (target, _) = configuration.get("target")?.as_str()?.split_once("://")?;
         Some(Setup { target: target.to_owned(), options: options(configuration), nodes })
     }
@@ -105,7 +96,7 @@ impl Setup {
 /// One of the two targets, in the file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Party {
+pub(crate) struct Party {
     /// Scheme of the target, such as `raft`.
     pub target: String,
     /// Number of nodes.
@@ -119,7 +110,7 @@ pub struct Party {
 /// The ratio of one quantity between both targets.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Ratio {
+pub(crate) struct Ratio {
     /// The quantity.
     #[serde(deserialize_with = "file::quantity")]
     pub quantity: Metric,
@@ -136,7 +127,7 @@ pub struct Ratio {
 /// All ratios of two targets, and how they were measured.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Ratios {
+pub(crate) struct Ratios {
     schema: String,
     version: u64,
     #[serde(default)]
@@ -155,7 +146,7 @@ pub struct Ratios {
 
 impl Ratios {
     /// Empty ratios of two targets. If their options differ, the error lists the differences.
-    pub fn between(first: &Setup, second: &Setup) -> Result<Ratios, Vec<String>> {
+    pub(crate) fn between(first: &Setup, second: &Setup) -> Result<Ratios, Vec<String>> {
         let party = |setup: &Setup| Party {
             target: setup.target.clone(),
             nodes: setup.nodes,
@@ -179,7 +170,7 @@ impl Ratios {
     }
 
     /// Computes the ratios from the trials of both targets. Quantities that some trial lacks are left out.
-    pub fn measured(mut self, first: &[Trial], second: &[Trial]) -> Ratios {
+    pub(crate) fn measured(mut self, first: &[Trial], second: &[Trial]) -> Ratios {
         let bound = |trials: &[Trial]| {
             let mut doubts = trials.iter().flat_map(|trial| &trial.doubts);
             doubts.any(|doubt| matches!(doubt, Doubt::GeneratorBound(_)))
@@ -198,7 +189,7 @@ impl Ratios {
     }
 
     /// Differences between both setups that make their ratios incomparable, one line each.
-    pub fn differences(&self, now: &Ratios) -> Vec<String> {
+    pub(crate) fn differences(&self, now: &Ratios) -> Vec<String> {
         let changed =
             |name: &str, recorded: &str, now: &str| format!("{name}: {recorded} recorded, {now} now");
         let mut found = Vec::new();
@@ -225,12 +216,12 @@ impl Ratios {
     }
 
     /// Both targets, such as `raft / echo`.
-    pub fn pair(&self) -> String {
+    pub(crate) fn pair(&self) -> String {
         format!("{} / {}", self.first.target, self.second.target)
     }
 
     /// Whether there is a ratio of this quantity.
-    pub fn has(&self, quantity: Quantity) -> bool {
+    pub(crate) fn has(&self, quantity: Quantity) -> bool {
         let mut quantities = self.ratios.iter().map(|ratio| Quantity::of(ratio.quantity));
         quantities.any(|of| of == Some(quantity))
     }
@@ -241,7 +232,7 @@ impl Ratios {
 }
 
 /// The doubts about all trials, each with its side.
-pub fn doubts<'a>(first: &'a [Trial], second: &'a [Trial]) -> Vec<(SideName, &'a Doubt)> {
+pub(crate) fn doubts<'a>(first: &'a [Trial], second: &'a [Trial]) -> Vec<(SideName, &'a Doubt)> {
     let of = |side, trials: &'a [Trial]| {
         let doubts = trials.iter().flat_map(|trial| &trial.doubts);
         doubts.map(move |doubt| (side, doubt))

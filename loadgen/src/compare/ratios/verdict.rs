@@ -9,7 +9,7 @@ use reports::compare::{Doubt, Metric};
 /// Result for one ratio.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum RatioVerdict {
+pub(crate) enum RatioVerdict {
     /// The estimate is not worse than recorded by more than the tolerance, and there is no clear improvement.
     Ok,
     /// Even the worse end of the interval is better than recorded, by more than the tolerance.
@@ -26,7 +26,7 @@ pub enum RatioVerdict {
 /// Result for all ratios.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum RatiosVerdict {
+pub(crate) enum RatiosVerdict {
     /// No gate got worse by more than the tolerance.
     Held,
     /// At least one gate regressed.
@@ -39,7 +39,7 @@ pub enum RatiosVerdict {
 
 /// One recorded ratio, compared with the measured one.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Judged {
+pub(crate) struct Judged {
     pub quantity: Metric,
     /// The recorded estimate.
     pub recorded: f64,
@@ -53,7 +53,7 @@ pub struct Judged {
 
 /// Comparison of all ratios.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Judgement {
+pub(crate) struct Judgement {
     /// The overall result.
     pub verdict: RatiosVerdict,
     /// The results in the order of the file.
@@ -66,7 +66,7 @@ pub struct Judgement {
 
 /// Compares measured with recorded ratios. Only `gates` determine the verdict; `tolerance` is the relative change that
 /// is accepted. The caller must ensure that both were measured with the same options ([`Ratios::differences`]).
-pub fn judge(
+pub(crate) fn judge(
     recorded: &Ratios,
     now: &Ratios,
     doubts: &[(SideName, &Doubt)],

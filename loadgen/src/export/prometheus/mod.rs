@@ -4,6 +4,6 @@
 mod progress;
 mod server;
 
-pub use progress::render_progress;
-pub use reports::formats::prometheus::{LabelError, Labels, Page, RESERVED, Series, render};
-pub use server::{CONNECTIONS_MAX, HEAD_BYTES_MAX, REQUEST_TIME_MAX, listen_address, serve};
+pub(crate) use progress::render_progress;
+pub(crate) use reports::formats::prometheus::{Labels, Page};
+pub(crate) use server::{listen_address, serve};

@@ -7,7 +7,7 @@ use engine::run::Progress;
 use super::{Labels, Page};
 
 /// Renders the metrics of a run in progress, with `labels` on every sample.
-pub fn render_progress(progress: &Progress, labels: &Labels) -> String {
+pub(crate) fn render_progress(progress: &Progress, labels: &Labels) -> String {
     let mut page = Page::new(labels);
     page.family(
         "whitewater_operations_total",

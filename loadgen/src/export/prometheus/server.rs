@@ -1,6 +1,6 @@
 //! A minimal HTTP server for `GET /metrics`.
 //!
-//! The server accepts at most [`CONNECTIONS_MAX`] connections, each with one request of at most [`HEAD_BYTES_MAX`] bytes within
+//! The server accepts at most [`CONNECTIONS_MAX`] connections, each with one request of at most [`hosts::http::HEAD_BYTES_MAX`] bytes within
 //! [`REQUEST_TIME_MAX`], so that slow or excess clients cannot disturb the load. Dropping the future closes all connections. There is no
 //! TLS, no keep-alive, and request bodies are not read.
 
@@ -9,20 +9,19 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use hosts::http::HEAD_BYTES_MAX;
 use hosts::http::{Page, respond};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Most concurrent connections; further ones wait in the system's backlog.
-pub const CONNECTIONS_MAX: usize = 16;
+pub(crate) const CONNECTIONS_MAX: usize = 16;
 /// Time limit for one request and its response.
-pub const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
+pub(crate) const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Parses a listen address. `9100`, `:9100` and `localhost:9100` mean loopback (127.0.0.1); other interfaces must be named, as in
 /// `0.0.0.0:9100`. Port 0 picks a free port.
-pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
+pub(crate) fn listen_address(text: &str) -> Result<SocketAddr, String> {
     let port = text.strip_prefix("localhost:").or(text.strip_prefix(':')).unwrap_or(text);
     if let Ok(port) = port.parse::<u16>() {
         return Ok(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port));
@@ -36,7 +35,7 @@ pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
 
 /// Serves the text returned by `page` until the listener fails. Must run on a Tokio runtime; `page` is called on it for
 /// each request and must not block.
-pub async fn serve(
+pub(crate) async fn serve(
     listener: TcpListener,
     page: impl Fn() -> String + Send + Sync + 'static,
 ) -> io::Result<()> {
@@ -106,7 +105,7 @@ mod tests {
                 (b"GET /metrics HTTP/2\r\n\r\n", "400"),
                 (b"hello\r\n\r\n", "400"),
                 (b"\xff\xfe\r\n\r\n", "400"),
-                (&[b'x'; HEAD_BYTES_MAX], "431"),
+                (&[b'x'; hosts::http::HEAD_BYTES_MAX], "431"),
             ] {
                 let answer = ask(address, request).await;
                 assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{answer}");

@@ -1,8 +1,7 @@
-//! Golden screens, and tests of extreme sizes and hostile names. `UPDATE_GOLDEN=1` updates the golden screens.
+//! Golden screens, and tests of extreme sizes and hostile names.
 
 #![allow(clippy::unwrap_used)]
 
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -88,13 +87,7 @@ fn text(picture: &Picture, width: u16, height: u16) -> String {
 }
 
 fn golden(name: &str, found: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/screen/golden").join(name);
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, found).unwrap();
-    }
-    let expected = fs::read_to_string(&path).unwrap_or_default();
-    assert_eq!(found, expected, "{} differs; if that is meant, run with UPDATE_GOLDEN=1", path.display());
+    testkit::golden(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/screen/golden").join(name), found);
 }
 
 #[test]

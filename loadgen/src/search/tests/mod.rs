@@ -2,11 +2,13 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::future::Future;
+use std::future::{Future, pending};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use super::algorithm::{BLIND_LOOKS_MAX, CONFIRMATIONS, RECOVERY_TRIES_MAX};
+use super::probe::{backlog_growth, judge};
 use super::simulated::{Server, mm1_limit};
 use super::*;
 
@@ -40,10 +42,11 @@ fn config(seconds: u64) -> SearchConfig {
 fn run(server: &mut Server, config: &SearchConfig) -> SearchResult {
     config.check().unwrap();
     let (mut begun, mut ended) = (0, 0);
-    let result = poll_ready(search(server, config, |step| match step {
+    let watch = |step: Step<'_>| match step {
         Step::Begins { .. } => begun += 1,
         Step::Ended(_) => ended += 1,
-    }));
+    };
+    let result = poll_ready(search_until(server, config, watch, pending()));
     let Ok(result) = result;
     assert_eq!((begun, ended), (server.probes, result.probes.len()));
     for probe in &result.probes {
@@ -405,7 +408,15 @@ fn a_sweep_gives_a_sorted_curve_and_its_knee() {
     let order = order(&rates, 3, seed());
     let mut server = Server::new(2000.0, true, seed());
     let limits = config(30).limits;
-    let Ok(sweep) = poll_ready(sweep(&mut server, &order, Duration::from_secs(20), &limits, |_| {}));
+    let Ok(sweep) = poll_ready(sweep_while(
+        &mut server,
+        &order,
+        Duration::from_secs(20),
+        &limits,
+        |_| {},
+        pending(),
+        |_| true,
+    ));
     assert_eq!(sweep.points.iter().map(|point| point.rate).collect::<Vec<_>>(), rates);
     assert_eq!((sweep.probes.len(), server.probes), (27, 27));
     for pair in sweep.points.windows(2) {
@@ -422,8 +433,8 @@ fn a_sweep_gives_a_sorted_curve_and_its_knee() {
     assert_eq!(sweep.points[8].verdict, ProbeVerdict::Failed);
     assert!(!sweep.points[8].reasons.is_empty());
     // The lower half of the curve has no knee.
-    assert_eq!(super::knee(&sweep.points[..3]), None);
-    assert_eq!(super::knee(&[]), None);
+    assert_eq!(super::sweep::knee(&sweep.points[..3]), None);
+    assert_eq!(super::sweep::knee(&[]), None);
 }
 
 #[test]

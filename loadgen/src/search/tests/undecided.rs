@@ -76,7 +76,7 @@ fn search_capacity(mut store: Stalling, guess: f64, rate_max: f64) -> SearchResu
         ..config(60)
     };
     config.check().unwrap();
-    let Ok(result) = poll_ready(search(&mut store, &config, |_| {}));
+    let Ok(result) = poll_ready(search_until(&mut store, &config, |_| {}, pending()));
     println!("{:?} {:?}", result.capacity, result.notes);
     result
 }

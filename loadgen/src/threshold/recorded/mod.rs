@@ -24,11 +24,6 @@ use super::evidence::{Query, TimeWindow};
 use super::expression::{Metric, Tag as By, Threshold};
 use super::measurements::{Measurements, Series, Slice, Tallies};
 
-/// Converts a record to evidence. `measured_from` is the start of the measured time on the run's clock.
-pub fn evidence(load: &Load, log: &IntervalLog, measured_from: Nanos) -> Measurements {
-    gather(load, log, measured_from, &|_| true, &|_| true)
-}
-
 /// Evaluates the thresholds of a completed run.
 pub(crate) fn results(thresholds: &[Threshold], data: &RunData) -> Vec<ThresholdResult> {
     if thresholds.is_empty() {
@@ -38,8 +33,9 @@ pub(crate) fn results(thresholds: &[Threshold], data: &RunData) -> Vec<Threshold
     thresholds.iter().map(|threshold| gate(threshold, &evidence)).collect()
 }
 
-/// Like [`evidence`], but only with the series that the thresholds need, which saves memory for long runs.
-pub fn evidence_for(
+/// Converts a record to evidence, with only the series that the thresholds need, which saves memory for long runs. `measured_from` is
+/// the start of the measured time on the run's clock.
+fn evidence_for(
     thresholds: &[Threshold],
     load: &Load,
     log: &IntervalLog,
@@ -49,7 +45,7 @@ pub fn evidence_for(
     gather(load, log, measured_from, &|series| whole.contains(series), &|series| windowed.contains(series))
 }
 
-/// Like [`evidence`], but only these thresholds may have windows: data by interval takes most of the memory.
+/// Like [`evidence_for`], but with all series. Only these thresholds may have windows: data by interval takes most of the memory.
 pub(crate) fn evidence_with_windows(
     thresholds: &[Threshold],
     load: &Load,

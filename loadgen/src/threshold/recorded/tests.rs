@@ -361,3 +361,8 @@ fn short_gaps_are_no_outages_and_the_longest_is_always_listed() {
         ],
     );
 }
+
+/// All series of a record, with all windows.
+fn evidence(load: &Load, log: &IntervalLog, measured_from: Nanos) -> Measurements {
+    gather(load, log, measured_from, &|_| true, &|_| true)
+}

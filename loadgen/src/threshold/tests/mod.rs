@@ -7,6 +7,8 @@ use std::time::Duration;
 use record::percentiles::{growing, record};
 use record::{Operation, OutcomeKind, ThresholdVerdict};
 
+use super::evaluate::{broken, due_window, gate};
+use super::measurements::Slice;
 use super::*;
 
 const MS: u64 = 1_000_000;
@@ -85,7 +87,7 @@ fn latencies_are_compared_with_their_limits() {
 #[test]
 fn missing_measurements_do_not_pass() {
     let mut run = ten_seconds(|_| 20_000);
-    let cas = Series::of(Metric::Response, Operation::Cas);
+    let cas = Series { operation: Some(Operation::Cas), ..Series::total(Metric::Response) };
     run.whole.latencies.insert(cas, (growing(), 0));
     check(
         &run,
@@ -258,4 +260,15 @@ fn a_gate_fails_every_value_beyond_the_limit() {
 fn inconclusive_fails_only_in_strict_mode() {
     assert!(Fail.counts_as_failure(false) && !Pass.counts_as_failure(true));
     assert!(Inconclusive.counts_as_failure(true) && !Inconclusive.counts_as_failure(false));
+}
+
+/// The first threshold that stops the run after this measured time.
+fn aborting(
+    thresholds: &[Threshold],
+    evidence: &dyn Evidence,
+    elapsed: Duration,
+) -> Option<record::ThresholdResult> {
+    thresholds
+        .iter()
+        .find_map(|threshold| broken(threshold, evidence, due_window(threshold, evidence, elapsed)?))
 }
