@@ -19,7 +19,7 @@ use crate::wal_support::Rng;
 use nix::sys::signal::Signal;
 
 /// One for each kind of file.
-const FLIPS: usize = 7;
+const FLIPS: usize = 8;
 const KEYS: usize = 24;
 /// Writes between two flips, so that there is something new to lose.
 const WRITES: usize = 60;
