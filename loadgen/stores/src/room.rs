@@ -107,7 +107,7 @@ mod tests {
             plain("The table 'whitewater' is full"),
             plain("konnte Datei nicht erweitern").with_field("code", "53100"),
             plain("in any words").with_field(metadata::REASON, metadata::DISK_FULL),
-            Claim::NoRule.error("HTTP 507"),
+            RpcStatus::of_store(Claim::NoRule.error("HTTP 507")),
         ] {
             assert!(says_no_room(&error), "{error:?}");
         }
@@ -116,7 +116,7 @@ mod tests {
             plain("the queue is full"),
             plain("insufficient privilege").with_field("code", "42501"),
             plain("sorry, too many clients already").with_field("code", "53300"),
-            Claim::BrokenClient.error("fatal error: runtime: out of memory"),
+            RpcStatus::of_store(Claim::BrokenClient.error("fatal error: runtime: out of memory")),
         ] {
             assert!(!says_no_room(&error), "{error:?}");
         }

@@ -7,7 +7,7 @@ use judge::facts::{RunErrors, Stall};
 use record::NodeInfo;
 use scenario::monitor::OnSample;
 use scenario::store::Surveyed;
-use scenario::testbed::{Freeze, Result, Service};
+use scenario::testbed::{ClusterError, Freeze, Result, Service};
 use stores::room::RoomAlarm;
 use tokio::sync::watch;
 

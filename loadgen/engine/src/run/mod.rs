@@ -456,7 +456,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use std::future::poll_fn;
-    use std::pin::{Pin, pin};
+    use std::pin::pin;
     use std::sync::mpsc::channel;
     use std::task::Poll;
 
