@@ -414,8 +414,6 @@ fn raise_file_limit(connections: u64, nodes: usize) -> Result<(), SessionError> 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

@@ -1,8 +1,6 @@
 //! Properties of the whole crate: every statistic appears in every output that its entry names, and every format can be
 //! found by name.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::path::Path;
 

@@ -275,8 +275,6 @@ impl FromStr for PeerAddress {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use clap::CommandFactory;
 
     use super::*;

@@ -121,8 +121,6 @@ pub(crate) fn discard(data_dir: &Path) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::disk::OsDisk;
 

@@ -362,8 +362,6 @@ fn failed(action: &'static str, path: &Path, source: io::Error) -> IdentityError
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::fs;
 
     use super::*;

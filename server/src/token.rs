@@ -69,8 +69,6 @@ fn constant_time_eq(given: &str, token: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

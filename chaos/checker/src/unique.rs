@@ -233,8 +233,6 @@ impl Tombstones {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::register::NEVER;
     use crate::zones;

@@ -324,8 +324,6 @@ fn warn_about_other_build(manifest: &Manifest, on_note: OnNote<'_>) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::os::unix::fs::symlink;
 
     use record::{MANIFEST_FILE, SCHEMA_VERSION};

@@ -370,8 +370,6 @@ pub fn suite_name(paths: &[PathBuf], selected: &[SelectedScenario]) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn write(folder: &Path, file: &str, name: &str) -> PathBuf {

@@ -1,7 +1,5 @@
 //! Toxic chains on a simulated clock.
 
-#![allow(clippy::unwrap_used)]
-
 use std::sync::Arc;
 use std::time::Duration;
 

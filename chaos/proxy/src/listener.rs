@@ -116,8 +116,6 @@ async fn accept(listener: TcpListener, context: Arc<ProxyContext>, mut stopped: 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[tokio::test]

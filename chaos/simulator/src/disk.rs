@@ -426,8 +426,6 @@ impl DiskFile for SimFile {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use rand_chacha::rand_core::SeedableRng;
     use server::faults::SECTOR_BYTES;
 

@@ -1,7 +1,5 @@
 //! The store under load, on disks that drop synced writes or are small. The seed chooses the times, the nodes and the sectors.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use engine::auxiliary::{Arguments, AuxiliaryConfig, Request};

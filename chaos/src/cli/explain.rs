@@ -117,8 +117,6 @@ fn first_link(markdown: &str) -> Option<(&str, &str, &str, &str)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::{CheckName, Outcome};
     use reports::ExplainCommand;
 

@@ -64,8 +64,6 @@ pub(super) fn describe(finished: &Finished, given: &RunFlags, scenario: &Scenari
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

@@ -301,8 +301,6 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::path::Path;
 
     use super::*;

@@ -113,8 +113,6 @@ impl KnownKeys {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::workload::{Mix, WorkloadConfig};
 

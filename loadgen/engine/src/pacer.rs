@@ -216,8 +216,6 @@ mod linux {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use std::future::Future;
     use std::pin::pin;

@@ -295,8 +295,6 @@ impl KeptLatencies {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::{Operation, OutcomeKind};
 
     use super::*;

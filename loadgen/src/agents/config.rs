@@ -76,8 +76,6 @@ impl SharedRun {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::time::Duration;
 
     use engine::schedule::{Rate, parse_stages};

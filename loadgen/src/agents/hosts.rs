@@ -155,8 +155,6 @@ fn not_started(host: &str, reason: String) -> CoordinateError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::future::pending;
 
     use tokio::process::Command;

@@ -163,8 +163,6 @@ async fn watch(orders: &mut Streaming<Order>, stop_sender: oneshot::Sender<()>) 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use prost::Message;
     use proto::agent::agent_service_client::AgentServiceClient;
     use tokio::net::TcpListener;

@@ -141,8 +141,6 @@ pub(super) fn shared_run(args: &RunArgs, name: &str, seed: u64) -> Result<Shared
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn split(text: &str) -> Vec<String> {

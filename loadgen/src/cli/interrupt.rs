@@ -67,8 +67,6 @@ pub(super) async fn until_interrupted<T>(work: impl Future<Output = T>) -> Resul
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[tokio::test]

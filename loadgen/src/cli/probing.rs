@@ -307,8 +307,6 @@ pub(super) fn purpose_name(purpose: Purpose) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use clap::Parser;
 
     use super::*;

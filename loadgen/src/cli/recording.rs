@@ -268,8 +268,6 @@ fn machine(data: &Path) -> Machine {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use clap::Parser;
 
     use super::*;

@@ -426,8 +426,6 @@ pub(super) fn load_error(error: LoadError) -> CommandError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::time::Duration;
 
     use engine::schedule::{Arrivals, Spacing, parse_stages};

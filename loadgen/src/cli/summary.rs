@@ -283,8 +283,6 @@ fn percentiles(percentiles: &Percentiles) -> Value {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::time::UNIX_EPOCH;
 
     use engine::LatencyTotals;

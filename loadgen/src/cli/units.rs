@@ -47,8 +47,6 @@ fn operation(name: &str) -> Result<Operation, String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

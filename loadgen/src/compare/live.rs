@@ -75,8 +75,6 @@ pub(crate) async fn interleave<B: Side, N: Side<Error = B::Error>>(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::pin::pin;
     use std::task::{Context, Poll, Waker};
 

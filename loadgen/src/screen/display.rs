@@ -145,8 +145,6 @@ fn line(progress: &Progress, rate: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use ratatui::backend::TestBackend;
     use record::Counts;
 

@@ -238,8 +238,6 @@ impl<P: Picture> Screen<P> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use ratatui::backend::TestBackend;
 
     use super::*;

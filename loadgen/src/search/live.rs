@@ -135,8 +135,6 @@ fn probe(data: &RunData, objectives: &[Threshold], length: Duration, backlog: Ve
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use engine::recorder::{Class, Ended, Recorder};
     use record::hlog::{Entry, IntervalLog};
     use record::{Load, LoadPhase, LoopKind, Nanos, Operation, OutcomeKind, ThresholdVerdict};

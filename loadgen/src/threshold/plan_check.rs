@@ -133,8 +133,6 @@ fn unrecorded(threshold: &Threshold) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::Operation;
 
     use super::*;

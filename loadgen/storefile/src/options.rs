@@ -160,8 +160,6 @@ impl PassedSetting<'_> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use crate::{Placeholders, StoreFile};
 
     const FILE: &str = r#"

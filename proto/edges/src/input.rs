@@ -97,8 +97,6 @@ pub(crate) fn too_large(what: &str, bytes_max: u64) -> io::Error {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

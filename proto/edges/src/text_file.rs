@@ -91,8 +91,6 @@ impl<R: Read> Read for LineEnds<R> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     const TEXT: &str = "name: ä€😀\n\n# 😀😀\nlast: 1";

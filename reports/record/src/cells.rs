@@ -125,8 +125,6 @@ impl fmt::Display for CellRow<'_> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

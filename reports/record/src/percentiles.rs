@@ -189,8 +189,6 @@ fn quantile(millionths: u32) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::statistic::Point;
 

@@ -68,8 +68,6 @@ impl FindingPeriods {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

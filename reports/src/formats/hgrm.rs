@@ -141,8 +141,6 @@ fn sub_buckets(digits: u8) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
     use proptest::test_runner::TestRunner;
 

@@ -252,8 +252,6 @@ fn meaning_of_load(verdict: &str) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::CheckStatus::{Inconclusive, Liveness, NotPromised, Pass, Skipped, Violation};
     use super::*;
     use record::{Load, LoadVerdict, Recovery, Timeline};

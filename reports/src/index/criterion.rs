@@ -71,8 +71,6 @@ fn estimate(path: &Path) -> Option<(f64, (f64, f64))> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

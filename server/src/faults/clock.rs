@@ -119,8 +119,6 @@ impl Clock for FaultyClock {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);

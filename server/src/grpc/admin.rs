@@ -152,8 +152,6 @@ impl MembershipService for AdminHandler {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::fs;
     use std::os::unix::fs::PermissionsExt as _;
 

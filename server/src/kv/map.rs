@@ -144,8 +144,6 @@ impl<'a> Iterator for Range<'a> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
 
     use super::*;

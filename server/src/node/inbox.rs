@@ -118,8 +118,6 @@ fn operations(request: &ClientRequest) -> usize {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::sync::Arc;
 
     use super::*;

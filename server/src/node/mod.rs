@@ -247,8 +247,6 @@ impl Control {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn handle(room: usize) -> (Handle, mpsc::Receiver<Control>) {

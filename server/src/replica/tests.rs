@@ -1,7 +1,5 @@
 //! Replicas on a perfect network, driven by hand, and a check of the sources for forbidden dependencies.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::VecDeque;
 use std::fs;
 use std::path::Path;

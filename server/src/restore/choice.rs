@@ -116,8 +116,6 @@ fn check_agreement(chosen: &Candidate<'_>, other: &Candidate<'_>) -> Result<(), 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::kv::Store;
     use crate::raft::Position;

@@ -162,8 +162,6 @@ fn is_inside(path: &Path, directory: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

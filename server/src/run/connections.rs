@@ -145,8 +145,6 @@ impl AsyncWrite for Connection {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use tokio::io::AsyncReadExt as _;
     use tokio_stream::StreamExt as _;
 

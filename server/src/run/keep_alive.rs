@@ -43,8 +43,6 @@ impl Activity {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use tokio::time::Instant;
 
     use super::*;

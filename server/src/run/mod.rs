@@ -339,8 +339,6 @@ fn own_address(listening: SocketAddr) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::opening::identity_unknown;
     use super::*;
     use crate::identity::IdentityError;

@@ -115,8 +115,6 @@ impl Assembler {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use tonic::Code;
 
     use super::*;

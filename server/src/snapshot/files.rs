@@ -69,8 +69,6 @@ pub(crate) fn read_newest(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::STEP_BYTES;
     use super::*;
     use crate::disk::OsDisk;

@@ -276,8 +276,6 @@ fn damaged(file: &Path, why: &pem::Error) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::fs::{self, File};
 
     use super::*;

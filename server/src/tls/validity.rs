@@ -27,8 +27,6 @@ fn readable<C: AsRef<[u8]>>(certificates: &[C]) -> impl Iterator<Item = X509Cert
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use rcgen::{CertificateParams, DnType, Issuer, KeyPair, date_time_ymd};
 
     use super::*;

@@ -218,8 +218,6 @@ fn append_response(response: peer::AppendResponse) -> AppendResponse {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn entry(term: u64, index: u64) -> Entry {

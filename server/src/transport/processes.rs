@@ -70,8 +70,6 @@ fn is_refused(error: &(dyn Error + 'static)) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::net::{SocketAddr, TcpListener};
     use std::path::Path;
     use std::sync::Arc;

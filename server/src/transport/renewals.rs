@@ -99,8 +99,6 @@ async fn report(peer: NodeId, address: &str, members: &Members) -> Result<(), St
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proto::peer::peer_service_server::PeerServiceServer;
     use tempfile::TempDir;
     use tokio::net::TcpListener;

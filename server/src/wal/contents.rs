@@ -127,8 +127,6 @@ impl Contents {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::fs;
     use std::sync::Arc;
 

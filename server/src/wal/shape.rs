@@ -217,8 +217,6 @@ impl Shape {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn at(term: Term, index: Index) -> Position {

@@ -272,8 +272,6 @@ mod planted {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::ops::Range;
 
     use super::*;

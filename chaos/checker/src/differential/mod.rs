@@ -1,7 +1,5 @@
 //! Compares the checkers with each other and with brute force, on small random histories.
 
-#![allow(clippy::unwrap_used)]
-
 mod swaps;
 
 use rand::{RngExt, SeedableRng};

@@ -271,8 +271,6 @@ fn check_shape(event: usize, checked: &Event<'_>) -> Result<(), HistoryError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn take_writes(builder: &mut Builder, numbers: std::ops::Range<u64>) {

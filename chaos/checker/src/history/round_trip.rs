@@ -1,7 +1,5 @@
 //! Writes random events in each format and reads them back.
 
-#![allow(clippy::unwrap_used)]
-
 use std::borrow::Cow;
 use std::fs::File;
 

@@ -1,8 +1,6 @@
 //! Compares the incremental checks with the definitions of the invariants, which compare all pairs of samples, on correct and on
 //! faulty clusters.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand::{RngExt, SeedableRng};

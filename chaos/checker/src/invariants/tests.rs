@@ -1,7 +1,5 @@
 //! Samples with a violation of each invariant, which its check must report, and samples of correct clusters, which must pass.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 
 const SECOND: u64 = 1_000_000_000;

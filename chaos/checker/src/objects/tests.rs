@@ -1,7 +1,5 @@
 //! Checks the proofs of random violations on every data type other than the register.
 
-#![allow(clippy::unwrap_used)]
-
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use record::{Event, EventKind, Function, Value};

@@ -141,8 +141,6 @@ impl CellFolder {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::Table;
     use super::*;
 

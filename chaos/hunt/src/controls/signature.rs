@@ -163,8 +163,6 @@ fn named<T: Serialize + DeserializeOwned>(name: &str) -> Option<T> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     impl Signature {

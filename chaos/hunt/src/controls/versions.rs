@@ -57,8 +57,6 @@ impl fmt::Display for Versions {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

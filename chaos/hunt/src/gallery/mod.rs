@@ -355,8 +355,6 @@ fn proven_at(check: &Check) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::collections::BTreeSet;
     use std::path::Path;
 

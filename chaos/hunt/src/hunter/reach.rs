@@ -72,8 +72,6 @@ fn obstacle(situation: &Situation, store: &Store, nodes: u32, effects: &BTreeSet
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::selection::Conditions;
 

@@ -295,8 +295,6 @@ impl LevelScore {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use runner::sim::simulate;
 
     use super::*;

@@ -32,8 +32,6 @@ impl Rule {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn rate(shown: u32, runs: u32) -> Rate {

@@ -196,8 +196,6 @@ fn median_of_runs(values: impl Iterator<Item = f64>) -> Option<Median> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::Check;
 
     use super::*;

@@ -271,8 +271,6 @@ fn jobs(options: Options<'_>, entries: &[PlannedRuns]) -> Jobs {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use scenario::Scenario;
 
     use super::*;

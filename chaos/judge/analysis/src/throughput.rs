@@ -140,8 +140,6 @@ impl Throughput {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// An operation every `every_ms` in `from..until`, all in milliseconds.

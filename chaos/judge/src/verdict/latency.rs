@@ -77,8 +77,6 @@ fn doubt(record: &RunRecord, operations: u64) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use notation::units::Span;
 
     use super::super::tests::brief;

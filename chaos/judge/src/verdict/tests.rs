@@ -1,7 +1,5 @@
 //! Each test changes one thing in a record without violations.
 
-#![allow(clippy::unwrap_used)]
-
 use analysis::timeline::{Demands, Tolerance};
 use notation::units::Within;
 use record::{

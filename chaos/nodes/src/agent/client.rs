@@ -210,8 +210,6 @@ fn write_part(path: &Path, part: &FilePart, latest: Option<(String, File)>) -> i
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn shell(script: &str) -> Command {

@@ -136,8 +136,6 @@ impl Drop for RemoteCopy {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::future::ready;
 
     use serde_json::json;

@@ -185,8 +185,6 @@ impl RequestQueue {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use nix::unistd::Pid;
     use serde_json::json;
     use tokio::sync::Notify;

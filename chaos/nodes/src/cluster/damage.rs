@@ -135,8 +135,6 @@ fn used_bytes(sector: &[u8]) -> usize {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use rand::SeedableRng;
 
     use super::*;

@@ -225,8 +225,6 @@ fn ports_behind(to: usize, port: u16, links: &[&Link]) -> Vec<(usize, u16)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::future::ready;
     use std::sync::Mutex;
 

@@ -186,8 +186,6 @@ fn check_members(certificates: &[(&str, ShownCertificate)]) -> Result<(), Cluste
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn with_names(names: &[&str]) -> ShownCertificate {

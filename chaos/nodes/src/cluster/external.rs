@@ -309,8 +309,6 @@ fn own_addresses(host: usize, all: &[Vec<Ipv4Addr>]) -> Vec<Ipv4Addr> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::future::ready;
     use std::path::Path;
     use std::sync::{Arc, Mutex};

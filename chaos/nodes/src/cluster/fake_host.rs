@@ -1,7 +1,5 @@
 //! Hosts for tests. They are inside of this process, and their agents answer requests as the test says.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;

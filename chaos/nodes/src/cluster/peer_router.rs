@@ -95,8 +95,6 @@ async fn find_upstream(caller: &TcpStream, from: SocketAddr, routes: PeerRoutes)
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::process::Stdio;
 
     use nix::unistd::Pid;

@@ -45,8 +45,6 @@ pub(super) fn after_end_of(pid: i32, command: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::path::Path;
 
     use super::*;

@@ -194,8 +194,6 @@ pub struct TimedAnswer {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// Supports one operation, which returns its argument.

@@ -173,8 +173,6 @@ impl Node for SharedNode {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::time::Duration;
 
     use tokio::time::{Instant, sleep};

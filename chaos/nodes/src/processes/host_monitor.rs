@@ -71,8 +71,6 @@ async fn watch_host(agent: Agent, progress: SharedProgress) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::sync::Arc;
     use std::sync::atomic::{AtomicBool, Ordering};
 

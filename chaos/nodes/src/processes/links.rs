@@ -249,8 +249,6 @@ impl CounterSnapshot {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use scenario::syntax::Links;
     use scenario::testbed::CutMode;
     use scenario::testbed::links::Route;

@@ -126,8 +126,6 @@ impl ManualChanges {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proxy::{Stream, Toxic, ToxicKind};
 
     use super::*;

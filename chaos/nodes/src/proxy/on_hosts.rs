@@ -98,8 +98,6 @@ fn proxy_error(proxy: &str, error: AgentError) -> ProxyError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use serde_json::json;
 
     use super::*;

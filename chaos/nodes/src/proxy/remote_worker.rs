@@ -386,8 +386,6 @@ fn error_message(body: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::io::ErrorKind;
     use std::net::TcpListener;
 

@@ -89,8 +89,6 @@ fn json<T: Serialize>(result: Result<T, ProxyError>) -> Result<Value, ProxyError
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::fmt::Debug;
     use std::net::SocketAddr;
 

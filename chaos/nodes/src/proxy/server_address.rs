@@ -53,8 +53,6 @@ fn host_port(url: &str) -> Result<String, ProxyError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

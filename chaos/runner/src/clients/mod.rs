@@ -188,8 +188,6 @@ impl FinishedSessions {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use tokio::net::TcpListener;
 
     use super::*;

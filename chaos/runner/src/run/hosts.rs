@@ -129,8 +129,6 @@ fn describe_distances(distances: &[PeerRoundTrip]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::time::Duration;
 
     use super::*;

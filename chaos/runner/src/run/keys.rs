@@ -235,8 +235,6 @@ async fn delete_key(client: Client, key: String, is_repeated: bool) -> (String, 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use engine::client::{Call, ClientOptions};
     use engine::workload::Workload;
     use record::Operation;

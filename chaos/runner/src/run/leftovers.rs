@@ -298,8 +298,6 @@ async fn kill_processes(run: &Path) -> Result<Vec<i32>, HealError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

@@ -378,8 +378,6 @@ impl RunOptions {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     async fn simulated(folder: PathBuf, rest: &str) -> Finished {

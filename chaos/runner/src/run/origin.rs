@@ -106,8 +106,6 @@ fn hash(folder: &RunFolder, hazards: &[String]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

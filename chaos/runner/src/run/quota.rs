@@ -247,8 +247,6 @@ fn describe_alarms(usage: &QuotaUsage) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::Value;
     use stores::store::Attempt;
 

@@ -26,8 +26,6 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<Observ
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::Outcome;
     use scenario::Scenario;
     use tokio::sync::watch;

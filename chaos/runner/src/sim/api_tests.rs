@@ -1,7 +1,5 @@
 //! The seeds of the newest generator use the whole API of the reference store, apart from what is listed here.
 
-#![allow(clippy::unwrap_used)]
-
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;

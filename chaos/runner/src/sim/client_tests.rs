@@ -1,7 +1,5 @@
 //! Simulated groups of clients, watches, scans, sessions and settings.
 
-#![allow(clippy::unwrap_used)]
-
 use record::{CheckName, CheckStatus, EventKind, Function};
 use server::mutants::{Mutant, plant_here};
 

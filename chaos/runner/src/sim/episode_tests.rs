@@ -1,7 +1,5 @@
 //! Episodes in the simulator.
 
-#![allow(clippy::unwrap_used)]
-
 use server::mutants::{Mutant, plant_here};
 
 use super::*;

@@ -1,7 +1,5 @@
 //! Simulated runs that show when a store has to serve, and that the run waits for it.
 
-#![allow(clippy::unwrap_used)]
-
 use record::{CheckName, Outcome, Verdict};
 use scenario::Scenario;
 use server::mutants::{Mutant, plant_here};

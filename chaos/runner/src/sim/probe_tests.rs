@@ -1,7 +1,5 @@
 //! Simulated runs in which only the probes ask a node for the service that it lacks.
 
-#![allow(clippy::unwrap_used)]
-
 use record::{Check, CheckName, EvidenceLevel, Outcome, Verdict};
 use scenario::Scenario;
 use server::mutants::{Mutant, plant_here};

@@ -1,7 +1,5 @@
 //! Complete simulated runs: the correct store passes, planted bugs are found, and runs are deterministic.
 
-#![allow(clippy::unwrap_used)]
-
 use record::FaultWindow;
 use server::mutants::{Mutant, plant_here};
 

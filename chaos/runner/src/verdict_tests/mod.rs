@@ -1,7 +1,5 @@
 //! The verdicts on made-up records of real stores, faults and workloads. The judge's own tests know none of these.
 
-#![allow(clippy::unwrap_used)]
-
 mod excuses;
 mod histories;
 mod liveness;

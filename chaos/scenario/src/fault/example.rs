@@ -72,8 +72,6 @@ impl FaultKind for CrashLoop {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::time::Duration;
 
     use rand_chacha::ChaCha8Rng;

@@ -511,8 +511,6 @@ pub(crate) fn condition_never_held(fault: &PlannedFault) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::{NodeSample, Role};
 
     use super::*;

@@ -144,8 +144,6 @@ impl<'a> Schedule<'a> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::cell::Cell;
 
     use super::*;

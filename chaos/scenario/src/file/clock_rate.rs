@@ -60,8 +60,6 @@ pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Problem>) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn parse(store: &str, rest: &str) -> Result<Scenario, String> {

@@ -73,8 +73,6 @@ fn turned_on(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::file::INCLUDED;
 

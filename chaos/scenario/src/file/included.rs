@@ -110,8 +110,6 @@ impl Included {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::syntax::Within;
 

@@ -1,7 +1,5 @@
 //! Probes of a store that is scripted.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use engine::auxiliary::{Request, Response};

@@ -248,8 +248,6 @@ pub fn has_terms(kind: &dyn StoreKind) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

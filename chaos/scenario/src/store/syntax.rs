@@ -226,8 +226,6 @@ impl JsonSchema for Store {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::file::Scenario;
 

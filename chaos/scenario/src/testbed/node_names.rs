@@ -99,8 +99,6 @@ impl NodeNames {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::{NodeLog, Role, StampReply, StampedAnswer};
 
     use super::*;

@@ -120,8 +120,6 @@ fn report(arguments: &HuntArgs, record: &Hunt, folder: &Directory) -> Result<Out
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::path::Path;
 
     use hunt::hunter::resumed;

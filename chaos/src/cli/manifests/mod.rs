@@ -115,8 +115,6 @@ fn store(namespace: &str, image: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use clap::Parser;
     use serde::Deserialize;
     use serde_json::{Value, json};

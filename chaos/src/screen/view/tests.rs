@@ -1,7 +1,5 @@
 //! Golden screens, and hostile sizes and names. `UPDATE_GOLDEN=1` rewrites the golden screens.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 use std::time::Duration;
 

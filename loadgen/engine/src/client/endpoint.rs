@@ -276,8 +276,6 @@ fn check_address(address: &str) -> Result<(), ClientError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use stores::raft::client::Raft;
     use stores::redis::client::Redis;

@@ -1,7 +1,5 @@
 //! Tests how the refusals of every store are classified and reported.
 
-#![allow(clippy::unwrap_used)]
-
 use proto::metadata;
 use record::OutcomeKind::{self, Overloaded, Rejected, Unavailable, Unlabelled, Unsure};
 use stores::wire::{CallError, RpcStatus};

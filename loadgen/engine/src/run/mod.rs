@@ -453,8 +453,6 @@ fn check_share(config: &LoadConfig, share: Share) -> Result<(), LoadError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::future::poll_fn;
     use std::pin::pin;
     use std::sync::mpsc::channel;

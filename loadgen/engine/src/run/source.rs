@@ -200,8 +200,6 @@ pub(super) fn plan_length(config: &LoadConfig) -> Nanos {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::schedule::Rate;
 

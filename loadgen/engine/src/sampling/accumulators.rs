@@ -387,8 +387,6 @@ fn cores_used_max(samples: &[ResourceSample], index: usize) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn sample(time: Nanos, cpu: Option<Nanos>) -> ResourceSample {

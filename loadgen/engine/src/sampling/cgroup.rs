@@ -80,8 +80,6 @@ fn has_limit(group: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     const STAT: &str = "usage_usec 9\nnr_periods 40\nnr_throttled 12\nthrottled_usec 300000\n";

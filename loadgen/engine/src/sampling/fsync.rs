@@ -87,8 +87,6 @@ fn quantile_bound(buckets: &[(u64, u64)], millionths: u32) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn page(count: u64, total: u64, buckets: [u64; 2]) -> Fsyncs {

@@ -362,8 +362,6 @@ const ESRCH: i32 = nix::errno::Errno::ESRCH as i32;
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::process::{Child, Command, Stdio};
 
     use super::*;

@@ -98,8 +98,6 @@ fn nanoseconds(seconds: f64) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::io::{Read, Write};
     use std::net::TcpListener;
     use std::thread;

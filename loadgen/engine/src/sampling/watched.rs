@@ -87,8 +87,6 @@ pub(super) fn metrics_address(command_line: &[&str], listens: Option<SocketAddr>
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

@@ -143,8 +143,6 @@ impl Arrivals {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::{parse_arrival, parse_stages};
     use super::*;
 

@@ -149,8 +149,6 @@ impl Piece {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     const SECOND: Nanos = 1_000_000_000;

@@ -100,8 +100,6 @@ fn duration(text: &str) -> Result<Duration, PlanError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn k(thousands: u64) -> Rate {

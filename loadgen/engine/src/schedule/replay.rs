@@ -150,8 +150,6 @@ fn count<S: Serializer>(offsets: &Arc<[Nanos]>, serializer: S) -> Result<S::Ok, 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn read(text: &str, limit: u64) -> Result<Vec<Nanos>, String> {

@@ -198,8 +198,6 @@ fn check_text(what: &'static str, text: &str, reserved: &str) -> Result<(), Work
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

@@ -169,8 +169,6 @@ fn bad_setting(text: &str, problem: &str) -> WorkloadError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
 
     use super::*;

@@ -98,8 +98,6 @@ impl MixTable {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::workload::random::{Random, Stream};
     use crate::workload::statistics::chi_square_z;

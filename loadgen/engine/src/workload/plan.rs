@@ -193,8 +193,6 @@ impl Workload {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::workload::ValueSize;
     use crate::workload::statistics::chi_square_z;

@@ -170,8 +170,6 @@ impl FromStr for Preset {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::workload::ValueSize;
 

@@ -242,8 +242,6 @@ impl SizeTable {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::workload::random::{Random, Stream};
     use crate::workload::statistics::{chi_square_z, z_of_share};

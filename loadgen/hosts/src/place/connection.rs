@@ -187,8 +187,6 @@ impl Service<Uri> for Connector {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use tokio::io::{AsyncWriteExt, duplex};
     use tokio::time::sleep;
 

@@ -95,8 +95,6 @@ fn parse_name(name: &Spanned<String>) -> Result<ServerName<'static>, Problem> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::fs;
 
     use crate::place;

@@ -54,8 +54,6 @@ fn of_groups(groups: &str, root: &Path) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

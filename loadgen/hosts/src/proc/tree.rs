@@ -72,8 +72,6 @@ fn children_by_parent() -> HashMap<i32, Vec<i32>> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::io::{BufRead, BufReader};
     use std::process::{Command, Stdio};
 

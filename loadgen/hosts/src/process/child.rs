@@ -245,8 +245,6 @@ async fn wait_for_none(pending: &(dyn Fn() -> Option<i32> + Sync)) -> Result<(),
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::process::Stdio;
 
     use tokio::io::{AsyncBufReadExt, BufReader};

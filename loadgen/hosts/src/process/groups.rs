@@ -118,8 +118,6 @@ fn has_variable(pid: i32, variable: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::os::unix::process::CommandExt;
     use std::process::{Command, Stdio};
 

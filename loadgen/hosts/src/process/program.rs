@@ -57,8 +57,6 @@ fn candidates(name: &OsStr, search_path: Option<&OsStr>) -> Vec<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

@@ -143,8 +143,6 @@ pub fn with_token(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// `openssl x509 … > ca.pem` writes UTF-16 in PowerShell.

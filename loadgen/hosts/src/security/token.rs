@@ -91,8 +91,6 @@ fn read(file: &Path, user: Option<&str>) -> Result<Secret, WireSecurityError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::security::split_login;
 

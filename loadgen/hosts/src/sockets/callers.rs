@@ -89,8 +89,6 @@ fn own_user() -> Option<u32> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::os::unix::fs::MetadataExt;
 
     use super::*;

@@ -100,8 +100,6 @@ impl ConnectionLimit {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::time::Duration;
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -41,8 +41,6 @@ pub fn listeners(pids: &[i32]) -> Vec<Listener> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::net::{TcpListener, UdpSocket};
 
     use super::*;

@@ -169,8 +169,6 @@ fn find_in_proc(local: SocketAddrV4, remote: SocketAddrV4) -> Option<FoundSocket
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::net::{TcpListener, TcpStream};
 
     use super::*;

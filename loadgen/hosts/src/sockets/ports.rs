@@ -55,8 +55,6 @@ fn owner(inode: u64) -> Option<u32> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::net::TcpListener;
 
     use super::*;

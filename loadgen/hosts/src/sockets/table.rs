@@ -89,8 +89,6 @@ pub fn open_sockets(pid: i32) -> impl Iterator<Item = u64> {
 
 #[cfg(all(test, target_endian = "little"))]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

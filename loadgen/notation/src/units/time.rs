@@ -77,8 +77,6 @@ impl fmt::Display for Time {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

@@ -199,8 +199,6 @@ fn locate_value(location: Option<Location>, value: &str, text: &str) -> Option<L
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use serde::Deserialize;
 
     use super::super::Spanned;

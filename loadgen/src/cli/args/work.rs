@@ -121,8 +121,6 @@ fn value_size(text: &str) -> Result<ValueSize, String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use clap::Parser;
 
     use super::*;

@@ -1,7 +1,5 @@
 //! Tests with known ratios, and with invalid files.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 
 use serde_json::json;

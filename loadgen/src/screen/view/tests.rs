@@ -1,7 +1,5 @@
 //! Golden screens, and tests of extreme sizes and hostile names.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Searches and sweeps on simulated servers of known capacity.
 
-#![allow(clippy::unwrap_used)]
-
 use std::future::{Future, pending};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

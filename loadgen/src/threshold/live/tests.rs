@@ -1,7 +1,5 @@
 //! Thresholds that abort a run.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use engine::recorder::{Ended, IntervalHistograms, Recorder};

@@ -1,7 +1,5 @@
 //! Thresholds on recorded runs, by phase and operation.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::UNIX_EPOCH;
 
 use engine::recorder::{Class, Ended, Recorder};

@@ -1,7 +1,5 @@
 //! Evaluation of thresholds; tests of the parser are in `parsing`.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use record::percentiles::{growing, record};

@@ -83,8 +83,6 @@ fn unset(header: &Text) -> Option<Problem> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn warnings(command: &str, header: &str) -> String {

@@ -41,8 +41,6 @@ impl Definition {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use crate::StoreFile;
 
     const FILE: &str = "

@@ -68,8 +68,6 @@ pub fn topology(file: &StoreFile) -> Option<Topology> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::declared;
     use crate::store::Settings;

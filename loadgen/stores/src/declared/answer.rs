@@ -105,8 +105,6 @@ pub fn probed(body: &[u8]) -> Result<NodeStatus, Malformed> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::outcome::Failure;
 

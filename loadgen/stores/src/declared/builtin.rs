@@ -42,8 +42,6 @@ pub(super) fn client(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use storefile::model::BUILTIN_CLIENTS;
 
     use super::*;

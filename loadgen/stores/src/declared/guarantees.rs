@@ -122,8 +122,6 @@ fn meaning(anomaly: Anomaly, entry: &Guarantee, shows_leader: bool) -> (Vec<Allo
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::path::Path;
 
     use super::*;

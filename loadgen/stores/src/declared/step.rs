@@ -120,8 +120,6 @@ fn end_of(file: &mut File) -> io::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn step(script: &str) -> Step {

@@ -169,8 +169,6 @@ fn payload(body: &[u8]) -> Result<&[u8], Malformed> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
     use prost::Message;
 

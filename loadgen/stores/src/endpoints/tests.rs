@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used)]
-
 use hosts::security::client::{SecurityFiles, Sources};
 use hosts::security::{Verify, split_login};
 

@@ -66,8 +66,6 @@ impl ServerObserver {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn sample(name: &str, status: &str) -> NodeSample {

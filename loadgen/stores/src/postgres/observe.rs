@@ -113,8 +113,6 @@ impl Status {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn sample(answer: &str) -> (Role, u64, u64, Option<String>) {

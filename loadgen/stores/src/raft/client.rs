@@ -214,8 +214,6 @@ fn header(message: &[u8]) -> Result<(&str, u64), Malformed> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
     use prost::Message;
     use proto::raft::{

@@ -82,8 +82,6 @@ impl Target for LeaseReads {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use prost::Message as _;
     use proto::raft::GetRequest;
 

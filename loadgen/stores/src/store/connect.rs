@@ -129,7 +129,6 @@ impl Transport {
 
 /// A server for one connection that, for each pair of `script`, awaits the first text and then sends the second. Returns its address.
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 pub(crate) async fn scripted_server(script: &'static [(&'static str, &'static str)]) -> String {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -144,8 +144,6 @@ pub fn channel(address: &str) -> Endpoint {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::future::pending;
     use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -145,8 +145,6 @@ impl Ping for ShownCertificate {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use hosts::security::client::{Security, SecurityFiles};
     use rustls::pki_types::PrivateKeyDer;
     use rustls::server::WebPkiClientVerifier;

@@ -349,8 +349,6 @@ impl Reader<'_> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use hosts::security::Secret;
     use proptest::prelude::*;
 

@@ -165,8 +165,6 @@ fn percent_decoded(text: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// A header block of literal fields.

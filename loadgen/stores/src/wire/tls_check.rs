@@ -66,8 +66,6 @@ pub async fn speaks_tls(address: &str, limit: Duration) -> Option<bool> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use tokio::net::TcpListener;
 
     use super::*;

@@ -78,8 +78,6 @@ pub(crate) fn middle(index: u32) -> Nanos {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

@@ -308,8 +308,6 @@ impl Clients {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::packed::unpack;
     use super::*;
     use crate::Value;

@@ -147,8 +147,6 @@ fn series_of(tag: Option<&str>, headline: Measure) -> Option<(Option<Operation>,
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::time::SystemTime;
 
     use hdrhistogram::Histogram;

@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used)]
-
 use std::time::{Duration, SystemTime};
 
 use hdrhistogram::Histogram;

@@ -51,7 +51,6 @@ impl RunFolder {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::answers::{OperatorCall, OperatorLog, OperatorReply, OperatorRequest};

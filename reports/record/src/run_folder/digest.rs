@@ -274,8 +274,6 @@ fn longest_write_gap(completed: &[Completed], start: Nanos, end: Nanos) -> Optio
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::Value;
 

@@ -52,8 +52,6 @@ fn text(line: &mut Vec<u8>, before: &str, text: &str) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::option;
     use proptest::prelude::*;
     use proptest::sample::select;

@@ -17,7 +17,6 @@ impl RunFolder {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::transaction::Step;

@@ -89,8 +89,6 @@ fn value_at_rank<C: Counter>(sample: &Histogram<C>, rank: f64, edge: Edge) -> f6
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::{growing, record};
     use super::*;
 

@@ -139,8 +139,6 @@ pub(super) fn u_distribution(m: usize, n: usize) -> Vec<f64> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn close(a: f64, b: f64) -> bool {

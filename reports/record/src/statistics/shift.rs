@@ -74,8 +74,6 @@ fn interval_rank(m: usize, n: usize) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn close(a: f64, b: f64) -> bool {

@@ -2,8 +2,6 @@
 //! standard errors away, so a correct implementation passes with almost any seed; but up to one in twenty decisions of
 //! [`MissTest`] is wrong.
 
-#![allow(clippy::unwrap_used)]
-
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use rand_distr::{Distribution, Exp1, StandardNormal};

@@ -60,8 +60,6 @@ fn interval(slopes: &[f64], points: &[(f64, f64)]) -> Option<Interval> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// The worked example of Sen 1968, section 6: the estimate is 4, and his 93 % interval is 26/7 to 35/8.

@@ -1,7 +1,5 @@
 //! `latest` is the newest run, whatever the state of the link.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::os::unix::fs::symlink;
 

@@ -1,7 +1,5 @@
 //! Comparisons with a known result, and runs that are not comparable.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 
 use rand_chacha::ChaCha8Rng;

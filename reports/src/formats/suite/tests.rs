@@ -1,7 +1,5 @@
 //! One suite in all output formats.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::PathBuf;
 
 use quick_junit::{Report, TestCaseStatus};

@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used)]
-
 use super::selection::LINES_MAX;
 use super::*;
 use crate::detail::Detail;

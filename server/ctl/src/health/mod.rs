@@ -222,8 +222,6 @@ fn term(node: &GetClusterStatusResponse) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proto::raft::ResponseHeader;
 
     use super::*;

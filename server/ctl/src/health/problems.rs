@@ -155,8 +155,6 @@ fn has_data(node: &GetClusterStatusResponse, index: Index) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::tests::{A, answers};
     use super::*;
 

@@ -213,8 +213,6 @@ impl Drop for Counted {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::pin::pin;
     use std::time::Duration;
 

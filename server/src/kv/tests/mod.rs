@@ -1,7 +1,5 @@
 //! The state machine alone: commands, sessions, scans, history and frozen copies.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 use proptest::prelude::*;
 use proto::storage::{CloseSession, CompareAndSwap, Delete, OpenSession, Put};

@@ -1,7 +1,5 @@
 //! Tests of the core alone: single situations and thousands of random schedules.
 
-#![allow(clippy::unwrap_used)]
-
 mod checklist;
 mod cluster;
 mod contradictions;

@@ -1,7 +1,5 @@
 //! Starts on data directories that lack some of their files, or entries.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::path::Path;
 

@@ -1,8 +1,6 @@
 //! Which snapshot transfers are accepted and which are replaced, over real connections, with a node that tracks only
 //! its term.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};

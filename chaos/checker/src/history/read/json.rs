@@ -133,7 +133,6 @@ impl<'a> JsonValues<'a> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use proptest::prelude::*;
     use record::{Event, EventKind};

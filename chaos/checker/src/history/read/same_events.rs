@@ -1,7 +1,5 @@
 //! The fast path for plain events agrees with the full parser: random histories, with mistakes, are read in both ways.
 
-#![allow(clippy::unwrap_used)]
-
 use std::io::Cursor;
 
 use rand::seq::{IndexedRandom, SliceRandom};

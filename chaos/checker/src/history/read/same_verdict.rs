@@ -1,7 +1,5 @@
 //! Every history has the same verdict in every format, encoding, compression and run folder.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::io::Write;
 use std::path::Path;

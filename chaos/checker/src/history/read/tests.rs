@@ -1,7 +1,5 @@
 //! Small histories in every format: their events, skipped lines, and the location of errors.
 
-#![allow(clippy::unwrap_used)]
-
 use std::borrow::Cow;
 use std::io::{Cursor, Write};
 

@@ -1,7 +1,5 @@
 //! Random records of a correct store, which must pass, and corrupted copies of them, which must not.
 
-#![allow(clippy::unwrap_used)]
-
 mod by_values;
 
 use std::collections::BTreeMap;

@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used)]
-
 mod follow_ups;
 
 use super::*;

@@ -1,7 +1,5 @@
 //! The search with simulated stores: deterministic ones, flaky ones, and ones that need two faults at once.
 
-#![allow(clippy::unwrap_used)]
-
 use judge::symptom::Rate;
 use proptest::prelude::*;
 use rand::{RngExt, SeedableRng};

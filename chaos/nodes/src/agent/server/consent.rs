@@ -56,8 +56,6 @@ pub(super) struct NotAllowed {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::fs;
     use std::net::Ipv4Addr;
 

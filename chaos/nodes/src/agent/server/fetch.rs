@@ -77,8 +77,6 @@ fn send_file(root: &Path, path: &Path, parts: &Parts) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::collections::BTreeMap;
     use std::os::unix::fs::symlink;
     use std::os::unix::net::UnixListener;

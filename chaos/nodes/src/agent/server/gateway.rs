@@ -286,8 +286,6 @@ pub(super) enum NetworkError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::net::SocketAddrV4;
 
     use stores::target::Ports;

@@ -118,8 +118,6 @@ async fn within_limit<T>(handshake: impl Future<Output = io::Result<T>>) -> io::
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use tokio::net::TcpListener;
 
     use super::*;

@@ -143,8 +143,6 @@ impl Nodes {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use hosts::proc::ProcessStat;
 
     use super::*;

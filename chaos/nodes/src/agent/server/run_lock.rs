@@ -135,8 +135,6 @@ pub(super) enum LockError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use stores::target::Ports;
 
     use super::*;

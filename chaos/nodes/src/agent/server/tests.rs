@@ -1,7 +1,5 @@
 //! Tests of a whole agent, whose connection is a socket.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::future::pending;

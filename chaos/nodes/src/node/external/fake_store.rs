@@ -1,7 +1,5 @@
 //! An external store for tests: this program again, in a process of its own that answers probes like etcd.
 
-#![allow(clippy::unwrap_used)]
-
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 

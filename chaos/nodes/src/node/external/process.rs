@@ -154,8 +154,6 @@ pub(crate) enum ProcessError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::os::unix::process::ExitStatusExt;
     use std::process::{Child, Command};
 

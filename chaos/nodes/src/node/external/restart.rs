@@ -61,8 +61,6 @@ fn last_lines(output: &mut File) -> io::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     async fn failure(command: &str) -> Option<String> {

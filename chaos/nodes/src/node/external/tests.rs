@@ -1,7 +1,5 @@
 //! The store is a process of its own: see `fake_store`.
 
-#![allow(clippy::unwrap_used)]
-
 use hosts::proc::ProcessStat;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;

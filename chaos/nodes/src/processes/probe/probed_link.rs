@@ -158,8 +158,6 @@ impl ProbedLink {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use tokio::net::TcpListener;
 
     use super::*;

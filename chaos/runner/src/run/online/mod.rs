@@ -187,8 +187,6 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use record::{EventKind, Function, NodeSample, Role, Value};
 
     use super::*;

@@ -1,7 +1,5 @@
 //! Episodes on a fake cluster, whose events follow a script. `T` is 100 ms, and the first episode begins at 100 ms.
 
-#![allow(clippy::unwrap_used)]
-
 use record::{Episodes, FaultWindow, Nanos, NodeSample, Role};
 
 use crate::fault::FaultRunner;

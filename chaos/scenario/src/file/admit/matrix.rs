@@ -1,7 +1,5 @@
 //! Checks that `chaos/docs/matrix.md` says what the declarations say. `UPDATE_GOLDEN=1` rewrites its tables.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

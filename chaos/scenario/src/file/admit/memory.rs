@@ -113,8 +113,6 @@ impl Shortage {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     const GIB: u64 = 1 << 30;

@@ -194,8 +194,6 @@ fn in_range(word: &str, rng: &mut ChaCha8Rng) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::collections::BTreeSet;
 
     use super::*;

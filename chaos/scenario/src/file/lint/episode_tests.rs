@@ -1,7 +1,5 @@
 //! A mistake in an episode is marked where it is, with what is allowed.
 
-#![allow(clippy::unwrap_used)]
-
 use crate::file::{Scenario, ScenarioError};
 
 /// The steps follow a cut of the leader, with the id `cut`.

@@ -100,8 +100,6 @@ fn check_group(scenario: &Scenario, group: &Group, problems: &mut Vec<Problem>) 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn text(workload: &str) -> String {

@@ -68,8 +68,6 @@ fn check_steps(episode: &Episode, shape: &Shape, problems: &mut Vec<Problem>) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn parse(load: &str, step: &str) -> Result<Scenario, String> {

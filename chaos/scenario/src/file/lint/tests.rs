@@ -1,7 +1,5 @@
 //! A setting reaches the store as it is written, or is refused.
 
-#![allow(clippy::unwrap_used)]
-
 use crate::file::{Scenario, Store};
 
 fn parse(cluster: &str) -> Result<Scenario, String> {

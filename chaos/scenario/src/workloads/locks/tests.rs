@@ -1,7 +1,5 @@
 //! The fields of `workload.locks`.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 use crate::file::Scenario;
 

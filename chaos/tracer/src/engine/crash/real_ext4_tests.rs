@@ -3,8 +3,6 @@
 //! A traced program makes a short random list of calls on a loop device. A copy of that device is then what a power cut would leave, and
 //! the model has to be able to give the same files.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::io::Write;

@@ -139,8 +139,6 @@ fn agent(process: &str, file: &Path, program: AgentProgram) -> Command {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::place::{Inventory, Restart};
 

@@ -271,8 +271,6 @@ impl ContainerEngine {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::{Inventory, InventoryFile};
     use super::*;
 

@@ -108,8 +108,6 @@ fn refusal(jobs: &[String], events: &[u8]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn jobs() -> [String; 2] {

@@ -361,8 +361,6 @@ fn input(text: &str) -> io::Result<File> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::{Inventory, InventoryFile};
     use super::*;
 

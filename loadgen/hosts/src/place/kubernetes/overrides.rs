@@ -87,8 +87,6 @@ pub(super) fn problem(own: &Spanned<Value>) -> Option<Problem> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use serde_json::json;
 
     use crate::place::{Inventory, InventoryFile};

@@ -177,8 +177,6 @@ pub(super) fn text(value: &Value) -> &str {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

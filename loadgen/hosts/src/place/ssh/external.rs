@@ -39,8 +39,6 @@ impl Running {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use crate::place::Inventory;
 
     fn parse(running: &str) -> Result<Inventory, String> {

@@ -1,7 +1,5 @@
 //! Tests every script, through every kind of login: each shell, with and without `sudo`, with and without a banner.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::path::Path;
 

@@ -283,8 +283,6 @@ impl<'de> Deserialize<'de> for Host {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::{Inventory, InventoryFile};
     use super::*;
 

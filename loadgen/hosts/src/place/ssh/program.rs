@@ -204,8 +204,6 @@ pub(super) async fn copy(login: &Login, mut command: Command) -> Result<(), Plac
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::fs::{self, Permissions};
     use std::io::Write;
     use std::os::unix::fs::{PermissionsExt, symlink};

@@ -106,8 +106,6 @@ fn quoted(word: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// `ssh` takes the first value of an option, and the last of `-t` and `-T`.

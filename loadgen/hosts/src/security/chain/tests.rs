@@ -1,7 +1,5 @@
 //! `openssl` makes the certificates, and judges each chain too.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};

@@ -141,8 +141,6 @@ fn fill_json(json: &Value, values: Values<'_>) -> Result<Value, String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn written(exchange: &str) -> Result<String, String> {

@@ -204,8 +204,6 @@ fn not_http(bytes: &[u8]) -> String {
 
 #[cfg(test)]
 pub(super) mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// The response in `text`, which arrives in pieces of this size before the socket is closed.

@@ -139,8 +139,6 @@ fn decoded(text: &str, decoding: Decoding) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use notation::yaml::parse_yaml;
 
     use super::super::response::tests::read;

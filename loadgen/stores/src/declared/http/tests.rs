@@ -1,7 +1,5 @@
 //! The client on real sockets, against servers that follow a script.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;

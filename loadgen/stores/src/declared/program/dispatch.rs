@@ -334,8 +334,6 @@ pub(super) fn quoted(line: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::wire::Completions;
 

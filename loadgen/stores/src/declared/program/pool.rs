@@ -323,8 +323,6 @@ impl Log {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::super::dispatch::PoolConfig;
     use super::*;
 

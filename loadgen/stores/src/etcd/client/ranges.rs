@@ -198,8 +198,6 @@ fn to_changes(response: WatchResponse) -> Result<raft::WatchResponse, Status> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::etcd::messages::{Event, ResponseHeader};
 

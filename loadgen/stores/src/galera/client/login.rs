@@ -67,8 +67,6 @@ pub(super) fn refused(error: &Report, with_tls: bool) -> CodecError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn answer_to(body: &[u8], with_tls: bool) -> Result<Option<Answer>, CodecError> {

@@ -182,8 +182,6 @@ impl Target for Galera {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::target::sql::Returned;
 

@@ -189,8 +189,6 @@ pub(super) fn scramble_sha2(password: &str, salt: &[u8]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
 
     use super::*;

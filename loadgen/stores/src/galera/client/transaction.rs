@@ -84,8 +84,6 @@ impl Transaction {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     type Outcome = Result<Returned, Report>;

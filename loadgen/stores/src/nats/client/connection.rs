@@ -91,8 +91,6 @@ impl Codec for Pings {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::store::connect::scripted_server;
 

@@ -143,8 +143,6 @@ fn from_headers(headers: &str, payload: &[u8]) -> Option<Reply> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
 
     use super::*;

@@ -84,8 +84,6 @@ pub(super) fn publish(subject: &str, reply: &str, headers: &str, payload: &[u8],
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
 
     use super::*;

@@ -77,8 +77,6 @@ fn regroup(numbers: &[u8], from: u8, to: usize) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use ring::signature::{ED25519, UnparsedPublicKey};
 
     use super::*;

@@ -108,8 +108,6 @@ impl Authentication {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::num::NonZeroU32;
 
     use base64::Engine;

@@ -123,8 +123,6 @@ pub(super) fn execute_first(name: &str, parameters: &[&[u8]], buffer: &mut Bytes
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
 
     use super::*;

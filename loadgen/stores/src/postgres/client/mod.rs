@@ -160,8 +160,6 @@ impl Target for Postgres {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::target::sql::Returned;
 

@@ -111,8 +111,6 @@ fn sign(key: &[u8], text: &[u8]) -> hmac::Tag {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn example() -> Scram {

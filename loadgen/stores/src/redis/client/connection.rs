@@ -47,8 +47,6 @@ impl Ping for Connection {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::store::connect::scripted_server;
 

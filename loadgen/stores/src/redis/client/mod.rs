@@ -255,8 +255,6 @@ impl Redis {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn answer(call: &Call, body: &str) -> Result<Answer, Malformed> {

@@ -288,8 +288,6 @@ async fn clusters(address: &str, security: &Security) -> Result<Vec<(String, Vec
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::store::settings::of;
 

@@ -203,8 +203,6 @@ fn list<'a, 'b>(value: &'a Value<'b>) -> &'a [Value<'b>] {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     const NOPERM: Value<'static> = Value::Error(b"NOPERM no permissions");

@@ -121,8 +121,6 @@ pub(super) fn remove_node_folders(given: &Path) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

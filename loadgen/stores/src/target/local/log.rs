@@ -251,8 +251,6 @@ fn shortened(line: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     /// What programs print, and the words that name the cause.

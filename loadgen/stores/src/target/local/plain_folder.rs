@@ -142,8 +142,6 @@ fn link(nodes: &Path, here: Option<&Path>) -> io::Result<TemporaryFolder> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt;
 

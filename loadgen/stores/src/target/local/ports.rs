@@ -57,8 +57,6 @@ fn claim(port: u16) -> io::Result<UnixListener> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

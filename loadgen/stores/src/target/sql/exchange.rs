@@ -159,8 +159,6 @@ impl Exchange {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::call::Call;
 

@@ -1,7 +1,5 @@
 //! Identification of peers: accepted, refused and saved ones.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::path::Path;
 

@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used)]
-
 use record::{FaultWindow, Function, MISMATCH, Recovery, Value};
 use storefile::Claim;
 use storefile::guarantees::{Allows, Guarantees};

@@ -1,7 +1,5 @@
 //! The messages of each operation, against a scripted server.
 
-#![allow(clippy::unwrap_used)]
-
 use proptest::prelude::*;
 
 use super::*;

@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used)]
-
 mod peer;
 mod properties;
 mod scenarios;
