@@ -45,6 +45,7 @@ fn the_top_level_holds_nothing_else() {
     let allowed = [
         ".cargo",
         ".ci",
+        ".clippy.toml",
         ".config",
         ".git",
         ".git-blame-ignore-revs",

@@ -80,11 +80,7 @@ fn the_manual_describes_every_field() {
         described += 1;
     }
     assert_eq!(described + 1, schema["definitions"].as_object().unwrap().len());
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(PAGE, &page).unwrap();
-    } else {
-        assert!(old == page, "{PAGE} differs from the schema; if that is meant, run with UPDATE_GOLDEN=1");
-    }
+    testkit::golden(PAGE, &page);
 }
 
 /// A block that is not a whole file replaces the same fields of the first one.

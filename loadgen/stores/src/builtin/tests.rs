@@ -103,10 +103,7 @@ fn nodes_get_the_expected_commands_and_files() {
     );
     let text = text.replace("'CLASSES'", "CLASSES");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/builtin/started.txt");
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(&path, &text).unwrap();
-    }
-    assert!(std::fs::read_to_string(path).unwrap() == text, "UPDATE_GOLDEN=1 writes this:\n{text}");
+    testkit::golden(path, &text);
 }
 
 #[test]

@@ -133,10 +133,6 @@ fn tables() -> String {
 fn the_page_has_the_tables_of_the_declarations() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/matrix.md");
     let page = std::fs::read_to_string(&path).unwrap();
-    let (head, stored) = page.split_once(MARKER).unwrap();
-    let tables = tables();
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        return std::fs::write(&path, [head, MARKER, &tables].concat()).unwrap();
-    }
-    assert!(stored == tables, "UPDATE_GOLDEN=1 writes these tables:\n{tables}");
+    let (head, _) = page.split_once(MARKER).unwrap();
+    testkit::golden(path, &[head, MARKER, &tables()].concat());
 }
