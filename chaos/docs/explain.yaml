@@ -163,7 +163,7 @@
     meaning: >-
       A client gets no answer, and sends the same write again with the same number in its session. The store has to recognise it, and repeat
       its first response. The check also fails if a session vanishes although it was neither closed nor evicted.
-    example: { bug: M44, scenario: episodes, flags: --generator 3 --evidence service, seed: 4 }
+    example: { bug: M44, scenario: episodes, flags: --generator 3 --evidence service --rate 200 --duration 15s, seed: 4 }
     advice:
     - Look between the two attempts for a change of the leader, a restart or a snapshot. Sessions have to survive all three.
   - name: operator_answers
@@ -371,7 +371,14 @@
     meaning: >-
       A fault asks the store to add a member, and the change neither succeeds nor ends within the deadline, although the nodes that it needs
       are healthy.
-    example: { bug: H13, scenario: episodes, flags: --generator 3 --evidence service, seed: 2 }
+    example:
+      bug: H13
+      scenario: >-
+        { name: joint, duration: 8s, workload: { rate: 50/s }, checks: { recovers_within: 2s, converges: 3s },
+          faults: [latency: { target: all, links: peers, delay: 40ms, jitter: 20ms, at: 1s, for: 3s }, membership: { at: 2s, for: 2s },
+            kill: { target: leader, at: 2150ms, for: 300ms }] }
+      flags: --evidence service
+      seed: 1
     advice:
     - Read the evidence of that fault in the report, which has the store's last answer. An earlier request may still block this one.
     - If the store was only slow, raise `recovers_within` or `converges`.

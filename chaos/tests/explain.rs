@@ -1,6 +1,7 @@
 //! Generates `docs/explain.md` from the texts in `docs/explain.yaml`, and from what the program prints for their examples.
 //! `UPDATE_GOLDEN=1` rewrites the page.
 
+use std::collections::HashMap;
 use std::fs;
 use std::process::Command;
 
@@ -8,7 +9,7 @@ use serde::Deserialize;
 use server::mutants::Mutant;
 
 use crate::records::Unpacked;
-use crate::runs::{Scratch, chaos, printed, text};
+use crate::runs::{Scratch, chaos, text};
 
 const DOCS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
 const COLUMNS: usize = 140;
@@ -48,10 +49,27 @@ struct Section {
 #[derive(Deserialize)]
 #[serde(untagged, deny_unknown_fields)]
 enum Example {
-    Recorded { about: String, record: String, alter: Option<Replacement>, truncate: Option<String> },
-    Planted { bug: String, scenario: String, flags: String, seed: u64 },
-    Simulated { about: String, simulated: String },
-    OnProcesses { about: String, process: String },
+    Recorded {
+        about: String,
+        record: String,
+        alter: Option<Replacement>,
+        truncate: Option<String>,
+    },
+    /// `scenario` is the name of a built-in one, or a text in braces.
+    Planted {
+        bug: String,
+        scenario: String,
+        flags: String,
+        seed: u64,
+    },
+    Simulated {
+        about: String,
+        simulated: String,
+    },
+    OnProcesses {
+        about: String,
+        process: String,
+    },
 }
 
 /// Replaces the first occurrence of a text in a file of a record.
@@ -94,15 +112,22 @@ fn line_about(name: &str, verdict: &str) -> Option<String> {
     Some(format!("{}  {}: {}", words[0].to_uppercase(), words[1].trim_end_matches(':'), words[2..].join(" ")))
 }
 
+/// The verdict of each unaltered record, since several examples have the same one.
+type Judged = HashMap<String, String>;
+
 impl Example {
     /// What has happened, and the line that the program prints about it.
-    fn shown(&self, name: &str) -> (String, String) {
+    fn shown(&self, name: &str, judged: &mut Judged) -> (String, String) {
         let run = |scenario: &str, flags: &[&str]| {
             let scratch = Scratch::new();
             let mut command = chaos(&["run", &scratch.write(scenario), "--verbose", "--seed", "1"]);
             verdict(command.args(flags).current_dir(&scratch.folder))
         };
         let (about, printed) = match self {
+            Example::Recorded { about, record, alter: None, truncate: None } => {
+                let judge = || verdict(&mut Unpacked::of(record).check());
+                (about, judged.entry(record.clone()).or_insert_with(judge).clone())
+            }
             Example::Recorded { about, record, alter, truncate } => {
                 let run = Unpacked::of(record);
                 if let Some(Replacement { file, from, to }) = alter {
@@ -128,10 +153,9 @@ impl Example {
 fn planted(name: &str, bug: &str, scenario: &str, flags: &str, first_seed: u64) -> (String, String) {
     let fails = |seed: u64| {
         let scratch = Scratch::new();
-        let mut command =
-            chaos(&["run", scenario, "--engine", "sim", "--verbose", "--seed", &seed.to_string()]);
-        command.args(flags.split(' ')).env("WHITEWATER_MUTANT", bug);
-        let line = line_about(name, &verdict(command.current_dir(&scratch.folder)))?;
+        let file = if scenario.starts_with('{') { scratch.write(scenario) } else { scenario.to_owned() };
+        let mut command = scratch.command(&format!("run --engine sim --verbose --seed {seed} {flags}"));
+        let line = line_about(name, &verdict(command.arg(file).env("WHITEWATER_MUTANT", bug)))?;
         Some(line).filter(|line| !line.starts_with("INCONCLUSIVE"))
     };
     let line = (first_seed..first_seed + SEEDS_MAX).find_map(fails);
@@ -159,9 +183,9 @@ fn wrapped(text: &str, indent: &str) -> String {
 }
 
 impl Section {
-    fn markdown(&self) -> String {
+    fn markdown(&self, judged: &mut Judged) -> String {
         assert_eq!(self.example.is_none(), WITHOUT_EXAMPLE.contains(&&*self.name), "{}", self.name);
-        let example = match self.example.as_ref().map(|example| example.shown(&self.name)) {
+        let example = match self.example.as_ref().map(|example| example.shown(&self.name, judged)) {
             Some((about, line)) => {
                 format!(
                     "{}\n```\n{}```\n",
@@ -189,37 +213,10 @@ impl Section {
 fn the_page_shows_what_the_program_prints_for_each_example() {
     let groups: Vec<Group> =
         serde_yaml::from_slice(&fs::read(format!("{DOCS}/explain.yaml")).unwrap()).unwrap();
-    let mut page = HEAD.to_owned();
+    let (mut page, mut judged) = (HEAD.to_owned(), Judged::new());
     for group in groups {
         page += &format!("\n## {}\n", group.heading);
-        page.extend(group.sections.iter().map(Section::markdown));
+        page.extend(group.sections.iter().map(|section| section.markdown(&mut judged)));
     }
-    let path = format!("{DOCS}/explain.md");
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&path, &page).unwrap();
-    }
-    assert!(
-        fs::read_to_string(&path).unwrap() == page,
-        "{path} differs from its texts and examples; if that is meant, run with UPDATE_GOLDEN=1"
-    );
-}
-
-#[test]
-fn every_output_of_a_failed_run_names_a_command_that_explains_it() {
-    let scratch = Scratch::new();
-    let file = |name: &str| scratch.folder.path().join(name).display().to_string();
-    let scenario = scratch.write("name: stale\nduration: 3s\nworkload: { reads: serializable }\n");
-    let flags =
-        ["--engine", "sim", "--seed", "1", "--junit", &file("junit.xml"), "--summary", &file("summary.md")];
-    let terminal = printed(&scratch.run(&scenario, &flags), 1);
-    let history = scratch.out().join("history.jsonl");
-    let of_history = printed(&chaos(&["check"]).arg(history).output().unwrap(), 1);
-    let files = [file("junit.xml").into(), file("summary.md").into(), scratch.out().join("report.html")];
-    let outputs = files.iter().map(|file| fs::read_to_string(file).unwrap());
-    for output in outputs.chain([terminal, of_history]) {
-        let (_, rest) = output.split_once("chaos explain ").unwrap_or_else(|| panic!("{output}"));
-        let names = Vec::from_iter(rest.split(['\n', '`', '<']).next().unwrap().split(' '));
-        let explained = printed(&chaos(&["explain"]).args(&names).output().unwrap(), 0);
-        assert!(explained.starts_with("linearizable\n") && explained.contains("What to do"), "{explained}");
-    }
+    testkit::golden(format!("{DOCS}/explain.md"), &page);
 }

@@ -1,6 +1,6 @@
 //! The commands of the README and the tutorial print what those show.
 
-use crate::runs::{Scratch, chaos, printed, text};
+use crate::runs::{Scratch, printed};
 
 const TUTORIAL: &str = include_str!("../docs/first-hour.md");
 
@@ -24,12 +24,9 @@ fn the_commands_of_the_first_hour_print_what_it_shows() {
     assert!(transcripts.len() >= 4);
     for (line, shown) in transcripts {
         let (variables, arguments) = line.split_once("chaos ").unwrap();
-        let mut command = chaos(&Vec::from_iter(arguments.split(' ')));
+        let mut command = scratch.command(arguments);
         command.envs(variables.split_whitespace().filter_map(|variable| variable.split_once('=')));
-        let output = command.current_dir(&scratch.folder).output().unwrap();
-        let printed = text(&output.stdout) + &text(&output.stderr);
-        let code = i32::from(shown[0].starts_with("VIOLATION"));
-        assert_eq!(output.status.code(), Some(code), "{line}: {printed}");
+        let printed = printed(&command.output().unwrap(), i32::from(shown[0].starts_with("VIOLATION")));
         let printed_form = testkit::form_of(&printed);
         for shown in shown {
             assert!(printed_form.contains(&testkit::form_of(shown)), "{line}: no `{shown}` in\n{printed}");
@@ -42,9 +39,14 @@ fn the_commands_of_the_first_hour_print_what_it_shows() {
 fn the_first_command_of_the_readme_prints_what_it_shows() {
     let readme = include_str!("../../README.md");
     let shown = readme.split_once("```text\n").unwrap().1.split_once("```").unwrap().0;
-    let scratch = Scratch::new();
-    let mut command = chaos(&["run", "leader-kill", "--engine", "sim", "--seed", "1", "--rate", "100"]);
-    let printed = printed(&command.current_dir(&scratch.folder).output().unwrap(), 0);
+    let printed = Scratch::new().says("run leader-kill --engine sim --seed 1", 0);
+    // It reads thousands of writes back, and does not count that as load.
+    let number_before = |words| -> u32 {
+        let (before, _) = printed.split_once(words).expect(&printed);
+        before.rsplit(' ').next().unwrap().replace(',', "").parse().unwrap()
+    };
+    assert!(number_before(" read back") >= 2000, "{printed}");
+    assert!((380..450).contains(&number_before("/s ok")), "{printed}");
     let beginnings = |text: &str| {
         let lines = text
             .lines()

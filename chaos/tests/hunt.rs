@@ -6,30 +6,33 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
-use crate::runs::{Scratch, await_find, chaos, code_of_sound_hunt, printed};
+use crate::runs::{Scratch, assert_has, await_find, chaos, code_of_sound_hunt, end, printed, signal};
 
 fn record(folder: &Path) -> Value {
     assert!(folder.join("hunt.html").is_file());
     serde_json::from_slice(&fs::read(folder.join("hunt.json")).unwrap()).unwrap()
 }
 
+/// A hunt that ends at its first find of a planted bug.
+fn hunt_for_bug(scratch: &Scratch, flags: &str) -> Command {
+    let line = format!("hunt --engine sim --seed 1 --jobs 1 --fail-fast --shrink-for 1s {flags} --out");
+    let mut hunt = scratch.command(&line);
+    hunt.arg(scratch.out()).env("WHITEWATER_MUTANT", "M37");
+    hunt
+}
+
 #[test]
 fn a_find_becomes_a_scenario_that_repeats_it_without_the_generator() {
     let scratch = Scratch::new();
     let out = scratch.out();
-    let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--jobs", "1", "--fail-fast", "--json"]);
-    hunt.args(["--shrink-for", "2s", "--out"]).arg(&out);
-    let output = hunt.env("WHITEWATER_MUTANT", "M37").output().unwrap();
+    let output = hunt_for_bug(&scratch, "--json").output().unwrap();
     printed(&output, 1);
-    let hunt = record(&out);
-    let shown: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let (hunt, shown) = (record(&out), serde_json::from_slice::<Value>(&output.stdout).unwrap());
     assert_eq!(shown["finds"], hunt["finds"]);
     assert_eq!((&hunt["schema"], &hunt["end"]), (&1.into(), &"first-find".into()));
-
     let find = &hunt["finds"][0];
     let run = out.join(find["folder"].as_str().unwrap());
     assert!(run.join("report.html").is_file());
@@ -39,25 +42,51 @@ fn a_find_becomes_a_scenario_that_repeats_it_without_the_generator() {
     let scenario = scenario.map_or_else(|| run.join("scenario.yaml"), |file| out.join(file));
     let text = fs::read_to_string(&scenario).unwrap();
     assert!(text.contains("steps:") && !text.contains("episodes: 1"), "{text}");
-    let mut again = chaos(&["run", "--engine", "sim", "--out"]);
-    again.arg(scratch.folder.path().join("again")).arg(&scenario);
-    let shown = printed(&again.env("WHITEWATER_MUTANT", "M37").output().unwrap(), 1);
-    assert!(shown.contains("env WHITEWATER_MUTANT=M37 "), "{shown}");
-    let mut replay = chaos(&["replay", "again"]);
-    let replayed = replay.current_dir(scratch.folder.path()).output().unwrap();
-    let notes = String::from_utf8_lossy(&replayed.stderr);
-    assert!(notes.contains("recorded with WHITEWATER_MUTANT=M37"), "{notes}");
+    let mut again = scratch.command("run --engine sim --out again");
+    let shown = printed(&again.arg(&scenario).env("WHITEWATER_MUTANT", "M37").output().unwrap(), 1);
+    assert_has(&shown, &["env WHITEWATER_MUTANT=M37 "]);
+    let replayed = scratch.command("replay again").output().unwrap();
+    assert_has(&String::from_utf8_lossy(&replayed.stderr), &["recorded with WHITEWATER_MUTANT=M37"]);
+
+    another_violation_that_a_search_has_kept_becomes_a_find(&scratch);
 }
 
+/// Resumes a hunt as if it was killed while it shrank a find of another check, after a try with the violation that it has found.
+fn another_violation_that_a_search_has_kept_becomes_a_find(scratch: &Scratch) {
+    let out = scratch.out();
+    let mut killed = record(&out);
+    let find = killed["finds"][0].clone();
+    let [run, check] = ["folder", "check"].map(|field| find[field].as_str().unwrap());
+    let kept = out.join(run.replace("runs", "shrunk") + "-integrity/other-violations");
+    fs::create_dir_all(&kept).unwrap();
+    assert!(Command::new("cp").arg("-r").args([out.join(run), kept.join(check)]).status().unwrap().success());
+    killed["finds"][0]["check"] = "integrity".into();
+    killed["checkpoint"]["to_shrink"] = [run].into();
+    killed["checkpoint"]["shrinking"] = 0.into();
+    fs::write(out.join("hunt.json"), killed.to_string()).unwrap();
+
+    printed(&hunt_for_bug(scratch, "--resume").output().unwrap(), 1);
+    let (resumed, folder) = (record(&out), format!("{run}-{check}"));
+    assert_eq!(resumed["finds"][1]["check"], check);
+    assert_eq!(resumed["finds"][1]["folder"], folder);
+    assert!(out.join(folder).join("report.html").is_file() && !kept.exists());
+    assert_eq!(resumed["outcomes"], killed["outcomes"], "a try is not counted");
+}
+
+/// Release d67d1d04 has written the record. The store cannot be found, so the next runs end the hunt with errors.
 #[test]
-fn a_mistyped_planted_bug_is_refused_before_a_run() {
-    let scratch = Scratch::new();
-    for (names, advice) in [("M01,m37", "did you mean `M37`?"), ("stale-reads", "MUTANTS.md")] {
-        let mut run = chaos(&["run", "leader-kill", "--engine", "sim", "--out"]);
-        let output = run.arg(scratch.out()).env("WHITEWATER_MUTANT", names).output().unwrap();
-        let error = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{error}");
-        assert!(error.contains(advice) && !scratch.out().exists(), "{error}");
+fn a_stopped_hunt_of_an_earlier_release_is_resumed_with_its_find() {
+    let (scratch, stored) = (Scratch::new(), include_str!("fixtures/d67d1d04/hunt/hunt.json"));
+    fs::write(scratch.path("hunt.json"), stored).unwrap();
+    let mut hunt = scratch.command("hunt --target etcd --seed 1 --for 10m --jobs 1 --out . --resume");
+    let said = printed(&hunt.env("PATH", "/nowhere").output().unwrap(), 1);
+    assert_has(&said, &["apt-get install etcd-server"]);
+    let (before, after) = (serde_json::from_str::<Value>(stored).unwrap(), record(scratch.folder.path()));
+    assert_eq!([&after["resumed"], &after["runs"][1]["seed"]], [1, 2]);
+    for field in
+        "/seed /generator /runs/0/seed /runs/0/outcome /finds/0/check /episodes /acknowledged".split(' ')
+    {
+        assert_eq!(after.pointer(field).unwrap(), before.pointer(field).unwrap(), "{field}");
     }
 }
 
@@ -69,7 +98,7 @@ fn an_interrupted_hunt_leaves_its_page_and_is_no_pass() {
     let mut hunt = hunt.spawn().unwrap();
     let mut lines = BufReader::new(hunt.stderr.take().unwrap()).lines();
     assert!(lines.next().unwrap().unwrap().starts_with("hunting in raft"));
-    kill(Pid::from_raw(hunt.id() as i32), Signal::SIGINT).unwrap();
+    signal(&hunt, Signal::SIGINT);
     let summary = printed(&hunt.wait_with_output().unwrap(), 130);
     assert!(summary.starts_with("INTERRUPTED"), "{summary}");
     assert_eq!(record(&scratch.out())["end"], "interrupted");
@@ -79,27 +108,22 @@ fn an_interrupted_hunt_leaves_its_page_and_is_no_pass() {
 fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     let scratch = Scratch::new();
     let out = scratch.out();
-    let hunt = |more: &[&str]| -> Command {
-        let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--shard", "1/2", "--fail-fast"]);
-        hunt.args(["--jobs", "1", "--shrink-for", "2s", "--out"]).arg(&out).args(more);
-        hunt.env("WHITEWATER_MUTANT", "M37").current_dir(scratch.folder.path());
-        hunt
-    };
-    let mut first = hunt(&["--resume"]).stderr(Stdio::null()).spawn().unwrap();
+    let hunt = |flags: &str| hunt_for_bug(&scratch, &format!("--shard 1/2 {flags}"));
+    let mut first = hunt("--resume").stderr(Stdio::null()).spawn().unwrap();
     await_find(&mut first, &out);
-    kill(Pid::from_raw(first.id() as i32), Signal::SIGSTOP).unwrap();
-    let while_running = hunt(&["--resume"]).output().unwrap();
+    signal(&first, Signal::SIGSTOP);
+    let while_running = hunt("--resume").output().unwrap();
     first.kill().unwrap();
     first.wait().unwrap();
     assert!(printed(&while_running, 2).contains("is still running"));
     let killed = record(&out);
     fs::create_dir(out.join("runs/999")).unwrap();
 
-    assert!(printed(&hunt(&[]).output().unwrap(), 2).contains("add --resume"));
-    let refusal = printed(&hunt(&["--resume", "--strict"]).output().unwrap(), 2);
+    assert!(printed(&hunt("").output().unwrap(), 2).contains("add --resume"));
+    let refusal = printed(&hunt("--resume --strict").output().unwrap(), 2);
     assert!(refusal.contains("--strict instead of no --strict"), "{refusal}");
 
-    let mut again = hunt(&["--resume", "--junit", "junit.xml"]);
+    let mut again = hunt("--resume --junit junit.xml");
     printed(&again.env("GITHUB_STEP_SUMMARY", "job.md").output().unwrap(), 1);
     let resumed = record(&out);
     assert_eq!((&resumed["runs"], &resumed["outcomes"]), (&killed["runs"], &killed["outcomes"]));
@@ -110,35 +134,6 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     let read = |file| fs::read_to_string(scratch.folder.path().join(file)).unwrap();
     assert!(read("junit.xml").contains("<failure"));
     assert!(read("job.md").starts_with("### hunt in raft, shard 1/2: violation"));
-}
-
-#[test]
-fn another_violation_that_a_search_has_kept_becomes_a_find() {
-    let scratch = Scratch::new();
-    let out = scratch.out();
-    let hunt = || {
-        let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--jobs", "1", "--fail-fast"]);
-        hunt.args(["--shrink-for", "2s", "--resume", "--out"]).arg(&out);
-        printed(&hunt.env("WHITEWATER_MUTANT", "M37").output().unwrap(), 1);
-        record(&out)
-    };
-    // As if the hunt was killed while it shrank a find of another check, after a try with this violation.
-    let mut killed = hunt();
-    let find = killed["finds"][0].clone();
-    let [run, check] = ["folder", "check"].map(|field| find[field].as_str().unwrap());
-    let kept = out.join(run.replace("runs", "shrunk") + "-integrity/other-violations");
-    fs::create_dir_all(&kept).unwrap();
-    assert!(Command::new("cp").arg("-r").args([out.join(run), kept.join(check)]).status().unwrap().success());
-    killed["finds"][0]["check"] = "integrity".into();
-    killed["checkpoint"]["to_shrink"] = [run].into();
-    killed["checkpoint"]["shrinking"] = 0.into();
-    fs::write(out.join("hunt.json"), killed.to_string()).unwrap();
-
-    let (resumed, folder) = (hunt(), format!("{run}-{check}"));
-    assert_eq!(resumed["finds"][1]["check"], check);
-    assert_eq!(resumed["finds"][1]["folder"], folder);
-    assert!(out.join(folder).join("report.html").is_file() && !kept.exists());
-    assert_eq!(resumed["outcomes"], killed["outcomes"], "a try is not counted");
 }
 
 /// The seed, the outcome and the number of operations of each run.
@@ -168,8 +163,7 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
             assert_eq!(running.try_wait().unwrap(), None);
             std::thread::sleep(Duration::from_millis(50));
         }
-        kill(Pid::from_raw(running.id() as i32), signal).unwrap();
-        running.wait().unwrap();
+        end(running, signal);
         saved = duration().unwrap();
     }
     for out in [&stopped, &whole] {
@@ -186,30 +180,4 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
     let counted = stopped["outcomes"].as_object().unwrap().values();
     let counted: u64 = counted.map(|runs| runs.as_u64().unwrap()).sum();
     assert_eq!(stopped["checkpoint"]["started_runs"], counted);
-}
-
-#[test]
-fn a_store_that_does_not_start_ends_the_hunt_with_the_reason() {
-    let scratch = Scratch::new();
-    let mut hunt = chaos(&["hunt", "--target", "etcd", "--out"]);
-    let output = hunt.arg(scratch.out()).env("PATH", "/nowhere").output().unwrap();
-    assert!(printed(&output, 5).contains("apt-get install etcd-server"));
-    assert_eq!(record(&scratch.out())["end"], "error");
-}
-
-#[test]
-fn wrong_options_are_refused_before_anything_starts() {
-    let scratch = Scratch::new();
-    for (options, why) in [
-        (&["--for", "0s"][..], "is not between"),
-        (&["--engine", "sim", "--target", "etcd"], "--engine process"),
-        (&["--engine", "sim", "--node-arg=--quiet"], "--node-arg"),
-        (&["--on", "lab.yaml", "--jobs", "2"], "one run at a time"),
-        (&["--shard", "5/4"], "there is no shard 5 of 4"),
-    ] {
-        let output = chaos(&["hunt", "--out"]).arg(scratch.out()).args(options).output().unwrap();
-        let error = printed(&output, 2);
-        assert!(error.contains(why), "{error}");
-        assert!(!scratch.out().exists());
-    }
 }

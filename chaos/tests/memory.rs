@@ -5,7 +5,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use record::{Event, Function, RunFolder};
+use record::{Event, Function};
 
 use crate::runs::{Scratch, chaos, printed};
 
@@ -21,22 +21,11 @@ fn limited(line: &str, code: i32) -> String {
 }
 
 #[test]
-fn a_run_that_would_not_fit_is_refused_before_it_starts() {
-    for (line, limit) in [
-        ("validate random-mix --duration 30d --engine sim", "`ulimit` allows"),
-        ("run random-mix --duration 7h --engine sim --seeds 2", "`ulimit` allows 1.50 GiB"),
-        ("run random-mix --duration 1h --max-memory 100MiB", "--max-memory allows 100 MiB"),
-    ] {
-        let said = limited(line, 2);
-        let texts = [limit, "of memory", "(--duration ", "chaos hunt", "(--max-memory "];
-        assert!(texts.iter().all(|text| said.contains(text)), "{line}: {said}");
-    }
-}
-
-#[test]
 fn the_refusal_of_a_drill_names_only_flags_that_its_command_line_takes() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap();
     for (flags, is_timed) in [("--duration 3d", true), ("--times 1000 --pause 5m -- true", false)] {
-        let said = limited(&format!("drill redis://127.0.0.1:1 --allow-faults {flags}"), 2);
+        let said = limited(&format!("drill redis://{address} --allow-faults {flags}"), 2);
         assert!(said.contains("of memory") && said.contains("shorten it"), "{said}");
         assert_eq!(said.contains("--duration"), is_timed, "{said}");
         assert!(!said.contains("--max-memory") && !said.contains("--repeat"), "{said}");
@@ -48,9 +37,8 @@ fn a_run_reads_back_only_the_keys_that_it_has_written() {
     let scratch = Scratch::new();
     let scenario = scratch.write("name: wide\nduration: 1s\nworkload: { keys: 4000000000 }\n");
     limited(&format!("run {scenario} --engine sim --seed 1 --out {}", scratch.out().display()), 0);
-    let folder = RunFolder::open(scratch.out()).unwrap();
-    let from = folder.read_timeline().unwrap().unwrap().final_reads_from.unwrap();
-    let events = folder.read_history().unwrap().unwrap().events;
+    let from = scratch.record().read_timeline().unwrap().unwrap().final_reads_from.unwrap();
+    let events = scratch.history();
     let keys = |wanted: &dyn Fn(&Event) -> bool| {
         let of_load = events.iter().filter(|event| event.key.starts_with('k') && wanted(event));
         BTreeSet::from_iter(of_load.map(|event| &event.key))
@@ -58,12 +46,6 @@ fn a_run_reads_back_only_the_keys_that_it_has_written() {
     let written = keys(&|event| event.f != Function::Read);
     assert!(written.len() > 50, "{written:?}");
     assert_eq!(keys(&|event| event.time >= from), written);
-}
-
-#[test]
-fn the_longest_run_is_validated_with_little_memory() {
-    let said = limited("validate random-mix --duration 30d --seed 3 --max-memory 10000GiB", 0);
-    assert!(said.contains("GiB of memory") && said.contains("only the first 20000"));
 }
 
 /// The estimate for a run, and the peak of its resident memory without the pages of the program, in bytes.

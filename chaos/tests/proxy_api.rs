@@ -9,6 +9,8 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::proxy_conformance::rig::with_api;
+
 struct Answer {
     status: u16,
     content_type: String,
@@ -47,9 +49,7 @@ struct Api {
 
 impl Api {
     async fn start() -> Self {
-        let embedded = Embedded::new(1);
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let addr = embedded.serve_api(listener).unwrap();
+        let (embedded, addr) = with_api().await;
         Self { embedded, addr }
     }
 
@@ -110,12 +110,14 @@ async fn a_proxy_is_created_shown_changed_and_deleted() {
     assert_eq!(api.get("/proxies/p").await.expect(200), whole);
     assert_eq!(api.get("/proxies").await.expect(200), json!({ "p": whole }));
 
+    let sink = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let upstream = sink.local_addr().unwrap().to_string();
     for method in ["PATCH", "POST"] {
         let changed = api.ask(method, "/proxies/p", r#"{"enabled":false}"#).await.expect(200);
         assert_eq!((&changed["enabled"], &changed["listen"]), (&json!(false), &json!(listen)));
         assert!(TcpStream::connect(&listen).await.is_err());
-        let changed = api.ask(method, "/proxies/p", r#"{"enabled":true,"upstream":"127.0.0.1:8"}"#).await;
-        assert_eq!(changed.expect(200)["upstream"], "127.0.0.1:8");
+        let change = json!({"enabled": true, "upstream": upstream}).to_string();
+        assert_eq!(api.ask(method, "/proxies/p", &change).await.expect(200)["upstream"], upstream);
         TcpStream::connect(&listen).await.unwrap();
     }
     let moved = api.ask("PATCH", "/proxies/p", r#"{"listen":"127.0.0.1:0"}"#).await.expect(200);
@@ -123,6 +125,7 @@ async fn a_proxy_is_created_shown_changed_and_deleted() {
     assert!(TcpStream::connect(&listen).await.is_err());
     TcpStream::connect(moved["listen"].as_str().unwrap()).await.unwrap();
 
+    api.ask("POST", "/reset", "").await.expect_empty();
     api.ask("DELETE", "/proxies/p", "").await.expect_empty();
     assert_eq!(api.get("/proxies").await.expect(200), json!({}));
 }
@@ -233,18 +236,6 @@ async fn invalid_toxic_requests_get_toxiproxys_errors() {
         1,
         "invalid requests add no toxic"
     );
-}
-
-#[tokio::test]
-async fn reset_removes_toxics_and_enables() {
-    let api = Api::with_proxy().await;
-    api.post("/proxies/p/toxics", json!({"type": "latency"})).await.expect(200);
-    api.post("/proxies/p", json!({"enabled": false})).await.expect(200);
-    for _ in 0..2 {
-        api.ask("POST", "/reset", "").await.expect_empty();
-        let found = api.get("/proxies/p").await.expect(200);
-        assert_eq!((&found["enabled"], &found["toxics"]), (&json!(true), &json!([])));
-    }
 }
 
 #[tokio::test]

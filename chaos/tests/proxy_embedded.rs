@@ -5,14 +5,12 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use nodes::proxy::{Counters, Embedded, FaultProxy, Stream, Toxic, ToxicKind};
-use scenario::testbed::CutMode;
+use nodes::proxy::{Counters, Embedded, Stream, Toxic, ToxicKind};
 use testkit::Deadline;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-const SILENCE: ToxicKind = ToxicKind::Timeout { timeout_ms: 0 };
-const HOLD: ToxicKind = ToxicKind::Latency { latency_ms: 3_600_000, jitter_ms: 0 };
+use crate::proxy_conformance::rig::{HOLD, SILENCE, read_to_end, receive};
 
 struct Rig {
     proxy: Embedded,
@@ -54,19 +52,6 @@ impl Rig {
             tokio::time::sleep(deadline.pause(what, &counters)).await;
         }
     }
-}
-
-async fn receive(at: &mut TcpStream, len: usize) -> Vec<u8> {
-    let mut bytes = vec![0; len];
-    at.read_exact(&mut bytes).await.unwrap();
-    bytes
-}
-
-async fn read_to_end(mut at: TcpStream) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    // The connection may end with a reset.
-    let _ = at.read_to_end(&mut bytes).await;
-    bytes
 }
 
 #[tokio::test]
@@ -137,7 +122,7 @@ async fn counters_show_an_upstream_that_cannot_be_reached() {
     let Rig { proxy, upstream, addr } = Rig::new(1).await;
     drop(upstream);
     for _ in 0..3 {
-        assert_eq!(read_to_end(TcpStream::connect(addr).await.unwrap()).await, b"");
+        assert_eq!(read_to_end(&mut TcpStream::connect(addr).await.unwrap()).await.0, b"");
     }
     let counters = proxy.counters("p").await.unwrap();
     assert_eq!((counters.connections_accepted, counters.connections_refused), (3, 3));
@@ -198,7 +183,7 @@ async fn a_jammed_link_hides_a_closed_connection() {
     let received = tokio::time::timeout(Duration::from_millis(100), client.read(&mut byte)).await;
     assert!(received.is_err(), "a jammed link delivered the end of the connection");
     rig.proxy.reset("p").await.unwrap();
-    assert_eq!(read_to_end(client).await, b"last words");
+    assert_eq!(read_to_end(&mut client).await.0, b"last words");
 }
 
 #[tokio::test]
@@ -212,7 +197,7 @@ async fn a_half_closed_connection_still_gets_the_response() {
     assert_eq!(question, b"question");
     server.write_all(b"answer").await.unwrap();
     drop(server);
-    assert_eq!(read_to_end(client).await, b"answer");
+    assert_eq!(read_to_end(&mut client).await.0, b"answer");
 }
 
 #[tokio::test]
@@ -260,52 +245,19 @@ async fn back_pressure_reaches_the_sender_and_nothing_is_lost() {
 async fn dropping_the_proxy_closes_all_connections_and_ports() {
     let rig = Rig::new(1).await;
     let api = rig.proxy.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
-    let (client, server) = rig.pair().await;
+    let (mut client, mut server) = rig.pair().await;
     let Rig { proxy, upstream: _upstream, addr } = rig;
     drop(proxy);
-    assert_eq!((read_to_end(client).await, read_to_end(server).await), (Vec::new(), Vec::new()));
+    assert_eq!(
+        (read_to_end(&mut client).await.0, read_to_end(&mut server).await.0),
+        (Vec::new(), Vec::new())
+    );
     let deadline = Deadline::start();
     for addr in [addr, api] {
         while TcpStream::connect(addr).await.is_ok() {
             tokio::time::sleep(deadline.pause("the port to be closed", &addr)).await;
         }
     }
-}
-
-#[tokio::test]
-async fn isolating_a_node_cuts_all_its_links_and_no_others() {
-    let proxy = FaultProxy::embedded(1);
-    let sink = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let to = sink.local_addr().unwrap().to_string();
-    let links = ["n1-n2", "n2-n1", "n1-n3", "n3-n1", "n2-n3", "n3-n2"];
-    let mut open = Vec::new();
-    for link in links {
-        let addr = proxy.create(link, &to).await.unwrap();
-        let client = TcpStream::connect(addr).await.unwrap();
-        let (server, _) = sink.accept().await.unwrap();
-        open.push((link, client, server));
-    }
-    let of_n1: Vec<_> = links.into_iter().filter(|link| link.contains("n1")).collect();
-    for link in &of_n1 {
-        proxy.cut(link, CutMode::Drop, &Stream::BOTH).await.unwrap();
-    }
-    for (link, client, server) in &mut open {
-        client.write_all(b"ping").await.unwrap();
-        if !of_n1.contains(link) {
-            assert_eq!(receive(server, 4).await, b"ping");
-        }
-    }
-    let deadline = Deadline::start();
-    for link in links {
-        loop {
-            let up = proxy.counters(link).await.unwrap().unwrap().upstream;
-            if (up.dropped_bytes, up.forwarded_bytes) == if of_n1.contains(&link) { (4, 0) } else { (0, 4) } {
-                break;
-            }
-            tokio::time::sleep(deadline.pause("the bytes to be counted", &(link, up))).await;
-        }
-    }
-    proxy.shutdown().await;
 }
 
 #[tokio::test]

@@ -8,6 +8,8 @@ use nodes::proxy::{FaultProxy, ProxyError, Stream, Toxic, ToxicKind};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
+use crate::proxy_conformance::rig::with_api;
+
 const LATENCY: ToxicKind = ToxicKind::Latency { latency_ms: 100, jitter_ms: 0 };
 
 /// A server that answers every change with success, but changes nothing. A client that does not verify its changes
@@ -150,9 +152,8 @@ async fn invalid_addresses_are_rejected() {
 
 #[tokio::test]
 async fn a_shared_server_keeps_proxies_of_others() {
-    let host = nodes::proxy::Embedded::new(1);
+    let (host, api) = with_api().await;
     host.create_at("theirs", "127.0.0.1:0", "127.0.0.1:9").await.unwrap();
-    let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
     let proxy = FaultProxy::remote(&api.to_string()).await.unwrap();
     let names =
         async || -> Vec<_> { host.proxies().await.unwrap().into_iter().map(|info| info.name).collect() };
@@ -176,8 +177,7 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
         {"name":"a","type":"limit_data","stream":"upstream","toxicity":1,"attributes":{"bytes":5000000000}},
         {"name":"b","type":"latency","stream":"upstream","toxicity":1,"attributes":{"latency":-5,"jitter":0}},
         {"name":"c","type":"http_faults","stream":"upstream","toxicity":1,"attributes":{"codes":[500]}}]}"#;
-    let host = nodes::proxy::Embedded::new(1);
-    let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
+    let (host, api) = with_api().await;
     let everything = move |request: axum::extract::Request| async move {
         let path = request.uri().path().to_owned();
         if path == "/proxies" && request.method() == Method::GET {
@@ -205,8 +205,7 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
 
 #[tokio::test]
 async fn toxiproxy_rust_makes_every_call_that_it_can() {
-    let host = nodes::proxy::Embedded::new(1);
-    let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
+    let (host, api) = with_api().await;
     let (sender, direct_calls) = std::sync::mpsc::channel();
     let record = move |method: Method,
                        uri: axum::http::Uri,
@@ -247,8 +246,7 @@ fn forward(method: &Method, url: &str, body: &[u8]) -> (StatusCode, String) {
 
 #[tokio::test]
 async fn the_servers_reason_for_a_rejected_proxy_is_reported() {
-    let host = nodes::proxy::Embedded::new(1);
-    let api = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
+    let (host, api) = with_api().await;
     let taken = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let proxy = FaultProxy::remote(&api.to_string()).await.unwrap();

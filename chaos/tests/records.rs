@@ -1,4 +1,5 @@
-//! The packed runs in `chaos/records`. Each has exactly the verdict that `verdicts.yaml` gives it, and some are judged on other terms too.
+//! The packed runs in `chaos/records`. Each has exactly the verdict that `verdicts.yaml` gives it, and some are judged on other terms too:
+//! here if that takes a parser of JSON, and otherwise in the transcript `altered_records`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -114,31 +115,11 @@ impl Unpacked {
     }
 }
 
-#[test]
-fn refusals_of_a_lock_that_are_made_grants_are_a_violation() {
-    let run = Unpacked::of("etcd/locks-and-transactions");
-    run.edit("locks.jsonl", |history| {
-        history.replace(r#""type":"refused""#, r#""type":"granted","ttl":2000000000"#)
-    });
-    run.gives(&[], 1, "VIOLATION    mutual_exclusion");
-    run.remove("facts.json");
-    run.gives(&[], 1, "copied from verdict.json");
-}
-
 /// No record violates these checks by itself.
 #[test]
 fn a_wrong_answer_that_is_planted_into_a_record_is_reported() {
-    let (etcd, raft) = ("etcd/locks-and-transactions", "raft/damage-repaired");
-    for (name, file, after, added, check) in [
-        (etcd, "locks.jsonl", r#""token":"#, "99", "fencing_tokens"),
-        (raft, "facts.json", r#""unreported_damage": ["#, r#""n3""#, "damage_noticed"),
-    ] {
-        let run = Unpacked::of(name);
-        run.edit(file, |text| text.replacen(after, &format!("{after}{added}"), 1));
-        run.gives(&[], 1, &format!("VIOLATION    {check}"));
-    }
     for (field, check) in [("term", "monotonic"), ("applied", "applied_within_commit")] {
-        let run = Unpacked::of(raft);
+        let run = Unpacked::of("raft/damage-repaired");
         run.edit("timeline.json", |text| {
             let mut timeline: Value = serde_json::from_str(text).unwrap();
             timeline["samples"][60][field] = 9999.into();
@@ -161,22 +142,6 @@ fn a_key_that_vanishes_during_a_failover_without_a_delete_is_a_violation() {
         history.split_inclusive('\n').filter(is_kept).collect()
     });
     run.gives(&[], 1, "n3 returned absent to a read that began after v1911");
-}
-
-#[test]
-fn a_record_without_its_scenario_is_no_pass() {
-    let run = Unpacked::of("etcd/locks-and-transactions");
-    run.remove("scenario.yaml");
-    run.gives(&[], 2, "scenario.yaml is missing");
-}
-
-#[test]
-fn a_shorter_deadline_accuses_a_real_recovery() {
-    Unpacked::of("etcd/locks-and-transactions").gives(
-        &["--recovers-within", "500ms"],
-        3,
-        "LIVENESS     recovers_within",
-    );
 }
 
 /// As recorded, the shard of `k7-probe` takes no write for 1.01 s, from 4.72 s on.
@@ -211,49 +176,6 @@ fn a_shard_that_holds_up_all_clients_is_named_if_it_is_overdue_itself() {
     let said = printed(&run.check().args(["--recovers-within", "500ms"]).output().unwrap(), 3);
     assert!(said.contains("no write was acknowledged for 1.31 s"), "{said}");
     assert!(!said.contains("k7-probe"), "{said}");
-}
-
-#[test]
-fn a_deadline_beyond_what_a_run_has_waited_is_inconclusive() {
-    Unpacked::of("nats/slow-rollback").gives(&["--converges", "10m"], 4, "inconclusive converges");
-}
-
-#[test]
-fn an_allowed_anomaly_is_a_violation_if_more_is_demanded() {
-    Unpacked::of("lists/snapshot-isolation").gives(&["--strict"], 1, "VIOLATION    isolation");
-}
-
-#[test]
-fn stale_reads_are_a_violation_unless_the_store_file_allows_them() {
-    let run = Unpacked::of("etcd-http/stale-reads");
-    run.edit("store.yaml", |file| file.split_once("guarantees:").unwrap().0.to_owned());
-    run.gives(&[], 1, "VIOLATION    linearizable");
-}
-
-#[test]
-fn an_error_that_lies_is_a_violation_if_the_store_file_vouches_for_it() {
-    let run = Unpacked::of("tiny/lying-error");
-    run.edit("store.yaml", |file| format!("{file}trust_errors: true\n"));
-    run.gives(&[], 1, "VIOLATION    linearizable");
-}
-
-#[test]
-fn an_interrupt_keeps_a_missed_deadline_and_invents_none() {
-    for (name, code, phrase) in [
-        ("shared/rare-writers", 3, "LIVENESS     nodes_serve"),
-        ("etcd/majority-down", 130, "no violation was found"),
-    ] {
-        let run = Unpacked::of(name);
-        run.edit("facts.json", |facts| facts.replace(r#""interrupted": false"#, r#""interrupted": true"#));
-        run.gives(&[], code, phrase);
-    }
-}
-
-#[test]
-fn a_violation_beside_a_panic_is_an_error() {
-    let run = Unpacked::of("raft/early-acknowledgement");
-    run.edit("facts.json", |facts| facts.replace(r#""panic": null"#, r#""panic": { "message": "lost" }"#));
-    run.gives(&[], 5, "this may explain");
 }
 
 /// The load is recorded in batches. Watches, scans and strong reads are recorded at once, so they are ahead when a run is killed.

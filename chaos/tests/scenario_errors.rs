@@ -17,7 +17,7 @@ fn bad_scenarios_are_rejected_with_the_stored_message() {
     files.sort();
     assert!(files.len() >= 12, "only {} bad examples", files.len());
     let (faults, stores) = (names_of("Fault").join(", "), names_of("Store").join(", "));
-    let mut differences = Vec::new();
+
     for file in files {
         let name = file.file_name().unwrap().to_str().unwrap();
         let text = std::fs::read_to_string(&file).unwrap();
@@ -26,16 +26,8 @@ fn bad_scenarios_are_rejected_with_the_stored_message() {
             Err(error) => format!("{error}\n"),
         };
         let actual = actual.replace(&faults, "{every fault}").replace(&stores, "{every store}");
-        let golden = file.with_extension("txt");
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&golden, &actual).unwrap();
-        }
-        let stored = std::fs::read_to_string(&golden).unwrap_or_default();
-        if stored != actual {
-            differences.push(format!("--- {name}, stored:\n{stored}--- found:\n{actual}"));
-        }
+        testkit::golden(file.with_extension("txt"), &actual);
     }
-    assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
 #[test]

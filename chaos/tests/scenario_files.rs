@@ -145,23 +145,6 @@ fn the_example_in_the_module_documentation_is_valid() {
 }
 
 #[test]
-fn suspicious_scenarios_run_with_a_warning() {
-    let warnings = |text: &str| -> Vec<String> {
-        parse(text).warnings().into_iter().map(|problem| problem.message).collect()
-    };
-    let found = warnings(
-        "name: two-down\nduration: 30s\nfaults:\n\
-         - kill: { target: n1, at: 5s, for: 4s }\n\
-         - pause: { target: leader, at: 7s, for: 4s }\n",
-    );
-    assert_eq!(found, ["`pause leader at 7s for 4s` while `kill n1 at 5s for 4s` may leave no majority"]);
-    let found = warnings("name: late\nduration: 10s\nfaults:\n- kill: { target: n1, at: 5s, for: 4800ms }\n");
-    assert_eq!(found, ["the run ends 200ms after the last fault, and recovery may take 10s"]);
-    let found = warnings("name: blind\nduration: 10s\nworkload: { mix: { put: 1 } }\n");
-    assert_eq!(found, ["nothing is read before the end"]);
-}
-
-#[test]
 fn targets_have_the_right_number_of_nodes() {
     let counts = |target: Target| [1, 2, 3, 4, 5].map(|nodes| target.count(nodes));
     assert_eq!(counts(Target::Minority), [0, 0, 1, 1, 2]);

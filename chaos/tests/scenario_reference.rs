@@ -273,14 +273,7 @@ fn reference(schema: &Value) -> String {
 #[test]
 fn the_reference_describes_every_field() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/scenario-reference.md");
-    let page = reference(&scenario::Scenario::schema());
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(path, &page).unwrap();
-    }
-    assert!(
-        std::fs::read_to_string(path).unwrap() == page,
-        "{path} differs from the schema; if that is meant, run with UPDATE_GOLDEN=1"
-    );
+    testkit::golden(path, &reference(&scenario::Scenario::schema()));
 }
 
 #[test]

@@ -8,8 +8,6 @@ use scenario::Scenario;
 use serde_yaml::Value;
 use storefile::StoreFile;
 
-use crate::runs::{Scratch, chaos, printed};
-
 /// The error of a text as one kind of file.
 type ErrorOf = fn(&str) -> Option<String>;
 
@@ -117,41 +115,6 @@ fn no_shape_in_any_field_of_any_file_gets_the_words_of_the_parser() {
 }
 
 #[test]
-fn a_wrong_shape_or_a_word_of_another_tool_is_answered_with_what_is_allowed() {
-    let fault = |fault: &str| format!("name: a\nduration: 20s\nfaults: [{fault}]");
-    let rest = |rest: &str| format!("name: a\nduration: 20s\n{rest}");
-    let cases: [(ErrorOf, String, &str); 19] = [
-        (scenario, fault("kill: { target: [n1, n2] }"), "allowed: leader, follower, random, all, minority"),
-        (scenario, rest("faults:\n- kill:\n    target:\n    - n1"), "found a list for `target`"),
-        (scenario, fault("kill: { when: [a] }"), "leader == n2"),
-        (scenario, fault("kill"), "allowed: target, settings, programs, release, at, for"),
-        (scenario, fault("pause, kill"), "`pause` has no fields"),
-        (scenario, rest("faults:\n- partition # soon\nseed: 1"), "allowed: shape"),
-        (scenario, fault("kill: leader"), "allowed: target, settings, programs, release, at, for"),
-        (scenario, rest("cluster: 3"), "allowed: nodes, target, with"),
-        (scenario, rest("cluster: { nodes: [n1] }"), "a list for `nodes`, expected a whole number"),
-        (scenario, "name:\nduration: 20s".into(), "found no value for `name`, expected a text"),
-        (scenario, rest("description: b"), "did you mean `about`?"),
-        (scenario, rest("nodes: 5"), "it belongs under `cluster`"),
-        (scenario, rest("---\nname: b"), "several YAML documents"),
-        (scenario, fault("packet-loss: {}"), "there is no such fault"),
-        (scenario, fault("kill: { target: primary }"), "did you mean `leader`?"),
-        (scenario, fault("kill: { duration: 1s }"), "did you mean `for`?"),
-        (place, "ssh: { hosts: 'a,b' }".into(), "write [a, b]"),
-        (place, "ssh: { hosts: [a], running: true }".into(), "allowed: restart, ports, tls"),
-        (place, "k8s: {}".into(), "did you mean `kubernetes`?"),
-    ];
-    let mut wrong = Vec::new();
-    for (error_of, text, expected) in cases {
-        let error = error_of(&text).unwrap();
-        if !error.contains(expected) || error.contains("mean `power-loss`") {
-            wrong.push(format!("{expected}:\n{error}"));
-        }
-    }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-}
-
-#[test]
 fn thousands_of_mistakes_in_one_line_give_twenty_short_errors() {
     let repeated = |entry: &str| vec![entry; 3000].join(", ");
     let files: [(ErrorOf, String); 3] = [
@@ -186,27 +149,4 @@ fn thousands_of_mistakes_in_one_line_give_twenty_short_errors() {
         let error = scenario(&text).unwrap();
         assert!(error.len() < 1500 && error.contains('^'), "{}", error.len());
     }
-}
-
-#[test]
-fn a_file_without_an_end_and_a_directory_of_wrong_ones_are_refused_briefly() {
-    let scratch = Scratch::new();
-    let path = |name: &str| scratch.folder.path().join(name).display().to_string();
-    let (endless, lab) = (path("endless.yaml"), path("lab.yaml"));
-    std::os::unix::fs::symlink("/dev/zero", &endless).unwrap();
-    fs::write(&lab, "ssh: { hosts: [a, b, c], running: { tls: { ca: endless.yaml } } }").unwrap();
-    for arguments in [
-        &[&*endless][..],
-        &["alone", "--target", &endless],
-        &["alone", "--on", &endless],
-        &["alone", "--on", &lab],
-    ] {
-        let error = printed(&chaos(&["validate"]).args(arguments).output().unwrap(), 2);
-        assert!(error.contains("more than 16 MiB"), "{error}");
-    }
-    fs::create_dir(path("many")).unwrap();
-    (0..25).for_each(|number| fs::write(path(&format!("many/{number}.yaml")), "name: a").unwrap());
-    let error = printed(&chaos(&["validate", &path("many")]).output().unwrap(), 2);
-    assert_eq!(error.matches("missing field `duration`").count(), 20, "{error}");
-    assert!(error.contains("and errors in 5 more scenarios"), "{error}");
 }

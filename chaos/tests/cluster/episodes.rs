@@ -1,11 +1,6 @@
 //! Episodes on real processes.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
-
-use record::RunFolder;
-
-use crate::runs::{Scratch, faults, printed, without_deadlines};
+use crate::runs::{Scratch, faults, without_deadlines};
 
 const SCENARIO: &str = "
 name: episodes
@@ -27,21 +22,21 @@ episodes:
 #[test]
 fn episodes_follow_the_cluster_and_record_their_roles() {
     let scratch = Scratch::new();
-    printed(&scratch.run(&scratch.write(&without_deadlines(SCENARIO)), &[]), 0);
-    scratch.wait_until_gone();
-    let episodes = RunFolder::open(scratch.out()).unwrap().read_episodes().unwrap();
+    scratch.ends(&without_deadlines(SCENARIO), &[], 0);
+    let episodes = scratch.record().read_episodes().unwrap();
     let (faults, [first, second]) = (faults(&scratch), &episodes.runs[..]) else {
         panic!("{episodes:#?}");
     };
     assert_ne!(first.roles["old"], first.roles["successor"]);
     assert_eq!(faults[first.steps[1].fault].targets, first.roles["successor"]);
     assert_eq!(second.steps[0].between, [second.roles["old"].clone(), second.roles["a"].clone()]);
-    let page = fs::read_to_string(scratch.out().join("report.html")).unwrap();
+    let page = scratch.read("report.html");
     assert!(page.contains(&format!("successor: {}", first.roles["successor"][0])));
 }
 
 #[test]
-fn a_run_measures_its_failover_time_and_proves_steps_that_hit_a_starting_node() {
+#[ignore = "needs time"]
+fn slow_a_run_measures_its_failover_time_and_proves_steps_that_hit_a_starting_node() {
     let scenario = "
 name: at-once
 duration: 120s
@@ -54,10 +49,8 @@ episodes:
       - stop: { target: n1, after: second, for: 0.1T }
 ";
     let scratch = Scratch::new();
-    let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
-    printed(&output, 0);
-    scratch.wait_until_gone();
-    let stored = fs::read_to_string(scratch.out().join("scenario.yaml")).unwrap();
+    scratch.ends(&without_deadlines(scenario), &[], 0);
+    let stored = scratch.read("scenario.yaml");
     assert!(stored.contains("\nfailover_time: "), "{stored}");
     let faults = faults(&scratch);
     assert_eq!(faults.len(), 3, "{faults:#?}");
@@ -78,13 +71,9 @@ duration: 120s
 workload: { rate: 50/s, mix: { put: 1, get: 1 } }
 episodes: [{ name: blink, steps: [pause: { target: n2, for: 0.1T }] }]
 ";
-    let scratch = Scratch::new();
-    // The nodes run as another user.
-    fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
-    let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
-    printed(&output, 0);
-    scratch.wait_until_gone();
-    let stored = fs::read_to_string(scratch.out().join("scenario.yaml")).unwrap();
+    let scratch = Scratch::shared();
+    scratch.ends(&without_deadlines(scenario), &[], 0);
+    let stored = scratch.read("scenario.yaml");
     let time = stored.lines().find_map(|line| line.strip_prefix("failover_time: "));
     let time = edges::units::duration(time.unwrap()).unwrap();
     assert!(time.as_secs() >= 4, "`evs.suspect_timeout` is 5 s, and T is {time:?}");

@@ -6,12 +6,9 @@
 //!
 //! These tests need etcd, so they are ignored by default (`.ci/release` runs them).
 
-use std::process::Stdio;
-
 use nix::sys::signal::Signal;
-use record::{CheckStatus, RunFolder};
 
-use crate::runs::{Scratch, chaos, signal, text, wait_for_line, without_deadlines};
+use crate::runs::{Scratch, end, printed, text, without_deadlines};
 
 /// Writes a scenario that names no store, like the included ones.
 fn scenario(scratch: &Scratch, rest: &str) -> String {
@@ -29,36 +26,20 @@ fn etcd_survives_the_loss_of_its_leader_and_of_its_links() {
          - partition: { shape: isolate, mode: drop, target: leader, at: 5s, for: 2s }\n  \
          - latency: { target: follower, delay: 40ms, at: 9s, for: 1s }\n",
     );
-    let output = scratch.run(&file, &["--target", "etcd", "--seed", "7"]);
-    let printed = text(&output.stdout) + &text(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{printed}");
+    printed(&scratch.run(&file, &["--target", "etcd", "--seed", "7"]), 0);
+    scratch.assert_pass(&["linearizable", "index_order", "watches", "scans", "one_leader_per_term"]);
+    scratch.assert_pass(&["same_state", "converges", "faults_effective"]);
     let verdict = scratch.verdict();
-    for name in [
-        "linearizable",
-        "index_order",
-        "watches",
-        "scans",
-        "one_leader_per_term",
-        "same_state",
-        "converges",
-        "faults_effective",
-    ] {
-        let check = verdict.checks.iter().find(|check| check.name == name);
-        assert_eq!(check.map(|check| check.status), Some(CheckStatus::Pass), "{name}: {printed}");
-    }
     assert!(verdict.reason.contains("not checked: log_matching"), "{}", verdict.reason);
-    let folder = RunFolder::open(scratch.out()).unwrap();
-    let command = folder.read_manifest().unwrap().unwrap().command.join(" ");
+    let command = scratch.manifest().command.join(" ");
     assert!(command.contains("--target etcd"), "{command}");
-    let history = folder.read_history().unwrap().unwrap();
-    assert!(history.events.iter().any(|event| event.node.as_deref() == Some("n2")));
+    assert!(scratch.history().iter().any(|event| event.node.as_deref() == Some("n2")));
     // Without its scenario, the folder does not say which store it is of, so revisions are not held to the rules of the reference store.
     // With facts, as no earlier release has, it would be an incomplete record.
     for file in ["scenario.yaml", "facts.json"] {
         std::fs::remove_file(scratch.out().join(file)).unwrap();
     }
-    let checked = chaos(&["check", &scratch.out().display().to_string()]).output();
-    let checked = crate::runs::printed(&checked.unwrap(), 0);
+    let checked = scratch.says("check run", 0);
     assert!(checked.contains("watches"), "{checked}");
     scratch.wait_until_gone();
 }
@@ -90,16 +71,8 @@ fn stale_reads_from_an_isolated_member_are_caught() {
 #[ignore = "needs etcd (Debian: etcd-server)"]
 fn paused_members_do_not_outlive_a_killed_run() {
     let scratch = Scratch::new();
-    let out = scratch.out().display().to_string();
-    let file = scenario(&scratch, "duration: 60s\nfaults:\n  - pause: { target: n2, at: 500ms, for: 50s }\n");
-    let mut child = chaos(&["run", "--target", "etcd", &file, "--out", &out])
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    wait_for_line(&mut child, "injected: pause n2");
-    signal(&child, Signal::SIGKILL);
-    child.wait().unwrap();
+    let scenario = "name: etcd\nduration: 60s\nfaults: [pause: { target: n2, at: 500ms, for: 50s }]";
+    end(scratch.start(scenario, &["--target", "etcd"], "injected: pause n2"), Signal::SIGKILL);
     scratch.wait_until_gone();
 }
 
@@ -114,11 +87,10 @@ node:
     --listen-peer-urls, 'http://{peer}', --initial-advertise-peer-urls, 'http://{peer}', --initial-cluster, 'default=http://{peer}']
 client: { builtin: etcd }
 ";
-    std::fs::write(scratch.folder.path().join("short.yaml"), store).unwrap();
+    std::fs::write(scratch.path("short.yaml"), store).unwrap();
     let file = scenario(
         &scratch,
         "duration: 5s\nworkload: { rate: 100/s }\ncluster: { nodes: 1, target: short.yaml }\n",
     );
-    let output = scratch.run(&file, &[]);
-    crate::runs::printed(&output, 0);
+    printed(&scratch.run(&file, &[]), 0);
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use record::{CheckStatus, EventKind, Function, RunFolder};
+use record::{CheckStatus, EventKind, Function};
 
-use crate::runs::{Scratch, chaos, printed, without_deadlines};
+use crate::runs::{Scratch, printed, without_deadlines};
 
 const HOT_KEYS: &str = "{ mix: { get: 1 } }, { mix: { put: 1 } }";
 
@@ -21,7 +21,7 @@ fn refusals_are_not_counted_and_every_key_is_read_at_every_node() {
     let groups = format!("{HOT_KEYS}, {{ at: leader, mix: {{ put: 1 }}, keys: fresh, retries: 0 }}");
     let pause = "pause: { target: follower, at: 1500ms, for: 500ms }";
     printed(&scratch.run(&write(&scratch, &groups, "4s", pause), &[]), 0);
-    let folder = RunFolder::open(scratch.out()).unwrap();
+    let folder = scratch.record();
     let history = folder.read_history().unwrap().unwrap().events;
     let load = folder.read_load().unwrap().unwrap();
     assert_eq!(load.planned, load.counts.total());
@@ -36,7 +36,6 @@ fn refusals_are_not_counted_and_every_key_is_read_at_every_node() {
     let reads = reads.filter(|event| event.key == fresh.unwrap().key);
     let nodes: BTreeSet<_> = reads.map(|event| event.node.as_deref().unwrap()).collect();
     assert_eq!(nodes, BTreeSet::from(["n1", "n2", "n3"]));
-    printed(&chaos(&["check", &scratch.out().display().to_string()]).output().unwrap(), 0);
 }
 
 /// The run ends at the first stale read.

@@ -50,7 +50,7 @@ impl Drill {
     }
 
     fn await_file(&self, name: &str) -> String {
-        let path = self.scratch.folder.path().join(name);
+        let path = self.scratch.path(name);
         testkit::eventually(name, || {
             let content = fs::read_to_string(&path).unwrap_or_default();
             content.ends_with('\n').then(|| content.trim().to_owned()).ok_or(())
@@ -82,7 +82,7 @@ fn an_interrupted_script_runs_its_trap_and_is_not_called_healed() {
     let child = drill.begin(&["--", "sh", "-c", TRAPPED]);
     signal(&child, Signal::SIGINT);
     let said = printed(&child.wait_with_output().unwrap(), 130);
-    assert!(drill.scratch.folder.path().join("undone").exists());
+    assert!(drill.scratch.path("undone").exists());
     assert!(said.contains("no heal is confirmed for command sh"), "{said}");
     assert_eq!(faults(&drill.scratch)[0].healed, None);
     let said = drill.says(&["heal", "run"], 5);

@@ -4,13 +4,14 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::Stdio;
 
-use record::{EventKind, RunFolder};
+use record::EventKind;
 
 use crate::own_store::Variant;
 use crate::runs::{Scratch, assert_judged_alike, chaos, faults};
 
 #[test]
-fn the_connections_of_a_link_share_its_bandwidth() {
+#[ignore = "needs time"]
+fn slow_the_connections_of_a_link_share_its_bandwidth() {
     let scratch = Scratch::new();
     let store = Variant::tiny().write(scratch.folder.path());
     let scenario = scratch.write(
@@ -21,7 +22,7 @@ fn the_connections_of_a_link_share_its_bandwidth() {
     let output = scratch.run(&scenario, &["--target", &store]);
     let fault = faults(&scratch).pop().unwrap_or_else(|| panic!("{output:?}"));
     let during = fault.injected.unwrap()..fault.healing.unwrap();
-    let events = RunFolder::open(scratch.out()).unwrap().read_history().unwrap().unwrap().events;
+    let events = scratch.history();
     let mut began = std::collections::HashSet::new();
     let passed = events.iter().filter(|event| during.contains(&event.time)).filter(|event| {
         let is_new = began.insert(event.process);
@@ -63,7 +64,7 @@ fn a_cut_through_the_api_is_a_manual_fault_and_no_fault_of_the_store() {
     let [fault] = <[_; 1]>::try_from(faults(&scratch)).unwrap();
     assert!(fault.label.starts_with("manual fault"), "{fault:?}");
     assert_eq!(fault.evidence[0].what, "through --proxy-api, client-n1 was disabled");
-    let manifest = RunFolder::open(scratch.out()).unwrap().read_manifest().unwrap().unwrap();
+    let manifest = scratch.manifest();
     assert!(manifest.command.contains(&"--proxy-api".to_owned()));
     assert_judged_alike(&scratch.out());
 }

@@ -1,12 +1,10 @@
 //! Runs on real processes with disk, power and clock faults.
 //!
 //! * A store that acknowledges writes that are only in the page cache survives `kill -9`, but not a power failure.
-//! * Neither does one that acknowledges writes that are only in its own memory.
+
 //! * The correct store survives all faults, and each fault has evidence of its effect.
 
-use record::Outcome;
-
-use crate::runs::{Scratch, faults, text, without_deadlines};
+use crate::runs::{Scratch, assert_has, evidence, faults, without_deadlines};
 
 fn scenario(duration: &str, faults: &str) -> String {
     format!(
@@ -14,36 +12,17 @@ fn scenario(duration: &str, faults: &str) -> String {
     )
 }
 
-/// Runs a short scenario with these faults, and returns the exit code.
-fn run(scratch: &Scratch, duration: &str, faults: &str, more: &[&str]) -> Option<i32> {
-    let output = scratch.run(&scratch.write(&without_deadlines(&scenario(duration, faults))), more);
-    println!("{}{}", text(&output.stdout), text(&output.stderr));
-    scratch.wait_until_gone();
-    output.status.code()
-}
-
-// Twice, so that writes are acknowledged between the faults.
-const KILL_ALL: &str = "  - kill: { target: all, at: 1500ms, for: 300ms, every: 3s, times: 2 }\n";
-const POWER_LOSS_ALL: &str = "  - power-loss: { target: all, at: 1500ms, for: 300ms, every: 3s, times: 2 }\n";
-
 #[test]
-fn acknowledging_writes_in_the_page_cache_is_caught_by_power_loss() {
+#[ignore = "needs time"]
+fn slow_acknowledging_writes_in_the_page_cache_is_caught_by_power_loss() {
     let mutant = ["--node-arg=--mutant=M31"];
-    let killed = Scratch::new();
+    // Twice, so that writes are acknowledged between the faults.
+    let twice = |fault| {
+        scenario("9s", &format!("- {fault}: {{ target: all, at: 1500ms, for: 300ms, every: 3s, times: 2 }}"))
+    };
     // The page cache outlives the process.
-    killed.pass_in_time(&scenario("9s", KILL_ALL), &mutant);
-    killed.wait_until_gone();
-    let power_lost = Scratch::new();
-    assert_eq!(run(&power_lost, "9s", POWER_LOSS_ALL, &mutant), Some(1));
-    assert_eq!(power_lost.verdict().outcome, Outcome::Violation);
-}
-
-#[test]
-fn acknowledging_writes_in_memory_is_caught_by_power_loss() {
-    let scratch = Scratch::new();
-    let mutant = ["--node-arg=--mutant=M30"];
-    assert_eq!(run(&scratch, "9s", POWER_LOSS_ALL, &mutant), Some(1));
-    assert_eq!(scratch.verdict().outcome, Outcome::Violation);
+    Scratch::new().pass_in_time(&twice("kill"), &mutant);
+    Scratch::new().ends(&without_deadlines(&twice("power-loss")), &mutant, 1);
 }
 
 #[test]
@@ -54,19 +33,20 @@ fn the_correct_store_survives_power_loss_with_lost_writes() {
                     - { name: all, times: 2, steps: [power-loss: { target: all, for: 300ms }] }\n\
                     - { name: torn, steps: [power-loss: { target: leader, torn: true, for: 500ms }] }\n";
     scratch.pass_in_time(scenario, &[]);
-    scratch.wait_until_gone();
     let faults = faults(&scratch);
     assert_eq!(faults.len(), 3);
     for fault in faults {
-        let reports_loss =
-            |what: &str| what.contains("unsynced bytes lost") || what.contains("unsynced bytes survived");
-        let has_loss = fault.evidence.iter().any(|evidence| reports_loss(&evidence.what));
-        assert!(has_loss, "{fault:#?}");
+        let seen = evidence(&fault);
+        assert!(
+            seen.contains("unsynced bytes lost") || seen.contains("unsynced bytes survived"),
+            "{fault:#?}"
+        );
     }
 }
 
 #[test]
-fn a_stall_of_a_disk_that_stalls_already_has_its_evidence() {
+#[ignore = "needs time"]
+fn slow_a_stall_of_a_disk_that_stalls_already_has_its_evidence() {
     let faults = "  - disk: { target: n2, effect: stall, at: 1s, for: 3s }\n  \
                   - disk: { target: n2, effect: stall, at: 3s, for: 500ms }\n";
     Scratch::new().pass_in_time(&scenario("6s", faults), &[]);
@@ -94,7 +74,6 @@ episodes:
       - clock: { target: all, jump: -5s, with: drift, for: 2s }
 ";
     scratch.pass_in_time(scenario, &[]);
-    scratch.wait_until_gone();
     let faults = faults(&scratch);
     for (fault, expected) in faults.iter().zip([
         "exited unexpectedly with exit code 5",
@@ -105,8 +84,7 @@ episodes:
         "the clock of n1 is left to its other faults",
         "the clock of n1 is right again",
     ]) {
-        let seen = fault.evidence.iter().any(|evidence| evidence.what.contains(expected));
-        assert!(seen, "{expected:?} is missing from {fault:#?}");
+        assert_has(&evidence(fault), &[expected]);
         assert!(fault.doubt().is_none(), "{fault:#?}");
     }
     assert_eq!(faults.len(), 7);

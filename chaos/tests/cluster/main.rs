@@ -2,6 +2,9 @@
 //!
 //! They assert safety, and that faults prove their effect. Deadlines depend on the machine, so the simulator asserts them
 //! (`Scratch::pass_in_time`).
+//!
+//! Each kind of fault and of client has one run that is not ignored, and so has each way to end or to clean up. Further runs of the same
+//! kind are `slow_`.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 

@@ -2,21 +2,15 @@
 //!
 //! These tests need the stores, so they are ignored by default (`.ci/release` runs them).
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
-
 use record::CheckStatus;
 
-use crate::runs::{Scratch, from_gallery, printed};
+use crate::runs::{Scratch, from_gallery};
 
 /// Runs a scenario of the gallery, which must end with 0, and returns whether its history was linearizable.
 fn run(name: &str) -> CheckStatus {
-    let scratch = Scratch::new();
-    // A store may run as another user.
-    fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
-    let file = scratch.write(&from_gallery(name));
-    println!("{}", printed(&scratch.run(&file, &["--seed", "7"]), 0));
-    scratch.wait_until_gone();
+    let scratch = Scratch::shared();
+    let scenario = from_gallery(name);
+    println!("{}", scratch.ends(&scenario, &["--seed", "7"], 0));
     scratch.status_of("linearizable")
 }
 

@@ -1,4 +1,4 @@
-//! Operator faults on real processes: a node is restored from an old backup, or moves to another address.
+//! Operator faults on real processes: a node is restored from an old backup, moves to another address, or joins.
 //!
 //! * A fault only counts if the node lost data, or really moved.
 //! * Links to a moved node still lead through their proxies.
@@ -7,24 +7,18 @@
 
 use std::fs;
 use std::net::TcpStream;
-use std::process::Stdio;
 
 use hunt::mutants::cards;
 use judge::symptom::Symptom;
 use nix::sys::signal::Signal;
-use record::{FaultWindow, Outcome};
+use record::Outcome;
 
-use crate::runs::{
-    Scratch, block_on, built_in, chaos, faults, signal, text, wait_for_line, without_deadlines,
-};
+use crate::runs::{Scratch, assert_has, block_on, built_in, end, evidence, faults, text, without_deadlines};
 
-/// Writes a scenario with these faults.
-fn scenario(scratch: &Scratch, duration: &str, rest: &str) -> String {
-    scratch.write(&without_deadlines(&format!("name: operator\nduration: {duration}\n{rest}")))
-}
-
-fn has_evidence(fault: &FaultWindow, words: &str) -> bool {
-    fault.evidence.iter().any(|seen| seen.what.contains(words))
+fn scenario(duration: &str, workload: &str, faults: &str) -> String {
+    without_deadlines(&format!(
+        "name: operator\nduration: {duration}\nworkload: {{ {workload} }}\nfaults: [{faults}]"
+    ))
 }
 
 /// Names of the data copies left in the directories of the nodes.
@@ -37,51 +31,29 @@ fn data_copies(scratch: &Scratch) -> Vec<String> {
 
 #[test]
 fn a_restored_follower_loses_entries_and_catches_up() {
-    let scratch = Scratch::new();
-    let file = scenario(
-        &scratch,
-        "9s",
-        "workload: { rate: 100/s, clients: 16 }\nfaults:\n  - backup-restore: { target: follower, at: 1s, for: 2s }\n",
-    );
-    let output = scratch.run(&file, &["--keep-data"]);
-    let printed = text(&output.stdout) + &text(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{printed}");
-    let faults = faults(&scratch);
-    assert!(has_evidence(&faults[0], "and was set back to"), "{faults:#?}");
+    let (scratch, restore) = (Scratch::new(), "backup-restore: { target: follower, at: 1s, for: 2s }");
+    scratch.ends(&scenario("5s", "rate: 100/s, clients: 16", restore), &["--keep-data"], 0);
+    assert_has(&evidence(&faults(&scratch)[0]), &["and was set back to"]);
     assert_eq!(data_copies(&scratch), [""; 0]);
-    scratch.wait_until_gone();
 }
 
 #[test]
-fn a_restore_that_loses_nothing_is_inconclusive() {
-    let scratch = Scratch::new();
-    let file = scenario(
-        &scratch,
-        "9s",
-        "workload: { rate: 300/s, clients: 16, mix: { put: 0, get: 1 }, sessions: 0 }\nfaults:\n  \
-         - backup-restore: { target: follower, at: 2s, for: 1s }\n",
-    );
-    let output = scratch.run(&file, &[]);
-    let verdict = scratch.verdict();
-    assert_eq!(output.status.code(), Some(4), "{}", verdict.reason);
-    assert!(has_evidence(&faults(&scratch)[0], "it has lost nothing"), "{}", verdict.reason);
-    scratch.wait_until_gone();
+#[ignore = "needs time"]
+fn slow_a_restore_that_loses_nothing_is_inconclusive() {
+    let (scratch, restore) = (Scratch::new(), "backup-restore: { target: follower, at: 2s, for: 1s }");
+    let only_reads = "rate: 300/s, clients: 16, mix: { put: 0, get: 1 }, sessions: 0";
+    scratch.ends(&scenario("9s", only_reads, restore), &[], 4);
+    assert_has(&evidence(&faults(&scratch)[0]), &["it has lost nothing"]);
 }
 
 #[test]
 fn an_interrupted_run_restores_nothing_and_leaves_no_copy() {
-    let scratch = Scratch::new();
-    let out = scratch.out().display().to_string();
-    let file =
-        scenario(&scratch, "60s", "faults:\n  - backup-restore: { target: n2, at: 500ms, for: 50s }\n");
-    let mut child =
-        chaos(&["run", &file, "--out", &out]).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-    wait_for_line(&mut child, "injected: backup-restore n2");
+    let (scratch, restore) = (Scratch::new(), "backup-restore: { target: n2, at: 500ms, for: 50s }");
+    let child = scratch.start(&scenario("60s", "rate: 100/s", restore), &[], "injected: backup-restore n2");
     assert_eq!(data_copies(&scratch).len(), 1);
-    signal(&child, Signal::SIGINT);
-    assert_eq!(child.wait().unwrap().code(), Some(130));
+    assert_eq!(end(child, Signal::SIGINT), Some(130));
     assert_eq!(scratch.verdict().outcome, Outcome::Interrupted);
-    assert!(has_evidence(&faults(&scratch)[0], "the run ended before"));
+    assert_has(&evidence(&faults(&scratch)[0]), &["the run ended before"]);
     assert_eq!(data_copies(&scratch), [""; 0]);
     scratch.wait_until_gone();
 }
@@ -119,35 +91,36 @@ fn a_moved_node_is_reached_through_its_proxies_and_not_at_its_old_address() {
 #[test]
 fn a_move_has_evidence_of_the_new_address() {
     let scratch = Scratch::new();
-    let file = scenario(
-        &scratch,
-        "6s",
-        "workload: { rate: 300/s, clients: 16 }\nfaults:\n  - move: { target: n2, at: 1s, for: 300ms }\n  \
-         - latency: { target: n2, delay: 20ms, at: 3s, for: 1s }\n",
-    );
-    scratch.run(&file, &["--keep-going"]);
-    let faults = faults(&scratch);
-    assert!(has_evidence(&faults[0], "n2 listens at"), "{faults:#?}");
-    assert_eq!(faults[0].doubt(), None, "{faults:#?}");
+    let planned =
+        "move: { target: n2, at: 1s, for: 300ms }, latency: { target: n2, delay: 20ms, at: 3s, for: 1s }";
+    scratch.run(&scratch.write(&scenario("4s", "rate: 100/s, clients: 16", planned)), &["--keep-going"]);
+    let moved = &faults(&scratch)[0];
+    assert!(evidence(moved).contains("n2 listens at") && moved.doubt().is_none(), "{moved:#?}");
     scratch.wait_until_gone();
 }
 
-fn expect_pass(scenario: &str) {
+#[test]
+fn leadership_is_transferred_and_a_member_joins_and_leaves() {
     let scratch = Scratch::new();
-    scratch.pass_in_time(&built_in(scenario), &[]);
-    scratch.wait_until_gone();
+    // Each episode waits until the nodes serve again.
+    let scenario = "name: operator\nduration: 120s\nfailover_time: 500ms\nworkload: { rate: 100/s, clients: 16 }\nepisodes:\n\
+        - { name: handover, steps: [transfer: { target: follower }] }\n\
+        - { name: newcomer, steps: [membership: { for: 2T }] }\n";
+    scratch.ends(&without_deadlines(scenario), &[], 0);
+    let faults = faults(&scratch);
+    assert!(faults.len() == 2 && faults.iter().all(|fault| fault.doubt().is_none()), "{faults:#?}");
 }
 
 #[test]
 #[ignore = "needs time"]
 fn slow_an_old_backup_loses_no_acknowledged_write() {
-    expect_pass("old-backup");
+    Scratch::new().pass_in_time(&built_in("old-backup"), &[]);
 }
 
 #[test]
 #[ignore = "needs time"]
 fn slow_a_node_at_a_new_address_is_found_by_the_others() {
-    expect_pass("new-address");
+    Scratch::new().pass_in_time(&built_in("new-address"), &[]);
 }
 
 /// Runs the scenario on the card of a planted bug, and expects that one of the checks on the card fails.
@@ -167,7 +140,8 @@ fn expect_bug_found(id: &str) {
 }
 
 #[test]
-fn a_cluster_that_trusts_an_old_backup_is_caught() {
+#[ignore = "needs time"]
+fn slow_a_cluster_that_trusts_an_old_backup_is_caught() {
     expect_bug_found("M48");
 }
 

@@ -4,8 +4,6 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use record::RunFolder;
-
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 
 /// Kills all nodes of a cluster once. Before each of the `programs` starts, its commands run.
@@ -30,11 +28,11 @@ fn is_caught(cluster: &str, duration: &str, programs: &[(&str, &str)]) {
     let output = command.env("PATH", format!("{}:{path}", root.display())).output();
     let said = printed(&output.unwrap(), 1);
     println!("{said}");
-    let anomalies = RunFolder::open(scratch.out()).unwrap().read_anomalies().unwrap();
+    let anomalies = scratch.record().read_anomalies().unwrap();
     assert!(!anomalies[0].allowed && anomalies[0].guarantee.is_some(), "{anomalies:#?}");
     scratch.wait_until_gone();
     // The record is enough to come to the same verdict.
-    let checked = printed(&chaos(&["check", &scratch.out().display().to_string()]).output().unwrap(), 1);
+    let checked = scratch.says("check run", 1);
     assert_eq!(checked.lines().next(), said.lines().next());
 }
 

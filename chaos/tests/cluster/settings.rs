@@ -33,7 +33,7 @@ const RESTART: &str = "faults: [kill: { target: all, at: 1500ms, for: 200ms }]";
 #[ignore = "needs Redis (Debian: redis-server)"]
 fn redis_fails_a_demand_for_a_loss_that_it_is_allowed() {
     let (scratch, cluster) = (Scratch::new(), "target: redis, nodes: 1, with: { syslog-ident: 0600 }");
-    let junit = scratch.folder.path().join("junit.xml").display().to_string();
+    let junit = scratch.path("junit.xml").display().to_string();
     let (out, said) = run(&scratch, cluster, RESTART, &["--junit", &junit], 0);
     assert!(said.starts_with("ALLOWED ANOMALY  ") && !said.contains("PASS"), "{said}");
     assert!(fs::read_to_string(&junit).unwrap().contains("<skipped message=\"ALLOWED ANOMALY: "));

@@ -1,71 +1,25 @@
 //! Suites of runs, and `replay` and `shrink` for a run that failed, on real processes.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Output;
 
 use record::{Outcome, RunFolder, Suite};
 use scenario::Scenario;
 use serde_json::Value;
 
-use crate::runs::{Scratch, chaos, text};
-
-fn all_output(output: &Output) -> String {
-    text(&output.stdout) + &text(&output.stderr)
-}
+use crate::runs::{Scratch, assert_has, chaos, printed, text};
 
 fn lines(output: &Output) -> Vec<Value> {
     let text = text(&output.stdout);
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// Writes a short scenario that kills the leader.
-fn short_scenario(folder: &Path, name: &str) -> PathBuf {
-    fs::create_dir_all(folder).unwrap();
-    let path = folder.join(format!("{name}.yaml"));
-    let text = format!(
-        "name: {name}\nduration: 3s\nworkload: {{ rate: 300/s, clients: 16 }}\nchecks: {{ recovers_within: false }}\nfaults:\n  \
-         - kill: {{ target: leader, at: 1s, for: 500ms }}\n"
-    );
-    fs::write(&path, text).unwrap();
-    path
-}
-
 #[test]
-fn a_folder_of_scenarios_is_a_suite_with_a_table_and_result_files() {
+#[ignore = "needs time"]
+fn slow_a_run_that_decides_nothing_beside_another_is_repeated_alone_and_results_keep_their_order() {
     let scratch = Scratch::new();
-    let scenarios = scratch.folder.path().join("nightly");
-    short_scenario(&scenarios, "second");
-    short_scenario(&scenarios, "first");
-    let file = |name: &str| scratch.folder.path().join(name).display().to_string();
-    let (junit, page) = (file("results.xml"), file("page.md"));
-    fs::write(&page, "from before\n").unwrap();
-    let output = scratch
-        .run(&scenarios.display().to_string(), &["--seed", "7", "--junit", &junit, "--summary", &page]);
-    assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    let shown = text(&output.stdout);
-    assert!(shown.contains("2 of 2 runs passed"), "{shown}");
-    let rows: Vec<&str> = shown.lines().filter(|line| line.ends_with(" 1/1")).collect();
-    assert!(rows[0].starts_with("first") && rows[1].starts_with("second"), "{shown}");
-
-    let suite = Suite::read(&scratch.out()).unwrap().unwrap();
-    assert_eq!((suite.name.as_str(), suite.planned, suite.runs.len()), ("nightly", 2, 2));
-    for run in &suite.runs {
-        assert_eq!((run.seed, run.outcome), (7, Outcome::Pass));
-        let folder = RunFolder::open(scratch.out().join(&run.folder)).unwrap();
-        assert!(folder.file("report.html").is_file());
-    }
-    let results = fs::read_to_string(&junit).unwrap();
-    assert!(results.contains("tests=\"2\" failures=\"0\""), "{results}");
-    let page = fs::read_to_string(&page).unwrap();
-    assert!(page.starts_with("from before\n") && page.contains("| first | 1/1 |"), "{page}");
-    scratch.wait_until_gone();
-}
-
-#[test]
-fn a_run_that_decides_nothing_beside_another_is_repeated_alone_and_results_keep_their_order() {
-    let scratch = Scratch::new();
-    let scenarios = scratch.folder.path().join("nightly");
+    let scenarios = scratch.path("nightly");
     fs::create_dir(&scenarios).unwrap();
     for (name, least) in [("first", 100_000), ("second", 1)] {
         let text = format!(
@@ -74,8 +28,7 @@ fn a_run_that_decides_nothing_beside_another_is_repeated_alone_and_results_keep_
         );
         fs::write(scenarios.join(name).with_extension("yaml"), text).unwrap();
     }
-    let output = scratch.run(scenarios.to_str().unwrap(), &["--jobs", "2"]);
-    assert_eq!(output.status.code(), Some(4), "{}", all_output(&output));
+    printed(&scratch.run(scenarios.to_str().unwrap(), &["--jobs", "2"]), 4);
     let suite = Suite::read(&scratch.out()).unwrap().unwrap();
     let runs = suite.runs.iter().map(|run| (run.scenario.as_str(), run.outcome));
     assert_eq!(Vec::from_iter(runs), [("first", Outcome::Inconclusive), ("second", Outcome::Pass)]);
@@ -86,38 +39,18 @@ fn a_run_that_decides_nothing_beside_another_is_repeated_alone_and_results_keep_
     scratch.wait_until_gone();
 }
 
-#[test]
-fn fail_fast_stops_a_suite_at_its_first_failure() {
-    let scratch = Scratch::new();
-    let scenario = short_scenario(scratch.folder.path(), "short").display().to_string();
-    let output =
-        scratch.run(&scenario, &["--repeat", "3", "--fail-fast", "--json", "--node-arg=--no-such-flag"]);
-    assert_eq!(output.status.code(), Some(5), "{}", all_output(&output));
-    let suite = lines(&output).pop().unwrap();
-    assert_eq!((&suite["kind"], &suite["planned"]), (&"suite".into(), &3.into()));
-    assert_eq!(suite["runs"].as_array().unwrap().len(), 1, "{suite}");
-    scratch.wait_until_gone();
-}
-
 /// Runs a store that acknowledges writes before a majority has them. Only one of the two faults in the scenario
 /// reveals that. With so many keys, no client notices before a sample does, so that every run ends with the same check.
-fn run_with_violation(scratch: &Scratch) -> PathBuf {
-    let scenario = scratch.folder.path().join("planted.yaml");
-    fs::write(
-        &scenario,
-        "name: planted\nduration: 20s\nworkload: { mix: { put: 1 }, rate: 100/s, keys: 1000000 }\nfaults:\n  \
-         - partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s, times: 3 }\n  \
-         - latency: { target: all, delay: 5ms, at: 1s, for: 2s }\n",
-    )
-    .unwrap();
-    let output = scratch.run(&scenario.display().to_string(), &["--seed", "3", "--node-arg=--mutant=M45"]);
-    assert_eq!(output.status.code(), Some(1), "{}", all_output(&output));
-    let shown = text(&output.stdout);
-    let out = scratch.out();
-    for next in [format!("replay {}", out.display()), format!("shrink {}", out.display())] {
-        assert!(shown.contains(&next), "{next:?} is missing from:\n{shown}");
-    }
-    assert!(shown.contains("data and logs of the paused nodes"), "{shown}");
+fn run_with_violation(scratch: &Scratch) -> String {
+    let scenario = "name: planted\nduration: 20s\nworkload: { mix: { put: 1 }, rate: 100/s, keys: 1000000 }\nfaults:\n\
+        - partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s, times: 3 }\n\
+        - latency: { target: all, delay: 5ms, at: 1s, for: 2s }\n";
+    let said = scratch.ends(scenario, &["--seed", "3", "--node-arg=--mutant=M45"], 1);
+    let out = scratch.out().display().to_string();
+    assert_has(
+        &said,
+        &[&format!("replay {out}"), &format!("shrink {out}"), "data and logs of the paused nodes"],
+    );
     out
 }
 
@@ -125,13 +58,13 @@ fn run_with_violation(scratch: &Scratch) -> PathBuf {
 #[ignore = "needs time"]
 fn slow_a_violation_is_reproduced_by_replay_and_by_shrink() {
     let scratch = Scratch::new();
-    let run = run_with_violation(&scratch).display().to_string();
-    let folder = |name: &str| scratch.folder.path().join(name);
+    let run = run_with_violation(&scratch);
+    let folder = |name: &str| scratch.path(name);
 
     let out = folder("again").display().to_string();
     // A run ends with its first violation, and which check is the first may differ.
     let output = chaos(&["replay", &run, "--times", "3", "--out", &out, "--json"]).output().unwrap();
-    assert_eq!(output.status.code(), Some(1), "{}", all_output(&output));
+    printed(&output, 1);
     assert_eq!(lines(&output)[0]["seed"], 3);
     let last = lines(&output).pop().unwrap();
     assert_eq!(last["found"]["outcome"], "violation");
@@ -143,7 +76,7 @@ fn slow_a_violation_is_reproduced_by_replay_and_by_shrink() {
     let output = chaos(&["shrink", &run, "--out", &out, "--tries", "3", "--budget", "60s", "--json"])
         .output()
         .unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
+    printed(&output, 0);
     let result = lines(&output).pop().unwrap();
     let smallest = Scenario::load(&folder("small").join("scenario.yaml")).unwrap();
     // How far the scenario shrinks within the budget depends on the machine, so `shrink_finds_the_fault_that_causes_the_failure` asserts

@@ -16,5 +16,4 @@ fn a_real_toxiproxy_server_cuts_and_delays_links() {
     scratch.pass_in_time(scenario, &["--toxiproxy", &server.url]);
     assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Pass);
     assert_eq!(faults(&scratch).len(), 3);
-    scratch.wait_until_gone();
 }

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use crate::runs::{Scratch, block_on, chaos, signal, text, wait_for_line};
+use crate::runs::{Scratch, assert_has, block_on, end, one_kill, printed, text, without_deadlines};
 use nix::sys::signal::Signal;
 
 /// A server with Toxiproxy's API, outside of the run.
@@ -50,25 +50,13 @@ impl Drop for Server {
 #[test]
 fn heal_removes_the_leftovers_of_a_killed_run() {
     let (server, scratch) = (Server::start(), Scratch::new());
-    let (scenario, out) = (scratch.scenario("60s"), scratch.out().display().to_string());
-    let mut child = chaos(&["run", &scenario, "--out", &out, "--toxiproxy", &server.url])
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    wait_for_line(&mut child, "cluster is up");
+    let child = scratch.start(&one_kill("60s"), &["--toxiproxy", &server.url], "cluster is up");
     assert_eq!(server.names().len(), 9);
-
-    let early = chaos(&["heal", &out]).output().unwrap();
-    assert_eq!(early.status.code(), Some(5), "{}", text(&early.stderr));
-    assert!(text(&early.stderr).contains("is still running"), "{}", text(&early.stderr));
-
-    signal(&child, Signal::SIGKILL);
-    child.wait().unwrap();
+    assert_has(&scratch.says("heal run", 5), &["is still running"]);
+    end(child, Signal::SIGKILL);
     assert_eq!(server.names().len(), 9, "a killed run cannot delete them");
     for expected in ["deleted 9 proxies", "nothing to remove"] {
-        let healed = chaos(&["heal", &out]).output().unwrap();
-        assert!(healed.status.success(), "{}", text(&healed.stderr));
-        assert!(text(&healed.stdout).contains(expected), "{}", text(&healed.stdout));
+        assert_has(&scratch.says("heal run", 0), &[expected]);
         assert_eq!(server.names(), [""; 0]);
         scratch.wait_until_gone();
     }
@@ -76,19 +64,29 @@ fn heal_removes_the_leftovers_of_a_killed_run() {
 
 #[test]
 #[ignore = "needs time"]
+fn slow_a_run_can_use_the_api_of_a_toxiproxy_server_and_leaves_no_proxy_there() {
+    let server = Server::start();
+    let scenario = "name: links\nduration: 6s\nworkload: { rate: 200/s, clients: 16 }\nfaults:\n\
+        - partition: { shape: isolate, mode: refuse, target: leader, at: 1s, for: 1s }\n\
+        - latency: { target: all, delay: 40ms, at: 3s, for: 1s }\n";
+    Scratch::new().pass_in_time(scenario, &["--toxiproxy", &server.url]);
+    let narrow = Scratch::new();
+    let scenario =
+        "name: narrow\nduration: 2s\nfaults: [bandwidth: { target: n1, rate: 50KB/s, at: 500ms, for: 1s }]";
+    let output =
+        narrow.run(&narrow.write(scenario), &["--toxiproxy", server.url.trim_start_matches("http://")]);
+    assert_has(&text(&output.stdout), &["`bandwidth` to each connection"]);
+    assert_eq!(server.names(), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs time"]
 fn slow_a_toxiproxy_server_that_exits_during_a_run_is_an_environment_error() {
     let (server, scratch) = (Server::start(), Scratch::new());
-    let (scenario, out) = (scratch.scenario("6s"), scratch.out().display().to_string());
-    let mut child = chaos(&["run", &scenario, "--out", &out, "--toxiproxy", &server.url])
-        .stderr(Stdio::piped())
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
-    wait_for_line(&mut child, "injected: kill");
+    let mut child = scratch.start(&one_kill("6s"), &["--toxiproxy", &server.url], "injected: kill");
     drop(server);
     assert_eq!(child.wait().unwrap().code(), Some(5));
-    let reason = scratch.verdict().reason;
-    assert!(reason.contains("toxiproxy server") && reason.contains("start one there"), "{reason}");
+    assert_has(&scratch.verdict().reason, &["toxiproxy server", "start one there"]);
     scratch.wait_until_gone();
 }
 
@@ -119,26 +117,15 @@ fn a_nearly_full_disk_is_an_environment_error() {
 
 fn on_a_full_disk(left_kb: u32, length: &str, sentence: &str) {
     let scratch = Scratch::new();
-    let (scenario, disk) = (scratch.scenario(length), scratch.folder.path().join("disk"));
-    std::fs::create_dir(&disk).unwrap();
     // Nodes check for free space when they start, so one has to start after the disk is full.
-    let repeated = std::fs::read_to_string(&scenario).unwrap();
-    let repeated = repeated.replace("for: 500ms", "for: 500ms\n    every: 4s\n    times: 4");
-    std::fs::write(&scenario, repeated).unwrap();
-    let output = Command::new("unshare")
-        .args(["--mount", "--map-root-user", "sh", "-c", FULL_DISK, "sh"])
-        .args([
-            disk.as_os_str(),
-            env!("CARGO_BIN_EXE_chaos").as_ref(),
-            scenario.as_ref(),
-            left_kb.to_string().as_ref(),
-        ])
-        .stdin(Stdio::null())
-        .output();
-    let printed = output.as_ref().map(|output| text(&output.stderr)).unwrap_or_default();
-    let output = output.unwrap();
-    assert_eq!(output.status.code(), Some(5), "{printed}");
-    let printed = printed + &text(&output.stdout);
-    assert!(printed.contains(sentence), "{printed}");
+    let scenario = scratch.write(&without_deadlines(&format!(
+        "name: full\nduration: {length}\nworkload: {{ rate: 300/s, clients: 16 }}\n\
+         faults: [kill: {{ target: leader, at: 1s, for: 500ms, every: 4s, times: 4 }}]\n"
+    )));
+    std::fs::create_dir(scratch.path("disk")).unwrap();
+    let mut run = Command::new("unshare");
+    run.args(["--mount", "--map-root-user", "sh", "-c", FULL_DISK, "sh"]).arg(scratch.path("disk"));
+    run.args([env!("CARGO_BIN_EXE_chaos"), &scenario, &left_kb.to_string()]).stdin(Stdio::null());
+    assert_has(&printed(&run.output().unwrap(), 5), &[sentence]);
     scratch.wait_until_gone();
 }

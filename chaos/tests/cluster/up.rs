@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 
-use crate::runs::chaos;
+use crate::runs::{Scratch, chaos};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -28,7 +28,7 @@ impl Up {
         (up, endpoints.collect())
     }
 
-    fn interrupt(mut self) -> Option<i32> {
+    pub(crate) fn interrupt(mut self) -> Option<i32> {
         kill(Pid::from_raw(self.pid()), Signal::SIGINT).unwrap();
         self.0.wait().unwrap().code()
     }
@@ -82,6 +82,13 @@ fn the_folder_of_a_killed_cluster_is_removed_by_the_next_one() {
     let (next, _) = start("echo");
     assert!(!left[0].as_ref().unwrap().path().exists(), "{left:?}");
     assert_eq!(next.interrupt(), Some(0));
+}
+
+#[test]
+fn the_reference_store_runs_until_interrupted_and_leaves_no_process() {
+    let scratch = Scratch::new();
+    runs_until_interrupted(&["up", "--json", "--out", scratch.out().to_str().unwrap()], 3);
+    scratch.wait_until_gone();
 }
 
 #[test]

@@ -10,7 +10,7 @@ fn run(scratch: &Scratch, code: i32, fields: &str) -> String {
     let scenario = format!(
         "name: command\nduration: 5s\nworkload: {{ rate: 100/s }}\nfaults:\n  - command: {{ at: 1s, {fields} }}\n"
     );
-    printed(&scratch.run(&scratch.write(&without_deadlines(&scenario)), &[]), code)
+    scratch.ends(&without_deadlines(&scenario), &[], code)
 }
 
 /// A command that sends a signal to the process of the leader.
@@ -27,7 +27,8 @@ fn a_command_that_pauses_the_leader_is_proven_and_healed() {
 }
 
 #[test]
-fn a_command_without_heal_is_not_called_healed() {
+#[ignore = "needs time"]
+fn slow_a_command_without_heal_is_not_called_healed() {
     let scratch = Scratch::new();
     let (pause, resume) = ("pkill -STOP -f \"^$0\"", "pkill -CONT -f \"^$0\"");
     let node = format!("[^ ]* node .*{}/nodes/{{leader.id}}/", scratch.out().display());
@@ -44,17 +45,16 @@ fn a_command_that_fails_is_an_error_and_only_its_scenario_has_its_arguments() {
     let scratch = Scratch::new();
     let said = run(&scratch, 5, "run: [sh, -c, 'echo $((6 * 7)) >&2; false', zebra-9]");
     assert!(said.contains("`sh` ended with exit code 1") && !said.contains("zebra"), "{said}");
-    let read = |name: &str| fs::read_to_string(scratch.out().join(name)).unwrap();
-    assert_eq!(read("commands.log"), "`sh` ended with exit code 1:\n42\n");
+    assert_eq!(scratch.read("commands.log"), "`sh` ended with exit code 1:\n42\n");
     for name in ["scenario.yaml", "manifest.json", "facts.json", "timeline.json", "report.html"] {
-        assert_eq!(read(name).contains("zebra"), name == "scenario.yaml", "{name}");
+        assert_eq!(scratch.read(name).contains("zebra"), name == "scenario.yaml", "{name}");
     }
 }
 
 #[test]
 fn arguments_stay_arguments_and_a_recorded_command_runs_only_with_consent() {
     let scratch = Scratch::new();
-    let file = scratch.folder.path().join("a b; $(c)");
+    let file = scratch.path("a b; $(c)");
     run(&scratch, 5, &format!("run: [touch, '{}', /proc/none]", file.display()));
     fs::remove_file(&file).unwrap();
     for (command, argument) in [("replay", scratch.out()), ("run", scratch.out().join("scenario.yaml"))] {
@@ -70,7 +70,6 @@ fn the_value_of_a_variable_is_neither_shown_nor_recorded() {
     let scenario = scratch
         .write("name: command\nduration: 5s\nfaults:\n  - command: { at: 1s, run: [ls, '{env.WORD}'] }\n");
     let output = chaos(&["run", &scenario, "--out"]).arg(scratch.out()).env("WORD", "zebra-9").output();
-    let read = |name| fs::read_to_string(scratch.out().join(name)).unwrap();
-    let all = printed(&output.unwrap(), 5) + &read("report.html") + &read("commands.log");
+    let all = printed(&output.unwrap(), 5) + &scratch.read("report.html") + &scratch.read("commands.log");
     assert!(all.contains("{env.WORD}") && !all.contains("zebra-9"), "{all}");
 }

@@ -1,6 +1,7 @@
 //! Reading and changing proxies and toxics, and errors.
 
 use nodes::proxy::{ProxyError, Stream, Toxic, ToxicKind};
+use scenario::testbed::CutMode;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::rig::{Rig, expect_delivery, is_refused, read_to_end};
@@ -171,6 +172,8 @@ pub(crate) async fn invalid_calls_have_distinct_errors(rig: &Rig) {
 pub(crate) async fn two_proxies_do_not_disturb_each_other(rig: &Rig) {
     let (cut, whole) = (rig.link().await, rig.link().await);
     let (mut client, mut server) = whole.pair().await;
+    rig.proxy.cut(&cut.name, CutMode::Drop, &Stream::BOTH).await.unwrap();
+    expect_delivery(&mut client, &mut server, b"w").await;
     rig.proxy.set_enabled(&cut.name, false).await.unwrap();
     expect_delivery(&mut client, &mut server, b"x").await;
     rig.proxy.delete(&cut.name).await.unwrap();

@@ -6,10 +6,7 @@ use nodes::proxy::{ProxyError, Stream, Toxic, ToxicKind};
 use scenario::testbed::CutMode;
 use tokio::io::AsyncReadExt as _;
 
-use super::rig::{Rig, expect_delivery, is_refused, read_to_end, receive, send};
-
-const SILENCE: ToxicKind = ToxicKind::Timeout { timeout_ms: 0 };
-const HOLD: ToxicKind = ToxicKind::Latency { latency_ms: 3_600_000, jitter_ms: 0 };
+use super::rig::{HOLD, Rig, SILENCE, expect_delivery, is_refused, read_to_end, receive, send};
 
 pub(crate) async fn disabling_refuses_and_enabling_serves_again(rig: &Rig) {
     let link = rig.link().await;
@@ -70,24 +67,18 @@ pub(crate) async fn a_changed_latency_reaches_live_connections(rig: &Rig) {
     assert!(sent.elapsed() >= Duration::from_millis(80));
 }
 
-pub(crate) async fn one_way_upstream_leaves_downstream_alone(rig: &Rig) {
-    let link = rig.link().await;
-    let (mut client, mut server) = link.pair().await;
-    link.add(Stream::Upstream, SILENCE).await;
-    send(&mut client, b"lost").await;
-    expect_delivery(&mut server, &mut client, b"received").await;
-    link.remove(Stream::Upstream, SILENCE).await;
-    assert_eq!(read_to_end(&mut server).await.0, b"");
-}
-
-pub(crate) async fn one_way_downstream_leaves_upstream_alone(rig: &Rig) {
-    let link = rig.link().await;
-    let (mut client, mut server) = link.pair().await;
-    link.add(Stream::Downstream, SILENCE).await;
-    send(&mut server, b"lost").await;
-    expect_delivery(&mut client, &mut server, b"received").await;
-    link.remove(Stream::Downstream, SILENCE).await;
-    assert_eq!(read_to_end(&mut client).await.0, b"");
+pub(crate) async fn silence_in_one_direction_leaves_the_other_alone(rig: &Rig) {
+    for stream in Stream::BOTH {
+        let link = rig.link().await;
+        let (client, server) = link.pair().await;
+        let (mut muted, mut other) =
+            if stream == Stream::Upstream { (client, server) } else { (server, client) };
+        link.add(stream, SILENCE).await;
+        send(&mut muted, b"lost").await;
+        expect_delivery(&mut other, &mut muted, b"received").await;
+        link.remove(stream, SILENCE).await;
+        assert_eq!(read_to_end(&mut other).await.0, b"");
+    }
 }
 
 pub(crate) async fn each_mode_of_cut_heals(rig: &Rig) {

@@ -14,6 +14,9 @@ use tokio::task::JoinSet;
 
 use crate::runs::toxiproxy::Server;
 
+pub(crate) const SILENCE: ToxicKind = ToxicKind::Timeout { timeout_ms: 0 };
+pub(crate) const HOLD: ToxicKind = ToxicKind::Latency { latency_ms: 3_600_000, jitter_ms: 0 };
+
 /// The only maximum time. No case takes nearly as long.
 const CASE_MAX: Duration = Duration::from_secs(60);
 
@@ -28,14 +31,12 @@ pub(crate) struct Rig {
 }
 
 impl Rig {
-    pub(crate) fn embedded() -> Self {
+    pub(crate) async fn embedded() -> Self {
         Self { proxy: FaultProxy::embedded(seed()), host: None, _server: None, _turn: None }
     }
 
     pub(crate) async fn over_http() -> Self {
-        let host = Embedded::new(seed());
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let addr = host.serve_api(listener).unwrap();
+        let (host, addr) = with_api().await;
         let proxy = FaultProxy::remote(&format!("http://{addr}")).await.unwrap();
         Self { proxy, host: Some(host), _server: None, _turn: None }
     }
@@ -68,6 +69,13 @@ impl Rig {
         let addr = self.proxy.create(&name, &to).await.unwrap();
         Link { rig: self, name, upstream, addr }
     }
+}
+
+/// An embedded proxy, and the address of its HTTP API.
+pub(crate) async fn with_api() -> (Embedded, SocketAddr) {
+    let host = Embedded::new(seed());
+    let addr = host.serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap()).unwrap();
+    (host, addr)
 }
 
 /// Toxicity is 1 in these cases, so only jitter and slicing depend on the seed.

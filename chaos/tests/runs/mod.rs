@@ -5,6 +5,7 @@ pub(crate) mod toxiproxy;
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
@@ -14,7 +15,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use nodes::cluster::{Cluster, ClusterConfig};
 use nodes::proxy::FaultProxy;
-use record::{CheckStatus, FaultWindow, Hunt, HuntCounts, RunFolder, Verdict};
+use record::{Check, CheckStatus, Event, FaultWindow, Hunt, HuntCounts, Manifest, RunFolder, Verdict};
 use scenario::Store;
 
 pub(crate) fn chaos(arguments: &[&str]) -> Command {
@@ -49,12 +50,27 @@ pub(crate) fn without_deadlines(scenario: &str) -> String {
     serde_yaml::to_string(&scenario).unwrap()
 }
 
+/// A scenario that kills the leader once.
+pub(crate) fn one_kill(duration: &str) -> String {
+    without_deadlines(&format!(
+        "name: short\nduration: {duration}\nworkload: {{ rate: 150/s, clients: 16 }}\n\
+         faults: [kill: {{ target: leader, at: 1s, for: 500ms }}]\n"
+    ))
+}
+
 /// Asserts the exit code, and returns what was printed.
 #[track_caller]
 pub(crate) fn printed(output: &Output, code: i32) -> String {
     let printed = text(&output.stdout) + &text(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{printed}");
     printed
+}
+
+#[track_caller]
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no `{part}` in:\n{text}");
+    }
 }
 
 /// Waits until the record of a running hunt has a find. Stops the hunt if none comes.
@@ -125,41 +141,92 @@ impl Scratch {
         Scratch { folder: tempfile::tempdir().unwrap(), judged_again: Mutex::default() }
     }
 
+    /// A directory that other users can enter, since a store may run as one of them.
+    pub(crate) fn shared() -> Scratch {
+        let scratch = Scratch::new();
+        fs::set_permissions(&scratch.folder, fs::Permissions::from_mode(0o755)).unwrap();
+        scratch
+    }
+
+    pub(crate) fn path(&self, name: impl AsRef<Path>) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// The run folder.
     pub(crate) fn out(&self) -> PathBuf {
-        self.folder.path().join("run")
+        self.path("run")
+    }
+
+    /// A file of the run folder.
+    #[track_caller]
+    pub(crate) fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.out().join(name)).unwrap()
+    }
+
+    /// `chaos` with the words of a line, in this directory.
+    pub(crate) fn command(&self, line: &str) -> Command {
+        let mut command = chaos(&[]);
+        command.args(line.split_whitespace()).current_dir(&self.folder);
+        command
+    }
+
+    /// Asserts the exit code of [`Scratch::command`], and returns what was printed.
+    #[track_caller]
+    pub(crate) fn says(&self, line: &str, code: i32) -> String {
+        printed(&self.command(line).output().unwrap(), code)
     }
 
     /// Writes a scenario, and returns its path.
     pub(crate) fn write(&self, scenario: &str) -> String {
-        let path = self.folder.path().join("scenario.yaml");
+        let path = self.path("scenario.yaml");
         fs::write(&path, scenario).unwrap();
         path.display().to_string()
     }
 
-    /// Writes a scenario that kills the leader once.
-    pub(crate) fn scenario(&self, duration: &str) -> String {
-        self.write(&without_deadlines(&format!(
-            "name: short\nduration: {duration}\nworkload: {{ rate: 300/s, clients: 16 }}\nfaults:\n  - kill: {{ target: leader, \
-             at: 1s, for: 500ms }}\n"
-        )))
-    }
-
     /// Asserts that the reference store passes a scenario: with its deadlines in the simulator, and without them on real processes.
+    #[track_caller]
     pub(crate) fn pass_in_time(&self, scenario: &str, more: &[&str]) {
         let simulated = Scratch::new();
-        let arguments = ["--engine", "sim", "--seed", "7"];
-        printed(&simulated.run(&simulated.write(scenario), &arguments), 0);
+        simulated.ends(scenario, &["--engine", "sim", "--seed", "7"], 0);
         assert_eq!(simulated.status_of("recovers_within"), CheckStatus::Pass);
-        let file = self.write(&without_deadlines(scenario));
-        let output = self.run(&file, &[&["--seed", "7"], more].concat());
-        printed(&output, 0);
+        self.ends(&without_deadlines(scenario), &[&["--seed", "7"], more].concat(), 0);
     }
 
-    /// The status of a check in the verdict.
-    pub(crate) fn status_of(&self, name: &str) -> CheckStatus {
+    /// Runs the text of a scenario, which has to end with this exit code and to leave no process. Returns what was printed.
+    #[track_caller]
+    pub(crate) fn ends(&self, scenario: &str, more: &[&str], code: i32) -> String {
+        let printed = printed(&self.run(&self.write(scenario), more), code);
+        self.wait_until_gone();
+        printed
+    }
+
+    /// Starts a run of the text of a scenario, and waits until it has said `needle`.
+    pub(crate) fn start(&self, scenario: &str, more: &[&str], needle: &str) -> Child {
+        let mut run = chaos(&["run", &self.write(scenario)]);
+        run.args(more).arg("--out").arg(self.out());
+        let mut child = run.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+        wait_for_line(&mut child, needle);
+        child
+    }
+
+    #[track_caller]
+    pub(crate) fn check(&self, name: &str) -> Check {
         let verdict = self.verdict();
         let check = verdict.checks.iter().find(|check| check.name == name);
-        check.unwrap_or_else(|| panic!("no check `{name}`: {verdict:#?}")).status
+        check.unwrap_or_else(|| panic!("no check `{name}`: {verdict:#?}")).clone()
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_pass(&self, checks: &[&str]) {
+        for name in checks {
+            let check = self.check(name);
+            assert_eq!(check.status, CheckStatus::Pass, "{check:?}");
+        }
+    }
+
+    #[track_caller]
+    pub(crate) fn status_of(&self, name: &str) -> CheckStatus {
+        self.check(name).status
     }
 
     /// Runs a scenario. If that gives a verdict, the run folder has to give it too.
@@ -176,8 +243,20 @@ impl Scratch {
         output
     }
 
+    pub(crate) fn record(&self) -> RunFolder {
+        RunFolder::open(self.out()).unwrap()
+    }
+
     pub(crate) fn verdict(&self) -> Verdict {
-        RunFolder::open(self.out()).unwrap().read_verdict().unwrap().unwrap()
+        self.record().read_verdict().unwrap().unwrap()
+    }
+
+    pub(crate) fn manifest(&self) -> Manifest {
+        self.record().read_manifest().unwrap().unwrap()
+    }
+
+    pub(crate) fn history(&self) -> Vec<Event> {
+        self.record().read_history().unwrap().unwrap().events
     }
 
     /// Starts three nodes of the reference store in the directory of the run, without a run.
@@ -222,8 +301,12 @@ impl Scratch {
 
 /// The faults in the timeline of a run.
 pub(crate) fn faults(scratch: &Scratch) -> Vec<FaultWindow> {
-    let folder = RunFolder::open(scratch.out()).unwrap();
-    folder.read_timeline().unwrap().unwrap().faults
+    scratch.record().read_timeline().unwrap().unwrap().faults
+}
+
+/// All that was seen of a fault, as one text.
+pub(crate) fn evidence(fault: &FaultWindow) -> String {
+    Vec::from_iter(fault.evidence.iter().map(|seen| seen.what.as_str())).join("; ")
 }
 
 pub(crate) fn block_on<T>(task: impl Future<Output = T>) -> T {
@@ -245,4 +328,10 @@ pub(crate) fn wait_for_line(child: &mut Child, needle: &str) {
 
 pub(crate) fn signal(child: &Child, signal: Signal) {
     kill(Pid::from_raw(child.id() as i32), signal).unwrap();
+}
+
+/// Sends a signal, and returns the exit code.
+pub(crate) fn end(mut child: Child, with: Signal) -> Option<i32> {
+    signal(&child, with);
+    child.wait().unwrap().code()
 }

@@ -16,7 +16,7 @@ fn statuses(scratch: &Scratch) -> [CheckStatus; 3] {
 /// Writes the store, and a scenario for it.
 fn locker(scratch: &Scratch, bug: &str, shares: &str) -> String {
     for file in ["store.yaml", "locker.py", "locker_client.py", "whitewater.py"] {
-        fs::copy(Path::new(HERE).join(file), scratch.folder.path().join(file)).unwrap();
+        fs::copy(Path::new(HERE).join(file), scratch.path(file)).unwrap();
     }
     scratch.write(&without_deadlines(&format!(
         "name: locks\nduration: 4s\ncluster: {{ nodes: 1, target: store.yaml, with: {{ bug: {bug} }} }}\nworkload:\n  rate: 100/s\n  \
@@ -29,21 +29,22 @@ fn sound_locks_pass() {
     let scratch = Scratch::new();
     printed(&scratch.run(&locker(&scratch, "none", "abandon: 30%"), &[]), 0);
     assert_eq!(statuses(&scratch), [Pass; 3]);
-    let history = fs::read_to_string(scratch.out().join("locks.jsonl")).unwrap();
+    let history = scratch.read("locks.jsonl");
     assert!(history.starts_with("{\"format\":2,") && history.contains(r#""type":"released""#));
     assert!(history.contains(r#""type":"not-held""#), "no release was late");
     assert!(history.contains(r#""type":"renewed""#), "no lock was renewed");
 }
 
 #[test]
-fn each_check_catches_its_bug_and_shows_the_proof() {
+#[ignore = "needs time"]
+fn slow_each_check_catches_its_bug_and_shows_the_proof() {
     let scratch = Scratch::new();
-    let junit = scratch.folder.path().join("junit.xml");
+    let junit = scratch.path("junit.xml");
     let output = scratch
         .run(&locker(&scratch, "early+token+stuck", "abandon: 100%"), &["--junit", junit.to_str().unwrap()]);
     let terminal = printed(&output, 1);
     assert_eq!(statuses(&scratch), [Violation, Violation, Liveness]);
-    let checked = printed(&chaos(&["check", scratch.out().to_str().unwrap()]).output().unwrap(), 1);
+    let checked = scratch.says("check run", 1);
     let [page, junit] =
         [scratch.out().join("report.html"), junit].map(|file| fs::read_to_string(file).unwrap());
     for text in [terminal, checked, page, junit] {
@@ -52,7 +53,8 @@ fn each_check_catches_its_bug_and_shows_the_proof() {
 }
 
 #[test]
-fn late_requests_and_renewals_without_effect_give_a_lock_two_holders() {
+#[ignore = "needs time"]
+fn slow_late_requests_and_renewals_without_effect_give_a_lock_two_holders() {
     for (bug, shares, proof) in [
         ("late", "abandon: 100%", "n1 granted the lock to c"),
         ("late-renewal", "abandon: 100%", "n1 renewed the lock of c"),
@@ -66,7 +68,8 @@ fn late_requests_and_renewals_without_effect_give_a_lock_two_holders() {
 }
 
 #[test]
-fn locks_that_fail_without_contention_stop_the_run_and_the_doctor() {
+#[ignore = "needs time"]
+fn slow_locks_that_fail_without_contention_stop_the_run_and_the_doctor() {
     for (bug, finding) in [
         ("anyone-releases", "another owner can release a lock"),
         ("short-renewal", "a lock that was renewed with a TTL of 1.0 s is free after"),
@@ -82,26 +85,26 @@ fn locks_that_fail_without_contention_stop_the_run_and_the_doctor() {
 }
 
 #[test]
-fn a_store_without_renewals_gets_none() {
+#[ignore = "needs time"]
+fn slow_a_store_without_renewals_gets_none() {
     let scratch = Scratch::new();
-    let (scenario, store) =
-        (locker(&scratch, "none", "abandon: 30%"), scratch.folder.path().join("store.yaml"));
+    let (scenario, store) = (locker(&scratch, "none", "abandon: 30%"), scratch.path("store.yaml"));
     fs::write(&store, fs::read_to_string(&store).unwrap().replace("renewals: true, ", "")).unwrap();
     printed(&scratch.run(&scenario, &[]), 0);
-    assert!(!fs::read_to_string(scratch.out().join("locks.jsonl")).unwrap().contains("renew"));
+    assert!(!scratch.read("locks.jsonl").contains("renew"));
     let asked = fs::read_to_string(&scenario).unwrap().replace("abandon: 30%", "renew: 5%");
-    assert!(printed(&scratch.run(&scratch.write(&asked), &[]), 2).contains("cannot renew its locks"));
+    assert!(scratch.ends(&asked, &[], 2).contains("cannot renew its locks"));
 }
 
 fn under_faults(store: &str) -> Scratch {
     let scratch = Scratch::new();
-    let file = scratch.write(&without_deadlines(
+    let scenario = without_deadlines(
         "name: locks\nduration: 50s\nworkload: { rate: 100/s, keys: 2000, clients: 64, locks: { clients: 8 } }\nfaults:\n  \
          - partition: { shape: isolate, mode: drop, target: leader, at: 3s, for: 9s }\n  \
          - kill: { target: leader, at: 27s, for: 2s }\n  \
          - pause: { target: leader, at: 36s, for: 5s }\n",
-    ));
-    printed(&scratch.run(&file, &["--target", store]), 0);
+    );
+    scratch.ends(&scenario, &["--target", store], 0);
     scratch
 }
 

@@ -8,7 +8,7 @@ use record::CheckStatus;
 
 use super::{CHAOS, is_forbidden};
 use crate::own_store::Variant;
-use crate::runs::{Scratch, faults, printed, without_deadlines};
+use crate::runs::{Scratch, assert_has, faults, printed, without_deadlines};
 
 const PARTITION: &str = "partition: { shape: isolate, target: n1, at: 1s, for: 700ms }";
 
@@ -118,13 +118,12 @@ fn without_namespaces_the_router_serves_advertised_addresses() {
 }
 
 #[test]
-fn without_namespaces_only_faults_between_nodes_are_refused() {
+#[ignore = "needs time"]
+fn slow_without_namespaces_only_faults_between_nodes_are_refused() {
     let (scratch, store) = (Scratch::new(), Variant::tiny().replace("{peer.advertised}", "{peer}"));
     let refused = run(without_namespaces(), &scratch, &store, 4, &[PARTITION]).output();
     let refusal = printed(&refused.unwrap(), 2);
-    for remedy in ["apparmor_restrict_unprivileged_userns=0", "seccomp", "{PORT.advertised}"] {
-        assert!(refusal.contains(remedy), "{refusal}");
-    }
+    assert_has(&refusal, &["apparmor_restrict_unprivileged_userns=0", "seccomp", "{PORT.advertised}"]);
     assert!(!scratch.out().exists());
     let others = [
         "pause: { target: n2, at: 1s, for: 300ms }",
@@ -140,16 +139,13 @@ fn without_namespaces_only_faults_between_nodes_are_refused() {
 
 /// Isolates a node of a store that tells its peers where it listens.
 fn isolate(store: &str, target: &str) {
-    let scratch = Scratch::new();
-    // A store may run as another user.
-    fs::set_permissions(scratch.folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    let scratch = Scratch::shared();
     let scenario = format!(
         "name: isolated\nduration: 30s\ncluster: {{ target: {store} }}\nworkload: {{ rate: 100/s, fresh_keys: 50% }}\nfaults:\n  - partition: {{ shape: \
          isolate, target: {target}, at: 2s, for: 12s }}\n"
     );
-    printed(&scratch.run(&scratch.write(&without_deadlines(&scenario)), &[]), 0);
+    scratch.ends(&without_deadlines(&scenario), &[], 0);
     assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Pass);
-    scratch.wait_until_gone();
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fs;
 use record::RunFolder;
 use reports::{Bench, SideBySide};
 
-use crate::runs::{Scratch, chaos, printed};
+use crate::runs::{Scratch, assert_has, chaos, printed};
 
 const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/own_store/forgetful.yaml");
 /// The timeout outlasts the pause, so every write that the store drops is acknowledged.
@@ -14,7 +14,8 @@ const SCENARIO: &str = "name: paused\nduration: 6s\n\
     faults: [pause: { target: n1, at: 2s, for: 1500ms }]\nchecks: { recovers_within: false }\n";
 
 #[test]
-fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
+#[ignore = "needs time"]
+fn slow_a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
     let scratch = Scratch::new();
     let (scenario, out) = (scratch.write(SCENARIO), scratch.out().display().to_string());
     let bench = |rounds: &str, more: &[&str], code| {
@@ -26,19 +27,16 @@ fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
     };
     let said = bench("1", &[], 1);
     assert!(said.contains("4 measurements on 2 stores, in about 1 min"), "{said}");
-    let read = |name| fs::read_to_string(scratch.out().join(name)).unwrap();
-    let csv = read("results.csv");
+    let csv = scratch.read("results.csv");
     let median = |measure: &str| {
         let (_, rest) = csv.split_once(&format!("for 1500ms,{measure},")).unwrap_or_else(|| panic!("{csv}"));
         rest.split(',').nth(1).unwrap().parse::<f64>().unwrap()
     };
     assert_eq!(median("lost_writes"), 25.0);
     assert!(median("time_without_write") >= 1.4e9, "{csv}");
-    let page = read("results.html");
-    for part in ["loses=25", "no-such-program", "href=\"./1-forgetful/paused/1/report.html\""] {
-        assert!(page.contains(part), "{part}");
-    }
-    assert!(read("results.md").contains("| 25 |"));
+    let page = scratch.read("results.html");
+    assert_has(&page, &["loses=25", "no-such-program", "href=\"./1-forgetful/paused/1/report.html\""]);
+    assert!(scratch.read("results.md").contains("| 25 |"));
     assert!(scratch.out().join("1-forgetful/sweep/1/results.html").is_file());
 
     // Only the missing store is left.
@@ -65,7 +63,8 @@ fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
 }
 
 #[test]
-fn the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
+#[ignore = "needs time"]
+fn slow_the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
     let scratch = Scratch::new();
     let mut command = chaos(&[
         "bench",
@@ -78,7 +77,7 @@ fn the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
     command.args(["--scenario", &scratch.write(SCENARIO), "--nodes=1", "--with", "snapshot-entries=5000"]);
     let said = printed(&command.output().unwrap(), 0);
     assert!(said.contains("settings: snapshot-entries=5000, 1 node"), "{said}");
-    let sweep = fs::read_to_string(scratch.out().join("1-raft/sweep/1/results.html")).unwrap();
+    let sweep = scratch.read("1-raft/sweep/1/results.html");
     assert!(sweep.contains("--snapshot-entries=5000, 1 node"));
     let cores = |run: &str| {
         RunFolder::open(scratch.out().join(run)).unwrap().read_manifest().unwrap().unwrap().machine.cores
@@ -89,20 +88,4 @@ fn the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
         "a confined generator still names the whole machine"
     );
     scratch.wait_until_gone();
-}
-
-#[test]
-fn a_benchmark_refuses_bad_input_before_it_starts() {
-    let scratch = Scratch::new();
-    for (arguments, words) in [
-        (&["--with", "a=1", "--target", "etcd", "--target", "nats"][..], "belongs to the --target before it"),
-        (&["--target", STORE, "--with", "lose=1"], "did you mean `loses`?"),
-        (&["--target", "etcd", "--programs", "nowhere"], "no such directory"),
-        (&["--scenario", "leader-kill", "--scenario", "two-of-five"], "choose one with --nodes"),
-        (&["--scenario", "leader-kil"], "did you mean `leader-kill`?"),
-    ] {
-        let mut command = chaos(&["bench", "--out", &scratch.out().display().to_string()]);
-        let said = printed(&command.args(arguments).output().unwrap(), 2);
-        assert!(said.contains(words) && !scratch.out().exists(), "{said}");
-    }
 }

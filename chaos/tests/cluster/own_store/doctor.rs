@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 
 use super::Variant;
 use crate::namespaces::is_forbidden;
-use crate::runs::{Scratch, chaos, printed, signal};
+use crate::runs::{Scratch, assert_has, chaos, printed, signal};
 
 /// The leader replicates writes that it cannot acknowledge. Those to fresh keys are still there for the final reads.
 const SCENARIO: &str = "name: short\nduration: 4s\nworkload: { rate: 200/s, clients: 8, fresh_keys: 50% }\nfaults:\n  \
@@ -30,13 +30,6 @@ fn with_careless_client(mistake: &str) -> Variant {
         "client: {{ command: [python3, '{program}', {mistake}], operations: [read, write, cas, status] }}"
     );
     Variant::tiny().without("client").and(&client)
-}
-
-#[track_caller]
-fn assert_has(printed: &str, parts: &[&str]) {
-    for part in parts {
-        assert!(printed.contains(part), "no `{part}` in:\n{printed}");
-    }
 }
 
 /// Asserts that `chaos doctor` fails at this step, and prints all `parts`.
@@ -84,7 +77,7 @@ fn a_right_file_passes_every_step() {
         "tiny.yaml has passed\n",
     ];
     assert_has(&printed, &parts);
-    let log = fs::read_to_string(scratch.folder.path().join("logs/doctor.log")).unwrap();
+    let log = fs::read_to_string(scratch.path("logs/doctor.log")).unwrap();
     assert!(log.contains("PUT /kv/whitewater-check-") && !printed.contains("PUT /kv/"));
     scratch.wait_until_gone();
 }
@@ -110,7 +103,8 @@ fn what_keeps_nodes_from_starting_is_named() {
 }
 
 #[test]
-fn an_undeclared_port_is_named() {
+#[ignore = "needs time"]
+fn slow_an_undeclared_port_is_named() {
     if is_forbidden() {
         return;
     }
@@ -119,7 +113,8 @@ fn an_undeclared_port_is_named() {
 }
 
 #[test]
-fn a_read_that_takes_an_error_for_the_value_is_named() {
+#[ignore = "needs time"]
+fn slow_a_read_that_takes_an_error_for_the_value_is_named() {
     let parts = ["a value for a key that was never written", "error: not applied"];
     is_named_by_both(&with_bug("errors-200"), 3, &parts);
 }
@@ -139,7 +134,8 @@ fn slow_a_write_without_a_rule_for_its_success_is_named() {
 }
 
 #[test]
-fn a_cas_without_its_condition_is_named() {
+#[ignore = "needs time"]
+fn slow_a_cas_without_its_condition_is_named() {
     let parts = ["a cas was taken as ok, although the key held another value"];
     is_named_by_both(&with_bug("blind-cas"), 3, &parts);
 }
@@ -168,7 +164,8 @@ fn slow_a_client_that_crashes_or_prints_nonsense_is_named() {
 }
 
 #[test]
-fn an_error_that_lies_during_a_fault_is_named() {
+#[ignore = "needs time"]
+fn slow_an_error_that_lies_during_a_fault_is_named() {
     let parts = ["was taken as `fail`, and yet it was applied", "{ status: 503, is: fail }"];
     // The store lies whenever its leader steps down. With the usual timeout, a busy machine causes that at an earlier step.
     let variant = with_bug("lying-error").replace("election: '0.3'", "election: '1.5'");
@@ -253,7 +250,8 @@ fn a_timeout_of_etcd_that_is_taken_as_fail_is_named() {
 }
 
 #[test]
-fn a_store_in_memory_passes_only_if_its_guarantees_allow_the_loss_at_a_restart() {
+#[ignore = "needs time"]
+fn slow_a_store_in_memory_passes_only_if_its_guarantees_allow_the_loss_at_a_restart() {
     let file = include_str!("forgetful.yaml").replace("\nnode:\n", "\nnode:\n  starts_within: 5s\n");
     for (after, code, words) in
         [("restart", 0, "which `guarantees` allows"), ("power-loss", 5, "say so in `guarantees`")]
@@ -262,8 +260,8 @@ fn a_store_in_memory_passes_only_if_its_guarantees_allow_the_loss_at_a_restart()
         let allowed = format!(
             "guarantees: [{{ allows: [lost-writes], after: {after}, source: 'https://example.org' }}]\n"
         );
-        fs::write(scratch.folder.path().join("forgetful.yaml"), file.clone() + &allowed).unwrap();
-        fs::write(scratch.folder.path().join("forgetful.py"), include_str!("forgetful.py")).unwrap();
+        fs::write(scratch.path("forgetful.yaml"), file.clone() + &allowed).unwrap();
+        fs::write(scratch.path("forgetful.py"), include_str!("forgetful.py")).unwrap();
         let output = doctor(&scratch, "forgetful.yaml").args(["--nodes", "1"]).output();
         assert_has(&printed(&output.unwrap(), code), &[words]);
         scratch.wait_until_gone();

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use record::{CheckStatus, EventKind, Function, RunFolder};
+use record::{EventKind, Function};
 
 use crate::runs::{Scratch, printed, without_deadlines};
 
@@ -12,7 +12,7 @@ const CURE: &str = include_str!("../../../examples/stores/etcd-http/cure.yaml");
 
 /// Runs a scenario of the example, without its deadlines, and asserts exit code 0. Returns what was printed.
 fn run(scratch: &Scratch, scenario: &str) -> String {
-    fs::write(scratch.folder.path().join("etcd-http.yaml"), STORE).unwrap();
+    fs::write(scratch.path("etcd-http.yaml"), STORE).unwrap();
     let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
     scratch.wait_until_gone();
     printed(&output, 0)
@@ -22,11 +22,9 @@ fn run(scratch: &Scratch, scenario: &str) -> String {
 #[ignore = "needs etcd (Debian: etcd-server)"]
 fn every_node_serves_every_operation_and_the_history_is_linearizable() {
     let scratch = Scratch::new();
-    let printed = run(&scratch, CURE);
-    for check in ["linearizable", "one_leader_per_term", "faults_effective"] {
-        assert_eq!(scratch.status_of(check), CheckStatus::Pass, "{check}: {printed}");
-    }
-    let history = RunFolder::open(scratch.out()).unwrap().read_history().unwrap().unwrap();
+    run(&scratch, CURE);
+    scratch.assert_pass(&["linearizable", "one_leader_per_term", "faults_effective"]);
+    let history = scratch.record().read_history().unwrap().unwrap();
     let executed = || history.events.iter().filter(|event| event.kind == EventKind::Ok);
     for function in [Function::Read, Function::Write, Function::Cas, Function::Delete] {
         assert!(executed().any(|event| event.f == function), "{function:?}");

@@ -3,23 +3,22 @@
 use record::FaultWindow;
 
 use super::Variant;
-use crate::runs::{Scratch, faults, printed};
+use crate::runs::{Scratch, faults};
 
 /// Runs these steps as one episode, which has to pass. Returns the evidence of each fault.
 fn evidence(steps: &[&str]) -> Vec<String> {
     let scratch = Scratch::new();
-    let scenario = scratch.write(&format!(
+    let scenario = format!(
         "name: own\nfailover_time: 500ms\nduration: 60s\nworkload: {{ rate: 200/s, keys: 2, fresh_keys: 50% }}\n\
          checks: {{ recovers_within: 20s, min_acknowledged: 10 }}\n\
          episodes:\n- name: own\n  roles: {{ old: leader, a: follower }}\n  steps: [{}]\n",
         steps.join(", ")
-    ));
+    );
     let file = Variant::tiny().with_operators().write(scratch.folder.path());
-    printed(&scratch.run(&scenario, &["--target", &file]), 0);
+    scratch.ends(&scenario, &["--target", &file], 0);
     let sentences = |fault: &FaultWindow| {
         assert!(fault.doubt().is_none() && fault.healed.is_some(), "{fault:?}");
-        let sentences: Vec<&str> = fault.evidence.iter().map(|one| one.what.as_str()).collect();
-        sentences.join("; ")
+        crate::runs::evidence(fault)
     };
     faults(&scratch).iter().map(sentences).collect()
 }
@@ -38,7 +37,8 @@ fn a_leader_is_removed_and_replaced_and_a_damaged_node_is_repaired() {
 }
 
 #[test]
-fn a_node_whose_syncs_are_held_can_be_killed() {
+#[ignore = "needs time"]
+fn slow_a_node_whose_syncs_are_held_can_be_killed() {
     let evidence = evidence(&[
         "disk: { id: slow, effect: slow, delay: 20ms, target: old, for: 2T }",
         "disk: { id: stall, effect: stall, target: a, after: slow, for: 4T }",

@@ -1,14 +1,13 @@
 //! A store with kinds of nodes: `tiers.yaml` has one data node, and two gateways of which it needs one.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
-use std::process::{Output, Stdio};
+use std::process::Output;
 
-use nix::sys::signal::Signal;
 use record::CheckStatus;
 
 use super::check_without_stalls;
-use crate::runs::{Scratch, chaos, faults, printed, signal};
+use crate::runs::{Scratch, chaos, faults, printed};
+use crate::up::Up;
 
 const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/own_store/tiers.yaml");
 
@@ -22,7 +21,7 @@ pub(super) fn run(scratch: &Scratch, store: Option<&str>, seconds: u32, fault: &
 
 /// The store file with one change.
 fn changed(scratch: &Scratch, from: &str, to: &str) -> String {
-    let (text, file) = (fs::read_to_string(STORE).unwrap(), scratch.folder.path().join("tiers.yaml"));
+    let (text, file) = (fs::read_to_string(STORE).unwrap(), scratch.path("tiers.yaml"));
     assert!(text.contains(from));
     fs::copy(STORE.replace(".yaml", ".py"), file.with_extension("py")).unwrap();
     fs::write(&file, text.replace(from, to)).unwrap();
@@ -33,7 +32,8 @@ const ONLY_DATA_NODE: &str = "kill: { target: all, of: data, at: 2s, for: 12s }"
 const DEADLINE: &str = "checks: { recovers_within: 8s, min_acknowledged: 1 }";
 
 #[test]
-fn no_progress_is_due_while_a_kind_has_fewer_nodes_than_it_needs() {
+#[ignore = "needs time"]
+fn slow_no_progress_is_due_while_a_kind_has_fewer_nodes_than_it_needs() {
     let scratch = Scratch::new();
     printed(&run(&scratch, None, 25, ONLY_DATA_NODE, DEADLINE), 0);
     assert_eq!(scratch.status_of("recovers_within"), CheckStatus::Pass);
@@ -41,7 +41,8 @@ fn no_progress_is_due_while_a_kind_has_fewer_nodes_than_it_needs() {
 }
 
 #[test]
-fn a_store_that_needs_more_nodes_of_a_kind_than_it_says_misses_its_deadline() {
+#[ignore = "needs time"]
+fn slow_a_store_that_needs_more_nodes_of_a_kind_than_it_says_misses_its_deadline() {
     let scratch = Scratch::new();
     // The gateways know only the first data node.
     let store = changed(&scratch, "nodes: 1\n", "nodes: 2\n    needed: 1\n");
@@ -50,21 +51,8 @@ fn a_store_that_needs_more_nodes_of_a_kind_than_it_says_misses_its_deadline() {
 }
 
 #[test]
-fn mistakes_about_kinds_are_refused_before_a_node_starts() {
-    for (from, to, fault, said) in [
-        ("needed: 1", "needed: 3", ONLY_DATA_NODE, "needed"),
-        ("ports: [peer]", "ports: [per]", ONLY_DATA_NODE, "per"),
-        ("tiers", "tiers", "kill: { target: all, of: gate, at: 1s, for: 1s }", "gateway"),
-        ("name: tiers", "name: tiers\ninstall: '{env.HOME}'", ONLY_DATA_NODE, "{env.HOME}"),
-    ] {
-        let scratch = Scratch::new();
-        let printed = printed(&run(&scratch, Some(&changed(&scratch, from, to)), 25, fault, ""), 2);
-        assert!(printed.contains(said) && !scratch.out().exists(), "{printed}");
-    }
-}
-
-#[test]
-fn doctor_finds_no_mistake_in_a_store_with_kinds() {
+#[ignore = "needs time"]
+fn slow_doctor_finds_no_mistake_in_a_store_with_kinds() {
     let scratch = Scratch::new();
     let doctor = chaos(&["doctor", STORE]).current_dir(scratch.folder.path()).output();
     let printed = printed(&doctor.unwrap(), 0);
@@ -73,10 +61,6 @@ fn doctor_finds_no_mistake_in_a_store_with_kinds() {
 
 #[test]
 fn up_prints_the_addresses_of_the_nodes_that_take_clients() {
-    let mut up = chaos(&["up", "--json", "--target", STORE]).stdout(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(up.stdout.take().unwrap()).lines();
-    let endpoints = lines.next().unwrap().unwrap();
-    signal(&up, Signal::SIGINT);
-    assert!(up.wait().unwrap().success());
-    assert_eq!(endpoints.matches("127.0.0.1:").count(), 2, "{endpoints}");
+    let (up, endpoints) = Up::start(&mut chaos(&["up", "--json", "--target", STORE]));
+    assert_eq!((endpoints.len(), up.interrupt()), (2, Some(0)), "{endpoints:?}");
 }

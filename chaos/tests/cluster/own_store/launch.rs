@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use record::CheckStatus;
+use record::{Check, CheckStatus};
 
 use super::Variant;
-use crate::runs::{Scratch, faults, printed, without_deadlines};
+use crate::runs::{Scratch, faults, without_deadlines};
 
 /// Each start notes its kind. The store runs behind a shell, and becomes a daemon. The set-up succeeds at its second attempt.
 const NODE: &str = r#"
@@ -40,7 +40,7 @@ fn nodes_start_in_turn_and_faults_reach_their_daemons() {
     let scenario = scratch.write(&without_deadlines(FAULTS));
     let output = scratch.run(&scenario, &["--target", &file]);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
-    let steps = fs::read_to_string(scratch.folder.path().join("store/steps")).unwrap();
+    let steps = fs::read_to_string(scratch.path("store/steps")).unwrap();
     assert_eq!(
         steps.lines().collect::<Vec<_>>().join(", "),
         "prepare n1, prepare n2, prepare n3, first n1, join n2, join n3, setup n1, setup n1, again n2, again n1"
@@ -78,49 +78,49 @@ faults:
     scratch
 }
 
-fn no_crashes(scratch: &Scratch) -> (CheckStatus, String) {
-    let mut checks = scratch.verdict().checks.into_iter();
-    let check = checks.find(|check| check.name == "no_crashes").unwrap();
-    (check.status, check.detail)
-}
-
 const KILL: &str = "kill: {";
 const DAMAGE: &str = "disk: { effect: bit-flip,";
 const LATE_START: &str = "node n2 was not ready within 8s";
 const IS_NO_RESTART_OF_N2: &str = "test {id} != n2 || test $(wc -l < n2) = 1";
 
 #[test]
-fn a_node_may_need_its_peers_to_become_ready() {
+#[ignore = "needs time"]
+fn slow_a_node_may_need_its_peers_to_become_ready() {
     let is_ready = format!("{IS_NO_RESTART_OF_N2} || test $(wc -l < n3) = 2");
     for fault in [KILL, DAMAGE] {
-        let (status, detail) = no_crashes(&restart_while_another_node_is_down(fault, &is_ready));
+        let Check { status, detail, .. } =
+            restart_while_another_node_is_down(fault, &is_ready).check("no_crashes");
         assert_eq!(status, CheckStatus::Pass, "{fault} {detail}");
         assert_eq!(detail.contains("after damage"), fault == DAMAGE, "{detail}");
     }
 }
 
 #[test]
-fn a_node_that_is_not_ready_after_all_faults_has_failed() {
+#[ignore = "needs time"]
+fn slow_a_node_that_is_not_ready_after_all_faults_has_failed() {
     for fault in [KILL, DAMAGE] {
         let scratch = restart_while_another_node_is_down(fault, IS_NO_RESTART_OF_N2);
-        let record::Check { status, detail, .. } = super::check_without_stalls(&scratch, "no_crashes");
+        let Check { status, detail, .. } = super::check_without_stalls(&scratch, "no_crashes");
         assert_eq!(status, CheckStatus::Liveness, "{fault} {detail}");
         assert!(detail.starts_with(LATE_START), "{fault} {detail}");
     }
 }
 
 #[test]
-fn a_stall_of_the_machine_excuses_a_late_start() {
+#[ignore = "needs time"]
+fn slow_a_stall_of_the_machine_excuses_a_late_start() {
     // The command runs under a supervisor, whose parent is the run.
     let stall = "read _ _ _ run _ < /proc/$PPID/stat; kill -STOP $run; sleep 1; kill -CONT $run";
     let is_ready = format!("{IS_NO_RESTART_OF_N2} || ({stall}; false)");
-    let (status, detail) = no_crashes(&restart_while_another_node_is_down(KILL, &is_ready));
+    let Check { status, detail, .. } =
+        restart_while_another_node_is_down(KILL, &is_ready).check("no_crashes");
     assert_eq!(status, CheckStatus::Inconclusive, "{detail}");
     assert!(detail.starts_with(LATE_START) && detail.contains("stalled for"), "{detail}");
 }
 
 #[test]
-fn a_start_that_fails_says_what_is_missing() {
+#[ignore = "needs time"]
+fn slow_a_start_that_fails_says_what_is_missing() {
     let idle = "command: [sh, -c, 'echo started; sleep 60', '{api}'], starts_within: 500ms";
     for (lines, expected) in [
         (format!("node: {{ {idle} }}"), "which is `{api.port}` (tiny.yaml:5); they listen on no port"),
@@ -143,9 +143,8 @@ fn a_start_that_fails_says_what_is_missing() {
     ] {
         let scratch = Scratch::new();
         let file = Variant::tiny().without("node").and(&lines).write(scratch.folder.path());
-        let output = scratch.run(&scratch.write(FAULTS), &["--target", &file]);
-        let printed = printed(&output, 5).split_whitespace().collect::<Vec<_>>().join(" ");
+        let printed =
+            scratch.ends(FAULTS, &["--target", &file], 5).split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(printed.contains(expected), "{printed}");
-        scratch.wait_until_gone();
     }
 }

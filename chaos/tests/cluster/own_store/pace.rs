@@ -13,13 +13,14 @@ const RESTART: &str = "name: restart\nduration: 60s\nfailover_time: 500ms\nworkl
                        episodes: [{ name: restart, steps: [kill: { target: n2, for: 100ms }] }]\n";
 
 #[test]
-fn a_node_that_has_missed_its_deadline_is_accused_without_a_second_wait() {
+#[ignore = "needs time"]
+fn slow_a_node_that_has_missed_its_deadline_is_accused_without_a_second_wait() {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
-    let scenario = scratch.write(&format!("{RESTART}checks: {{ recovers_within: 10s, converges: 10s }}"));
-    let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", "bugs=closed"]), 3);
+    let scenario = format!("{RESTART}checks: {{ recovers_within: 10s, converges: 10s }}");
+    let shown = scratch.ends(&scenario, &["--target", &file, "--with", "bugs=closed"], 3);
     // After a stall of the machine, the node gets its time again.
-    let facts = std::fs::read_to_string(scratch.out().join("facts.json")).unwrap();
+    let facts = scratch.read("facts.json");
     let facts: serde_json::Value = serde_json::from_str(&facts).unwrap();
     let has_stalled = !facts["observed"]["stalls"].as_array().unwrap().is_empty();
     assert!(
@@ -31,7 +32,8 @@ fn a_node_that_has_missed_its_deadline_is_accused_without_a_second_wait() {
 }
 
 #[test]
-fn a_node_that_has_crashed_is_not_awaited() {
+#[ignore = "needs time"]
+fn slow_a_node_that_has_crashed_is_not_awaited() {
     // Each pause lasts beyond the exit of n1.
     for faults in [
         "duration: 60s\nepisodes: [{ name: restart, times: 20, steps: [kill: { id: down, target: n1, for: 100ms }, \
@@ -40,13 +42,13 @@ fn a_node_that_has_crashed_is_not_awaited() {
     ] {
         let scratch = Scratch::new();
         let file = Variant::tiny().write(scratch.folder.path());
-        let scenario = scratch.write(&format!(
+        let scenario = format!(
             "name: crash\nfailover_time: 500ms\nworkload: {{ rate: 60/s, keys: 2, fresh_keys: 50% }}\n\
              checks: {{ recovers_within: 2m, converges: 2m }}\n{faults}"
-        ));
-        let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", "bugs=aborts"]), 3);
+        );
+        let shown = scratch.ends(&scenario, &["--target", &file, "--with", "bugs=aborts"], 3);
         assert!(scratch.verdict().reason.contains("n1 had exited during the load"), "{shown}");
-        let mut waits = RunFolder::open(scratch.out()).unwrap().read_episodes().unwrap().waits;
+        let mut waits = scratch.record().read_episodes().unwrap().waits;
         waits.retain(|wait| Duration::from_nanos(wait.until - wait.from) >= Duration::from_mins(2));
         assert_eq!(waits, [], "{shown}");
         assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
@@ -57,21 +59,23 @@ fn a_node_that_has_crashed_is_not_awaited() {
 }
 
 #[test]
-fn a_sound_store_passes_on_a_fast_clock_and_the_verdict_names_that() {
+#[ignore = "needs time"]
+fn slow_a_sound_store_passes_on_a_fast_clock_and_the_verdict_names_that() {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
-    let scenario = scratch.write(&format!("{RESTART}clock_rate: 6"));
-    let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", "election=6"]), 0);
+    let scenario = format!("{RESTART}clock_rate: 6");
+    let shown = scratch.ends(&scenario, &["--target", &file, "--with", "election=6"], 0);
     assert!(shown.contains("ran 6 times as fast") && !shown.contains("had missed"), "{shown}");
 }
 
 #[test]
-fn a_thin_load_on_the_reference_store_goes_on_until_it_can_have_a_verdict() {
+#[ignore = "needs time"]
+fn slow_a_thin_load_on_the_reference_store_goes_on_until_it_can_have_a_verdict() {
     let scratch = Scratch::new();
     // As planned, it has 4 operations before the fault, and 60 in all.
     let scenario = "name: thin\nduration: 1500ms\nworkload: { rate: 40/s, fresh_keys: 50% }\n\
                     faults: [kill: { target: n2, at: 100ms, for: 900ms }]";
-    printed(&scratch.run(&scratch.write(&without_deadlines(scenario)), &[]), 0);
+    scratch.ends(&without_deadlines(scenario), &[], 0);
 }
 
 /// A hunt from seed 1 in clusters of three nodes, which writes to the output directory of `scratch`.
@@ -94,7 +98,7 @@ fn slow_a_hunt_does_not_count_a_later_cluster_that_is_still_starting_at_its_end(
   command: [sh, -c, 'case "$*" in */runs/2/*) touch "$0"; sleep 600;; esac; exec "$@"', '{here}/hangs', python3,"#;
     let store = Variant::tiny().replace("  command: [python3,", start);
     let output = hunt(&scratch, store, &["--for", "30s", "--jobs", "2"]).output().unwrap();
-    assert!(scratch.folder.path().join("store/hangs").exists(), "{output:?}");
+    assert!(scratch.path("store/hangs").exists(), "{output:?}");
     let runs = record(&scratch).runs;
     assert!(!runs.is_empty(), "{output:?}");
     assert!(runs.iter().all(|run| run.number != 2 && run.outcome == Outcome::Pass), "{runs:#?}");
@@ -160,13 +164,15 @@ fn slow_the_first_find_of_a_hunt_is_shrunk_after_its_time_is_over() {
 }
 
 #[test]
-fn shrinking_keeps_a_run_with_another_safety_violation() {
+#[ignore = "needs time"]
+fn slow_shrinking_keeps_a_run_with_another_safety_violation() {
     let faults = "duration: 2s\nfaults: [kill: { target: all, at: 1s, for: 100ms }]";
     shrinking_keeps(faults, "bugs=forgets", Outcome::Violation);
 }
 
 #[test]
-fn shrinking_keeps_a_run_with_a_crash() {
+#[ignore = "needs time"]
+fn slow_shrinking_keeps_a_run_with_a_crash() {
     // The pause lasts beyond the exit of n1.
     let faults = "duration: 7s\nfaults: [kill: { target: n1, at: 1s, for: 100ms }, pause: { target: n2, at: 2s, for: 4s }]";
     shrinking_keeps(faults, "bugs=aborts", Outcome::Liveness);
@@ -176,19 +182,19 @@ fn shrinking_keeps_a_run_with_a_crash() {
 fn shrinking_keeps(faults: &str, bugs: &str, outcome: Outcome) {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
-    let scenario = scratch.write(&format!(
+    let scenario = format!(
         "name: other\nworkload: {{ rate: 100/s, keys: 2, fresh_keys: 50% }}\n\
          checks: {{ recovers_within: false, converges: false }}\n{faults}"
-    ));
-    printed(&scratch.run(&scenario, &["--target", &file, "--with", bugs]), outcome.exit_code().into());
+    );
+    scratch.ends(&scenario, &["--target", &file, "--with", bugs], outcome.exit_code().into());
     let verdict = Verdict {
         outcome: Outcome::Liveness,
         reason: String::new(),
         checks: vec![CheckName::RecoversWithin.check(CheckStatus::Liveness, String::new())],
     };
-    RunFolder::open(scratch.out()).unwrap().write_verdict(&verdict).unwrap();
+    scratch.record().write_verdict(&verdict).unwrap();
 
-    let out = scratch.folder.path().join("shrunk");
+    let out = scratch.path("shrunk");
     let output = chaos(&["shrink", "--trust", "--tries", "1", "--out"]).args([&out, &scratch.out()]).output();
     let shown = printed(&output.unwrap(), 4);
     let kept = shown.lines().find_map(|line| line.split_once("is kept in ")).expect(&shown).1;

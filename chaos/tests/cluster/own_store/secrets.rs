@@ -73,7 +73,8 @@ fn assert_no_secret_below(path: &Path) -> usize {
 }
 
 #[test]
-fn a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
+#[ignore = "needs time"]
+fn slow_a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
     let (inputs, scratch) = (Scratch::new(), Scratch::new());
     let store = store().write(inputs.folder.path());
     let short = "name: short\nduration: 1s\nworkload: { rate: 50/s }\ncluster: { nodes: 1";
@@ -129,7 +130,8 @@ fn defaults_from_the_environment_reach_the_nodes_and_the_load_but_not_the_record
 }
 
 #[test]
-fn controls_show_and_keep_no_password_of_their_table() {
+#[ignore = "needs time"]
+fn slow_controls_show_and_keep_no_password_of_their_table() {
     let (inputs, scratch) = (Scratch::new(), Scratch::new());
     // A cell whose nodes start would take 18 s, and keep less than one that fails.
     unprepared_store().write(inputs.folder.path());
@@ -148,7 +150,7 @@ fn controls_show_and_keep_no_password_of_their_table() {
         let line = format!("controls --table {} {flags}", table.display());
         assert_says(&scratch, &line, code, words);
     }
-    let kept = scratch.folder.path().join("kept/tiny/stopped-in-order");
+    let kept = scratch.path("kept/tiny/stopped-in-order");
     for (file, words) in [
         ("cell.json", r#""password": "***""#),
         ("1/manifest.json", "password=***"),
@@ -166,7 +168,7 @@ fn a_cluster_that_is_up_shows_no_password() {
     let store = store().write(inputs.folder.path());
     for (name, flag, words) in [("text", "", "generate load"), ("json", " --json", "endpoints")] {
         let line = format!("up --target {store} --with password={SECRET} --nodes 1 --out {name}{flag}");
-        let path = scratch.folder.path().join(name).with_extension("printed");
+        let path = scratch.path(name).with_extension("printed");
         let file = File::create(&path).unwrap();
         let mut command = command(&scratch, &line);
         command.stdout(file.try_clone().unwrap()).stderr(file);

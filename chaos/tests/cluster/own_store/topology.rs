@@ -24,7 +24,7 @@ faults: [kill: { target: leader, at: 1s, for: 200ms }]
 
 /// Writes the store file with further lines. Returns its path.
 fn store(scratch: &Scratch, more: &str) -> String {
-    let path = scratch.folder.path().join("files.yaml");
+    let path = scratch.path("files.yaml");
     fs::write(path.with_extension("py"), include_str!("files.py")).unwrap();
     fs::write(&path, [include_str!("files.yaml"), more].concat()).unwrap();
     path.display().to_string()
@@ -36,11 +36,10 @@ fn a_sound_store_with_shards_passes() {
         return;
     }
     let scratch = Scratch::new();
-    printed(&scratch.run(&scratch.write(KILL), &["--target", &store(&scratch, SHARDS)]), 0);
+    scratch.ends(KILL, &["--target", &store(&scratch, SHARDS)], 0);
     assert_eq!(faults(&scratch)[0].targets.len(), 1);
-    assert!(fs::read_to_string(scratch.out().join("nodes/n2/log")).unwrap().contains("side process"));
+    assert!(scratch.read("nodes/n2/log").contains("side process"));
     assert!(!scratch.out().join("nodes/n3").exists());
-    scratch.wait_until_gone();
 }
 
 #[test]
@@ -59,22 +58,17 @@ fn the_outage_of_a_range_of_keys_is_found() {
 #[ignore = "waits for deadlines, in network namespaces"]
 fn a_replica_that_no_longer_answers_for_one_shard_is_found() {
     let scratch = Scratch::new();
-    let scenario = scratch.write(&format!("{}checks: {{ converges: 2s }}", KILL.replace(", cas: 1", "")));
-    printed(&scratch.run(&scenario, &["--target", &store(&scratch, SHARDS), "--with", "kind=mute"]), 3);
-    let checks = scratch.verdict().checks;
-    let check = checks.iter().find(|check| check.name == "serves_again").unwrap();
+    let scenario = format!("{}checks: {{ converges: 2s }}", KILL.replace(", cas: 1", ""));
+    scratch.ends(&scenario, &["--target", &store(&scratch, SHARDS), "--with", "kind=mute"], 3);
+    let check = scratch.check("serves_again");
     assert!(check.detail.contains("for the key `k0-probe`"), "{check:?}");
 }
 
 fn shard_stays_down(kind: &str) {
     let scratch = Scratch::new();
     let file = store(&scratch, &format!("{SHARDS}recovers_within: 2s"));
-    printed(
-        &scratch.run(&scratch.write(&KILL.replace("leader", "n1")), &["--target", &file, "--with", kind]),
-        3,
-    );
-    let checks = scratch.verdict().checks;
-    let check = checks.iter().find(|check| check.name == "recovers_within").unwrap();
+    scratch.ends(&KILL.replace("leader", "n1"), &["--target", &file, "--with", kind], 3);
+    let check = scratch.check("recovers_within");
     assert_eq!(check.status, record::CheckStatus::Liveness);
     assert!(check.detail.starts_with("the shard of the key"), "{check:?}");
 }
@@ -101,9 +95,10 @@ fn gets_less_load(kind: &str) {
     let scratch = Scratch::new();
     let scenario = scratch
         .write("name: heavy\nduration: 12s\nworkload: { rate: 500/s, clients: 64, keys: 8, timeout: 1s }\n");
-    let output =
-        scratch.run(&scenario, &["--target", &store(&scratch, "recovers_within: 5s"), "--with", kind]);
-    printed(&output, 0);
+    printed(
+        &scratch.run(&scenario, &["--target", &store(&scratch, "recovers_within: 5s"), "--with", kind]),
+        0,
+    );
     let reason = scratch.verdict().reason;
     assert!(reason.contains("the load was lowered from 64 clients"), "{reason}");
 }

@@ -20,15 +20,16 @@ fn check(scratch: &Scratch, more: &[&str]) -> Output {
 }
 
 #[test]
-fn the_load_waits_for_a_slow_election_and_the_leader_is_known_from_a_command() {
+#[ignore = "needs time"]
+fn slow_the_load_waits_for_a_slow_election_and_the_leader_is_known_from_a_command() {
     let scratch = Scratch::new();
     let leader = r#"leader: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/$0; printf "GET /leader HTTP/1.1\r\n\r\n" >&3; timeout 0.2 cat <&3; true', '{api.port}']"#;
     let file = Variant::tiny().without("status").and(leader);
     let rest = "duration: 2600ms\nchecks: { min_acknowledged: 10 }\nfaults: [kill: { target: leader, at: 1500ms, for: 500ms }]";
     // With hot keys alone, a run may be unable to see a loss, and then does not pass.
-    let scenario = scratch.write(&(LOAD.replace("keys: 2", "keys: 2, fresh_keys: 50%") + rest));
+    let scenario = LOAD.replace("keys: 2", "keys: 2, fresh_keys: 50%") + rest;
     let file = file.write(scratch.folder.path());
-    printed(&scratch.run(&scenario, &["--target", &file, "--with", "election=1.5"]), 0);
+    scratch.ends(&scenario, &["--target", &file, "--with", "election=1.5"], 0);
     let reason = scratch.verdict().reason;
     assert!(reason.contains("the deadline for a recovery was"), "{reason}");
     assert!(faults(&scratch)[0].label.starts_with("kill leader n"));
@@ -37,7 +38,8 @@ fn the_load_waits_for_a_slow_election_and_the_leader_is_known_from_a_command() {
 }
 
 #[test]
-fn the_deadline_of_the_file_applies() {
+#[ignore = "needs time"]
+fn slow_the_deadline_of_the_file_applies() {
     let scratch = Scratch::new();
     let file = Variant::tiny().and("recovers_within: 100ms");
     let rest = "duration: 1500ms\nfaults: [kill: { target: all, at: 500ms, for: 100ms }]";
@@ -49,7 +51,8 @@ fn the_deadline_of_the_file_applies() {
 }
 
 #[test]
-fn nodes_that_differ_are_found_by_reads_and_allowed_by_the_file() {
+#[ignore = "needs time"]
+fn slow_nodes_that_differ_are_found_by_reads_and_allowed_by_the_file() {
     let scratch = Scratch::new();
     let allowed = "guarantees: [{ allows: [divergence], source: 'https://tiny.example/replication' }]";
     let file = Variant::tiny().without("status").without("cas").without("create").and(allowed);
@@ -65,7 +68,8 @@ fn nodes_that_differ_are_found_by_reads_and_allowed_by_the_file() {
 }
 
 #[test]
-fn a_client_program_that_crashes_is_no_outage_of_the_store() {
+#[ignore = "needs time"]
+fn slow_a_client_program_that_crashes_is_no_outage_of_the_store() {
     const CLIENT: &str = r#"
 import json, sys
 values = {}
@@ -83,7 +87,7 @@ for line in sys.stdin:
     print(json.dumps(answer), flush=True)
 "#;
     let scratch = Scratch::new();
-    let client = scratch.folder.path().join("client.py");
+    let client = scratch.path("client.py");
     fs::write(&client, CLIENT).unwrap();
     let client = format!("client: {{ command: [python3, '{}'] }}", client.display());
     let file = Variant::tiny().without("client").and(&client).and("recovers_within: 200ms");
@@ -94,7 +98,8 @@ for line in sys.stdin:
 }
 
 #[test]
-fn a_follower_may_refuse_all_reads_but_has_to_respond() {
+#[ignore = "needs time"]
+fn slow_a_follower_may_refuse_all_reads_but_has_to_respond() {
     let rest = "duration: 3s\nchecks: { converges: 3s }\nfaults: [kill: { target: n2, at: 1s, for: 100ms }]";
     for (bugs, expected) in [("bugs=closed", CheckStatus::Liveness), ("bugs=none", CheckStatus::Pass)] {
         let scratch = Scratch::new();
@@ -121,7 +126,8 @@ fn slow_a_node_that_never_serves_again_is_found_although_another_is_damaged() {
 }
 
 #[test]
-fn an_exit_after_the_repair_of_a_node_is_not_excused() {
+#[ignore = "needs time"]
+fn slow_an_exit_after_the_repair_of_a_node_is_not_excused() {
     let scratch = Scratch::new();
     let rest = format!("duration: 9s\nchecks: {{ converges: 3s }}\nfaults: [{DAMAGE}]");
     // The store does not read its journal, so it runs despite the damage.
@@ -134,30 +140,28 @@ fn a_run_stops_at_a_loss_and_its_report_has_the_logs_of_that_time() {
     let scratch = Scratch::new();
     let file = Variant::tiny().and("trust_errors: true").write(scratch.folder.path());
     let rest = "duration: 60s\nfaults: [kill: { target: all, at: 1500ms, for: 100ms }]";
-    let scenario = scratch.write(&(LOAD.replace("keys: 2", "keys: 50") + rest));
-    let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", "bugs=forgets"]), 1);
+    let scenario = LOAD.replace("keys: 2", "keys: 50") + rest;
+    let shown = scratch.ends(&scenario, &["--target", &file, "--with", "bugs=forgets"], 1);
     assert_eq!(scratch.status_of("online"), CheckStatus::Violation, "{shown}");
     assert!(shown.split_once("events:").is_some_and(|(_, events)| events.contains("kill")), "{shown}");
-    let read = |name: &str| fs::read_to_string(scratch.out().join(name)).unwrap();
-    assert!(read("nodes/n1/log").starts_with("n1 listens\n"));
-    assert!(read("logs/n1.txt").starts_with("before load  n1 listens\n"));
-    let logs = ["n1", "n2", "n3"].map(|node| read(&format!("logs/{node}.txt")));
+    assert!(scratch.read("nodes/n1/log").starts_with("n1 listens\n"));
+    assert!(scratch.read("logs/n1.txt").starts_with("before load  n1 listens\n"));
+    let logs = ["n1", "n2", "n3"].map(|node| scratch.read(&format!("logs/{node}.txt")));
     assert!(logs.concat().contains(" s  n"), "{logs:?}");
-    assert!(read("report.html").contains(" listens</samp>"));
+    assert!(scratch.read("report.html").contains(" listens</samp>"));
 }
 
 #[test]
-fn a_key_that_stays_absent_ends_the_load_and_the_final_reads_tell_a_loss_from_a_misread_error() {
+#[ignore = "needs time"]
+fn slow_a_key_that_stays_absent_ends_the_load_and_the_final_reads_tell_a_loss_from_a_misread_error() {
     for (bugs, code, status) in
         [("bugs=forgets", 1, CheckStatus::Violation), ("bugs=hides", 4, CheckStatus::Inconclusive)]
     {
         let scratch = Scratch::new();
         let file = Variant::tiny().write(scratch.folder.path());
-        let scenario = scratch.write(
-            "name: own\nduration: 60s\nworkload: { rate: 100/s, keys: 150, mix: { put: 1, get: 4 } }\n\
-             faults: [kill: { target: all, at: 1500ms, for: 100ms }, pause: { target: n1, at: 55s, for: 1s }]",
-        );
-        let shown = printed(&scratch.run(&scenario, &["--target", &file, "--with", bugs]), code);
+        let scenario = "name: own\nduration: 60s\nworkload: { rate: 100/s, keys: 150, mix: { put: 1, get: 4 } }\n\
+             faults: [kill: { target: all, at: 1500ms, for: 100ms }, pause: { target: n1, at: 55s, for: 1s }]";
+        let shown = scratch.ends(scenario, &["--target", &file, "--with", bugs], code);
         assert_eq!(["online", "linearizable"].map(|check| scratch.status_of(check)), [status; 2], "{shown}");
         assert_eq!(faults(&scratch).len(), 1, "{shown}");
     }

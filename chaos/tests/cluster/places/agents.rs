@@ -71,7 +71,7 @@ fn a_killed_store_leaves_no_zombie_in_its_container() {
 fn a_library_that_an_image_lacks_is_named() {
     // The image has the C library, as Debian's does.
     let (lab, scratch) = (Lab::with_image_of(&["sh"]), Scratch::new());
-    let printed = printed(&lab.run(ALL, &scratch, &["leader-kill"]).output().unwrap(), 5);
+    let printed = lab.ends(ALL, &scratch, &["leader-kill"], 5);
     assert!(printed.contains("needs the library lib"), "{printed}");
     lab.wait_until_clean();
 }

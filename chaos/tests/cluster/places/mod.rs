@@ -129,9 +129,9 @@ fn a_store_file_passes_on_hosts_and_its_bug_is_found() {
     expect_pass(&correct.out(), &output);
     assert!(text(&output.stdout).contains("tiny 1.2.3"));
     printed(&run(&wrong, "bugs=early-ack"), 1);
-    let log = std::fs::read_to_string(wrong.out().join("logs/n1.txt")).unwrap();
+    let log = wrong.read("logs/n1.txt");
     assert!(log.starts_with("before load  n1 listens"), "{log}");
-    let page = std::fs::read_to_string(wrong.out().join("report.html")).unwrap();
+    let page = wrong.read("report.html");
     assert!(page.contains("Logs around the proof") && page.contains(" leads term "));
 }
 
@@ -170,8 +170,7 @@ fn a_killed_run_leaves_nothing_on_its_hosts() {
 #[ignore = "needs root and sshd (Debian: openssh-server)"]
 fn a_host_that_refuses_the_login_is_named_and_the_others_are_left_clean() {
     let (lab, scratch) = (Lab::with_hosts(), Scratch::new());
-    let output = lab.run("stranger.yaml", &scratch, &["leader-kill"]).output();
-    let printed = printed(&output.unwrap(), 5);
+    let printed = lab.ends("stranger.yaml", &scratch, &["leader-kill"], 5);
     assert!(printed.contains("cannot use stranger") && printed.contains("`ssh-copy-id -F "), "{printed}");
     lab.wait_until_clean();
 }

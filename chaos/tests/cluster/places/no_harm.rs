@@ -18,8 +18,7 @@ const AS_NOBODY: &str = "setpriv --reuid 65534 --regid 65534 --clear-groups";
 /// Runs a scenario on etcd, which has to end with an error that does not accuse the store. Returns what was printed.
 fn run_to_error(lab: &Lab, place: &str, scratch: &Scratch, rest: &str) -> String {
     let file = scenario(scratch, rest);
-    let output = lab.run(place, scratch, &[&[file.as_str()][..], &ON_ETCD].concat()).output();
-    let printed = printed(&output.unwrap(), 5);
+    let printed = lab.ends(place, scratch, &[&[file.as_str()][..], &ON_ETCD].concat(), 5);
     println!("{printed}");
     let verdict = scratch.verdict();
     let accuses = verdict.checks.iter().any(|check| check.status == CheckStatus::Liveness);
@@ -170,8 +169,7 @@ fn a_copy_that_another_user_has_put_on_a_host_is_never_run() {
         &format!("mkdir -p {folder}; printf '#!/bin/sh\\n: >/root/ran\\n' >{copy}; chmod 755 {copy}; chown -R 65534 {folder}"),
     );
     let scratch = Scratch::new();
-    let output = lab.run(ALL, &scratch, &[&scenario(&scratch, short)]).output();
-    let printed = printed(&output.unwrap(), 5);
+    let printed = lab.ends(ALL, &scratch, &[&scenario(&scratch, short)], 5);
     assert!(printed.contains(&format!("cannot use h2: {folder} belongs to user 65534")), "{printed}");
 
     lab.on("h2", &format!("chown 0 {folder}"));
@@ -189,7 +187,7 @@ fn a_violation_ends_the_suite() {
                 faults: [latency: { target: follower, delay: 300ms, at: 1s, for: 3s }]\n";
     let file = scenario(&scratch, rest);
     let arguments = [&[file.as_str(), "--repeat", "3"][..], &ON_ETCD].concat();
-    let printed = printed(&lab.run(RUNNING, &scratch, &arguments).output().unwrap(), 1);
+    let printed = lab.ends(RUNNING, &scratch, &arguments, 1);
     assert!(printed.contains("2 further runs left out"), "{printed}");
     assert!(!scratch.out().join("2").exists());
 }

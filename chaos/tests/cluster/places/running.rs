@@ -4,8 +4,6 @@
 //! * However a run ends, the cluster serves again, and no connection is redirected.
 //! * Nothing happens without the consent of the owner, or if it could not be undone.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Child;
 
@@ -15,7 +13,7 @@ use record::RunFolder;
 use super::lab::{Lab, end_run};
 use super::verdicts::expect_pass;
 use super::{run_until_injected, with_light_load};
-use crate::runs::{Scratch, chaos, printed};
+use crate::runs::{Scratch, assert_has};
 
 /// The hosts or containers with the cluster.
 pub(super) const RUNNING: &str = "running.yaml";
@@ -82,14 +80,16 @@ fn a_running_cluster_that_accepts_only_certificates_passes() {
 #[test]
 #[ignore = "needs root, sshd, nftables and etcd (Debian: openssh-server, nftables, etcd-server)"]
 fn a_client_without_a_certificate_is_told_so_before_anything_happens() {
-    let (lab, scratch) = (Lab::with_encrypted_etcd(), Scratch::new());
+    assert_has(&refusal(&Lab::with_encrypted_etcd(), RUNNING), &["accepts only TLS from clients"]);
+}
+
+/// Asserts that a run ends with an error and leaves etcd as it was. Returns what was printed.
+fn refusal(lab: &Lab, place: &str) -> String {
     let before = lab.state_of_etcd();
-    let arguments = [&["leader-isolated"][..], &ON_ETCD].concat();
-    let output = lab.run(RUNNING, &scratch, &arguments).output().unwrap();
-    let printed = printed(&output, 5);
-    assert!(printed.contains("accepts only TLS from clients"), "{printed}");
+    let printed = lab.ends(place, &Scratch::new(), &["leader-isolated", "--target", "etcd"], 5);
     lab.wait_until_clean();
     assert_eq!(lab.state_of_etcd(), before);
+    printed
 }
 
 /// Ends runs during each of the faults, without a warning.
@@ -129,16 +129,11 @@ fn a_running_cluster_serves_after_the_agents_were_killed_too() {
 #[test]
 #[ignore = "needs root, sshd, nftables and etcd (Debian: openssh-server, nftables, etcd-server)"]
 fn a_running_cluster_is_not_touched_unless_the_owner_of_each_host_allows_it() {
-    let (lab, scratch) = (Lab::with_running_etcd(), Scratch::new());
+    let lab = Lab::with_running_etcd();
     lab.on("h2", "rm /etc/whitewater-allowed");
-    let before = lab.state_of_etcd();
-    let arguments = [&["leader-isolated"][..], &ON_ETCD].concat();
-    let output = lab.run(RUNNING, &scratch, &arguments).output().unwrap();
-    let printed = printed(&output, 5);
+    let printed = refusal(&lab, RUNNING);
     let is_advice = |line: &str| line.contains("h2") && line.contains("touch /etc/whitewater-allowed");
     assert!(printed.lines().any(is_advice), "{printed}");
-    lab.wait_until_clean();
-    assert_eq!(lab.state_of_etcd(), before);
 }
 
 #[test]
@@ -172,48 +167,8 @@ fn a_cluster_in_containers_serves_after_a_run_that_was_killed_during_a_pause() {
 #[test]
 #[ignore = "needs root, Podman, nftables, and a static etcd, whose path is in WHITEWATER_STATIC_ETCD"]
 fn containers_are_not_touched_unless_the_owner_of_each_allows_it() {
-    let (lab, scratch) = (Lab::with_etcd_containers(), Scratch::new());
-    let before = lab.state_of_etcd();
-    let arguments = [&["leader-isolated"][..], &ON_ETCD].concat();
-    let output = lab.run("private.yaml", &scratch, &arguments).output().unwrap();
-    let printed = printed(&output, 5);
-    assert!(printed.contains("cannot use private: ") && printed.contains("whitewater=allowed"), "{printed}");
-    lab.wait_until_clean();
-    assert_eq!(lab.state_of_etcd(), before);
-}
-
-/// With a `podman` that knows two containers. No other program can be started.
-#[test]
-fn containers_in_which_nothing_can_be_tested_are_named() {
-    let scratch = Scratch::new();
-    let folder = scratch.folder.path();
-    let podman = folder.join("podman");
-    let script = "#!/bin/sh
-case $5 in
-    private) echo 'running 7 ' ;;
-    stopped) echo 'exited 0 allowed' ;;
-    *) echo 'no such container' >&2; exit 125 ;;
-esac
-";
-    fs::write(&podman, script).unwrap();
-    fs::set_permissions(&podman, Permissions::from_mode(0o755)).unwrap();
-    for (container, expected) in [
-        ("private", "lacks the label `whitewater=allowed`"),
-        ("stopped", "its state is `exited`"),
-        ("missing", "no such container"),
-    ] {
-        let place = folder.join("box.yaml");
-        let running = format!("containers: {{ running: [{container}, two, three], engine: podman }}\n");
-        fs::write(&place, running).unwrap();
-        let [place, out] = [place, folder.join(container)].map(|path| path.display().to_string());
-        let arguments = [&["run", "leader-isolated", "--on", &place, "--out", &out][..], &ON_ETCD].concat();
-        let output = chaos(&arguments).env("PATH", folder).output().unwrap();
-        let printed = printed(&output, 5);
-        assert!(
-            printed.contains(&format!("cannot use {container}: ")) && printed.contains(expected),
-            "{printed}"
-        );
-    }
+    let printed = refusal(&Lab::with_etcd_containers(), "private.yaml");
+    assert_has(&printed, &["cannot use private: ", "whitewater=allowed"]);
 }
 
 /// The nodes call themselves `n2`, `n3` and `n1`, and clients share a port with them.

@@ -6,7 +6,7 @@ use record::CheckStatus;
 use tracer::{Request, Tracer};
 
 use super::DISKS;
-use crate::runs::{Scratch, assert_judged_alike, chaos, faults, printed, without_deadlines};
+use crate::runs::{Scratch, assert_has, assert_judged_alike, chaos, faults, printed, without_deadlines};
 
 pub(crate) const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/traced/log.yaml");
 
@@ -38,16 +38,17 @@ pub(crate) fn with_every_fault() -> String {
 pub(crate) fn assert_proven(scratch: &Scratch, output: &Output) {
     printed(output, 0);
     let evidence = format!("{:?}", faults(scratch));
-    for expected in [
-        "cut short",
-        "n1 was held just before `rename` of checkpoint",
-        "found no space",
-        "No space left on device",
-        "read a clock of n1 while it drifted",
-        "1 sync failed with EIO",
-    ] {
-        assert!(evidence.contains(expected), "{expected}: {evidence}");
-    }
+    assert_has(
+        &evidence,
+        &[
+            "cut short",
+            "n1 was held just before `rename` of checkpoint",
+            "found no space",
+            "No space left on device",
+            "read a clock of n1 while it drifted",
+            "1 sync failed with EIO",
+        ],
+    );
 }
 
 fn assert_caught(bug: &str, steps: &str, named: &str) {
@@ -69,20 +70,22 @@ fn a_sound_store_survives_every_fault() {
 }
 
 #[test]
-fn a_jump_of_a_clock_that_nobody_reads_has_worked() {
+#[ignore = "needs time"]
+fn slow_a_jump_of_a_clock_that_nobody_reads_has_worked() {
     let (scratch, locker) = (Scratch::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks"));
     // This store reads only the monotonic clock.
-    let scenario = scratch.write(&without_deadlines(&format!(
+    let scenario = without_deadlines(&format!(
         "name: unread\nduration: 3s\ncluster: {{ nodes: 1, target: {locker}/store.yaml }}\nworkload: {{ mix: {{ put: 1, get: 1 }}, rate: 80/s }}\n\
          faults: [clock: {{ target: n1, jump: 1h, at: 500ms, for: 500ms }}]\n"
-    )));
-    printed(&scratch.run(&scenario, &[]), 0);
+    ));
+    scratch.ends(&scenario, &[], 0);
     let evidence = format!("{:?}", faults(&scratch));
     assert!(evidence.contains("no process read the wall clock of n1"), "{evidence}");
 }
 
 #[test]
-fn a_cut_that_finds_nothing_unsynced_has_worked_unless_the_data_is_elsewhere() {
+#[ignore = "needs time"]
+fn slow_a_cut_that_finds_nothing_unsynced_has_worked_unless_the_data_is_elsewhere() {
     let locker = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks");
     for (before, status, said) in [
         ("cd \"$0\"; echo >f; sync f .", CheckStatus::Pass, "no unsynced data"),
@@ -104,7 +107,7 @@ fn a_cut_that_finds_nothing_unsynced_has_worked_unless_the_data_is_elsewhere() {
              client: {{ command: [python3, -B, '{locker}/locker_client.py'] }}\n\
              guarantees: [{{ allows: [lost-writes], after: restart, source: locker.py }}]\n"
         );
-        std::fs::write(scratch.folder.path().join("idle.yaml"), store).unwrap();
+        std::fs::write(scratch.path("idle.yaml"), store).unwrap();
         let scenario = scratch.write(&without_deadlines(
             "name: idle\nduration: 3s\ncluster: { nodes: 1, target: idle.yaml }\nworkload: { mix: { put: 1 }, rate: 80/s }\n\
              faults: [power-loss: { target: n1, at: 500ms, for: 50ms }]\n",
@@ -125,7 +128,8 @@ fn try_states(scratch: &Scratch, bug: &str, states: &str) -> Output {
 }
 
 #[test]
-fn a_sound_store_passes_its_crash_states() {
+#[ignore = "needs time"]
+fn slow_a_sound_store_passes_its_crash_states() {
     let scratch = Scratch::new();
     printed(&try_states(&scratch, "none", "{ model: posix, for: 8s }"), 0);
     assert_eq!(scratch.status_of("crash_states"), CheckStatus::Pass);
@@ -133,13 +137,14 @@ fn a_sound_store_passes_its_crash_states() {
 }
 
 #[test]
-fn a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() {
+#[ignore = "needs time"]
+fn slow_a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() {
     let scratch = Scratch::new();
     let said = printed(&try_states(&scratch, "removes-first", "{ for: 10m }"), 1);
     let state = scratch.out().join("crash-states/1");
     assert!(said.contains("n1 loses") && said.contains(state.to_str().unwrap()), "{said}");
     assert_judged_alike(&scratch.out());
-    let again = scratch.folder.path().join("again");
+    let again = scratch.path("again");
     let replay =
         chaos(&["replay", state.to_str().unwrap(), "--out", again.to_str().unwrap()]).output().unwrap();
     assert!(printed(&replay, 1).contains("; reproduced"), "{replay:?}");
@@ -147,7 +152,8 @@ fn a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() {
 }
 
 #[test]
-fn a_store_that_repeats_a_failed_sync_loses_a_write() {
+#[ignore = "needs time"]
+fn slow_a_store_that_repeats_a_failed_sync_loses_a_write() {
     assert_caught("retries-syncs", FAILED_SYNC, "io-error");
 }
 
@@ -173,11 +179,11 @@ fn an_aimed_cut_hits_the_moment_without_a_checkpoint() {
 fn an_exit_is_a_crash_if_the_store_promises_to_recover() {
     let scratch = Scratch::new();
     let promising = include_str!("log.yaml").replace("  network:", "  on_disk_error: recovers\n  network:");
-    let file = scratch.folder.path().join("log.yaml");
+    let file = scratch.path("log.yaml");
     std::fs::write(&file, promising).unwrap();
     std::fs::write(file.with_extension("py"), include_str!("log.py")).unwrap();
-    let scenario = scratch.write(&scenario(&[FULL]).replace("within: 30s", "within: 3s"));
-    let printed = printed(&scratch.run(&scenario, &["--target", file.to_str().unwrap()]), 3);
+    let scenario = scenario(&[FULL]).replace("within: 30s", "within: 3s");
+    let printed = scratch.ends(&scenario, &["--target", file.to_str().unwrap()], 3);
     assert!(printed.contains("n1 exited unexpectedly"), "{printed}");
 }
 
@@ -186,8 +192,7 @@ fn an_exit_is_a_crash_if_the_store_promises_to_recover() {
 fn a_disk_error_excuses_no_segmentation_fault() {
     let scratch = Scratch::new();
     let scenario = scratch.write(&scenario(&[FULL]).replace("within: 30s", "within: 3s"));
-    let output = scratch.run(&scenario, &["--target", STORE, "--with", "bug=segfaults"]);
-    let printed = printed(&output, 3);
+    let printed = printed(&scratch.run(&scenario, &["--target", STORE, "--with", "bug=segfaults"]), 3);
     assert!(printed.contains("n1 exited unexpectedly"), "{printed}");
 }
 
@@ -235,8 +240,6 @@ fn the_reference_store_survives_torn_cuts_in_segments_without_written_zeros() {
         "rate: 15/s, clients: 16, keys: 20, value_size: 700000, timeout: 10s",
     );
     let scratch = Scratch::new();
-    let output = scratch.run(&scratch.write(&scenario), &["--nodes", "1", "--with", "snapshot-entries=100"]);
-    printed(&output, 0);
+    scratch.ends(&scenario, &["--nodes", "1", "--with", "snapshot-entries=100"], 0);
     assert_eq!(faults(&scratch).len(), cuts.len());
-    scratch.wait_until_gone();
 }

@@ -53,13 +53,7 @@ fn try_engine(engine: &str, sync: &str, code: i32) -> String {
         (Scratch::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/traced/engine.yaml"));
     let scenario = include_str!("../../../gallery/crash-states.yaml").replace("for: 1m", "for: 30m");
     let settings = [format!("engine={engine}"), format!("sync={sync}")];
-    printed(
-        &scratch.run(
-            &scratch.write(&scenario),
-            &["--target", store, "--with", &settings[0], "--with", &settings[1]],
-        ),
-        code,
-    )
+    scratch.ends(&scenario, &["--target", store, "--with", &settings[0], "--with", &settings[1]], code)
 }
 
 const ENGINES: [&str; 5] = ["sqlite-wal", "sqlite-delete", "lmdb", "lmdb-writemap", "rocksdb"];

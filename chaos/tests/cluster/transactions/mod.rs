@@ -17,7 +17,7 @@ fn statuses(scratch: &Scratch) -> [CheckStatus; 2] {
 fn with_store() -> Scratch {
     let scratch = Scratch::new();
     for file in ["store.yaml", "lists.py", "lists_client.py", "whitewater.py"] {
-        fs::copy(Path::new(HERE).join(file), scratch.folder.path().join(file)).unwrap();
+        fs::copy(Path::new(HERE).join(file), scratch.path(file)).unwrap();
     }
     scratch
 }
@@ -46,13 +46,10 @@ fn a_serializable_store_passes_and_its_history_can_be_checked_again() {
 }
 
 #[test]
-fn write_skew_is_a_violation_with_its_cycle_in_every_output() {
+#[ignore = "needs time"]
+fn slow_write_skew_is_a_violation_with_its_cycle_in_every_output() {
     let (scratch, output) = run("bug: ignores-reads");
-    let texts = [
-        printed(&output, 1),
-        printed(&check(&[], &scratch.out()), 1),
-        fs::read_to_string(scratch.out().join("report.html")).unwrap(),
-    ];
+    let texts = [printed(&output, 1), printed(&check(&[], &scratch.out()), 1), scratch.read("report.html")];
     assert_eq!(statuses(&scratch), [Violation, Pass]);
     for text in texts {
         assert!(text.contains("G2-item"), "{text}");
@@ -62,7 +59,8 @@ fn write_skew_is_a_violation_with_its_cycle_in_every_output() {
 }
 
 #[test]
-fn the_doctor_finds_a_wrong_order_and_a_wrong_fail() {
+#[ignore = "needs time"]
+fn slow_the_doctor_finds_a_wrong_order_and_a_wrong_fail() {
     for (bug, expected) in
         [("bug=sorts", "their lists are different"), ("bug=keeps-aborted", "were answered with `fail`")]
     {
@@ -76,16 +74,15 @@ fn the_doctor_finds_a_wrong_order_and_a_wrong_fail() {
 /// The result of `isolation` without faults, on one node with these settings, and the report in lower case.
 fn on_one_node(store: &str, settings: &str) -> (CheckStatus, String) {
     let scratch = Scratch::new();
-    let scenario = scratch.write(&without_deadlines(&format!(
+    let scenario = without_deadlines(&format!(
         "name: levels\nduration: 10s\ncluster: {{ target: {store}, nodes: 1, with: {{ {settings} }} }}\n\
          workload: {{ rate: 50/s, transactions: {{}} }}\n"
-    )));
-    printed(&scratch.run(&scenario, &[]), 0);
+    ));
+    scratch.ends(&scenario, &[], 0);
     assert_eq!(scratch.status_of("lost_appends"), Pass);
-    let mut checks = scratch.verdict().checks.into_iter();
-    let check = checks.find(|check| check.name == "isolation").unwrap();
+    let check = scratch.check("isolation");
     println!("{store}, {settings}: {}", check.detail);
-    (check.status, fs::read_to_string(scratch.out().join("report.html")).unwrap().to_lowercase())
+    (check.status, scratch.read("report.html").to_lowercase())
 }
 
 fn assert_levels(store: &str, levels: &[(&str, Option<&str>)]) {

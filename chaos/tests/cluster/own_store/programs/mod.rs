@@ -76,6 +76,6 @@ impl Bench {
 
     /// The standard error of the first process of the load.
     fn log(&self) -> String {
-        fs::read_to_string(self.scratch.folder.path().join("clients/load-1.log")).unwrap()
+        fs::read_to_string(self.scratch.path("clients/load-1.log")).unwrap()
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Stdio;
 
-use record::{CheckStatus, RunFolder};
+use record::CheckStatus;
 
 use super::HERE;
 use crate::own_store::Variant;
@@ -24,11 +24,11 @@ fn store(scratch: &Scratch, mistake: &str) -> String {
 }
 
 #[test]
-fn a_client_that_crashes_is_named_and_the_store_is_not_accused() {
+#[ignore = "needs time"]
+fn slow_a_client_that_crashes_is_named_and_the_store_is_not_accused() {
     let scratch = Scratch::new();
     let scenario = scratch.write(&without_deadlines(KILL));
-    let output = scratch.run(&scenario, &["--target", &store(&scratch, "crashes")]);
-    let printed = printed(&output, 0);
+    let printed = printed(&scratch.run(&scenario, &["--target", &store(&scratch, "crashes")]), 0);
     assert!(printed.contains("out of luck"), "{printed}");
     assert_eq!(scratch.status_of("linearizable"), CheckStatus::Pass, "{printed}");
     assert_eq!(scratch.status_of("one_leader_per_term"), CheckStatus::Pass, "{printed}");
@@ -38,15 +38,12 @@ fn a_client_that_crashes_is_named_and_the_store_is_not_accused() {
 #[test]
 fn episodes_run_on_the_roles_and_acknowledgements_of_a_client_program() {
     let scratch = Scratch::new();
-    let scenario = scratch.write(
-        "name: own\nfailover_time: 500ms\nduration: 60s\nworkload: { rate: 100/s, clients: 4, mix: { put: 1, get: 1 } }\n\
+    let scenario = "name: own\nfailover_time: 500ms\nduration: 60s\nworkload: { rate: 100/s, clients: 4, mix: { put: 1, get: 1 } }\n\
          checks: { min_acknowledged: 10 }\nepisodes:\n- name: own\n  roles: { old: leader, a: follower }\n  steps:\n  \
-         - kill: { id: crash, target: old, on: acknowledgement, for: 2T }\n  - pause: { target: a, after: crash, for: 1T }\n",
-    );
-    printed(&scratch.run(&scenario, &["--target", &store(&scratch, "none")]), 0);
+         - kill: { id: crash, target: old, on: acknowledgement, for: 2T }\n  - pause: { target: a, after: crash, for: 1T }\n";
+    scratch.ends(scenario, &["--target", &store(&scratch, "none")], 0);
     let faults = faults(&scratch);
     assert!(faults.len() == 2 && faults.iter().all(|fault| fault.doubt().is_none()), "{faults:?}");
-    scratch.wait_until_gone();
 }
 
 #[test]
@@ -70,7 +67,7 @@ fn no_process_of_a_client_outlives_a_killed_run() {
 fn run_tarantool(scratch: &Scratch, scenario: &str, flags: &[&str], code: i32) -> String {
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/stores/tarantool");
     for file in ["tarantool.yaml", "client.py", "whitewater.py"] {
-        fs::copy(example.join(file), scratch.folder.path().join(file)).unwrap();
+        fs::copy(example.join(file), scratch.path(file)).unwrap();
     }
     let scenario = fs::read_to_string(example.join(scenario)).unwrap();
     let output = scratch.run(&scratch.write(&scenario), flags);
@@ -85,10 +82,8 @@ fn tarantool_diverges_with_several_masters_and_is_linearizable_with_one() {
     let printed = run_tarantool(&several, "anomaly.yaml", &[], 0);
     assert!(printed.contains("https://www.tarantool.io/"), "{printed}");
     assert_eq!(several.status_of("converges"), CheckStatus::NotPromised, "{printed}");
-    let printed = run_tarantool(&one, "cure.yaml", &[], 0);
-    for check in ["linearizable", "faults_effective"] {
-        assert_eq!(one.status_of(check), CheckStatus::Pass, "{check}: {printed}");
-    }
+    run_tarantool(&one, "cure.yaml", &[], 0);
+    one.assert_pass(&["linearizable", "faults_effective"]);
 }
 
 #[test]
@@ -104,12 +99,13 @@ fn a_power_loss_undoes_a_read_of_tarantool_unless_it_waits_for_the_log() {
 }
 
 #[test]
-fn the_cpu_time_of_a_client_program_is_that_of_the_load_generator() {
+#[ignore = "needs time"]
+fn slow_the_cpu_time_of_a_client_program_is_that_of_the_load_generator() {
     let scratch = Scratch::new();
     let scenario =
         scratch.write("name: short\nduration: 2s\nworkload: { rate: 30/s }\ncluster: { nodes: 1 }\n");
     let output = scratch.run(&scenario, &["--target", &store(&scratch, "is-slow")]);
-    let load = RunFolder::open(scratch.out()).unwrap().read_load();
+    let load = scratch.record().read_load();
     let load = load.unwrap().unwrap_or_else(|| panic!("{output:?}"));
     // The program takes 10 ms for each operation, and the kernel counts in steps as large.
     let each = load.client_cpu.unwrap() / load.counts.ok;

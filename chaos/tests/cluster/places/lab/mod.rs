@@ -18,7 +18,7 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use self::cluster::Cluster;
-use crate::runs::{Scratch, text};
+use crate::runs::{Scratch, printed, text};
 
 /// Prints the parent and the name of all processes but the first and this one. One may end meanwhile.
 const LIST_PROCESSES: &str = r#"for process in /proc/[0-9]*; do
@@ -87,6 +87,12 @@ impl Lab {
             .arg("--out")
             .arg(scratch.out());
         command
+    }
+
+    /// Asserts the exit code of [`Lab::run`], and returns what was printed.
+    #[track_caller]
+    pub(crate) fn ends(&self, place: &str, scratch: &Scratch, arguments: &[&str], code: i32) -> String {
+        printed(&self.run(place, scratch, arguments).output().unwrap(), code)
     }
 
     /// `loadgen coordinate` inside of the lab, like [`Lab::run`].
