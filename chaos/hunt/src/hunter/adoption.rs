@@ -4,16 +4,18 @@ use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::ledger::{Confirmation, Ended, RUNS};
-use crate::scheduler::Doubt;
+use judge::CheckOptions;
 use judge::symptom::Symptom;
 use record::{HuntTimes, RunFolder, Verdict};
+use runner::exploration::Exploration;
 use runner::folder::{SavedRun, Terms};
 
 use super::processes::put_in_doubt;
 use super::{Event, Hunter};
 use crate::directory::remove;
+use crate::ledger::{Confirmation, Ended, RUNS};
 use crate::recorded_run::RecordedRun;
+use crate::scheduler::Doubt;
 use crate::shrink::{crash, move_try, other_violations, remove_other_violations};
 
 /// A try whose run folder a search has kept.

@@ -5,12 +5,12 @@ use std::error::Error;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use crate::ledger::RUNS;
 use record::latest::LATEST;
 use record::{DEFAULT_RUNS_ROOT, HUNT_FILE, HUNT_PAGE, Hunt, OutputFile, io_error};
 
 use crate::OnNote;
 use crate::directory::{LOCK_FILE, folder_error, heal_all_in, lock, new_folder_error, remove};
+use crate::ledger::RUNS;
 use crate::shrink::other_violations;
 
 pub(super) const SHRUNK: &str = "shrunk";

@@ -4,8 +4,6 @@ use std::error::Error;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::ledger::{FollowUp, RUNS, Search, accuses};
-use crate::scheduler::Slot;
 use judge::symptom::Symptom;
 use record::{Episodes, NotShrunk, Outcome, Reproduction, Shrunk};
 use runner::{Engine, SCENARIO_FILE, Steering};
@@ -17,7 +15,9 @@ use super::directory::SHRUNK;
 use super::job::{Planned, draw};
 use super::options::SHRINKING_ON_PROCESSES;
 use super::{Event, Hunter};
+use crate::ledger::{FollowUp, RUNS, Search, accuses};
 use crate::recorded_run::{RecordedRun, Secrets};
+use crate::scheduler::Slot;
 use crate::shrink::{self, Control, Effort, Shrinking, episodes, shrink_run};
 
 /// Runs for each scenario while a find is shrunk.

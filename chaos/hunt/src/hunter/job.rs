@@ -5,9 +5,6 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::crash_points::set_model;
-use crate::ledger::{Confirmation, Ended, Entry, Ledger, RUNS};
-use crate::scheduler::Slot;
 use hosts::place::Inventory;
 use record::{HuntEnd, HuntTimes, Outcome, RunFolder, Verdict};
 use runner::exploration::Exploration;
@@ -17,7 +14,10 @@ use tracer::Model;
 
 use super::processes::Ran;
 use super::{Event, Hunter};
+use crate::crash_points::set_model;
 use crate::directory::remove;
+use crate::ledger::{Confirmation, Ended, Entry, Ledger, RUNS};
+use crate::scheduler::Slot;
 use crate::seeds::not_deterministic;
 
 /// A run draws the episodes of a scenario that lasts this many times `T`. Then a new cluster, with other settings, is worth its start.

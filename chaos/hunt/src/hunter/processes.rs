@@ -6,8 +6,6 @@ use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use crate::ledger::Confirmation;
-use crate::scheduler::{Doubt, Slot};
 use judge::symptom::Symptom;
 use record::nanos::to_nanos;
 use record::{HuntTimes, Outcome, Verdict};
@@ -16,6 +14,8 @@ use runner::{Finished, RunEvent, Steering};
 
 use super::job::Planned;
 use super::{GRACE_MIN, Hunter};
+use crate::ledger::Confirmation;
+use crate::scheduler::{Doubt, Slot};
 
 /// However short the hunt is, a run may begin episodes for so many times the length of its start.
 const LOADS_PER_START: u32 = 3;

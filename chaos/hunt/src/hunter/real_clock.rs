@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use crate::ledger::accuses;
-use crate::scheduler::{Doubt, Slot};
 use runner::Steering;
 use scenario::Scenario;
 
 use super::Hunter;
 use super::directory::SHRUNK;
 use super::processes::POLL_INTERVAL;
+use crate::ledger::accuses;
+use crate::scheduler::{Doubt, Slot};
 use crate::shrink::{self, Control, Effort, try_real_clock};
 
 const TRIES: u32 = 3;

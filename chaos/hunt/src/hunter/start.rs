@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::scheduler::JOBS_MAX;
 use hosts::place::Inventory;
 use record::{Checkpoint, Hunt, HuntCounts, HuntEnd, NotShrunk, Outcome, Reproduction};
 use reports::differences;
@@ -12,6 +11,7 @@ use sha2::{Digest, Sha256};
 
 use super::{Options, reach};
 use crate::program;
+use crate::scheduler::JOBS_MAX;
 
 /// The option that stands for the planted bugs.
 const PLANTED: &str = "planted bugs";

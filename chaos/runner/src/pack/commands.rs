@@ -6,10 +6,11 @@ use std::cmp::Reverse;
 use std::io;
 
 use record::{MANIFEST_FILE, RunFolder};
-use runner::folder::FACTS_FILE;
 use scenario::fault::Words;
 use scenario::{SCENARIO_FILE, Scenario};
 use serde_yaml::Value;
+
+use crate::folder::FACTS_FILE;
 
 /// What precedes the output of a command in the sentences of earlier releases. The output ends with the line.
 const PRINTED: &str = ", and printed";
