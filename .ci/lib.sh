@@ -418,11 +418,12 @@ install_peers() {
 # Sets `packed` to the folder of the downloads, and `programs` to that of the programs in their archive. The downloads are those in
 # `WHITEWATER_PACKED`, or else are made from the checkout.
 shipped() {
-    packed=${WHITEWATER_PACKED:-$scratch/packed}
-    if [ ! -e "$packed/SHA256SUMS" ]; then
+    packed=${WHITEWATER_PACKED:-target/static}
+    if [ -z "${WHITEWATER_PACKED:-}" ]; then
         packages dpkg-dev binutils
+        rm -rf target/static
         .ci/build-static
-        .ci/package "$packed" "target/$(rustc --print host-tuple)/release"
+        .ci/package target/static "target/$(rustc --print host-tuple)/release"
     fi
     tar --extract --gzip --file "$packed"/whitewater-*-linux.tar.gz --directory "$scratch"
     # shellcheck disable=SC2034 # for the scripts that read this file

@@ -42,7 +42,7 @@ jobs:
       - uses: actions/checkout@v6
         with: { persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: WHITEWATER_PACKED=target/static .ci/release downloads
+      - run: .ci/release downloads
       - uses: actions/upload-artifact@v7
         with: { name: "packed-${{ matrix.architecture }}", path: target/static, if-no-files-found: error }
 

@@ -88,7 +88,7 @@ const PARTS_OF_STEPS: [&str; 2] = ["cargo test -p checker", "chaos run --gallery
 /// A block marked `sh` holds commands for a fresh clone. Other blocks may hold placeholders.
 #[test]
 fn every_command_in_the_manuals_is_run_by_a_tier() {
-    let scripts = TIERS.map(read).concat();
+    let scripts = TIERS.map(read).concat() + &read(".ci/lib.sh");
     let commands = scripts.lines().map(|line| line.trim_start().trim_start_matches("check "));
     let commands: Vec<&str> = commands.chain(PARTS_OF_STEPS).collect();
     let mut count = 0;
@@ -362,8 +362,9 @@ fn without_tests(text: &str) -> String {
     let mut code = String::new();
     let mut lines = text.lines().peekable();
     while let Some(line) = lines.next() {
-        let of_tests = line.starts_with("#[cfg(test)]") || line.starts_with("#[cfg(all(test");
-        if of_tests && lines.peek().is_some_and(|next| next.starts_with("mod ") && next.ends_with('{')) {
+        if line.starts_with("#[cfg(test)]")
+            && lines.peek().is_some_and(|next| next.starts_with("mod ") && next.ends_with('{'))
+        {
             break;
         }
         code += line.split("//").next().unwrap();

@@ -122,8 +122,7 @@ fn unreported_corruption_is_a_violation() {
 #[test]
 fn only_external_nodes_converge_without_having_applied_the_same() {
     let brief = brief();
-    let mut record = RunRecord::default();
-    record.final_reads_from = Some(0);
+    let mut record = RunRecord { final_reads_from: Some(0), ..RunRecord::default() };
     let sample = |node, applied| NodeSample {
         applied,
         compared: Some((7, "aa".to_owned())),

@@ -13,5 +13,6 @@ mod watched;
 pub use sampler::{PERIOD_MAX, PERIOD_MIN, Sampler, WATCHED_MAX};
 pub use watched::Watched;
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(target_os = "linux")]
+#[cfg(test)]
 mod tests;

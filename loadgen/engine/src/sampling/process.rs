@@ -360,7 +360,8 @@ fn read_stat(reader: &mut Reader, pid: u32) -> Result<ProcessStat, Missing> {
 /// Error of reading a file of a process that has just ended.
 const ESRCH: i32 = nix::errno::Errno::ESRCH as i32;
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(target_os = "linux")]
+#[cfg(test)]
 mod tests {
     use std::process::{Child, Command, Stdio};
 

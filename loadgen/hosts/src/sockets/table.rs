@@ -87,7 +87,8 @@ pub fn open_sockets(pid: i32) -> impl Iterator<Item = u64> {
     })
 }
 
-#[cfg(all(test, target_endian = "little"))]
+#[cfg(target_endian = "little")]
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -157,7 +157,7 @@ fn the_first_node_and_a_single_one_have_nobody_to_follow() {
     );
     let nats = nats::FILE.for_load();
     let values = declared::placeholders(nats, &Settings::new(), &plan(1, nats.ports.len()));
-    let single = Vec::from_iter(nats.files_of(0).into_iter().map(|(_, text)| values.fill(0, text)));
+    let single = Vec::from_iter(nats.files_of(0).into_values().map(|text| values.fill(0, text)));
     assert!(!single[0].contains("cluster"), "{single:?}");
 }
 

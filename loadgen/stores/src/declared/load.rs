@@ -3,40 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use storefile::Placeholders;
 use storefile::model::Anomaly;
-use storefile::{Placeholders, StoreFile};
 
 use super::launcher::filled;
 use super::{Launcher, addresses, parts, placeholders, programs, start_commands};
+use crate::store::settings;
 use crate::store::settings::has;
-use crate::store::{Settings, settings};
-use crate::target::{BoxFuture, ClusterState, Installed, Launch, LocalError, NodeStatus, Plan, Startup};
-
-/// A store file with its settings. Its nodes start through [`Launch::startup`].
-#[derive(Debug, Clone)]
-pub(super) struct FileLaunch {
-    /// The store file, with the fields under `loadgen` in force.
-    pub(super) file: &'static StoreFile,
-    /// The settings that were given.
-    pub(super) settings: Settings,
-    pub(super) has_leader: bool,
-    /// Whether the status of a node names its software as well as the command `version` does.
-    pub(super) reports_software: bool,
-}
-
-/// What the URL of a built-in client starts: `redis://` starts what `redis/store.yaml` says. `has_leader` is whether its probes name one.
-pub(crate) fn launch_for_client(
-    file: &'static StoreFile,
-    settings: &Settings,
-    has_leader: bool,
-) -> Box<dyn Launch> {
-    Box::new(FileLaunch {
-        file: file.for_load(),
-        settings: settings.clone(),
-        has_leader,
-        reports_software: true,
-    })
-}
+use crate::target::{
+    BoxFuture, ClusterState, FileLaunch, Installed, Launch, LocalError, NodeStatus, Plan, Startup,
+};
 
 impl Launch for FileLaunch {
     fn nodes(&self) -> (usize, usize) {

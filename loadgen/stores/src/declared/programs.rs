@@ -3,20 +3,15 @@
 use std::ffi::OsString;
 use std::io;
 use std::path::Path;
-use std::time::Duration;
 
-use hosts::process::{Exit, find_program, why_not_runnable};
+use hosts::process::{find_program, why_not_runnable};
 use notation::template;
 use storefile::model::Text;
 use storefile::{Placeholders, StoreFile};
 
-use super::step;
 use crate::builtin;
 use crate::store::Settings;
-use crate::target::{Installed, LocalError, Package, node_name};
-
-/// The time for the command `version`. A Java program may need some seconds.
-const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
+use crate::target::{Installed, LocalError, Package, node_name, printed_version};
 
 /// A program that is not installed, or cannot be run.
 #[derive(Debug)]
@@ -133,20 +128,6 @@ pub fn version(installed: &Installed, file: &'static StoreFile, settings: &Setti
     let program = words.first_mut()?;
     *program = find(installed, &values, 0, program)?;
     printed_version(installed, &words)
-}
-
-/// What a program prints when these words ask for its version. What it has started ends with it, and with this process.
-pub(crate) fn printed_version(installed: &Installed, words: &[String]) -> Option<String> {
-    let mut command = installed.run_task(words);
-    command.envs(installed.search_path().map(|path| ("PATH", path)));
-    // On a thread of its own, since the caller may be inside a runtime.
-    let thread = std::thread::spawn(|| {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        runtime.ok()?.block_on(step::run(command, VERSION_TIMEOUT)).ok()
-    });
-    let ran = thread.join().ok()?.filter(|ran| ran.exit.is_some_and(Exit::is_success))?;
-    // Some programs print their version to standard error.
-    Some(format!("{}\n{}", ran.output, ran.errors).trim().to_owned())
 }
 
 /// The first version number in what a program prints.

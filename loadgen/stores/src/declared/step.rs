@@ -1,21 +1,16 @@
 //! Commands of a store file that run to their end, such as `prepare` and `setup`.
 
 use std::fmt;
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
-use std::process::{Command, Stdio};
+use std::io;
+use std::process::Command;
 use std::time::Duration;
 
 use edges::secrets::{mask_options, mask_setting, mask_settings};
-use hosts::process::{Child, ChildError, Exit, Supervised};
 use notation::template;
 use storefile::Placeholders;
 use storefile::model::Text;
 
-use crate::target::Log;
-
-/// Of a longer output, only the end is kept.
-const OUTPUT_BYTES_MAX: u64 = 64 << 10;
+use crate::target::{Log, StepOutput, run_to_end};
 
 /// A command with its placeholders replaced. It is displayed as a shell would take it, with its place in the file.
 #[derive(Debug)]
@@ -27,21 +22,10 @@ pub struct Step {
     pub(super) command: Command,
 }
 
-/// The exit status and the output of a [`Step`].
-#[derive(Debug)]
-pub struct StepOutput {
-    /// How the command has ended; `None` if it was killed at its time limit.
-    pub exit: Option<Exit>,
-    /// The command's standard output.
-    pub output: String,
-    /// The command's standard error.
-    pub errors: String,
-}
-
 impl Step {
     /// Runs the command. Nothing that it has started is left afterwards, even if this future is dropped.
     pub async fn run(self, limit: Duration) -> io::Result<StepOutput> {
-        run(self.command, limit).await
+        run_to_end(self.command, limit).await
     }
 
     /// Runs the command, and demands the exit code 0. An error has the command, and the cause in its output.
@@ -68,23 +52,6 @@ impl fmt::Display for Step {
     }
 }
 
-/// See [`Step::run`].
-pub(super) async fn run(command: Command, limit: Duration) -> io::Result<StepOutput> {
-    let (mut output, mut errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
-    let mut command = tokio::process::Command::from(command);
-    command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(errors.try_clone()?);
-    let mut child = Child::spawn(&mut command, true)?;
-    let exit = match child.wait(limit).await {
-        Ok(exit) => Some(exit),
-        Err(ChildError::StillRunning(_)) => {
-            child.end(Supervised::Task).await.map_err(io::Error::other)?;
-            None
-        }
-        Err(error) => return Err(io::Error::other(error)),
-    };
-    Ok(StepOutput { exit, output: end_of(&mut output)?, errors: end_of(&mut errors)? })
-}
-
 /// Like [`Placeholders::words_with`], for messages and records. A secret is known by the name of its setting or variable, so it is masked
 /// wherever the command has it.
 pub(super) fn shown_words(
@@ -108,14 +75,6 @@ pub(super) fn shown_words(
         }
     }
     words
-}
-
-fn end_of(file: &mut File) -> io::Result<String> {
-    let from = file.metadata()?.len().saturating_sub(OUTPUT_BYTES_MAX);
-    file.seek(SeekFrom::Start(from))?;
-    let mut bytes = Vec::new();
-    file.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 #[cfg(test)]

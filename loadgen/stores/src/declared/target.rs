@@ -7,15 +7,15 @@ use hosts::security::client::Security;
 use record::{Nanos, Operation};
 use storefile::{StoreFile, model};
 
-use super::load::FileLaunch;
 use super::{builtin, http, parts, program};
 use crate::builtin::variants;
 use crate::call::Call;
 use crate::outcome::{Disposition, Obstacle};
 use crate::store::{Settings, Topology};
 use crate::target::{
-    BoxFuture, ClientBreak, ClusterView, Launch, LeaderService, LockClient, LockOptions, Malformed,
-    NodeStatus, RangeClient, RangeOptions, Reply, Sharding, Target, TransactionClient, TransactionOptions,
+    BoxFuture, ClientBreak, ClusterView, FileLaunch, Launch, LeaderService, LockClient, LockOptions,
+    Malformed, NodeStatus, RangeClient, RangeOptions, Reply, Sharding, Target, TransactionClient,
+    TransactionOptions,
 };
 use crate::wire::{Carrier, Codec, Login, Method, RpcStatus};
 

@@ -19,7 +19,7 @@ use crate::store::{
     Attempt, Capability, Introduction, NodeOptions, Observer, Settings, StoreError, StoreInfo, StoreKind,
     observe_each,
 };
-use crate::target::{Installed, Plan, Target};
+use crate::target::{Installed, Plan, Target, printed_version};
 use observe::StateObserver;
 
 /// What is known of the store before anything is started.
@@ -104,14 +104,8 @@ impl StoreKind for Raft {
     /// Builds between two releases have the same number, so the commit counts too.
     fn version(&self) -> Option<String> {
         let words = [self.options.command.first()?.clone(), "--version".to_owned()];
-        Some(
-            crate::declared::printed_version(&self.installed, &words)?
-                .lines()
-                .next()?
-                .split_once(' ')?
-                .1
-                .to_owned(),
-        )
+        let printed = printed_version(&self.installed, &words)?;
+        Some(printed.lines().next()?.split_once(' ')?.1.to_owned())
     }
 
     fn is_reference_store(&self) -> bool {

@@ -39,8 +39,9 @@ pub use leader_service::{LeaderService, Remarks};
 pub use local::{
     Addressing, Attempts, BoxFuture, ClusterState, Description, Exit, Installed, Launch, Learnt,
     LocalCluster, LocalError, LocalNode, LocalOptions, Log, NodeSpec, Package, PlainFolder, Plan, Ports,
-    StartOrder, Started, StartingNodes, Startup, TemporaryFolder, node_name, stop_all, subnet,
+    StartOrder, Started, StartingNodes, Startup, StepOutput, TemporaryFolder, node_name, stop_all, subnet,
 };
+pub(crate) use local::{FileLaunch, printed_version, run_to_end};
 pub(crate) use local::{aliases_of, create_private_folder, has_plain_characters, other_user, plain_here};
 pub use locks::{Acquisition, LockClient, LockError, LockOptions};
 pub use ranges::{RangeClient, RangeOptions, WatchStream};

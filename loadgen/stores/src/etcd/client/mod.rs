@@ -25,8 +25,8 @@ use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
 use crate::target::protobuf::{Fields, put_bytes, put_message, put_number, put_number_always, put_text};
 use crate::target::{
-    Launch, LockClient, LockOptions, Malformed, NodeStatus, RangeClient, RangeOptions, Reply, Target,
-    TransactionClient, TransactionOptions,
+    FileLaunch, Launch, LockClient, LockOptions, Malformed, NodeStatus, RangeClient, RangeOptions, Reply,
+    Target, TransactionClient, TransactionOptions,
 };
 use crate::wire::{Login, Method, RpcStatus};
 
@@ -201,7 +201,7 @@ impl Target for Etcd {
     }
 
     fn launch(&self) -> Option<Box<dyn Launch>> {
-        Some(crate::declared::launch_for_client(*super::FILE, &crate::store::Settings::new(), true))
+        Some(FileLaunch::of_client(*super::FILE, &crate::store::Settings::new(), true))
     }
 }
 

@@ -32,7 +32,9 @@ use crate::call::Call;
 use crate::outcome::{Disposition, Obstacle};
 use crate::target::sql::transactions::{Dialect, ISOLATION, Level, Transactions};
 use crate::target::sql::{self, Login, Report};
-use crate::target::{Launch, Malformed, NodeStatus, Reply, Target, TransactionClient, TransactionOptions};
+use crate::target::{
+    FileLaunch, Launch, Malformed, NodeStatus, Reply, Target, TransactionClient, TransactionOptions,
+};
 use crate::wire::{Codec, RpcStatus};
 use session::SessionOptions;
 
@@ -176,7 +178,7 @@ impl Target for Galera {
     }
 
     fn launch(&self) -> Option<Box<dyn Launch>> {
-        Some(crate::declared::launch_for_client(*super::FILE, &self.servers, false))
+        Some(FileLaunch::of_client(*super::FILE, &self.servers, false))
     }
 }
 

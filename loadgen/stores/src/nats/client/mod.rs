@@ -31,7 +31,7 @@ use record::OutcomeKind;
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition, Obstacle};
 use crate::store::REMOVING;
-use crate::target::{Launch, Malformed, NodeStatus, Reply, Target, value_text};
+use crate::target::{FileLaunch, Launch, Malformed, NodeStatus, Reply, Target, value_text};
 use crate::wire::{Codec, RpcStatus};
 use entry::Entry;
 
@@ -123,7 +123,7 @@ impl Target for Nats {
     }
 
     fn launch(&self) -> Option<Box<dyn Launch>> {
-        Some(crate::declared::launch_for_client(*super::FILE, &self.settings, true))
+        Some(FileLaunch::of_client(*super::FILE, &self.settings, true))
     }
 }
 

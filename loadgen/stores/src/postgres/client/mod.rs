@@ -30,7 +30,9 @@ use crate::call::Call;
 use crate::outcome::{Disposition, Obstacle};
 use crate::target::sql::transactions::{Dialect, ISOLATION, Level, Transactions};
 use crate::target::sql::{self, Login, Report};
-use crate::target::{Launch, Malformed, NodeStatus, Reply, Target, TransactionClient, TransactionOptions};
+use crate::target::{
+    FileLaunch, Launch, Malformed, NodeStatus, Reply, Target, TransactionClient, TransactionOptions,
+};
 use crate::wire::{Codec, RpcStatus};
 
 /// Settings of clients that the server gets in the startup message.
@@ -154,7 +156,7 @@ impl Target for Postgres {
     }
 
     fn launch(&self) -> Option<Box<dyn Launch>> {
-        Some(crate::declared::launch_for_client(*super::FILE, &self.servers, true))
+        Some(FileLaunch::of_client(*super::FILE, &self.servers, true))
     }
 }
 

@@ -33,8 +33,8 @@ use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
 use crate::store::as_client;
 use crate::target::{
-    BoxFuture, ClusterView, Launch, LeaderService, LockClient, LockOptions, Malformed, NodeStatus, Reply,
-    Sharding, Target, TransactionClient, TransactionOptions, value_text,
+    BoxFuture, ClusterView, FileLaunch, Launch, LeaderService, LockClient, LockOptions, Malformed,
+    NodeStatus, Reply, Sharding, Target, TransactionClient, TransactionOptions, value_text,
 };
 use crate::wire::{Codec, RpcStatus};
 use following::{Following, Servers};
@@ -214,7 +214,7 @@ impl Target for Redis {
     }
 
     fn launch(&self) -> Option<Box<dyn Launch>> {
-        Some(crate::declared::launch_for_client(self.file(), &self.settings, true))
+        Some(FileLaunch::of_client(self.file(), &self.settings, true))
     }
 }
 

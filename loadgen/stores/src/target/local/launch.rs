@@ -6,11 +6,41 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use storefile::{Settings, StoreFile};
+
 use super::{Installed, LocalError, Plan, Startup};
 use crate::target::NodeStatus;
 
 /// A future in the signature of a trait that is used as an object.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// A store file with its settings. The module `declared` makes a [`Launch`] of it.
+#[derive(Debug, Clone)]
+pub(crate) struct FileLaunch {
+    /// The store file, with the fields under `loadgen` in force.
+    pub(crate) file: &'static StoreFile,
+    /// The settings that were given.
+    pub(crate) settings: Settings,
+    pub(crate) has_leader: bool,
+    /// Whether the status of a node names its software as well as the command `version` does.
+    pub(crate) reports_software: bool,
+}
+
+impl FileLaunch {
+    /// What the URL of a built-in client starts: `redis://` starts what `redis/store.yaml` says. `has_leader` is whether its probes name one.
+    pub(crate) fn of_client(
+        file: &'static StoreFile,
+        settings: &Settings,
+        has_leader: bool,
+    ) -> Box<dyn Launch> {
+        Box::new(FileLaunch {
+            file: file.for_load(),
+            settings: settings.clone(),
+            has_leader,
+            reports_software: true,
+        })
+    }
+}
 
 /// Starts local clusters of a target.
 pub trait Launch: fmt::Debug + Send + Sync {

@@ -22,6 +22,7 @@ mod starting;
 mod startup;
 mod state;
 mod supervisor;
+mod task;
 
 use std::ffi::OsString;
 use std::fmt;
@@ -41,6 +42,7 @@ pub(crate) use folder::create_private_folder;
 pub use hosts::place::node_name;
 pub use hosts::process::Exit;
 pub use installed::Installed;
+pub(crate) use launch::FileLaunch;
 pub use launch::{BoxFuture, Launch, Package};
 pub use log::Log;
 pub use plain_folder::PlainFolder;
@@ -49,6 +51,8 @@ pub use plan::{NodeSpec, Plan};
 pub use ports::Ports;
 pub use startup::{Attempts, StartOrder, Started, StartingNodes, Startup};
 pub use state::{Addressing, ClusterState, Learnt, subnet};
+pub use task::StepOutput;
+pub(crate) use task::{printed_version, run_to_end};
 
 /// How often a cluster is started if its ports are taken.
 const STARTS_MAX: u32 = 4;

@@ -30,7 +30,7 @@ use std::sync::Arc;
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
 use crate::store::REMOVING;
-use crate::target::{Launch, Malformed, NodeStatus, Reply, Target, value_text};
+use crate::target::{FileLaunch, Launch, Malformed, NodeStatus, Reply, Target, value_text};
 use crate::wire::{Codec, RpcStatus};
 use session::{BeforeRead, Response, Session};
 
@@ -122,7 +122,7 @@ impl Target for Zookeeper {
 
     fn launch(&self) -> Option<Box<dyn Launch>> {
         // A node opens sessions only while there is a leader, but does not name it.
-        Some(crate::declared::launch_for_client(*super::FILE, &self.settings, false))
+        Some(FileLaunch::of_client(*super::FILE, &self.settings, false))
     }
 }
 
