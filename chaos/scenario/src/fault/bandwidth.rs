@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use judge::fault::Impact;
 use proxy::ToxicKind;
 use rand::RngExt;
-use judge::fault::Impact;
 
 use super::conduct::impact_of_slow;
 use super::fields::fields;

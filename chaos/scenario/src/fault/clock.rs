@@ -2,9 +2,9 @@
 
 use std::ops::RangeInclusive;
 
+use judge::fault::{Impact, NodeEffects};
 use rand::RngExt;
 use tracer::Watch;
-use judge::fault::{Impact, NodeEffects};
 
 use super::fields::fields;
 use super::{Context, FaultKind, RandomParams};
@@ -54,15 +54,11 @@ impl FaultKind for Clock {
     const DEFAULT_MIX_NEEDS: &'static [Capability] = Self::NEEDS;
 
     fn watch(&self) -> Watch {
-Watch { clocks: true, drift: self.drift.is_some(), ..Watch::default() }
-}
+        Watch { clocks: true, drift: self.drift.is_some(), ..Watch::default() }
+    }
 
     fn node_effects(&self) -> NodeEffects {
-        NodeEffects {
-            needs_fault_injection: true,
-            skews_clocks: true,
-            ..NodeEffects::default()
-        }
+        NodeEffects { needs_fault_injection: true, skews_clocks: true, ..NodeEffects::default() }
     }
 
     /// A jump alone has no impact, because no time passes with it.

@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use edges::secrets::{MASK, mask_known, mask_options, program_of};
+use judge::fault::Impact;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
-use judge::fault::Impact;
 
 use super::fields::Fields;
 use super::{Context, Fault, FaultKind};

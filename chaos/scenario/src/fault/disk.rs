@@ -4,13 +4,13 @@ use std::fmt;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use judge::fault::{Data, NodeEffects, Process};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use server::faults::{DamageKind, DiskFaults};
 use tracer::{Action, Operation, Rule, Watch};
-use judge::fault::{Data, NodeEffects, Process};
 
 use super::fields::fields;
 use super::limits::{DELAY_MIN, RateBounds, check_min};
@@ -200,8 +200,8 @@ impl FaultKind for Disk {
     }
 
     fn watch(&self) -> Watch {
-if self.effect.corruption().is_some() { Watch::default() } else { watch_files(self.operations()) }
-}
+        if self.effect.corruption().is_some() { Watch::default() } else { watch_files(self.operations()) }
+    }
 
     fn node_effects(&self) -> NodeEffects {
         let corrupts = self.effect.corruption().is_some();

@@ -1,8 +1,8 @@
 //! `limit-data`: links that close each connection after a number of bytes, even in the middle of a message.
 
+use judge::fault::Impact;
 use proxy::ToxicKind;
 use rand::RngExt;
-use judge::fault::Impact;
 
 use super::conduct::impact_of_slow;
 use super::fields::fields;

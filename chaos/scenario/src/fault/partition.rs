@@ -1,7 +1,7 @@
 //! `partition`: cut links.
 
-use rand::seq::IndexedRandom;
 use judge::fault::Impact;
+use rand::seq::IndexedRandom;
 
 use super::fields::fields;
 use super::{Context, Contribution, ExclusionGroup, FaultKind, RandomParams};

@@ -2,10 +2,10 @@
 //!
 //! Nodes of the reference store discard them by themselves. For other stores, the tracer does.
 
+use judge::fault::{NodeEffects, Process};
 use rand::RngExt;
 use record::Nanos;
 use tracer::{Model, Watch};
-use judge::fault::{NodeEffects, Process};
 
 use super::fields::fields;
 use super::{FaultKind, RandomParams};
@@ -59,8 +59,8 @@ impl FaultKind for PowerLoss {
     }
 
     fn watch(&self) -> Watch {
-watch_files(self.on.as_ref().map(|on| on.operation).as_slice())
-}
+        watch_files(self.on.as_ref().map(|on| on.operation).as_slice())
+    }
 
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {

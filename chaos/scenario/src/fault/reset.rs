@@ -1,7 +1,7 @@
 //! `reset`: links that reset every connection.
 
-use proxy::ToxicKind;
 use judge::fault::Impact;
+use proxy::ToxicKind;
 
 use super::conduct::impact_of_slow;
 use super::fields::fields;

@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use judge::fault::Impact;
 use proxy::ToxicKind;
 use rand::RngExt;
-use judge::fault::Impact;
 
 use super::conduct::impact_of_slow;
 use super::fields::fields;

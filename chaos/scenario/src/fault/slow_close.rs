@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use judge::fault::Impact;
 use proxy::ToxicKind;
 use rand::RngExt;
-use judge::fault::Impact;
 
 use super::fields::fields;
 use super::limits::check_min;

@@ -15,8 +15,8 @@ use record::transaction::Order;
 use record::{Check, CheckName, CheckStatus, RecordError, RunFolder};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use stores::target::BoxFuture;
 use storefile::guarantees::Guarantees;
+use stores::target::BoxFuture;
 
 use self::history::events;
 use super::checks::Found;
