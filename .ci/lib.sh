@@ -75,7 +75,7 @@ run_steps() {
     [ ${#failed[@]} -eq 0 ] || fail "to repeat what failed: $0 ${failed[*]}"
 }
 
-# A checksum of the commit, of all changes since, and of the compiler's version.
+# A checksum of the commit, of all changes since, of the compiler's version, and of the downloads that are given.
 state_of_checkout() {
     git rev-parse HEAD >/dev/null || fail 'this needs a clone of the repository'
     {
@@ -83,6 +83,7 @@ state_of_checkout() {
         git diff --binary HEAD
         git ls-files -z --others --exclude-standard | xargs --null --no-run-if-empty sha256sum
         rustc --version
+        [ -z "${WHITEWATER_PACKED:-}" ] || cat "$WHITEWATER_PACKED/SHA256SUMS"
     } | sha256sum
 }
 

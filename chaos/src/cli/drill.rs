@@ -151,7 +151,11 @@ impl DrillArgs {
 
     /// The command that repeats a drill with a fault, once the user has filled in its masks. It names no file to write.
     fn masked_command(&self) -> Vec<String> {
-        let [fault, heal] = self.masked_words();
+        let [fault, mut heal] = self.masked_words();
+        // `--heal` is split into words again.
+        for word in heal.iter_mut().filter(|word| *word != MASK) {
+            *word = record::format::command(std::slice::from_ref(word));
+        }
         let mut words = vec![hunt::program::name(), "drill".to_owned()];
         // The URL needs no `--target`.
         words.extend(StoreArgs::of_url(self.url.clone(), self.with.clone()).words().into_iter().skip(1));

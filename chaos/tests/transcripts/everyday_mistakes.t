@@ -89,3 +89,8 @@ The words of the other programs are understood.
   $ chaos hunt --duration 0s
   error: --for 0s is not between 1s and 720h
   [2]
+
+A whole command in quotes is refused before anything is recorded, also if it names a node.
+
+  $ chaos drill redis://127.0.0.1:1 --allow-faults --out run -- 'curl -H X-Key:WORD {leader.host}/failover' 2>&1 | grep -E '^error|WORD| = '
+  $ test ! -e run

@@ -126,6 +126,15 @@ impl Words {
         if program_of(&words.0).is_none_or(|at| words.0[at].trim().is_empty()) {
             refuse("a command needs a program", "as in [kubectl, delete, pod, db-0]");
         }
+        // Such a program cannot be looked for before the run, whose record would then publish the whole command.
+        if words.written_program().is_some_and(|name| name.contains(char::is_whitespace))
+            && words.program().is_none()
+        {
+            refuse(
+                "the program of this command has a blank and a placeholder of a node",
+                "give the program and each argument as a word of its own; no shell splits them",
+            );
+        }
         for word in &words.0 {
             if word.contains('\0') {
                 refuse("a command cannot have a NUL character", "remove it");
