@@ -93,4 +93,7 @@ The words of the other programs are understood.
 A whole command in quotes is refused before anything is recorded, also if it names a node.
 
   $ chaos drill redis://127.0.0.1:1 --allow-faults --out run -- 'curl -H X-Key:WORD {leader.host}/failover' 2>&1 | grep -E '^error|WORD| = '
+  error[scenario]: the program of this command has a blank and a placeholder of a node
+    = give the program and each argument as a word of its own; no shell splits them
+  [2]
   $ test ! -e run
