@@ -39,12 +39,7 @@ pub(super) fn check(history: &History, parameters: Parameters<'_>) -> Check {
     );
     let results = check_keys(history, parameters);
     let (status, found, witness) = summary(history, &results, ended(EventKind::Ok) > 0);
-    Check {
-        name: CheckName::Linearizable.to_string(),
-        status,
-        detail: format!("{checked}: {found}"),
-        witness,
-    }
+    Check { witness, ..CheckName::Linearizable.check(status, format!("{checked}: {found}")) }
 }
 
 fn summary(

@@ -71,7 +71,7 @@ pub(super) fn check(history: &History, final_reads_from: Nanos, initial: Option<
         let detail = format!("{writes}, all found or overwritten");
         (CheckStatus::Pass, detail)
     };
-    Check { name: CheckName::LostWrites.to_string(), status, detail, witness: found.lost.into_iter().next() }
+    Check { witness: found.lost.into_iter().next(), ..CheckName::LostWrites.check(status, detail) }
 }
 
 /// The first texts with `separator` between them, and how many more there are after `last_separator`.

@@ -124,7 +124,7 @@ fn nodes_with_different_states_at_an_index_do_not_converge() {
 
 #[test]
 fn the_most_severe_check_decides() {
-    let check = |name: &str, status| Check { name: name.into(), status, detail: "why".into(), witness: None };
+    let check = |name: &str, status| Check::new(name, status, "why".into());
     let pass = check("a", CheckStatus::Pass);
     let undecided = check("b", CheckStatus::Inconclusive);
     let liveness = check("c", CheckStatus::Liveness);

@@ -75,6 +75,8 @@ pub enum AnomalyKind {
     Isolation = 14,
     /// The final reads lack acknowledged appends of transactions.
     LostAppends = 15,
+    /// Holders were told within their TTL that they do not hold their lock.
+    LostLocks = 16,
     /// No order of the operations explains their responses. Also stands for kinds of later versions.
     #[serde(other)]
     NotLinearizable = 8,
@@ -156,6 +158,7 @@ impl Anomaly {
             AnomalyKind::FailedWritesApplied => some("write") + " reported as failed took effect",
             AnomalyKind::TwoHolders => some("grant") + " gave a lock a second holder",
             AnomalyKind::StaleTokens => some("grant") + " of a lock had a fencing token that did not grow",
+            AnomalyKind::LostLocks => some("grant") + " of a lock ended before its TTL",
             AnomalyKind::LateExpiry => {
                 format!("a lock was not free in time, in {}", plural(self.count, "case"))
             }

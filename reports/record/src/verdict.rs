@@ -76,12 +76,31 @@ pub struct Check {
     pub detail: String,
     /// Proof of a violation.
     pub witness: Option<Witness>,
+    /// If the check is inconclusive about a finding, and not for lack of evidence: its status if that finding were certain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspected: Option<CheckStatus>,
 }
 
 impl Check {
     /// A check without a witness.
     pub fn new(name: &str, status: CheckStatus, detail: String) -> Check {
-        Check { name: name.to_owned(), status, detail, witness: None }
+        Check { name: name.to_owned(), status, detail, witness: None, suspected: None }
+    }
+
+    /// Whether the check accuses the store.
+    pub fn has_failed(&self) -> bool {
+        matches!(self.status, CheckStatus::Violation | CheckStatus::Liveness)
+    }
+
+    /// This check, given a reason `why` its result may be wrong.
+    #[must_use]
+    pub fn in_doubt(self, why: &str) -> Check {
+        Check {
+            suspected: self.suspected.or(self.has_failed().then_some(self.status)),
+            status: CheckStatus::Inconclusive,
+            detail: format!("{}; but {why}", self.detail),
+            ..self
+        }
     }
 }
 

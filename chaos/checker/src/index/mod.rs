@@ -263,5 +263,5 @@ pub(super) fn check(history: &History, initial: Option<&str>) -> Option<Check> {
             (CheckStatus::Violation, detail, Some(witness))
         }
     };
-    Some(Check { name: CheckName::IndexOrder.to_string(), status, detail, witness })
+    Some(Check { witness, ..CheckName::IndexOrder.check(status, detail) })
 }

@@ -21,12 +21,10 @@ pub(super) fn conclude(
     match findings.into_iter().min_by_key(|finding| matches!(finding, Finding::Overdue(_))) {
         None => name.check(CheckStatus::Pass, passed()),
         Some(Finding::Overdue(detail)) => name.check(CheckStatus::Liveness, detail),
-        Some(Finding::Violation(witness)) => Check {
-            name: name.to_string(),
-            status: CheckStatus::Violation,
-            detail: format!("{}: {}", witness.key, witness.sentence),
-            witness: Some(*witness),
-        },
+        Some(Finding::Violation(witness)) => {
+            let detail = format!("{}: {}", witness.key, witness.sentence);
+            Check { witness: Some(*witness), ..name.check(CheckStatus::Violation, detail) }
+        }
     }
 }
 

@@ -68,6 +68,9 @@ pub enum Allows {
     StaleReadsInFailover,
     /// A compare-and-swap may overwrite a concurrent write. If reads may be stale, so may the value that it compares.
     LostUpdates,
+    /// A write that is not acknowledged yet, or never will be, may be on only some nodes. Reads return its value at one time and an older
+    /// one at the next.
+    PartialWrites,
     /// Every node takes writes by itself. At any time, a write may be lost, and the nodes may never agree.
     Divergence,
     /// [`Allows::LossInFailover`] in a store that does not tell who leads: any fault that takes a node away may have caused a promotion.
@@ -233,7 +236,8 @@ impl Allows {
         )
     }
 
-    fn needs_no_cause(self) -> bool {
-        matches!(self, Allows::StaleReads | Allows::LostUpdates | Allows::Divergence)
+    /// Whether it holds at any time.
+    pub fn needs_no_cause(self) -> bool {
+        matches!(self, Allows::StaleReads | Allows::LostUpdates | Allows::PartialWrites | Allows::Divergence)
     }
 }

@@ -46,6 +46,8 @@ pub enum Anomaly {
     StaleReads,
     /// A compare-and-swap overwrites a concurrent write.
     LostUpdates,
+    /// A write that is not acknowledged may be on only some nodes, so that its value comes and goes.
+    PartialWrites,
     /// Every node takes writes by itself: nodes keep different values for a key, and all other anomalies occur without a fault.
     Divergence,
     /// A lock expires before its TTL, as far as a clock has gained time.

@@ -99,6 +99,9 @@ fn meaning(anomaly: Anomaly, entry: &Guarantee, shows_leader: bool) -> (Vec<Allo
             (Vec::new(), "a lock expires by the clock of a node")
         }
         (Anomaly::StaleReads, _) => (vec![Allows::StaleReads], "a read may return an overwritten value"),
+        (Anomaly::PartialWrites, _) => {
+            (vec![Allows::PartialWrites], "a write that is not acknowledged may be on only some nodes")
+        }
         (Anomaly::LostUpdates, _) => {
             (vec![Allows::LostUpdates], "a compare-and-swap may overwrite a concurrent write")
         }

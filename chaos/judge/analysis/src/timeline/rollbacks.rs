@@ -111,7 +111,7 @@ pub(super) fn find<'a>(
     let mut all = Vec::new();
     for &allowance in &guarantees.allowances {
         let found = match allowance.allows {
-            Allows::StaleReads | Allows::LostUpdates => Vec::new(),
+            Allows::StaleReads | Allows::LostUpdates | Allows::PartialWrites => Vec::new(),
             Allows::Divergence => vec![Rollback::new(allowance, None, 0, Nanos::MAX)],
             Allows::LossInOutage => finder.outages(allowance),
             Allows::LossInFailover | Allows::StaleReadsInFailover => finder.failovers(allowance),
