@@ -1,0 +1,93 @@
+//! The judge against the truth. A seed draws a model of a store, which either uses all the freedom that its promises give, or breaks one.
+//! Its record goes to the real judge. The models share no logic with that.
+//!
+//! `WHITEWATER_ROUNDS` is the number of seeds, and `WHITEWATER_SEED` the first.
+
+#![cfg(test)]
+
+mod case;
+mod clients;
+mod cluster;
+mod log;
+mod run;
+mod truth;
+
+use std::collections::BTreeMap;
+
+use record::Outcome;
+
+use self::case::Case;
+use self::run::{Misstatement, run};
+
+/// A verdict, by the truth.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Score {
+    Passed,
+    SoundAndInconclusive,
+    FalseAlarm,
+    Caught,
+    BrokenAndInconclusive,
+    WrongPass,
+    /// The bug has left nothing in the record that is sure to show it, so any verdict may be right.
+    Hidden,
+}
+
+fn score(case: &Case, misstated: Option<Misstatement>) -> Score {
+    let (verdict, is_shown) = run(case, misstated);
+    match (case.bug.is_some(), verdict.outcome) {
+        (false, Outcome::Pass) => Score::Passed,
+        (false, Outcome::Inconclusive) => Score::SoundAndInconclusive,
+        (false, _) => Score::FalseAlarm,
+        (true, _) if !is_shown => Score::Hidden,
+        (true, Outcome::Pass) => Score::WrongPass,
+        (true, Outcome::Inconclusive) => Score::BrokenAndInconclusive,
+        (true, _) => Score::Caught,
+    }
+}
+
+/// The simplest form of a case that has its score, with the verdict.
+fn shrunk(mut case: Case) -> String {
+    let own = score(&case, None);
+    while let Some(simpler) = case.simpler().into_iter().find(|simpler| score(simpler, None) == own) {
+        case = simpler;
+    }
+    let (verdict, _) = run(&case, None);
+    format!("{own:?}: {case:?}\n    {}: {}", verdict.outcome.name(), verdict.reason.replace('\n', "\n    "))
+}
+
+#[test]
+fn no_sound_model_is_accused_and_no_broken_promise_passes() {
+    let (first, rounds) = (testkit::seed(), testkit::rounds(3_000));
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    let mut seeds = BTreeMap::<Score, Vec<u64>>::new();
+    std::thread::scope(|scope| {
+        let part = move |part| (first..first + rounds).skip(part).step_by(threads);
+        let scores =
+            move |number| Vec::from_iter(part(number).map(|seed| (score(&Case::draw(seed), None), seed)));
+        let parts = Vec::from_iter((0..threads).map(|number| scope.spawn(move || scores(number))));
+        for (score, seed) in parts.into_iter().flat_map(|part| part.join().unwrap()) {
+            seeds.entry(score).or_default().push(seed);
+        }
+    });
+    let of = |score| seeds.get(&score).map_or(&[][..], Vec::as_slice);
+    println!("{:?}", Vec::from_iter(seeds.iter().map(|(score, seeds)| (score, seeds.len()))));
+    if let Ok(show) = std::env::var("SHOW") {
+        let max = std::env::var("MAX").map_or(10, |max| max.parse().unwrap());
+        for (_, seeds) in
+            seeds.iter().filter(|(score, _)| show.split(',').any(|one| one == format!("{score:?}")))
+        {
+            seeds.iter().take(max).for_each(|seed| println!("{}", shrunk(Case::draw(*seed))));
+        }
+        return;
+    }
+    let wrong = [of(Score::FalseAlarm), of(Score::WrongPass)].concat();
+    let shown = Vec::from_iter(wrong.iter().take(3).map(|seed| shrunk(Case::draw(*seed))));
+    assert!(wrong.is_empty(), "{} wrong verdicts, such as:\n{}", wrong.len(), shown.join("\n"));
+    for (undecided, decided) in
+        [(Score::SoundAndInconclusive, Score::Passed), (Score::BrokenAndInconclusive, Score::Caught)]
+    {
+        let (undecided, all) = (of(undecided).len() as f64, (of(undecided).len() + of(decided).len()) as f64);
+        // Four standard deviations allow for the luck of the draw.
+        assert!(undecided <= 0.05 * all + 4.0 * (0.05 * all).sqrt(), "{undecided} of {all} are inconclusive");
+    }
+}

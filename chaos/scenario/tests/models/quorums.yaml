@@ -1,0 +1,12 @@
+# Each node coordinates its own requests, and has no role.
+name: quorums
+ports: [api]
+lists: { peers: { of: others, each: '{api.advertised}', join: ',' } }
+node: { command: [model, '{api.port}', '{data}', '{peers}', '{with.failover}'] }
+client: { command: [model-client], operations: [read, write, delete, cas, create, txn] }
+trust_errors: true
+locks: { tokens: true, renewals: true }
+settings: { failover: safe }
+guarantees:
+  - { allows: [partial-writes], source: 'https://example.org' }
+  - { when: { failover: lossy }, allows: [lost-writes], after: failover, source: 'https://example.org' }
