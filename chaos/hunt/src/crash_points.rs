@@ -98,7 +98,7 @@ impl CrashPoints {
     /// Puts aimed episodes between those of a scenario.
     pub(crate) fn aim(&self, scenario: &mut Scenario, model: Model) {
         // A store that may lose what all nodes have acknowledged need not form again either.
-        let guarantees = scenario.guarantees(&scenario.cluster.settings());
+        let guarantees = scenario.weakest_guarantees(&scenario.cluster.settings());
         let may_forget =
             guarantees.allowances.iter().any(|one| matches!(one.allows, Allows::LossInCrash { .. }));
         let survives_outages = !may_forget

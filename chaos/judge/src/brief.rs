@@ -13,8 +13,10 @@ use storefile::guarantees::Guarantees;
 /// All that a verdict depends on beside the record.
 #[derive(Clone)]
 pub struct Brief {
-    /// With the settings in force.
+    /// The weakest that any node has at any time.
     pub guarantees: Guarantees,
+    /// If faults change them: what the nodes guarantee at first, and with the position of such a fault, what its targets do after it.
+    pub upgrades: Vec<(Option<usize>, Guarantees)>,
     pub tolerance: Tolerance,
     pub demands: Demands,
     pub cluster: Cluster,

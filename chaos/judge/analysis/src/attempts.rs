@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use record::{Event, EventKind, Function, MISMATCH, Nanos};
+use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
 
+use super::timeline::{Assumptions, Unknown};
 use super::writes::AckedWrite;
-use super::{Period, invocations};
+use super::{Period, invocations, seconds};
 
 /// Clients that pause for more than 1/N of a deadline have not kept trying.
 pub(super) const PAUSES_PER_DEADLINE: Nanos = 3;
@@ -85,7 +86,13 @@ impl Attempts {
 
     /// The first period of more than `limit` within one of `stretches` in which clients kept trying, and got no answer. See
     /// [`Attempts::tries`] for `calm`.
-    pub fn first_outage(&self, stretches: &[Period], limit: Nanos, calm: &[Period]) -> Option<Period> {
+    pub fn first_outage(
+        &self,
+        stretches: &[Period],
+        limit: Nanos,
+        calm: &[Period],
+        assumptions: &Assumptions,
+    ) -> Option<Period> {
         let answers = || self.answered.iter().copied();
         let silences = [0].into_iter().chain(answers()).zip(answers().chain([Nanos::MAX]));
         silences
@@ -93,13 +100,19 @@ impl Attempts {
             .filter(|silence| silence.length() > limit)
             .flat_map(|silence| stretches.iter().map(move |stretch| stretch.within(silence)))
             .filter(|silence| silence.length() > limit)
-            .flat_map(|silence| self.tries(silence, limit, calm))
+            .flat_map(|silence| self.tries(silence, limit, calm, assumptions))
             .find(|tried| tried.length() > limit)
     }
 
     /// The parts of `period` that attempts cover, but for short pauses. A fault may lose a request or its response, however long the client
     /// waits. So an attempt has to be repeated within the deadline `limit`, unless a whole deadline of it lies within a `calm` period.
-    pub fn tries(&self, period: Period, limit: Nanos, calm: &[Period]) -> Vec<Period> {
+    pub fn tries(
+        &self,
+        period: Period,
+        limit: Nanos,
+        calm: &[Period],
+        assumptions: &Assumptions,
+    ) -> Vec<Period> {
         let pause = limit / PAUSES_PER_DEADLINE;
         let as_counted = |&Period { from, until }: &Period| {
             let is_calm = || calm.iter().any(|calm| calm.from <= from && from + limit <= calm.until);
@@ -111,16 +124,26 @@ impl Attempts {
         let attempts = self.tried[ended..].iter().map(as_counted);
         let mut attempts: Vec<Period> = attempts.filter(|attempt| attempt.from <= attempt.until).collect();
         attempts.sort_unstable_by_key(|attempt| attempt.from);
-        let mut covered: Vec<Period> = Vec::new();
-        for attempt in attempts {
-            match covered.last_mut() {
-                Some(last) if attempt.from <= last.until.saturating_add(pause) => {
-                    last.until = last.until.max(attempt.until);
+        let covered = |may_have_served: bool| {
+            let is_answer = |time| may_have_served && self.answered.binary_search(&time).is_ok();
+            let mut covered: Vec<Period> = Vec::new();
+            for &attempt in &attempts {
+                // The store may have served during a pause next to an answer.
+                let pause =
+                    |last: &Period| if is_answer(last.until) || is_answer(attempt.until) { 0 } else { pause };
+                match covered.last_mut() {
+                    Some(last) if attempt.from <= last.until.saturating_add(pause(last)) => {
+                        last.until = last.until.max(attempt.until)
+                    }
+                    _ => covered.push(attempt),
                 }
-                _ => covered.push(attempt),
             }
-        }
-        covered
+            covered
+        };
+        let is_late = |covered: &[Period]| covered.iter().any(|tried| tried.length() > limit);
+        let (shown, possible) = (covered(false), covered(true));
+        let is_open = is_late(&shown) && !is_late(&possible);
+        if is_open && assumptions.grant(Unknown::Pause, || seconds(period.from)) { possible } else { shown }
     }
 }
 
@@ -131,6 +154,8 @@ pub struct Services<'a> {
     pub reads: Attempts,
     /// Writes, wherever they went. A refusal is an answer too.
     pub writes_or_refusals: Attempts,
+    /// Each kind of write by its name: when and where it was tried, and whether it was served.
+    kinds: BTreeMap<&'static str, Vec<(Period, Option<&'a str>, bool)>>,
     /// The operations of session clients.
     pub sessions: Attempts,
     /// The operations that ended at each node.
@@ -155,8 +180,12 @@ impl<'a> Services<'a> {
         // Several clients append to a history, each in the order of its own events.
         ended.sort_by_key(|(_, event)| event.time);
         let mut services = Services::default();
+        let creates = events
+            .iter()
+            .filter(|one| one.kind == EventKind::Invoke && matches!(one.value, Value::Pair(None, _)));
+        let creates = BTreeSet::from_iter(creates.map(|one| (one.process, one.time)));
         for (from, event) in ended {
-            services.add(from, event);
+            services.add(from, event, creates.contains(&(event.process, from)));
             if session_keys.contains(event.key.as_str()) {
                 let until = event.time;
                 services.sessions.add(Period { from, until }, false);
@@ -176,7 +205,21 @@ impl<'a> Services<'a> {
         services
     }
 
-    fn add(&mut self, from: Nanos, end: &'a Event) {
+    /// The attempts of each kind of write. One in vain counts only if its node has served another write within `near` of it.
+    pub fn kinds_of_writes(&self, near: Nanos) -> impl Iterator<Item = (&'static str, Attempts)> {
+        self.kinds.iter().map(move |(name, all)| {
+            let counts = |(period, node, is_served): &&(Period, Option<&str>, bool)| {
+                let around = Period { from: period.from.saturating_sub(near), until: period.until + near };
+                *is_served || node.is_some_and(|node| self.nodes[node].writes.has_answer(around))
+            };
+            (
+                *name,
+                Attempts::of(all.iter().filter(counts).map(|(period, _, is_served)| (*period, *is_served))),
+            )
+        })
+    }
+
+    fn add(&mut self, from: Nanos, end: &'a Event, is_create: bool) {
         let period = Period { from, until: end.time };
         let is_served = end.kind == EventKind::Ok || end.error.as_deref() == Some(MISMATCH);
         let node = end.node.as_deref().map(|node| self.nodes.entry(node).or_default());
@@ -186,6 +229,13 @@ impl<'a> Services<'a> {
                 node.reads.add(period, is_served);
             }
         } else {
+            let kind = match end.f {
+                Function::Delete => "delete",
+                Function::Cas if is_create => "create",
+                Function::Cas => "compare-and-swap",
+                _ => "put",
+            };
+            self.kinds.entry(kind).or_default().push((period, end.node.as_deref(), is_served));
             let is_answered = end.kind != EventKind::Info;
             self.writes_or_refusals.add(period, is_answered);
             if let Some(node) = node {
@@ -204,8 +254,14 @@ mod tests {
     fn a_watch_waits_only_for_a_change_that_it_has_not_received() {
         let changes = [10, 50].map(|started| AckedWrite { started, acked: started + 2 });
         let run = Period { from: 0, until: 100 };
-        let outage =
-            |messages| Attempts::of_watch(&changes, messages, run.until).first_outage(&[run], 5, &[run]);
+        let outage = |messages| {
+            Attempts::of_watch(&changes, messages, run.until).first_outage(
+                &[run],
+                5,
+                &[run],
+                &Assumptions::default(),
+            )
+        };
         assert_eq!(outage(vec![11, 53]), None);
         assert_eq!(outage(vec![11]), Some(Period { from: 52, until: 100 }));
     }
@@ -222,7 +278,12 @@ mod tests {
             attempts.add(Period { from, until }, !(10..40).contains(&from));
         }
         let (from, until) = stretch;
-        let outage = attempts.first_outage(&[Period { from, until }], 12, &[Period { from, until }])?;
+        let outage = attempts.first_outage(
+            &[Period { from, until }],
+            12,
+            &[Period { from, until }],
+            &Assumptions::default(),
+        )?;
         Some((outage.from, outage.until))
     }
 

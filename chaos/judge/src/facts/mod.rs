@@ -20,8 +20,6 @@ pub use self::stalls::{Stall, stalled};
 pub enum Deviation {
     /// A graceful stop took too long, so the process was killed.
     KilledAfterSigterm,
-    /// A power cut found no unsynced data.
-    NothingUnsynced,
     /// A power cut kept unsynced data that the tracer could not see.
     KeptUnseen,
     /// The node lost data that an earlier process had failed to sync.
@@ -30,8 +28,9 @@ pub enum Deviation {
     EndedAfterError,
     /// The process outlived the errors of its disk.
     KeptRunning,
-    /// Every node stopped answering after a command, which may therefore have ended them all.
-    AllFellSilent,
+    /// One that no check asks for.
+    #[serde(other)]
+    Other,
 }
 
 /// A panic, by its message.

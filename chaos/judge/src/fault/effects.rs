@@ -12,6 +12,8 @@ use crate::facts::Deviation;
 const UNBLOCKED_DELAY_MAX: Duration = Duration::from_millis(250);
 /// A link that carries this many times the load does not make a replica lag.
 const UNBLOCKED_HEADROOM: u64 = 10;
+/// The bytes a second that nodes may send to each other without any load.
+const LOAD_MIN: u64 = 10_000;
 
 /// What a fault does to nodes. The default leaves processes and data alone, and skips nodes that are not running.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -106,11 +108,15 @@ impl NodeEffects {
 }
 
 impl Conduct {
+    /// Whether it only limits links to far more than a load of so many bytes a second.
+    pub(super) fn carries(&self, load: u64) -> bool {
+        self.throughput.is_some_and(|limit| limit / UNBLOCKED_HEADROOM >= load.max(LOAD_MIN))
+    }
+
     /// What this fault did to the targets of `window`, under a load of so many bytes a second.
     pub fn effect(&self, window: &FaultWindow, deviations: &[Deviation], load: u64) -> FaultEffect {
         let effects = self.effects;
         let process = match effects.process {
-            _ if deviations.contains(&Deviation::AllFellSilent) => OnProcess::Killed,
             Process::Runs if effects.data == Data::Kept => OnProcess::Ran,
             Process::Paused => OnProcess::Paused,
             Process::Ends if effects.is_graceful => OnProcess::Stopped,
@@ -123,10 +129,9 @@ impl Conduct {
             Data::Restored => OnData::Restored,
         };
         let mut effect = FaultEffect::on_node(process, data);
-        effect.restarts_unseen = deviations.contains(&Deviation::AllFellSilent);
-        let carries_load = self.throughput.is_some_and(|limit| limit / UNBLOCKED_HEADROOM >= load);
+        effect.restarts_unseen = self.is_command;
         if self.impact != Impact::None
-            && !carries_load
+            && !self.carries(load)
             && self.delay.is_none_or(|delay| delay > UNBLOCKED_DELAY_MAX)
         {
             effect.blocks_syncs |= self.hits_running_disk;
@@ -163,8 +168,6 @@ fn as_observed(
     }
     if has(Deviation::LostFailedSync) {
         effect.data = OnData::Damaged;
-    } else if effects.cuts_power && has(Deviation::NothingUnsynced) {
-        effect.data = OnData::Kept;
     } else if effects.cuts_power && window.evidence.iter().any(|one| one.effective) {
         // Even if another target was not running.
         effect.data = OnData::UnsyncedDropped;

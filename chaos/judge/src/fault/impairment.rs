@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use analysis::lag;
-use analysis::timeline::{Availability, Impaired, Impairment, Tolerance};
+use analysis::timeline::{Assumptions, Availability, Impairment, Tolerance, Unknown, named};
 use record::requests::Act;
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
@@ -13,14 +13,28 @@ use super::{Conduct, Cut, Data, Impact};
 /// Every store must work with this much extra latency in each direction.
 pub const HARMLESS_DELAY_MAX: Duration = Duration::from_millis(50);
 /// Maximum age of a node's last sample before a fault: two samples that both took until their timeout.
-const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
+pub(super) const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
 /// Delays are harmless while they add up to this part of the failover time. A write meets each of them up to four times.
 const DELAYS_PER_FAILOVER: u32 = 4;
 /// A request meets a delay of its client's link up to so many times: in one round trip for itself, and in three for a new connection.
 const DELAYS_PER_CONNECTION: u32 = 8;
 
-/// When a write that began after some time was first acknowledged by any node, or first acknowledged or returned by this one.
-type FirstServed<'a> = &'a dyn Fn(Option<&str>, Nanos) -> Option<Nanos>;
+/// What faults have met.
+#[derive(Clone, Copy)]
+pub struct Setting<'a> {
+    /// The nodes that hold the data.
+    pub nodes: &'a [String],
+    /// The other members. A quorum has a majority of the `nodes` and one of all members.
+    pub without_data: &'a [String],
+    pub tolerance: Tolerance,
+    /// In order of time.
+    pub samples: &'a [NodeSample],
+    /// In bytes a second.
+    pub load: u64,
+    /// When a write that began after some time was first acknowledged by any node, or first acknowledged or returned by this one.
+    pub first_served: &'a dyn Fn(Option<&str>, Nanos) -> Option<Nanos>,
+    pub assumptions: &'a Assumptions,
+}
 
 /// A fault, and what it has hit.
 #[derive(Clone, Copy)]
@@ -31,19 +45,12 @@ pub struct InjectedFault<'a> {
     pub first_side: Option<usize>,
 }
 
-/// When a store has to serve under these faults. The ordered `samples` tell who led during each. If there are members `without_data`
-/// beside the `nodes`, a quorum has a majority of the `nodes` and one of all members.
-pub fn availability(
-    nodes: &[String],
-    without_data: &[String],
-    tolerance: Tolerance,
-    faults: &[InjectedFault<'_>],
-    samples: &[NodeSample],
-    first_served: FirstServed<'_>,
-) -> Availability {
-    let joining = faults.iter().flat_map(|injected| injected.joins());
-    let members = [nodes, without_data].concat();
-    let all_nodes: Vec<String> = members.iter().chain(joining).cloned().collect();
+/// When a store has to serve under these faults.
+pub fn availability(faults: &[InjectedFault<'_>], setting: Setting<'_>) -> Availability {
+    let Setting { nodes, tolerance, .. } = setting;
+    let members = [nodes, setting.without_data].concat();
+    let everyone = members.iter().chain(faults.iter().flat_map(|injected| injected.joins()));
+    let everyone = BTreeSet::from_iter(everyone.map(String::as_str));
     let mut timed = Vec::from_iter(faults.iter().filter_map(|one| Some((one.begins()?, *one))));
     timed.sort_by_key(|(begins, ..)| *begins);
     let mut all = Vec::<Impairment<'_>>::new();
@@ -51,31 +58,55 @@ pub fn availability(
         let InjectedFault { window, fault, .. } = injected;
         let in_force = all.iter().filter(|earlier| earlier.healed > begins);
         let impact = impact(tolerance, fault, in_force.map(|earlier| earlier.harmless_delay).sum());
-        let half = || tolerance.failover_time.and(injected.smaller_half());
-        let side = injected.smaller_side().or_else(half);
-        let has_sides = side.is_some();
-        let impaired = side.or_else(|| impaired(&members, &all_nodes, window, impact, tolerance, samples));
+        // A simulated node may be killed and restarted at the same instant, and has been away all the same.
+        let healed = window.healed.unwrap_or(Nanos::MAX).max(begins + 1);
+        let targets = BTreeSet::from_iter(window.targets.iter().map(String::as_str));
+        let side = injected.smaller_side().or_else(|| tolerance.failover_time.and(injected.smaller_half()));
+        let (impaired, disturbed) = match (side, impact) {
+            (Some(side), _) => (side, targets),
+            (_, Impact::None) if fault.is_command => (BTreeSet::new(), targets),
+            (_, Impact::None) => (BTreeSet::new(), BTreeSet::new()),
+            (_, Impact::Minority) if 2 * targets.len() > members.len() => {
+                (&everyone - &targets, &everyone - &targets)
+            }
+            (_, Impact::Targets | Impact::Minority) => (targets.clone(), targets),
+            _ if fault.carries(setting.load) => (BTreeSet::new(), targets),
+            _ => {
+                let Strain { takes_targets, stops_until, disturbs_all } = injected.strain(impact, setting);
+                all.extend(stops_until.map(|until| until.max(begins + 1)).map(|until| Impairment {
+                    begins,
+                    healed: until,
+                    ends: until,
+                    impaired: everyone.clone(),
+                    is_delay: fault.delay.is_some(),
+                    ..Impairment::default()
+                }));
+                let impaired = if takes_targets { targets.clone() } else { BTreeSet::new() };
+                (impaired, if disturbs_all { everyone.clone() } else { targets })
+            }
+        };
         all.push(Impairment {
             begins,
-            // A simulated node may be killed and restarted at the same instant, and has been away all the same.
-            healed: window.healed.unwrap_or(Nanos::MAX).max(begins + 1),
-            ends: injected.ends(samples, first_served).max(begins + 1),
-            disturbed: if has_sides || impact == Impact::Leader {
-                window.targets.iter().map(String::as_str).collect()
-            } else {
-                impaired.clone().unwrap_or_default()
-            },
+            healed,
+            ends: injected.ends(setting).max(healed),
             impaired,
+            disturbed,
             removes: fault.effects.removes_member,
-            is_erratic: impact != Impact::None && !takes_away(fault),
+            is_erratic: fault.is_command || impact != Impact::None && !takes_away(fault),
             is_delay: fault.delay.is_some(),
             harmless_delay: fault.delay.filter(|_| impact == Impact::None).unwrap_or_default(),
             joins: injected.joins(),
         });
-        all.extend(injected.silences(samples));
     }
-    all.sort_by_key(|impairment| impairment.begins);
     Availability::new(nodes, &members, tolerance, &all)
+}
+
+/// What a fault does that neither ends its nodes nor cuts them off from a majority.
+struct Strain {
+    takes_targets: bool,
+    /// Until when the store need not serve at all.
+    stops_until: Option<Nanos>,
+    disturbs_all: bool,
 }
 
 impl<'a> InjectedFault<'a> {
@@ -89,49 +120,54 @@ impl<'a> InjectedFault<'a> {
         (!self.window.targets.is_empty()).then_some(from)
     }
 
-    /// When its effect ends. A node that lost part of its log does not count until its index shows that a leader has restored it, or
-    /// without an index, until it has served a newer write.
-    fn ends(self, samples: &[NodeSample], first_served: FirstServed<'_>) -> Nanos {
+    /// When its effect ends. A node that lost part of its log does not count until its index shows that a leader has restored it. Without
+    /// an index, it may lack something until it has served a newer write.
+    fn ends(self, Setting { samples, first_served, assumptions, .. }: Setting<'_>) -> Nanos {
         let healed = self.window.healed.unwrap_or(Nanos::MAX);
-        let restored = |node: &String| {
-            let served = first_served(None, healed)?;
-            match lag::committed(samples, served) {
-                Some(committed) => lag::caught_up(samples, node, served, committed),
-                None => first_served(Some(node), healed),
+        let restored = |node: &String| match lag::committed(samples, Nanos::MAX) {
+            Some(_) => {
+                let served = first_served(None, healed)?;
+                lag::caught_up(samples, node, served, lag::committed(samples, served).unwrap_or(0))
             }
+            None if assumptions.grant(Unknown::Lag, || named(self.window)) => {
+                first_served(Some(node), healed)
+            }
+            None => Some(healed),
         };
         let is_altered = self.fault.effects.data != Data::Kept;
         let altered = self.window.targets.iter().filter(|_| is_altered);
         altered.fold(healed, |ends, node| restored(node).unwrap_or(Nanos::MAX).max(ends))
     }
 
-    /// A command may take a node away for as long as it likes. So a node that has stopped answering while one was in force need not serve
-    /// until it answers again. The cluster has to.
-    fn silences(self, samples: &'a [NodeSample]) -> Vec<Impairment<'a>> {
-        let (from, healed) = (self.window.injecting, self.window.healed.unwrap_or(Nanos::MAX));
-        let targets = self.window.targets.iter().filter(|_| self.fault.is_command);
-        let silence = |node: &'a String| {
-            let later = &samples[samples.partition_point(|sample| sample.time < from)..];
-            let own = later.iter().filter(|sample| sample.node == *node);
-            let meanwhile =
-                own.clone().take_while(|sample| sample.time <= healed.saturating_add(SAMPLE_AGE_MAX));
-            let silent = meanwhile.filter(|sample| !sample.is_answer()).last()?.time;
-            let mut answers = own.filter(|sample| sample.time > silent && sample.is_answer());
-            let ends = answers.next().map_or(Nanos::MAX, |sample| sample.time);
-            Some(Impairment {
-                begins: from,
-                healed: ends,
-                ends,
-                impaired: Some(BTreeSet::new()),
-                disturbed: BTreeSet::from([node.as_str()]),
-                removes: false,
-                is_erratic: false,
-                is_delay: false,
-                harmless_delay: Duration::ZERO,
-                joins: &[],
-            })
+    /// The record shows that such a fault keeps a store from serving only if it lets no request through in time, and has hit the leader.
+    fn strain(self, impact: Impact, setting: Setting<'_>) -> Strain {
+        let InjectedFault { window, fault, .. } = self;
+        let may = || {
+            let unknown = if fault.is_command { Unknown::Command } else { Unknown::Strain };
+            setting.assumptions.grant(unknown, || named(window))
         };
-        targets.filter_map(silence).collect()
+        let healed = window.healed.unwrap_or(Nanos::MAX);
+        if impact == Impact::Cluster {
+            return Strain { takes_targets: false, stops_until: may().then_some(healed), disturbs_all: true };
+        }
+        let blocks = fault.skew.is_none()
+            && fault.delay.is_none_or(|delay| 2 * delay >= setting.tolerance.timeout)
+            && fault.throughput.is_none_or(|limit| limit < setting.load);
+        // Any node may lead a shard that the samples do not show.
+        let leaders = if setting.tolerance.shard_failures.is_some() {
+            Vec::new()
+        } else {
+            leaders(window, setting.samples)
+        };
+        let led_until =
+            leaders.iter().filter(|one| window.targets.contains(&one.node)).map(|one| one.time).max();
+        let disturbs_all = leaders.is_empty() || led_until.is_some();
+        let shown = led_until.filter(|_| blocks).map(|at| healed.min(at + SAMPLE_AGE_MAX / 2));
+        Strain {
+            takes_targets: impact == Impact::TargetsOrLeader && (blocks || may()),
+            stops_until: if disturbs_all && shown != Some(healed) && may() { Some(healed) } else { shown },
+            disturbs_all,
+        }
     }
 
     /// The nodes that it adds to the cluster.
@@ -186,36 +222,8 @@ fn takes_away(fault: Conduct) -> bool {
     fault.cut.is_some() || fault.effects.is_outage()
 }
 
-/// The nodes that a fault keeps from serving, among the permanent and the joining ones.
-fn impaired<'a>(
-    permanent: &[String],
-    all_nodes: &'a [String],
-    window: &FaultWindow,
-    impact: Impact,
-    tolerance: Tolerance,
-    samples: &[NodeSample],
-) -> Impaired<'a> {
-    let nodes = || all_nodes.iter().map(String::as_str);
-    let is_target = |node: &&str| window.targets.iter().any(|target| target == node);
-    let targets: BTreeSet<&str> = nodes().filter(is_target).collect();
-    match impact {
-        Impact::None => Some(BTreeSet::new()),
-        Impact::Targets => Some(targets),
-        Impact::Minority if 2 * targets.len() > permanent.len() => {
-            Some(nodes().filter(|node| !targets.contains(node)).collect())
-        }
-        Impact::Minority => Some(targets),
-        Impact::Cluster => None,
-        // Any node may lead a shard that the samples do not show.
-        Impact::Leader | Impact::TargetsOrLeader if tolerance.shard_failures.is_some() => None,
-        Impact::Leader | Impact::TargetsOrLeader if may_have_led(&targets, window, samples) => None,
-        Impact::Leader => Some(BTreeSet::new()),
-        Impact::TargetsOrLeader => Some(targets),
-    }
-}
-
-/// Whether one of `targets` led while a fault was in force, or the leader is unknown.
-fn may_have_led(targets: &BTreeSet<&str>, window: &FaultWindow, samples: &[NodeSample]) -> bool {
+/// The samples of the nodes that led when a fault began, or while it was in force.
+fn leaders<'a>(window: &FaultWindow, samples: &'a [NodeSample]) -> Vec<&'a NodeSample> {
     let (from, until) = (window.injecting, window.healed.unwrap_or(Nanos::MAX));
     let (before, later) = samples.split_at(samples.partition_point(|sample| sample.time < from));
     // Only the last sample of each node counts.
@@ -223,27 +231,5 @@ fn may_have_led(targets: &BTreeSet<&str>, window: &FaultWindow, samples: &[NodeS
     let recent = before.iter().rev().take_while(|sample| sample.time + SAMPLE_AGE_MAX >= from);
     let last = recent.filter(|sample| known.insert(sample.node.as_str()));
     let meanwhile = later.iter().take_while(|sample| sample.time <= until);
-    let mut leaders = last.chain(meanwhile).filter(|sample| sample.role == Role::Leader).peekable();
-    leaders.peek().is_none() || leaders.any(|leader| targets.contains(leader.node.as_str()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::verdict::tests::window;
-
-    const SECOND: Nanos = 1_000_000_000;
-
-    /// If polls time out, the last sample before a fault is more than a second old.
-    #[test]
-    fn an_old_sample_still_shows_who_led() {
-        let fault = window(&["n2"], 10 * SECOND, 11 * SECOND);
-        let may_have_led_after = |node: &str, age: Nanos| {
-            let samples = [NodeSample::bare("n1", fault.injecting - age, Role::Leader)];
-            may_have_led(&BTreeSet::from([node]), &fault, &samples)
-        };
-        assert!(may_have_led_after("n1", 3 * SECOND / 2));
-        assert!(!may_have_led_after("n2", 3 * SECOND / 2));
-        assert!(may_have_led_after("n2", 3 * SECOND), "the leader is unknown");
-    }
+    last.chain(meanwhile).filter(|sample| sample.role == Role::Leader).collect()
 }

@@ -1,5 +1,6 @@
 //! What the judge knows of a fault: what it does, and not which kind it is. Each kind says that in its own file, in the package `scenario`.
 
+pub(crate) mod commands;
 mod effects;
 mod impairment;
 
@@ -11,7 +12,7 @@ use record::requests::Act;
 use serde::Serialize;
 
 pub use self::effects::{Data, Impact, NodeEffects, Process};
-pub use self::impairment::{HARMLESS_DELAY_MAX, InjectedFault, availability};
+pub use self::impairment::{HARMLESS_DELAY_MAX, InjectedFault, Setting, availability};
 
 /// What a fault does to its targets. The default keeps them from serving, in some way.
 #[derive(Debug, Clone, Copy, Default)]
@@ -62,6 +63,8 @@ pub struct RecordedFault {
     pub is_aimed_at_leader: bool,
     /// Whether it stands for whatever somebody has done to the cluster by hand.
     pub is_by_hand: bool,
+    /// The settings with which its targets come back, if it says so. They take precedence over those of the cluster.
+    pub settings: Option<storefile::Settings>,
     pub written: serde_json::Value,
 }
 

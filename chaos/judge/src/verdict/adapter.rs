@@ -32,48 +32,37 @@ pub struct ClientBreak {
 }
 
 /// Withdraws the findings that the adapter may have caused, apart from those in the history and the outages during the load.
-pub(super) fn revise(run: Run<'_>, of_history: &[Check], checks: &mut [Check]) {
+pub(super) fn revise(run: Run<'_>, of_history: &[Check], checks: Vec<Check>) -> Vec<Check> {
     let Run { brief, record, .. } = run;
     let breaks = &record.client_breaks;
-    let broke_afterwards = breaks.iter().any(|one| one.until >= record.load.ended);
-    for check in checks.iter_mut() {
-        let doubt = match (CheckName::parse(&check.name), check.status) {
-            (Some(CheckName::ServesAgain | CheckName::Converges), CheckStatus::Liveness)
-                if broke_afterwards =>
-            {
-                "the client program did not work all that time"
-            }
-            (Some(CheckName::Latency), CheckStatus::Liveness) if !breaks.is_empty() => {
-                "the client program did not work all the time"
-            }
-            (Some(CheckName::OneLeaderPerTerm), CheckStatus::Violation)
-                if !brief.cluster.has_correct_adapter =>
-            {
-                match doubt_of_status(run.context.timeline) {
-                    Some(doubt) => doubt,
-                    None => continue,
-                }
-            }
-            _ => continue,
-        };
-        check.status = CheckStatus::Inconclusive;
-        check.detail += &format!("; but {doubt}");
-    }
-    if brief.cluster.adapter.is_some() {
-        doubt_lone_stop(of_history, checks);
-    }
+    let doubt = |check: &Check| match (CheckName::parse(&check.name)?, check.status) {
+        (CheckName::ServesAgain | CheckName::Converges, CheckStatus::Liveness) => breaks
+            .iter()
+            .any(|one| one.until >= record.load.ended)
+            .then_some("the client program did not work all that time"),
+        (CheckName::Latency, CheckStatus::Liveness) if !breaks.is_empty() => {
+            Some("the client program did not work all the time")
+        }
+        (CheckName::OneLeaderPerTerm, CheckStatus::Violation) if !brief.cluster.has_correct_adapter => {
+            doubt_of_status(run.context.timeline)
+        }
+        _ => None,
+    };
+    let checks = unless(checks, doubt);
+    if brief.cluster.adapter.is_some() { doubt_lone_stop(of_history, checks) } else { checks }
+}
+
+fn unless(checks: Vec<Check>, doubt: impl Fn(&Check) -> Option<&'static str>) -> Vec<Check> {
+    checks.into_iter().map(|check| doubt(&check).into_iter().fold(check, Check::in_doubt)).collect()
 }
 
 /// A stop on the word of an adapter accuses the store only if a check of the whole record does too.
-fn doubt_lone_stop(of_history: &[Check], checks: &mut [Check]) {
-    let mut violated = checks.iter_mut().filter(|check| is_violation(check));
-    if let (Some(check), None) = (violated.next(), violated.next())
-        && check.name == CheckName::Online
-        && !of_history.iter().any(is_violation)
-    {
-        check.status = CheckStatus::Inconclusive;
-        check.detail += "; but the whole record does not confirm that. Repeat the run with `--keep-going`";
-    }
+fn doubt_lone_stop(of_history: &[Check], checks: Vec<Check>) -> Vec<Check> {
+    let is_alone = of_history.iter().chain(&checks).filter(|check| is_violation(check)).count() == 1;
+    let why = "the whole record does not confirm that. Repeat the run with `--keep-going`";
+    unless(checks, |check| {
+        (is_alone && check.name == CheckName::Online && is_violation(check)).then_some(why)
+    })
 }
 
 /// Says why the run went on after a violation, if that was a read of an absent key.
@@ -168,13 +157,9 @@ mod tests {
     #[test]
     fn a_stop_is_a_violation_only_if_another_check_confirms_it() {
         for other in [CheckStatus::Violation, CheckStatus::Inconclusive] {
-            let mut checks = [
-                CheckName::Linearizable.check(other, String::new()),
-                CheckName::Online.check(CheckStatus::Violation, String::new()),
-            ];
-            let (of_history, of_cluster) = checks.split_at_mut(1);
-            doubt_lone_stop(of_history, of_cluster);
-            assert_eq!(checks.map(|check| check.status), [other; 2]);
+            let stop = CheckName::Online.check(CheckStatus::Violation, String::new());
+            let checks = doubt_lone_stop(&[CheckName::Linearizable.check(other, String::new())], vec![stop]);
+            assert_eq!(checks[0].status, other);
         }
     }
 

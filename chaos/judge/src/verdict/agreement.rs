@@ -9,7 +9,9 @@ use analysis::timeline::{CheckContext, Excuse, Standing};
 use record::format::{count, count_all};
 use record::nanos::to_nanos;
 use record::sample_log::SAMPLE_INTERVAL;
-use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Nanos, NodeSample};
+use record::{
+    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Event, EventKind, Function, Nanos, NodeSample, Value,
+};
 use serde::{Deserialize, Serialize};
 use storefile::guarantees::{Allows, Guarantees};
 
@@ -141,7 +143,12 @@ impl DigestComparison {
     /// Withdraws a finding of different digests if all nodes returned the same values. That is no pass: they may forward their reads.
     fn confirmed(&self, by_digests: Agreement) -> Agreement {
         let Some(same) = self.by_reads.as_ref().and_then(|reads| reads.same_values(Duration::MAX)) else {
-            return by_digests;
+            let keys = self
+                .by_reads
+                .iter()
+                .flat_map(|reads| &reads.wait)
+                .flat_map(|wait| wait.deciding(Duration::MAX).seen.clone());
+            return Agreement { keys: keys.filter(|(_, held)| differ(held)).collect(), ..by_digests };
         };
         let detail = format!(
             "the digests differ, but {same}: either `digest` in `status` depends on more than the data, such as its order, or the nodes \
@@ -214,8 +221,10 @@ impl ReadComparison {
             count(different.len(), "key"),
             listed(held)
         );
+        let keys = different.iter().map(|(key, held)| (Arc::clone(key), (*held).clone())).collect();
         let outsiders: BTreeSet<&String> = different.iter().flat_map(|(_, held)| outsiders(held)).collect();
-        too_late(&what, round.began, deadline, Some((outsiders.len() as u64, self.nodes.len() as u64)))
+        let differing = Some((outsiders.len() as u64, self.nodes.len() as u64));
+        Agreement { keys, ..too_late(&what, round.began, deadline, differing) }
     }
 }
 
@@ -226,29 +235,63 @@ pub(super) struct Agreement {
     check: Check,
     /// If the nodes differed: how many disagreed with most others, and how many were compared.
     differing: Option<(u64, u64)>,
+    /// The keys in which they differed, if they were read.
+    keys: OpenKeys,
 }
 
 impl Agreement {
     /// The check. If the manual allows nodes to differ, that is an anomaly and no lack of liveness.
-    pub(super) fn judge(mut self, context: CheckContext<'_>, anomalies: &mut Vec<Anomaly>) -> Check {
-        let mut allowances = context.guarantees.allowances.iter();
-        let allowance = allowances.find(|allowance| allowance.allows == Allows::Divergence);
-        if let Some((counts, allowance)) = self.differing.zip(allowance) {
-            let mut anomaly = Anomaly::new(AnomalyKind::Divergence, counts, None);
-            let standing = Standing::Excused(Excuse::of_manual(
-                allowance.manual,
-                context.demands.against(allowance.allows),
-            ));
-            (self.check.status, _) = standing.apply(&mut anomaly, CheckStatus::Violation);
-            anomaly.checks.push(self.check.name.clone());
-            anomalies.push(anomaly);
+    pub(super) fn judge(
+        self,
+        context: CheckContext<'_>,
+        events: &[Event],
+        anomalies: &mut Vec<Anomaly>,
+    ) -> Check {
+        let allowance = context.guarantees.allowances.iter().find(|allowance| match allowance.allows {
+            Allows::PartialWrites => self.is_by_partial_writes(events),
+            allows => allows == Allows::Divergence,
+        });
+        let Some((counts, allowance)) = self.differing.zip(allowance) else {
+            let is_unread = self.differing.is_some()
+                && self.keys.is_empty()
+                && context.guarantees.allows(Allows::PartialWrites);
+            return if is_unread {
+                self.check.in_doubt("they may differ only in writes that were not acknowledged")
+            } else {
+                self.check
+            };
+        };
+        let mut anomaly = Anomaly {
+            checks: vec![self.check.name.clone()],
+            ..Anomaly::new(AnomalyKind::Divergence, counts, None)
+        };
+        let excuse = Excuse::of_manual(allowance.manual, context.demands.against(allowance.allows));
+        let differs = CheckName::Converges.check(CheckStatus::Violation, self.check.detail);
+        let check = Standing::Excused(excuse).conclude(differs, Some(&mut anomaly));
+        anomalies.push(anomaly);
+        check
+    }
+
+    /// Whether the nodes agree, but for those that have a write of unknown outcome.
+    fn is_by_partial_writes(&self, events: &[Event]) -> bool {
+        let unknown =
+            events.iter().filter(|event| event.kind == EventKind::Info && event.f != Function::Read);
+        let mut keys = self.keys.clone();
+        for event in unknown {
+            let written = match &event.value {
+                Value::One(name) | Value::Pair(_, Some(name)) => Held::Named(name.clone()),
+                _ => Held::Absent,
+            };
+            keys.get_mut(event.key.as_str())
+                .into_iter()
+                .for_each(|held| held.retain(|_, one| *one != written));
         }
-        self.check
+        !keys.is_empty() && !keys.values().any(differ)
     }
 }
 
 fn agreement(status: CheckStatus, detail: String) -> Agreement {
-    Agreement { check: CheckName::Converges.check(status, detail), differing: None }
+    Agreement { check: CheckName::Converges.check(status, detail), differing: None, keys: OpenKeys::new() }
 }
 
 /// The result for nodes that had not agreed when the run had `waited` so long.

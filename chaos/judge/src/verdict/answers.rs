@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use analysis::history::without_doubted;
-use analysis::seconds;
-use analysis::timeline::{CheckContext, Judged, Terms, decide};
+use analysis::history::without_answers;
+use analysis::timeline::{CheckContext, Timeline, Unknown};
+use analysis::{Period, seconds};
 use checker::history::History;
 use checker::{Basis, Indexes, check_answers};
 use record::answers::{Answer, OperatorReply, Refused};
@@ -30,26 +30,56 @@ impl Answers<'_> {
         context: CheckContext<'_>,
         of_history: &[Check],
     ) -> Vec<Check> {
-        let judged = decide(context.timeline, false, |terms| {
-            let check = |answers: Answers<'_>, history: &History| {
-                answers.check_until(brief, history, context, of_history, first_loss(context, terms))
-            };
-            if terms.trusts_all() {
-                return Judged::new(check(self, history), Vec::new());
-            }
-            let (observations, answers) = self.without_doubted(terms);
-            let sound = Answers {
-                observations: &observations,
-                answers: &answers,
-                final_reads_from: self.final_reads_from.filter(|_| !self.watch_follows_suspect(terms)),
-            };
-            Judged::new(check(sound, &without_doubted(history, terms)), Vec::new())
+        let timeline = context.timeline;
+        if !timeline.has_suspects() {
+            return self.check_around_losses(brief, history, context, of_history);
+        }
+        let (observations, answers) = self.without_doubted(timeline);
+        let sound = Answers {
+            observations: &observations,
+            answers: &answers,
+            final_reads_from: self.final_reads_from.filter(|_| !self.watch_follows_suspect(timeline)),
+        };
+        let history = without_answers(history, |node, time| timeline.is_suspect(node, time));
+        sound.check_around_losses(brief, &history, context, of_history)
+    }
+
+    /// Checks the answers before the first loss, and the scans after the last. A watch cannot go on beyond a loss: it names its place by an
+    /// index.
+    fn check_around_losses(
+        self,
+        brief: &Brief,
+        history: &History,
+        context: CheckContext<'_>,
+        of_history: &[Check],
+    ) -> Vec<Check> {
+        let is_shown = of_history.iter().any(|check| check.status == CheckStatus::NotPromised);
+        let losses = losses(context).filter(|losses| {
+            is_shown || context.timeline.assumptions.grant(Unknown::Loss, || seconds(losses.from))
         });
-        judged.checks
+        let Some(losses) = losses else {
+            return self.check_until(brief, history, context, of_history, None);
+        };
+        let mut checks = self.check_until(brief, history, context, of_history, Some(losses.from));
+        let scans = self
+            .observations
+            .iter()
+            .filter(|one| matches!(one, Observation::Scan(scan) if scan.begun > losses.until));
+        let later =
+            Answers { observations: &Vec::from_iter(scans.cloned()), answers: &[], final_reads_from: None };
+        if !later.observations.is_empty() {
+            let history = without_answers(history, |_, time| time <= losses.until);
+            let found = later.check_until(brief, &history, context, of_history, Some(Nanos::MAX));
+            for scans in found.into_iter().filter(|check| check.name == CheckName::Scans) {
+                checks.retain(|check| check.name != scans.name || check.has_failed());
+                checks.extend(checks.iter().all(|check| check.name != scans.name).then_some(scans));
+            }
+        }
+        checks
     }
 
     /// Whether a watch may be behind because of a suspect node: that has sent its last message, or has told it where to go on.
-    fn watch_follows_suspect(self, terms: Terms<'_>) -> bool {
+    fn watch_follows_suspect(self, timeline: &Timeline<'_>) -> bool {
         let last =
             HashMap::<_, _>::from_iter(self.observations.iter().filter_map(
                 |observation| match observation {
@@ -64,12 +94,12 @@ impl Answers<'_> {
             _ => None,
         });
         let mut answers = last.values().map(|one| (&one.node, one.time)).chain(refusals);
-        answers.any(|(node, time)| terms.doubts(Some(node), time))
+        answers.any(|(node, time)| timeline.is_suspect(Some(node), time))
     }
 
     /// A watch then goes on after a gap, as it does after a compaction.
-    fn without_doubted(self, terms: Terms<'_>) -> (Vec<Observation>, Vec<Answer>) {
-        let counts = |node: &str, time| !terms.doubts(Some(node), time);
+    fn without_doubted(self, timeline: &Timeline<'_>) -> (Vec<Observation>, Vec<Answer>) {
+        let counts = |node: &str, time| !timeline.is_suspect(Some(node), time);
         let observations = self.observations.iter().filter(|observation| match observation {
             Observation::Watch(message) => counts(&message.node, message.time),
             Observation::Scan(scan) => counts(&scan.node, scan.time),
@@ -125,7 +155,7 @@ impl Answers<'_> {
             samples: context.timeline.samples,
         };
         let mut checks = check_answers(history, self.observations, self.answers, &basis);
-        if let Some(until) = until {
+        if let Some(until) = until.filter(|until| *until < Nanos::MAX) {
             self.name_unjudged(until, &mut checks);
         }
         checks
@@ -168,13 +198,14 @@ impl Answers<'_> {
     }
 }
 
-/// When the store may first have lost a write without breaking a promise. A watch cannot go on beyond that: it names its place by an index.
-fn first_loss(context: CheckContext<'_>, terms: Terms<'_>) -> Option<Nanos> {
-    let rollbacks = terms.rollbacks.iter().filter(|rollback| {
+/// From when until when the store may have lost writes without breaking a promise.
+fn losses(context: CheckContext<'_>) -> Option<Period> {
+    let rollbacks = context.timeline.rollbacks.iter().filter(|rollback| {
         rollback.is_loss() && context.demands.against(rollback.allowance.allows).is_none()
     });
-    let of_nodes = context.timeline.unsynced_losses.iter().map(|(at, _)| *at);
-    rollbacks.map(|rollback| rollback.period.from).chain(of_nodes).min()
+    let of_nodes = context.timeline.unsynced_losses.iter().map(|(at, _)| Period { from: *at, until: *at });
+    let all = rollbacks.map(|rollback| rollback.period).chain(of_nodes);
+    all.reduce(|one, other| Period { from: one.from.min(other.from), until: one.until.max(other.until) })
 }
 
 #[cfg(test)]

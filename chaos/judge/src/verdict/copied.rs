@@ -95,8 +95,8 @@ impl Incomplete {
     ) -> Vec<&str> {
         let is_missing = |check: &&Check| checks.iter().all(|judged| judged.name != check.name);
         let missing: Vec<&Check> = self.recorded_checks().iter().filter(is_missing).collect();
-        for &recorded in &missing {
-            let mut check = Check { detail: format!("as recorded: {}", recorded.detail), ..recorded.clone() };
+        for &check in &missing {
+            let mut status = check.status;
             let anomaly = self.anomalies.iter().find(|anomaly| anomaly.checks.first() == Some(&check.name));
             let unfounded = self.unfounded.iter().find(|(name, _)| check.name == *name);
             if let Some((mut anomaly, name)) = anomaly.cloned().zip(CheckName::parse(&check.name))
@@ -111,11 +111,11 @@ impl Incomplete {
                     ),
                 };
                 if anomaly.allowed && demand.is_some() {
-                    (anomaly.allowed, anomaly.demand, check.status) = (false, demand, failure);
+                    (anomaly.allowed, anomaly.demand, status) = (false, demand, failure);
                 }
-                anomalies.extend((check.status != CheckStatus::Liveness).then_some(anomaly));
+                anomalies.extend((status != CheckStatus::Liveness).then_some(anomaly));
             }
-            checks.push(check);
+            checks.push(Check { status, detail: format!("as recorded: {}", check.detail), ..check.clone() });
         }
         anomalies.sort_by_key(|anomaly| anomaly.allowed);
         missing.into_iter().map(|check| check.name.as_str()).collect()
@@ -128,8 +128,8 @@ pub(super) fn doubt_without_timeline(run: Run<'_>, judged: &mut Judged) {
     if run.record.samples.is_empty() && guarantees.needs_causes(run.brief.cuts_power) {
         judged.anomalies.clear();
         for check in judged.checks.iter_mut().filter(|check| is_violation(check)) {
-            let why = "without a timeline, it is unknown whether the manual allows this";
-            (check.status, check.detail) = (CheckStatus::Inconclusive, format!("{why}: {}", check.detail));
+            *check =
+                check.clone().in_doubt("without a timeline, it is unknown whether the manual allows this");
         }
     }
 }

@@ -24,8 +24,7 @@ pub(crate) fn limit_checks(checks: &mut [Check], anomalies: &mut Vec<Anomaly>, l
             let detail = format!("the run was stopped early by what `--evidence {level}` leaves out");
             CheckName::Online.check(CheckStatus::Inconclusive, detail + ": " + &check.detail)
         } else if shows_dead_node(check) {
-            let detail = format!("{}; `--evidence {level}` does not judge that", check.detail);
-            Check::new(&check.name, CheckStatus::Inconclusive, detail)
+            check.clone().in_doubt(&format!("`--evidence {level}` does not judge that"))
         } else {
             left_out(&check.name)
         };

@@ -4,53 +4,117 @@ use std::collections::{BTreeSet, HashSet};
 
 use analysis::cost::{Loss, Observed};
 use analysis::recovery::{self, Leaders};
-use analysis::timeline::{Availability, CheckContext, Events, Layout, Skew, Span, Timeline};
+use analysis::timeline::{
+    Assumptions, Availability, CheckContext, Events, Layout, Promise, Skew, Span, Timeline, Unknown, named,
+};
 use analysis::writes::{AckedWrite, Writes};
 use record::cost::FaultCost;
 use record::{
     CheckName, Event, EventKind, FaultWindow, Function, LoopKind, Measure, Nanos, NodeSample, Value,
 };
 use record::{Phase, evidence_of, neutral_evidence};
-use storefile::guarantees::Guarantees;
+use storefile::guarantees::{Allows, Guarantees};
 
 use super::{Judgement, Run, RunRecord, partitions, periods, validity};
 use crate::brief::Brief;
-use crate::fault::{InjectedFault, Process, RecordedFault};
+use crate::fault::commands::{self, Silence};
+use crate::fault::{Conduct, Impact, InjectedFault, Process, RecordedFault, Setting};
 
-/// Makes the timeline of a record, and lends it to `judge`. It also notes in each fault window what the fault has cost, which changes no
-/// later verdict of this record.
-pub(super) fn with_timeline<T>(brief: &Brief, record: &mut RunRecord, judge: impl FnOnce(Run<'_>) -> T) -> T {
-    let (guarantees, demands) = (&brief.guarantees, &brief.demands);
-    let mut with_keys = record.nodes.clone();
-    with_keys.retain(|node| !brief.cluster.without_keys.contains(node));
-    let replicas = &replicas(&with_keys, guarantees, &record.samples);
-    let writes = &Writes::from_events(&record.events);
-    let availability = availability(brief, record, guarantees, replicas, writes);
+/// Fewer addresses do not show what a cluster consists of.
+const ADDRESSES_MIN: usize = 3;
+
+/// Notes in each fault window what the fault has cost, which changes no later verdict of this record. Returns the writes of the load.
+pub(super) fn prepare(brief: &Brief, record: &mut RunRecord) -> Writes {
+    let writes = Writes::from_events(&record.events);
     // Without the plan, the windows keep what the run has measured.
     if record.incomplete.is_none() {
-        measure(brief, record, &availability, writes);
+        let all = &Assumptions::all();
+        let silences = commands::resolve(&record.windows, &mut record.effects(brief), &record.samples, all);
+        let availability = availability(brief, record, &silences, &writes, all);
+        measure(brief, record, &availability, &writes);
     }
-    let (faults, effects, samples) = (&record.windows, &record.effects(brief), &record.samples);
-    let events = Events { faults, effects, samples, replicas };
+    writes
+}
+
+/// Lends `judge` the timeline of what may have been.
+pub(super) fn with_timeline<T>(brief: &Brief, record: &mut RunRecord, judge: impl FnOnce(Run<'_>) -> T) -> T {
+    let writes = prepare(brief, record);
+    on_timeline(brief, record, &writes, &Assumptions::all(), false, judge)
+}
+
+/// Makes the timeline of a record on these assumptions, and lends it to `judge`.
+pub(super) fn on_timeline<T>(
+    brief: &Brief,
+    record: &RunRecord,
+    writes: &Writes,
+    assumptions: &Assumptions,
+    has_wrong_answers: bool,
+    judge: impl FnOnce(Run<'_>) -> T,
+) -> T {
+    let (mut guarantees, mut promises) = (brief.guarantees.clone(), promises(brief, record));
+    if record.evictions.as_ref().is_some_and(|what| assumptions.grant(Unknown::Eviction, || what.clone())) {
+        promises.clear();
+        guarantees.allow(
+            Allows::Divergence,
+            "any key may be evicted at any time",
+            guarantees.guarantee.source,
+        );
+    }
+    let (guarantees, demands, samples) = (&guarantees, &brief.demands, &record.samples);
+    let (mut faults, mut effects) = (record.windows.clone(), record.effects(brief));
+    let silences = commands::resolve(&faults, &mut effects, samples, assumptions);
+    faults.extend(silences.iter().map(|silence| silence.window.clone()));
+    effects.extend(silences.iter().map(|silence| silence.effect));
+    let (replicas, damage) = (&replicas_of(brief, record), &record.errors.damage);
+    let events =
+        Events { faults: &faults, effects: &effects, samples, replicas, damage, promises: &promises };
     let layout = match brief.has_shards() {
         true => Layout::Shards,
         false if brief.cluster.is_drill => Layout::Addresses,
         false => Layout::Replicas,
     };
-    let mut timeline = Timeline::new(events, guarantees, demands, layout);
-    (timeline.availability, timeline.damage) = (availability, record.errors.damage.clone());
+    let mut timeline = Timeline::new(events, guarantees, demands, layout, assumptions);
+    timeline.availability = availability(brief, record, &silences, writes, assumptions);
     timeline.skews.extend(faults.iter().zip(&record.plan).filter_map(|(window, planned)| {
         let (jump, drift) = planned.kind.skew?;
         let (jump_nanos, rate) = (jump.ms as f64 * 1e6, drift.0 / 100.0);
         window.injected.map(|_| Skew { window, jump_nanos, rate })
     }));
+    // Once a cluster has lost writes to a damaged node, the nodes that still have them contradict its leader.
+    let corrupted = timeline.all_suspect_from().filter(|_| has_wrong_answers);
+    let fatal = timeline.fatal_losses(brief.cluster.survives_total_outages).find(|(loss, why)| {
+        writes.first_ack_from(loss.until).is_none()
+            && record.final_write() != Some(true)
+            && assumptions.grant(Unknown::Operator, || why.clone())
+    });
+    timeline.broken_from = corrupted.or(fatal.map(|(loss, _)| loss.from));
     let context = CheckContext { guarantees, demands, timeline: &timeline };
     judge(Run { brief, workloads: &(), record, writes, context })
 }
 
+fn promises<'a>(brief: &'a Brief, record: &'a RunRecord) -> Vec<Promise<'a>> {
+    let promises = brief.upgrades.iter().filter_map(|(fault, guarantees)| {
+        let (nodes, from) = match fault {
+            None => (&record.nodes, 0),
+            Some(fault) => {
+                record.windows.get(*fault).and_then(|window| Some((&window.targets, window.healing?)))?
+            }
+        };
+        Some(nodes.iter().map(move |node| Promise { node, from, guarantees }))
+    });
+    promises.flatten().collect()
+}
+
+fn replicas_of(brief: &Brief, record: &RunRecord) -> Vec<String> {
+    let mut with_keys = record.nodes.clone();
+    with_keys.retain(|node| !brief.cluster.without_keys.contains(node));
+    replicas(&with_keys, &brief.guarantees, &record.samples)
+}
+
 /// The phases before, during and after the faults. Like [`judge`](super::judge), it notes in each fault window what the fault has cost.
 pub fn phases(brief: &Brief, record: &mut RunRecord) -> Vec<Phase> {
-    with_timeline(brief, record, |run| validity::phases(run.record))
+    prepare(brief, record);
+    validity::phases(record)
 }
 
 /// A fault that is planned for the end of another one may begin this long before it.
@@ -73,6 +137,7 @@ pub fn fault_costs(brief: &Brief, record: &mut RunRecord, judgement: &Judgement)
                     write: AckedWrite { started: from, acked: until },
                     allowed_at: run.context.timeline.first_allowed_loss(Span {
                         node,
+                        key: None,
                         from,
                         until,
                         is_final: false,
@@ -132,10 +197,11 @@ pub fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[NodeSample
 fn availability(
     brief: &Brief,
     record: &RunRecord,
-    guarantees: &Guarantees,
-    replicas: &[String],
+    silences: &[Silence],
     writes: &Writes,
+    assumptions: &Assumptions,
 ) -> Availability {
+    let (guarantees, replicas) = (&brief.guarantees, &replicas_of(brief, record)[..]);
     let faults = record.windows.iter().zip(&record.plan);
     let mut faults = Vec::from_iter(faults.map(|(window, planned)| InjectedFault {
         window,
@@ -147,7 +213,18 @@ fn availability(
             injected.first_side = step.between.first().map(Vec::len);
         }
     }
-    let first_served = |node: Option<&str>, from| match node {
+    for Silence { command, window, .. } in silences.iter().filter(|_| record.incomplete.is_none()) {
+        // The command is taken for a fault of the nodes that fell silent.
+        faults[*command].fault.impact = Impact::None;
+        let is_member = !brief.cluster.is_drill
+            || record.nodes.len() >= ADDRESSES_MIN
+            || assumptions.grant(Unknown::Command, || named(&record.windows[*command]));
+        let impact = if is_member { Impact::Targets } else { Impact::None };
+        let fault = Conduct { impact, ..faults[*command].fault };
+        let effects = crate::fault::NodeEffects { process: Process::Paused, ..fault.effects };
+        faults.push(InjectedFault { window, fault: Conduct { effects, ..fault }, first_side: None });
+    }
+    let first_served = &|node: Option<&str>, from| match node {
         None => writes.first_ack_from(from),
         Some(node) => first_served_by(&record.events, node, from),
     };
@@ -159,7 +236,12 @@ fn availability(
     } else {
         (&record.nodes[..], Vec::new())
     };
-    crate::fault::availability(nodes, &without_data, brief.tolerance, &faults, &record.samples, &first_served)
+    let (without_data, tolerance, samples, load) =
+        (&without_data, brief.tolerance, &record.samples, record.load_rate(brief));
+    crate::fault::availability(
+        &faults,
+        Setting { nodes, without_data, tolerance, samples, load, first_served, assumptions },
+    )
 }
 
 /// When a node has first acknowledged a write after `from`, or returned the value of one that began then.

@@ -6,7 +6,6 @@ mod adapter;
 pub mod agreement;
 mod answers;
 mod company;
-mod consequences;
 mod copied;
 pub mod crash_states;
 mod deadlines;
@@ -28,12 +27,13 @@ mod wait;
 #[cfg(test)]
 pub(crate) mod tests;
 
+use std::cell::OnceCell;
 use std::time::Duration;
 
 use analysis::attempts::Attempts;
 use analysis::coverage;
-use analysis::history::{self, Guarded, corrupt_reads};
-use analysis::timeline::{CheckContext, Judged};
+use analysis::history::{self, Guarded, corrupt_reads, is_violation};
+use analysis::timeline::{CheckContext, Judged, decide};
 use analysis::writes::Writes;
 use checker::Options;
 use checker::history::History;
@@ -41,7 +41,7 @@ use record::transaction::Isolation;
 use record::{Check, CheckName, CheckStatus, Halt, Nanos, Outcome};
 
 use self::evidence::limit_checks;
-use self::faults::with_timeline;
+use self::faults::{on_timeline, with_timeline};
 use crate::brief::Brief;
 
 pub use self::adapter::ClientBreak;
@@ -102,37 +102,51 @@ pub fn judge(
     workloads: &dyn Workloads,
     options: &CheckOptions,
 ) -> Judgement {
-    with_timeline(brief, record, |run| {
-        let run = Run { workloads, ..run };
-        let (Guarded { mut judged, notes, .. }, coverage) = history_checks(run, &options.history);
-        match &run.record.incomplete {
-            None => judged.extend(cluster_checks(run, &judged)),
-            Some(_) => copied::doubt_without_timeline(run, &mut judged),
-        }
-        workloads.judge(run, options.isolation, &mut judged);
-        let level = brief.demands.evidence();
-        let mut judgement = if let Some(incomplete) = &run.record.incomplete {
-            incomplete.conclude(judged.checks, judged.anomalies, coverage, &brief.demands)
-        } else {
-            limit_checks(&mut judged.checks, &mut judged.anomalies, level);
-            Judgement::new(judged.checks, judged.anomalies, coverage)
-        };
-        judgement.explain_reads(brief.load.asks_for_stale_reads);
-        if run.record.incomplete.is_none() {
-            explain(brief, run.record, &notes, &mut judgement);
-        }
-        judgement.name_evidence(level);
-        judgement.lead_with_loss();
-        if let Some(panic) = &run.record.panic {
-            judgement.report_panic(panic);
-        }
-        judgement
-    })
+    let (writes, record) = (faults::prepare(brief, record), &*record);
+    // What the history has given on the timeline of what the record shows, which comes first.
+    let shown = OnceCell::<(bool, _, _)>::new();
+    let mut judged = decide(|assumptions| {
+        let has_wrong_answers = shown.get().is_some_and(|(has_failed, ..)| *has_failed);
+        on_timeline(brief, record, &writes, assumptions, has_wrong_answers, |run| {
+            let run = Run { workloads, ..run };
+            let (Guarded { mut judged, notes, .. }, coverage) = history_checks(run, &options.history);
+            shown.get_or_init(|| (judged.checks.iter().any(is_violation), notes, coverage));
+            match &record.incomplete {
+                None => judged.extend(cluster_checks(run, &judged)),
+                Some(_) => copied::doubt_without_timeline(run, &mut judged),
+            }
+            workloads.judge(run, options.isolation, &mut judged);
+            judged
+        })
+    });
+    let ((_, notes, coverage), level) = (shown.into_inner().unwrap_or_default(), brief.demands.evidence());
+    let mut judgement = if let Some(incomplete) = &record.incomplete {
+        incomplete.conclude(judged.checks, judged.anomalies, coverage, &brief.demands)
+    } else {
+        limit_checks(&mut judged.checks, &mut judged.anomalies, level);
+        Judgement::new(judged.checks, judged.anomalies, coverage)
+    };
+    judgement.explain_reads(brief.load.asks_for_stale_reads);
+    if record.incomplete.is_none() {
+        explain(brief, record, &notes, &mut judgement);
+    }
+    judgement.name_evidence(level);
+    judgement.lead_with_loss();
+    if let Some(panic) = &record.panic {
+        judgement.report_panic(panic);
+    }
+    judgement
 }
 
 /// The checks of the nodes, the faults and the recoveries.
 fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
     let Run { brief, record, .. } = run;
+    if let Some(end) = run.context.timeline.broken_from {
+        return Judged::new(
+            [nodes::checks_until(run, end), liveness::checks_until(run, end)].concat(),
+            Vec::new(),
+        );
+    }
     let (mut checks, mut anomalies) = (observations::unobserved(brief, record), Vec::new());
     checks.extend(nodes::invariant_checks(run));
     if let Some(comparison) = &record.comparison
@@ -140,7 +154,7 @@ fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
         && !record.ended_for_missing_key
     {
         let agreement = comparison.agreement(&record.convergence_deadline(brief), &record.samples);
-        checks.push(agreement.judge(run.context, &mut anomalies));
+        checks.push(agreement.judge(run.context, &record.events, &mut anomalies));
     }
     checks.extend(nodes::node_checks(run));
     checks.extend(record.crash_states.as_ref().map(crash_states::TriedStates::check));
@@ -163,9 +177,7 @@ fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
     if whole_load && !record.interrupted {
         checks.extend(latency::check(brief, record));
     }
-    adapter::revise(run, &of_history.checks, &mut checks);
-    consequences::withdraw(run, of_history, &mut checks);
-    Judged::new(checks, anomalies)
+    Judged::new(adapter::revise(run, &of_history.checks, checks), anomalies)
 }
 
 /// Adds the errors of the run and its notes, after those on its history.
@@ -256,7 +268,8 @@ fn history_checks(run: Run<'_>, given: &Options) -> (Guarded, Option<String>) {
     };
     let (observations, answers, checks) = (&record.observations, &record.answers, &mut guarded.judged.checks);
     let observed =
-        Answers { observations, answers, final_reads_from }.check(brief, &history, context, checks);
+        Answers { observations, answers, final_reads_from: final_reads_from.filter(|_| !record.interrupted) }
+            .check(brief, &history, context, checks);
     checks.extend(left_out.into_iter().chain(observed));
     checks.push(integrity(run, Some(&history), guarded.foreign_values));
     (guarded, coverage(&history, final_reads_from))
@@ -273,15 +286,16 @@ fn integrity(run: Run<'_>, history: Option<&History>, foreign: u64) -> Check {
         !corrupt.is_empty()
             && reads.all(|read| run.context.timeline.is_suspect(read.node.as_deref(), read.time))
     };
-    let (status, detail) = match damaged {
-        0 => (CheckStatus::Pass, "every value read was intact and had been written to its key".to_owned()),
-        _ if are_of_suspects() => {
-            let what =
-                "a corrupt value from a damaged node; but the store does not promise to survive damage";
-            (CheckStatus::Inconclusive, returned(damaged, what))
+    let (status, detail) = match foreign {
+        _ if damaged == 0 || are_of_suspects() => {
+            (CheckStatus::Pass, "every value read was intact and had been written to its key".to_owned())
         }
-        _ if damaged <= foreign => (CheckStatus::Inconclusive, unwritten(damaged)),
-        _ if foreign == 0 => (CheckStatus::Violation, unwritten(damaged)),
+        _ if damaged <= foreign => {
+            return CheckName::Integrity
+                .check(CheckStatus::Violation, unwritten(damaged))
+                .in_doubt("the adapter may have misread it");
+        }
+        0 => (CheckStatus::Violation, unwritten(damaged)),
         // The anomaly does not count the texts that are in doubt either.
         _ => {
             let more = format!(", and {foreign} more a text that the adapter may have misread");

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use analysis::history::is_violation;
-use analysis::timeline::Timeline;
+use analysis::timeline::{Excuse, Standing, Timeline};
 use checker::{self, Invariants};
 use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
 
@@ -16,7 +16,7 @@ use crate::facts::{Cause, RunErrors, Stall, stalled};
 pub(super) fn invariant_checks(run: Run<'_>) -> Vec<Check> {
     let (context, samples) = (run.context, binding_samples(run.context.timeline));
     let judge = |samples: &[NodeSample]| judge_samples(run, samples);
-    let mut checks = judge(&samples);
+    let checks = judge(&samples);
     let losses = &context.timeline.unsynced_losses;
     if losses.is_empty() || !checks.iter().any(is_violation) {
         return checks;
@@ -33,12 +33,22 @@ pub(super) fn invariant_checks(run: Run<'_>) -> Vec<Check> {
     };
     let scopes = context.timeline.replicas.iter().map(Some).chain([None]);
     let within: Vec<Check> = scopes.flat_map(violations).collect();
-    for check in checks.iter_mut().filter(|check| is_violation(check)) {
+    let loss = context.guarantees.allowances.iter().find(|allowance| allowance.allows.is_loss());
+    let conclude = |check: Check| {
         let demand = CheckName::parse(&check.name).and_then(|name| context.demands.source(name));
-        if demand.is_none() && within.iter().all(|broken| broken.name != check.name) {
-            check.status = CheckStatus::NotPromised;
-        }
-    }
+        let is_excused = is_violation(&check) && within.iter().all(|broken| broken.name != check.name);
+        Standing::with(loss.filter(|_| is_excused).map(|loss| Excuse::of_manual(loss.manual, demand)))
+            .conclude(check, None)
+    };
+    checks.into_iter().map(conclude).collect()
+}
+
+/// The checks of what the nodes have done before `end`.
+pub(super) fn checks_until(run: Run<'_>, end: Nanos) -> Vec<Check> {
+    let (samples, mut errors) = (binding_samples(run.context.timeline), run.record.errors.clone());
+    errors.failed_nodes.retain(|failed| failed.at < end);
+    let mut checks = judge_samples(run, &samples[..samples.partition_point(|sample| sample.time < end)]);
+    checks.push(crash_check(&errors, &run.record.stalls));
     checks
 }
 
@@ -64,7 +74,7 @@ pub(super) fn node_checks(run: Run<'_>) -> Vec<Check> {
     let mut checks = Vec::new();
     let settled = record
         .final_reads_from
-        .filter(|_| record.halt.is_none() && record.comparison.is_none())
+        .filter(|_| record.halt.is_none() && !record.interrupted && record.comparison.is_none())
         .filter(|_| brief.cluster.has_exact_samples);
     let replicas = record.awaited(timeline.damage.sound(timeline.replicas));
     if settled.is_some() && replicas.len() < timeline.replicas.len().min(2) {
@@ -92,21 +102,19 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
     let mut facts = errors.failure_messages();
     let failed = errors.failed_nodes.iter();
     let mut exits = Vec::from_iter(failed.filter_map(|failed| Some((failed.after?, &failed.message))));
-    let mut status = if facts.is_empty() { CheckStatus::Pass } else { CheckStatus::Liveness };
-    if let Some(stalled) = stalled_starts(errors, stalls).filter(|_| errors.crashes().next().is_none()) {
-        status = CheckStatus::Inconclusive;
-        facts.push(format!("but the test machine or one with nodes stalled for {stalled:.1?} of that time"));
-    }
-    if status == CheckStatus::Pass {
+    let has_failed = !facts.is_empty();
+    let mut doubt = None;
+    if !has_failed {
         facts.extend(errors.down_at_end.iter().map(|node| format!("{node} was down at the end of the run")));
-        if !facts.is_empty() || exits.iter().any(|(cause, _)| cause.is_uncertain()) {
-            status = CheckStatus::Inconclusive;
-        }
     } else {
+        let stalled = stalled_starts(errors, stalls).filter(|_| errors.crashes().next().is_none());
+        doubt = stalled
+            .map(|time| format!("the test machine or one with nodes stalled for {time:.1?} of that time"));
         facts.extend(
             errors.models.iter().map(|model| format!("the run has cut the power in the {model} model")),
         );
     }
+    let is_uncertain = !facts.is_empty() || exits.iter().any(|(cause, _)| cause.is_uncertain());
     exits.sort_by_key(|(cause, _)| !cause.is_uncertain());
     facts.extend(exits.into_iter().map(|(cause, exit)| match cause {
         Cause::Removal => format!("allowed after its removal: {exit}"),
@@ -121,7 +129,15 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
     if facts.is_empty() {
         facts.push("no node exited unexpectedly".to_owned());
     }
-    CheckName::NoCrashes.check(status, reason::distinct(&facts).join("; "))
+    let check = |status| CheckName::NoCrashes.check(status, reason::distinct(&facts).join("; "));
+    match doubt {
+        Some(why) => check(CheckStatus::Liveness).in_doubt(&why),
+        None if has_failed => check(CheckStatus::Liveness),
+        None if is_uncertain => {
+            Check { suspected: Some(CheckStatus::Liveness), ..check(CheckStatus::Inconclusive) }
+        }
+        None => check(CheckStatus::Pass),
+    }
 }
 
 /// For how long the machine stalled during late starts, if that was at least a tenth of the time for each.
@@ -191,7 +207,7 @@ pub fn invariants(brief: &Brief, unsupported_checks: &[(String, String)]) -> Inv
 }
 
 /// The result of each invariant for these samples of a run.
-pub(super) fn judge_samples(run: Run<'_>, samples: &[NodeSample]) -> Vec<Check> {
+fn judge_samples(run: Run<'_>, samples: &[NodeSample]) -> Vec<Check> {
     let unsupported = &run.record.unsupported_checks;
     let mut checks = invariants(run.brief, unsupported).judge(samples);
     for check in &mut checks {

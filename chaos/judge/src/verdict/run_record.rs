@@ -63,9 +63,12 @@ pub struct RunRecord {
     pub samples: Vec<NodeSample>,
     /// The leadership transfers, snapshots and membership changes that were repeated until they were done or given up.
     pub requests: Vec<Request>,
-    /// Start of the final reads; absent if the run was interrupted before.
+    /// Start of the final reads; absent if the run was interrupted before their end.
     #[serde(skip)]
     pub final_reads_from: Option<Nanos>,
+    /// For the runner: whether they have ended.
+    #[serde(skip)]
+    pub has_read_back: bool,
     pub final_integrity_errors: u64,
     /// Whether the write after the final reads was acknowledged; absent if there was none.
     pub final_write_acknowledged: Option<bool>,
@@ -122,6 +125,9 @@ pub struct RunRecord {
     pub client_breaks: Vec<ClientBreak>,
     /// The outages of single shards.
     pub shard_waits: Vec<ShardWait>,
+    /// TEMP
+    #[serde(default)]
+    pub evictions: Option<String>,
     /// Set if the record is from a folder that lacks facts.
     #[serde(skip)]
     pub incomplete: Option<Incomplete>,
@@ -172,22 +178,26 @@ impl RunRecord {
         self.halt.as_ref().is_none_or(|halt| self.final_reads_from.is_some() && halt.seen >= self.load.ended)
     }
 
-    /// What each fault did.
-    pub fn effects(&self, brief: &Brief) -> Vec<FaultEffect> {
+    /// The bytes of the load in a second.
+    pub(super) fn load_rate(&self, brief: &Brief) -> u64 {
         /// The key of an operation, and the framing of a protocol.
         const OVERHEAD_BYTES: u64 = 128;
+        let bytes = self.load.load.counts.total() * (u64::from(brief.load.value_size) + OVERHEAD_BYTES);
+        bytes / Duration::from_nanos(self.load.ended.saturating_sub(self.load.started)).as_secs().max(1)
+    }
+
+    /// What each fault did.
+    pub fn effects(&self, brief: &Brief) -> Vec<FaultEffect> {
         if let Some(incomplete) = &self.incomplete {
             return incomplete.effects.clone();
         }
-        let bytes = self.load.load.counts.total() * (u64::from(brief.load.value_size) + OVERHEAD_BYTES);
-        let seconds = Duration::from_nanos(self.load.ended.saturating_sub(self.load.started)).as_secs();
         let faults = self.windows.iter().zip(&self.plan);
         faults
             .enumerate()
             .map(|(index, (window, planned))| {
                 let own = self.deviations.iter().filter(|(fault, _)| *fault == index);
                 let deviations: Vec<Deviation> = own.map(|(_, deviation)| *deviation).collect();
-                planned.kind.effect(window, &deviations, bytes / seconds.max(1))
+                planned.kind.effect(window, &deviations, self.load_rate(brief))
             })
             .collect()
     }

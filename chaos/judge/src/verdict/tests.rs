@@ -20,6 +20,7 @@ pub(super) fn brief() -> Brief {
     let timeout = Duration::from_secs(1);
     Brief {
         guarantees: Guarantees::linearizable(),
+        upgrades: Vec::new(),
         tolerance: Tolerance {
             fails_over: true,
             shard_failures: None,

@@ -6,10 +6,8 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use analysis::Period;
 use edges::secrets::{mask_known, mask_line, program_of};
 use hosts::process::{Child, ChildError, Exit, Supervised};
-use judge::facts::Deviation;
 use notation::{template, variables};
 use rand::seq::IteratorRandom;
 use record::nanos::to_nanos;
@@ -108,12 +106,6 @@ impl Processes {
             if !signs.is_empty() {
                 injection.notes(ran);
                 signs.into_iter().for_each(|sign| injection.add_evidence(true, sign));
-                if self.monitor.signs().all_fell_silent(Period { from: began, until: self.now() }) {
-                    injection.deviates(
-                        Deviation::AllFellSilent,
-                        "no node kept answering, so the command counts as a crash of all nodes",
-                    );
-                }
                 return Ok(());
             }
             if self.now() >= deadline || !self.wait_until(self.now() + to_nanos(SAMPLE_INTERVAL)).await {

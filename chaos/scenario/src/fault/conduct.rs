@@ -56,6 +56,7 @@ impl PlannedFault {
             is_instant: self.length.is_zero(),
             is_aimed_at_leader: self.target == Target::Leader,
             is_by_hand: self.kind == Fault::by_hand(),
+            settings: self.kind.relaunch().map(|relaunch| relaunch.settings),
             written: serde_json::to_value(&self).expect("a fault is plain data"),
         }
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use analysis::timeline::{Needs, Tolerance};
-use judge::fault::{Conduct, Data, InjectedFault, availability};
+use analysis::timeline::{Assumptions, Needs, Tolerance};
+use judge::fault::{Conduct, Data, InjectedFault, Setting, availability};
 use record::requests::Act;
 use record::{Nanos, NodeSample};
 
@@ -121,7 +121,17 @@ impl Obligations {
         let names: Vec<String> = (0..testbed.running().len()).map(|node| testbed.name(node)).collect();
         let log = testbed.monitor().log();
         let availability = |samples: &[NodeSample]| {
-            availability(&names, &[], self.tolerance, &relevant, samples, &|_, at| Some(at))
+            let setting = Setting {
+                nodes: &names,
+                without_data: &[],
+                tolerance: self.tolerance,
+                samples,
+                // A run waits only for what is certainly due.
+                load: u64::MAX,
+                first_served: &|_, at| Some(at),
+                assumptions: &Assumptions::all(),
+            };
+            availability(&relevant, setting)
         };
         let availability = if relevant.iter().any(damages) {
             log.with_samples(availability)

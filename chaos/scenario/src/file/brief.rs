@@ -26,8 +26,22 @@ impl Scenario {
             repetitions: episode.repetitions(),
             lessens_writes: episode.load.is_some_and(|load| load.shape().writes < 1.0),
         };
+        let first = &record.settings_in_force;
+        let changes = record
+            .plan
+            .iter()
+            .enumerate()
+            .filter_map(|(fault, planned)| Some((fault, planned.settings.as_ref()?)));
+        let mut upgrades = Vec::from_iter(
+            changes.map(|(fault, changes)| (Some(fault), self.guarantees_after(first, changes))),
+        );
+        // Without the plan, it is unknown when the settings have changed.
+        if record.incomplete.is_none() && self.relaunches().next().is_some() {
+            upgrades.push((None, self.guarantees(first)));
+        }
         Brief {
-            guarantees: self.guarantees(&record.settings_in_force),
+            guarantees: self.weakest_guarantees(first),
+            upgrades,
             tolerance: self.tolerance(),
             demands: self.demands.clone(),
             cluster: brief::Cluster {
@@ -105,7 +119,7 @@ impl Workloads for Beside<'_> {
             writes: run.writes,
             pauses: &Vec::from_iter(stalls.chain(record.shard_waits.iter().map(|wait| wait.period))),
             ended: (record.halt.is_none() && !record.interrupted).then_some(record.load.ended),
-            rollbacks: &[],
+            rollbacks: &Vec::from_iter(&run.context.timeline.rollbacks),
             demand: None,
         };
         for kind in KINDS {

@@ -80,7 +80,7 @@ impl Scenario {
     /// The scenario with keys that are written once, if it overwrites all its keys and its store may answer with stale reads. Otherwise no
     /// read could show a loss.
     pub fn showing_losses(mut self) -> Scenario {
-        let may_be_stale = self.guarantees(&self.given_settings(&[])).allows(Allows::StaleReads);
+        let may_be_stale = self.weakest_guarantees(&self.given_settings(&[])).allows(Allows::StaleReads);
         if may_be_stale && self.workload.groups.is_empty() && !matches!(self.faults, Faults::Episodes(_)) {
             self.workload.fresh_keys.get_or_insert(Share(50).into());
         }

@@ -271,19 +271,11 @@ impl Scenario {
         !name.is_empty() && name.chars().all(allowed)
     }
 
-    /// What the store guarantees with the settings in force.
+    /// What a node guarantees with these settings.
     pub fn guarantees(&self, settings: &Settings) -> Guarantees {
         let (store, reads) = (&self.cluster.target, self.workload.reads);
         let of = |nodes| store.guarantees(&Setup { settings, nodes, reads });
         let mut guarantees = of(self.members());
-        // Which settings a node has at which time is not followed, so the weakest count.
-        for settings in &self.later_settings(settings) {
-            for allowance in store.guarantees(&Setup { settings, nodes: self.members(), reads }).allowances {
-                if !guarantees.allowances.contains(&allowance) {
-                    guarantees.allowances.push(allowance);
-                }
-            }
-        }
         let transactions = self.workload.transactions.as_ref();
         // Transactions at one node are isolated as if it were alone.
         if transactions.is_some_and(|all| matches!(all.at.value, At::Node(_))) {

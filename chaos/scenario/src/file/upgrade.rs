@@ -2,6 +2,9 @@
 
 use std::path::Path;
 
+use record::transaction::Isolation;
+use storefile::guarantees::{Allows, Guarantees};
+
 use super::{Faults, Problem, Scenario};
 use crate::fault::{Changes, Fault, Release};
 use crate::store::Settings;
@@ -82,15 +85,36 @@ impl Scenario {
         all.filter_map(|(fault, place)| Some((fault.relaunch()?, place)))
     }
 
-    /// The settings that nodes have at some time after a restart, if they had these at the start.
-    pub(super) fn later_settings(&self, first: &Settings) -> Vec<Settings> {
-        let changes = self
-            .relaunches()
-            .map(|(relaunch, _)| self.cluster.target.given_settings(&relaunch.settings, &[]));
-        changes
-            .filter(|changes| !changes.is_empty())
-            .map(|changes| first.clone().into_iter().chain(changes).collect())
-            .collect()
+    /// What a node guarantees that has had the `first` settings, and comes back with these `changes`.
+    pub(super) fn guarantees_after(&self, first: &Settings, changes: &Settings) -> Guarantees {
+        let changes = self.cluster.target.given_settings(changes, &[]);
+        self.guarantees(&first.clone().into_iter().chain(changes).collect())
+    }
+
+    /// What holds at every node throughout a run that begins with these settings.
+    pub fn weakest_guarantees(&self, first: &Settings) -> Guarantees {
+        let mut all = self.guarantees(first);
+        for later in self.relaunches().map(|(relaunch, _)| self.guarantees_after(first, &relaunch.settings)) {
+            let [mut one, other] = [&all, &later].map(Guarantees::promised_isolation);
+            let implies = |one: Option<Isolation>, other: Option<Isolation>| {
+                other.is_none_or(|other| one.is_some_and(|one| one.implies(other)))
+            };
+            if !implies(other.model, one.model) {
+                let is_weaker = implies(one.model, other.model);
+                (one.manual, one.model) =
+                    (other.manual, if is_weaker { other.model } else { Some(Isolation::ReadCommitted) });
+            }
+            let with_stale_reads = [&all, &later].into_iter().filter(|own| own.allows(Allows::StaleReads));
+            all.monotonic_reads =
+                with_stale_reads.map(|own| own.monotonic_reads).reduce(Option::and).flatten();
+            (all.isolation, all.strongest_read) = (Some(one), all.strongest_read.or(later.strongest_read));
+            all.allowances.extend(Vec::from_iter(
+                later.allowances.into_iter().filter(|new| !all.allowances.contains(new)),
+            ));
+            all.expiries
+                .extend(Vec::from_iter(later.expiries.into_iter().filter(|new| !all.expiries.contains(new))));
+        }
+        all
     }
 }
 

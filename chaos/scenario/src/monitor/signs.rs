@@ -118,18 +118,6 @@ impl Signs {
         new.map(|sign| sign.what.clone()).collect()
     }
 
-    /// Whether each node has stopped answering at some time in this period.
-    pub fn all_fell_silent(&self, period: Period) -> bool {
-        let state = self.lock();
-        let signs = || {
-            state
-                .signs
-                .iter()
-                .filter(|sign| sign.began_after(period.from) && sign.period.from <= period.until)
-        };
-        (0..state.names.len()).all(|node| signs().any(|sign| sign.kind == Kind::Silence(node)))
-    }
-
     /// The nodes that have answered before, and do not now.
     pub fn silent_nodes(&self) -> Vec<usize> {
         let state = self.lock();
@@ -211,16 +199,6 @@ mod tests {
         let signs = signs_of(["llllllllll", "f---------"]);
         assert_eq!((signs.since(0).len(), signs.since(3 * SECOND).len()), (1, 0));
         assert_eq!(signs.silent_nodes(), [1]);
-    }
-
-    #[test]
-    fn all_nodes_have_fallen_silent_only_if_none_has_answered_throughout() {
-        let period = Period { from: SECOND, until: 5 * SECOND };
-        assert!(signs_of(["llll--llll", "ffff---fff"]).all_fell_silent(period));
-        assert!(!signs_of(["llll--llll", "ffffffffff"]).all_fell_silent(period));
-        assert!(
-            !signs_of(["llll--llll", "f---------"]).all_fell_silent(Period { from: 2 * SECOND, ..period })
-        );
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! Evidence of a power cut: which data was lost.
 
-use judge::facts::Deviation;
 use record::Evidence;
 use record::format::count;
 use server::faults::Loss;
@@ -50,7 +49,7 @@ impl PowerCut {
         if self.had_unsynced_data {
             return;
         }
-        injection.deviates(Deviation::NothingUnsynced, "no unsynced data was seen at that moment");
+        injection.notes("no unsynced data was seen at that moment");
         if let Some(why) = blind {
             injection.add_evidence(false, format!("{why}, so the power cut had the same effect as a kill"));
         }

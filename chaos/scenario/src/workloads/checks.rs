@@ -1,7 +1,9 @@
 //! Holds any workload to the three rules.
 
+use std::borrow::Cow;
+
 use analysis::attempts::Attempts;
-use analysis::timeline::{CheckContext, Excuse, Judged, Rollback, Standing, decide};
+use analysis::timeline::{CheckContext, Excuse, Judged, Rollback, Standing};
 use analysis::writes::Writes;
 use analysis::{Period, seconds};
 use judge::Requests;
@@ -40,11 +42,6 @@ impl<'a> Rules<'a> {
         let losses = self.rollbacks.iter().filter(move |one| one.is_loss() && is_wanted(one));
         losses.map(move |loss| Excuse::of(loss, self.context, self.demand))
     }
-
-    /// The excuses by which the node of `later` may not have known of `earlier`.
-    pub(super) fn losses_between<O: Operation>(self, earlier: &O, later: &O) -> impl Iterator<Item = Excuse> {
-        self.losses(|loss| loss.separates(earlier.attempt().span, later.attempt().span))
-    }
 }
 
 /// The checks of a workload that the user has not turned off.
@@ -57,26 +54,28 @@ pub(super) fn judge<W: Workload>(workload: &W, history: &[W::Operation], rules: 
         if switch.is_some() && demand.is_none() {
             continue;
         }
-        judged.extend(decide(rules.context.timeline, demand.is_some(), |terms| {
-            let mut sound = Vec::from_iter(history.iter().filter(|_| !terms.trusts_all()).cloned());
-            let is_doubted =
-                |one: &&mut W::Operation| terms.doubts(one.attempt().span.node, one.attempt().span.until);
-            sound.iter_mut().filter(is_doubted).for_each(Operation::forget);
-            let (rollbacks, demand) = (terms.rollbacks, demand.as_deref());
-            let history = if terms.trusts_all() { history } else { &sound };
-            let check =
-                match (workload.check(name, history, Rules { rollbacks, demand, ..rules }), too_thin.clone())
-                {
-                    (Err(found), why) => return found.report(name, failure, why),
-                    (Ok(check), _) if check.status == CheckStatus::Skipped => check,
-                    _ if rules.ended.is_none() => {
-                        name.check(CheckStatus::Skipped, "the run ended early".to_owned())
-                    }
-                    (Ok(_), Some(why)) => name.check(CheckStatus::Inconclusive, why),
-                    (Ok(check), None) => check,
-                };
-            Judged::new(vec![check], Vec::new())
-        }));
+        // A demand makes a finding count even if it needs a suspect node.
+        let (timeline, mut history) = (rules.context.timeline, Cow::Borrowed(history));
+        if demand.is_none() && timeline.has_suspects() {
+            let is_doubted = |one: &&mut W::Operation| {
+                timeline.is_suspect(one.attempt().span.node, one.attempt().span.until)
+            };
+            history.to_mut().iter_mut().filter(is_doubted).for_each(Operation::forget);
+        }
+        let check = match (
+            workload.check(name, &history, Rules { demand: demand.as_deref(), ..rules }),
+            too_thin.clone(),
+        ) {
+            (Err(found), why) => {
+                judged.extend(found.report(name, failure, why));
+                continue;
+            }
+            (Ok(check), _) if check.status == CheckStatus::Skipped => check,
+            _ if rules.ended.is_none() => name.check(CheckStatus::Skipped, "the run ended early".to_owned()),
+            (Ok(_), Some(why)) => name.check(CheckStatus::Inconclusive, why),
+            (Ok(check), None) => check,
+        };
+        judged.checks.push(check);
     }
     judged
 }
@@ -85,13 +84,13 @@ impl Found {
     /// The check and the anomaly. Reports take any anomaly that is not allowed for a violation of safety, so others are only in the check.
     fn report(mut self, name: CheckName, failure: CheckStatus, too_thin: Option<String>) -> Judged {
         let standing = self.standing.unless_in_doubt(too_thin);
-        let (status, remark) = standing.apply(&mut self.anomaly, failure);
-        let mut check = name.check(status, self.detail + &remark);
+        let found = self.detail.len();
+        let mut check = standing.conclude(name.check(failure, self.detail), Some(&mut self.anomaly));
         (check.witness, self.anomaly.checks) = (self.anomaly.witness.clone(), vec![check.name.clone()]);
-        if matches!(status, CheckStatus::Violation | CheckStatus::NotPromised) {
+        if matches!(check.status, CheckStatus::Violation | CheckStatus::NotPromised) {
             return Judged::new(vec![check], vec![self.anomaly]);
         }
-        check.witness.iter_mut().for_each(|proof| proof.sentence += &remark);
+        check.witness.iter_mut().for_each(|proof| proof.sentence += &check.detail[found..]);
         Judged::new(vec![check], Vec::new())
     }
 }

@@ -73,7 +73,7 @@ pub(crate) const FAULTS: [(&str, Harm, u32); 25] = [
     ("slice: { target: n1, for: 1s, size: 10000, pause: 1ms", Harm::None, 1),
     ("slow-close: { target: n1, for: 1s, delay: 1s", Harm::None, 1),
     ("disk: { target: n1, for: 1s, effect: stall", Harm::Block, 3),
-    ("disk: { target: n1, for: 1s, effect: bit-flip", Harm::Damage, 6),
+    ("disk: { target: n1, for: 1s, effect: bit-flip", Harm::Damage, 8),
     ("backup-restore: { target: n1, for: 1s", Harm::Restore, 1),
     ("clock: { target: n1, for: 1s, jump: 60s", Harm::ClockJump, 8),
     ("transfer: { target: n1", Harm::None, 1),
@@ -140,6 +140,8 @@ pub(crate) struct Case {
     pub settings: Vec<(&'static str, &'static str)>,
     /// The setting that the targets of an upgrade come back with.
     pub upgrade: Option<(&'static str, &'static str)>,
+    /// Whether a drill sees a new name after each restart.
+    pub has_names: bool,
     pub has_terms: bool,
     pub has_indexes: bool,
     pub has_locks: bool,
@@ -175,6 +177,7 @@ impl Case {
             has_one_address: mode != Mode::Run && model == Primary && random.random_bool(0.3),
             settings: settings.iter().map(|(name, values)| (*name, pick(random, values))).collect(),
             upgrade: None,
+            has_names: mode != Mode::Run && random.random_bool(0.8),
             has_terms: is_run_with_roles && random.random_bool(0.5),
             has_indexes: is_run_with_roles && random.random_bool(0.5),
             has_locks: random.random_bool(0.3),
@@ -261,12 +264,21 @@ impl Case {
         self.has_locks |= matches!(bug, TwoHolders | NotHeld | Outage(Request::Lock));
         self.has_transactions |= self.model != Model::Shards
             && matches!(bug, DroppedAppends | OldSnapshots | Outage(Request::Transaction));
-        let from = match self.faults.choose(random).filter(|_| random.random_bool(0.8)) {
-            Some(fault) if matches!(bug, DeepLoss | NoFailover) => fault.ticks.start,
+        let is_outage = matches!(bug, Outage(_) | NoFailover);
+        let length = random.random_range(if is_outage { 36..50 } else { 5..40 });
+        let from = match self.faults.last_mut().filter(|_| random.random_bool(0.8)) {
+            // All of the bug is within one fault.
+            Some(fault) if bug == NoFailover || random.random_bool(0.5) => {
+                let is_at_once = matches!(bug, DeepLoss | NoFailover);
+                let from = fault.ticks.start + if is_at_once { 0 } else { random.random_range(0..25) };
+                fault.ticks.end = from + length + 2;
+                fault.aim =
+                    if is_at_once { Aim::Leader } else { pick(random, &[Aim::Leader, Aim::Follower]) };
+                from
+            }
             Some(fault) => random.random_range(fault.ticks.start..fault.ticks.end + 20),
             None => random.random_range(12..80),
         };
-        let length = random.random_range(if matches!(bug, Outage(_) | NoFailover) { 35..60 } else { 5..40 });
         self.bug = Some((bug, from..from + length));
     }
 

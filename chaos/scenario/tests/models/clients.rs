@@ -291,10 +291,11 @@ impl<'a> Clients<'a> {
         };
         let has_jump = self.cluster.case.has("leases", "wall-clock")
             && self.cluster.hits.iter().any(|hit| hit.fault.harm == Harm::ClockJump);
+        let may_be_stale = (0..self.cluster.case.nodes).any(|node| self.cluster.is_weak("reads", node, 60));
         let is_taken = |promised: &Content| match (promised, &outcome) {
             (Content::Lock(_, until, _), _) if *until < call.until + TICK || has_jump => false,
             (Content::Lock(Some(_), ..), LockOutcome::Granted { .. }) => true,
-            (Content::Lock(Some(holder), ..), LockOutcome::NotHeld) => *holder == owner,
+            (Content::Lock(Some(holder), ..), LockOutcome::NotHeld) => *holder == owner && !may_be_stale,
             _ => false,
         };
         self.compare(&call, &name, is_taken);

@@ -251,7 +251,6 @@ impl<'a> Cluster<'a> {
             "leader" => self.now == ticks.end && targets.contains(&shard.leader) && shard.rival.is_none(),
             _ => self.now == ticks.start && ended >= needed,
         };
-        // A power loss in a drill looks like a kill, which makes its loss inconclusive.
         if !is_due || !counts(harm) {
             return;
         }
@@ -417,7 +416,8 @@ impl<'a> Cluster<'a> {
                     _ => first.log.length_at(first.copied[node]),
                 } as u64;
             }
-            sample.incarnation = case.has_one_address.then(|| format!("{node}-{}", self.starts[node]));
+            sample.incarnation =
+                Some(format!("{node}-{}", if case.has_names { self.starts[node] } else { 0 }));
             self.samples.push(sample);
         }
     }

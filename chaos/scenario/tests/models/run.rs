@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex};
 
-use judge::facts::Deviation;
 use judge::fault::RecordedFault;
 use judge::{CheckOptions, RunRecord};
 use record::{CheckName, FaultWindow, Nanos, Recovery, Verdict, evidence_of};
@@ -113,10 +112,6 @@ fn record_faults(cluster: &Cluster<'_>, scenario: &Scenario, record: &mut RunRec
             Mode::Run => add(record, PLANS[hit.fault.row].clone().recorded(), targets.clone(), from, until),
             Mode::LoneCommands => add(record, command(), record.nodes.clone(), from, from + 2),
             _ => add(record, command(), record.nodes.clone(), from, until),
-        }
-        if harm == Harm::PowerLoss && hit.is_severe && cluster.case.mode == Mode::Run {
-            // What it loses was in the memory of the process.
-            record.deviations.push((record.windows.len() - 1, Deviation::NothingUnsynced));
         }
         for node in targets.iter().filter(|_| matches!(harm, Harm::Damage | Harm::Restore)) {
             record.errors.damage.begin(node, if harm == Harm::Damage { from } else { until } * TICK);

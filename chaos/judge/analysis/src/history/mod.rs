@@ -23,28 +23,20 @@ use storefile::guarantees::{Allowance, Allows, Guarantees};
 use self::anomalies::Search;
 use self::operation::{Operation, history_of, witness};
 use self::weaken::weaken;
-use super::timeline::{CheckContext, Judged, Piece, Pieces, Rollback, cited, decide};
+use super::timeline::{CheckContext, Judged, Piece, Pieces, Rollback, cited};
 
 pub use self::first::shown_at;
 pub use self::guard::{Guarded, judge_guarded};
 pub use self::operation::FIRST_STRONG_READER;
 pub use self::origin::misplaced;
-pub use self::weaken::without_doubted;
+pub use self::weaken::without_answers;
 
 /// Runs the checks of `options`, and the checks for what a weaker store still guarantees.
 pub fn judge(history: &History, options: &Options, context: CheckContext<'_>) -> Judged {
-    decide(context.timeline, false, |terms| {
-        let sound = (!terms.trusts_all()).then(|| without_doubted(history, terms));
-        judge_with(sound.as_ref().unwrap_or(history), options, context, terms.rollbacks)
-    })
-}
-
-fn judge_with(
-    history: &History,
-    options: &Options,
-    context: CheckContext<'_>,
-    rollbacks: &[&Rollback<'_>],
-) -> Judged {
+    let (timeline, rollbacks) = (context.timeline, &Vec::from_iter(&context.timeline.rollbacks));
+    let sound =
+        timeline.has_suspects().then(|| without_answers(history, |node, at| timeline.is_suspect(node, at)));
+    let history = sound.as_ref().unwrap_or(history);
     let mut checks = checker::check(history, options);
     let recorded = LazyCell::new(|| Operation::all(history));
     if let Some(check) = passed_lost_writes(&mut checks)
@@ -52,7 +44,7 @@ fn judge_with(
         && !indexes_show_losses(history)
         && let Some(why) = visibility::blind_spot(&recorded, context, options.final_reads_from)
     {
-        (check.status, check.detail) = (CheckStatus::Inconclusive, why);
+        *check = CheckName::LostWrites.check(CheckStatus::Inconclusive, why);
     }
     let is_weak = context.guarantees.is_weak();
     if !is_weak && !checks.iter().any(is_violation) {
@@ -92,15 +84,8 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
         (None, None) => None,
     };
     let recorded_checks = checks;
-    let mut checks: Vec<Check> = recorded_checks.iter().map(|check| deciding.decide(check.clone())).collect();
-    checks.extend(by_manual.monotonic_reads.clone());
-    // The checks of the order all see the same anomalies, so a violation leaves none of them excused.
-    for check in checks.iter_mut().filter(|check| violation.is_some() && check.name != CheckName::LostWrites)
-    {
-        if check.status == CheckStatus::NotPromised {
-            check.status = CheckStatus::Violation;
-        }
-    }
+    let decided = recorded_checks.iter().map(|check| deciding.decide(check.clone(), violation.is_some()));
+    let mut checks = Vec::from_iter(decided.chain(by_manual.monotonic_reads.clone()));
     let named =
         |status| checks.iter().filter(move |check| check.status == status).map(|check| check.name.clone());
     let violation = violation.map(|mut violation| {
@@ -127,8 +112,9 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
     }
     let hidden = anomalies.iter_mut().find(|one| one.kind == AnomalyKind::ReadsOfLostWrites);
     if let Some((loss, check)) = hidden.zip(passed_lost_writes(&mut checks)) {
-        (check.detail, check.witness) = (loss.headline(), loss.witness.clone());
-        check.status = if loss.allowed { CheckStatus::NotPromised } else { CheckStatus::Violation };
+        let status = if loss.allowed { CheckStatus::NotPromised } else { CheckStatus::Violation };
+        *check =
+            Check { witness: loss.witness.clone(), ..CheckName::LostWrites.check(status, loss.headline()) };
         loss.checks.push(check.name.clone());
     }
     Judged::new(checks, anomalies)
@@ -200,7 +186,7 @@ struct Trial<'a> {
 
 impl Trial<'_> {
     /// The final result of a `check` of the recorded history, given its results in the pieces.
-    fn decide(&self, check: Check) -> Check {
+    fn decide(&self, check: Check, has_violation: bool) -> Check {
         let weakened = self.checks.iter().find(|weakened| weakened.name == check.name);
         match weakened.map(|weakened| (weakened.status, weakened)) {
             _ if !is_violation(&check) => check,
@@ -209,9 +195,12 @@ impl Trial<'_> {
                 Check { witness: weakened.witness.clone(), ..check }
             }
             Some((CheckStatus::Violation, weakened)) => weakened.clone(),
+            // The checks of the order all see the same anomalies, so a violation leaves none of them excused.
+            _ if has_violation && check.name != CheckName::LostWrites => check,
             // A search has given up. `lost_writes` is exempt: most pieces have no final reads.
             Some((CheckStatus::Inconclusive, weakened)) if check.name != CheckName::LostWrites => Check {
                 detail: format!("without the anomalies that the manual allows: {}", weakened.detail),
+                suspected: Some(CheckStatus::Violation),
                 ..weakened.clone()
             },
             _ => Check { status: CheckStatus::NotPromised, ..check },
@@ -264,10 +253,23 @@ impl<'a> Case<'a> {
             return trial;
         }
         let rollbacks = Vec::from_iter(trial.excuses.iter().filter_map(|excuse| excuse.rollback));
-        let weakened = weaken(self.recorded, guarantees, self.options.final_reads_from);
-        for mut piece in self.pieces(&weakened, &rollbacks).iter() {
-            let operations = piece::history(&mut piece, &weakened);
-            self.check_piece(&piece, &operations, &mut trial);
+        let weakened =
+            weaken(self.recorded, guarantees, self.context.timeline, self.options.final_reads_from);
+        let check_all = |pieces: &Pieces<'_>, trial: &mut Trial<'_>| {
+            for mut piece in pieces.iter() {
+                let operations = piece::history(&mut piece, &weakened);
+                self.check_piece(&piece, &operations, trial);
+            }
+        };
+        let pieces = self.pieces(&weakened, &rollbacks);
+        check_all(&pieces, &mut trial);
+        let fails = |piece: &mut Piece<'_>| {
+            checker::check(&history_of(&piece::history(piece, &weakened)), self.options)
+                .iter()
+                .any(is_violation)
+        };
+        if let Some(pieces) = trial.violation.is_none().then(|| pieces.refuted(&fails)).flatten() {
+            check_all(&pieces, &mut trial);
         }
         if !self.options.linearizable {
             return trial;
@@ -299,7 +301,7 @@ impl<'a> Case<'a> {
             let excuse = |rollback| Excuse { allowance, rollback };
             let rollbacks = self.rollbacks.iter().filter(|rollback| rollback.allowance == allowance);
             excuses.extend(rollbacks.map(|rollback| excuse(Some(*rollback))));
-            if matches!(allowance.allows, Allows::StaleReads | Allows::LostUpdates) {
+            if allowance.allows.needs_no_cause() && !allowance.allows.is_loss() {
                 excuses.push(excuse(None));
             }
         }
@@ -321,8 +323,8 @@ impl<'a> Case<'a> {
         if let Some(mut anomaly) = self.anomaly(operations, &checks) {
             if let Some(proof) = &mut anomaly.witness {
                 let ends = proof.operations.iter().filter_map(|(_, end)| end.as_ref());
-                let mut writes = ends.filter(|end| end.f != Function::Read);
-                proof.sentence.extend(writes.find_map(|end| piece.why_kept(end.time)));
+                let writes = ends.filter(|end| end.f != Function::Read);
+                proof.sentence.extend(piece.why_unexcused(writes.map(|end| end.time)));
             }
             trial.violation.take_if(|_| anomaly.kind == AnomalyKind::LostWrites);
             trial.violation.get_or_insert(anomaly);
@@ -413,7 +415,7 @@ impl<'a> Case<'a> {
             let is_its_kind = match anomaly.kind {
                 AnomalyKind::LostUpdates => allows == Allows::LostUpdates,
                 AnomalyKind::StaleReads | AnomalyKind::NotLinearizable | AnomalyKind::IndexOrder => {
-                    allows == Allows::StaleReads
+                    allows == Allows::StaleReads || allows == Allows::PartialWrites
                 }
                 _ => false,
             };

@@ -77,6 +77,7 @@ impl Operation {
     pub(super) fn span(&self, final_reads_from: Option<Nanos>) -> Span<'_> {
         Span {
             node: self.node(),
+            key: Some(self.key()),
             from: self.start(),
             until: self.finish(),
             is_final: final_reads_from.is_some_and(|from| self.start() >= from),

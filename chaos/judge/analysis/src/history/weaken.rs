@@ -6,48 +6,77 @@ use checker::history::History;
 use record::{Event, Function, Nanos};
 use storefile::guarantees::{Allows, Guarantees};
 
-use super::operation::{FIRST_SPARE_PROCESS, FIRST_STRONG_READER, Operation};
-use crate::timeline::Terms;
+use super::operation::{Content, FIRST_SPARE_PROCESS, FIRST_STRONG_READER, Operation};
+use crate::timeline::Timeline;
 
-/// The `recorded` operations without the reads that may be stale. A compare-and-swap that may lose an update becomes a plain write: one
-/// that overlaps another write, or any if reads may be stale.
+/// The `recorded` operations without the answers that may be stale, or may come from a partial write. A compare-and-swap that may lose an
+/// update becomes a plain write: one that overlaps another write, or any if reads may be stale.
 pub(super) fn weaken(
     recorded: &[Operation],
     guarantees: &Guarantees,
+    timeline: &Timeline<'_>,
     final_reads_from: Option<Nanos>,
 ) -> Vec<Operation> {
     let has_indexes = recorded.iter().any(|operation| operation.index().is_some());
-    let may_be_stale = guarantees.allows(Allows::StaleReads);
+    let allows = |allows, one: &Operation| {
+        guarantees.allows(allows) && timeline.is_allowed(one.node(), one.period(), |own| own.allows(allows))
+    };
     // A failed write whose value a final read has returned shows that earlier ones were overwritten, not lost.
     let final_reads = recorded.iter().filter(|one| one.span(final_reads_from).is_final);
     let final_values: HashSet<_> =
         final_reads.filter_map(|read| Some((read.key(), Some(read.read()??)))).collect();
-    let kept = recorded.iter().filter(|one| {
-        !may_be_stale
-            || one.is_change(has_indexes)
+    let only_if = |allows, find: fn(&[Operation]) -> HashSet<usize>| {
+        if guarantees.allows(allows) { find(recorded) } else { HashSet::new() }
+    };
+    let (racing, partial) = (
+        only_if(Allows::LostUpdates, concurrent_writes),
+        only_if(Allows::PartialWrites, beside_partial_writes),
+    );
+    let weakened = recorded.iter().filter_map(|one| {
+        let (may_be_stale, is_partial) = (
+            allows(Allows::StaleReads, one),
+            partial.contains(&one.number) && allows(Allows::PartialWrites, one),
+        );
+        if one.is_change(has_indexes) {
+            let may_race = allows(Allows::LostUpdates, one) && (may_be_stale || racing.contains(&one.number));
+            return Some(if may_race || is_partial { one.unconditional() } else { one.clone() });
+        }
+        let is_current = !may_be_stale
             || one.span(final_reads_from).is_final
             || one.invoke.process >= FIRST_STRONG_READER
-            || final_values.contains(&(one.key(), one.attempted()))
-    });
-    let racing = match (guarantees.allows(Allows::LostUpdates), may_be_stale) {
-        (true, true) => (0..recorded.len()).collect(),
-        (true, false) => concurrent_writes(recorded),
-        (false, _) => HashSet::new(),
-    };
-    let weakened = kept.map(|one| match one.written() {
-        Some(_) if racing.contains(&one.number) => one.unconditional(),
-        _ => one.clone(),
+            || final_values.contains(&(one.key(), one.attempted()));
+        (is_current && !is_partial).then(|| one.clone())
     });
     weakened.collect()
 }
 
-/// The history without the answers that these terms leave out. Such a write may have taken effect or not, whatever its condition.
-pub fn without_doubted(history: &History, terms: Terms<'_>) -> History {
-    let mut events: Vec<Event> = Vec::new();
+/// The numbers of the operations that have seen a write, or may have, which had not been acknowledged when they began.
+fn beside_partial_writes(recorded: &[Operation]) -> HashSet<usize> {
+    // Until when a write of each content was under way, and with `None` any write, by key.
+    let mut open = HashMap::<(&str, Option<Content<'_>>), Nanos>::new();
+    let (mut ends, mut writes) = (Vec::from_iter(recorded), recorded.iter().peekable());
+    ends.sort_by_key(|one| one.finish());
+    ends.retain(|one| {
+        while let Some(write) = writes.next_if(|write| write.start() <= one.finish()) {
+            for content in write.written().into_iter().flat_map(|content| [Some(content), None]) {
+                let until = open.entry((write.key(), content)).or_default();
+                *until = write.latest().max(*until);
+            }
+        }
+        let seen = one.read().or(one.replaced()).map(Some).or(one.missed().map(|_| None));
+        seen.and_then(|seen| open.get(&(one.key(), seen))).is_some_and(|until| *until >= one.start())
+    });
+    ends.into_iter().map(|one| one.number).collect()
+}
+
+/// The history without the answers that `is_doubted` by their node and time. Such a write may have taken effect or not, whatever its
+/// condition. It is left out too if nothing counts any more from its start on.
+pub fn without_answers(history: &History, is_doubted: impl Fn(Option<&str>, Nanos) -> bool) -> History {
+    let (mut events, is_over) = (Vec::<Event>::new(), is_doubted(None, Nanos::MAX));
     for operation in Operation::all(history) {
-        if !terms.doubts(operation.node(), operation.finish()) {
+        if !is_doubted(operation.node(), operation.finish()) {
             events.extend([operation.invoke].into_iter().chain(operation.end));
-        } else if operation.invoke.f != Function::Read && !terms.doubts(None, operation.start()) {
+        } else if operation.invoke.f != Function::Read && !(is_over && is_doubted(None, operation.start())) {
             events.push(Event {
                 process: FIRST_SPARE_PROCESS + operation.number as u64,
                 ..operation.unconditional().invoke

@@ -11,9 +11,6 @@ use storefile::model::Kind;
 use super::failover::Failover;
 use crate::Period;
 
-/// The nodes that are away. `None` if that is unknown.
-pub type Impaired<'a> = Option<BTreeSet<&'a str>>;
-
 /// Which faults a store has to withstand.
 #[derive(Debug, Clone, Copy)]
 pub struct Tolerance {
@@ -52,13 +49,15 @@ pub enum Needs<'a> {
 }
 
 /// What a fault does to the quorum, and when.
+#[derive(Default)]
 pub struct Impairment<'a> {
     pub begins: Nanos,
     /// When the fault was healed. From then on, its nodes have to recover.
     pub healed: Nanos,
     /// When the fault's nodes count for a quorum again.
     pub ends: Nanos,
-    pub impaired: Impaired<'a>,
+    /// The nodes that are away.
+    pub impaired: BTreeSet<&'a str>,
     /// The nodes that the fault disturbs, even if they count for a quorum.
     pub disturbed: BTreeSet<&'a str>,
     /// Whether the fault removes the disturbed nodes from the cluster.
@@ -115,18 +114,17 @@ impl Availability {
                 in_force.push(fault);
             }
             in_force.retain(|fault: &&Impairment<'_>| fault.ends > from);
-            let impaired: Option<Vec<_>> = in_force.iter().map(|fault| fault.impaired.as_ref()).collect();
-            let out = impaired.map(|all| all.into_iter().flatten().copied().collect());
+            let out = BTreeSet::from_iter(in_force.iter().flat_map(|fault| &fault.impaired).copied());
             let is_available = failover.covers(from, &out)
-                && out.as_ref().is_some_and(|out| match tolerance.kinds {
-                    [] => has_quorum(nodes, &in_force, out) && has_quorum(members, &in_force, out),
+                && match tolerance.kinds {
+                    [] => has_quorum(nodes, &in_force, &out) && has_quorum(members, &in_force, &out),
                     kinds => kinds.iter().all(|kind| {
                         let own = nodes.get(kind.members()).unwrap_or_default();
                         own.iter().filter(|node| !out.contains(node.as_str())).count() >= kind.quorum()
                     }),
-                });
+                };
             for (node, since) in nodes.iter().zip(&mut available_since) {
-                if !is_available || out.iter().any(|out| out.contains(node.as_str())) {
+                if !is_available || out.contains(node.as_str()) {
                     *since = until;
                 }
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use record::{FaultWindow, Nanos};
-use storefile::guarantees::{ClockError, Expiry, Guarantees, Statement};
+use storefile::guarantees::{ClockError, Expiry, Statement};
 
 use super::Timeline;
 use crate::{Period, seconds};
@@ -26,7 +26,6 @@ impl Timeline<'_> {
     /// count of the nodes that have `answered`, or have led meanwhile.
     pub fn clock_shift(
         &self,
-        guarantees: &Guarantees,
         expiry: Expiry,
         life: Period,
         answered: [&str; 2],
@@ -38,7 +37,10 @@ impl Timeline<'_> {
             nodes.extend(self.replicas.iter().map(String::as_str));
         }
         nodes.extend(answered);
-        let mut allowances = Vec::from_iter(guarantees.expiries.iter().filter(|one| one.allows == expiry));
+        let mut allowances = Vec::from_iter(self.guarantees.expiries.iter().filter(|one| {
+            one.allows == expiry
+                && self.is_allowed_at(|node| nodes.contains(node), life, |own| own.expiries.contains(one))
+        }));
         allowances.sort_by_key(|one| one.after as u8);
         allowances.dedup_by_key(|one| one.after);
         let counts = |skew: &&Skew<'_>| skew.window.targets.iter().any(|node| nodes.contains(node.as_str()));

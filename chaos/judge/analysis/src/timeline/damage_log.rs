@@ -27,6 +27,12 @@ impl DamageLog {
         self.0.iter().any(|(damaged, period)| damaged == node && period.contains(&time))
     }
 
+    /// Whether damage to a node has both begun and ended in this period.
+    pub(super) fn was_repaired(&self, node: &str, within: Period) -> bool {
+        let is_within = |period: &Range<Nanos>| within.from <= period.start && period.end <= within.until;
+        self.0.iter().any(|(damaged, period)| damaged == node && is_within(period))
+    }
+
     /// Whether the node may still hold damaged data.
     pub fn lasts(&self, node: &str) -> bool {
         self.covers(node, Nanos::MAX - 1)

@@ -1,76 +1,159 @@
-//! Decides what the findings of a workload are worth, by having it checked again on other terms.
+//! Decides what a finding is worth. A run is judged on two timelines: what its record shows, and what may have been. A pass needs the first,
+//! an accusation needs the second, and all between is inconclusive.
 
-use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Nanos};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 
-use super::{Rollback, Suspect, Timeline};
+use record::{Anomaly, AnomalyKind, Check, CheckName};
 
-/// The checks of a workload, and the anomalies that make them fail; a violation comes first.
+/// The most causes that a sentence names.
+const CAUSES_MAX: usize = 3;
+
+/// What a record leaves open.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unknown {
+    /// What a node does on altered files.
+    AlteredFiles,
+    /// Whether the store has been waiting for an operator.
+    Operator,
+    /// Whether a key was evicted or lost.
+    Eviction,
+    /// What a command has done.
+    Command,
+    /// Whether another node has led.
+    Failover,
+    /// When a node had caught up.
+    Lag,
+    /// Whether a store can serve under a fault that takes none of its nodes away.
+    Strain,
+    /// Whether the store would have served while no client asked.
+    Pause,
+    /// Which node's settings decide an answer.
+    Settings,
+    /// Whether a rollback has lost anything.
+    Loss,
+    /// In which order a store keeps its writes.
+    Order,
+    /// Whether the nodes go back together.
+    Moment,
+}
+
+impl Unknown {
+    /// Ends the sentence of a finding.
+    fn explain(self, causes: &str) -> String {
+        match self {
+            Unknown::AlteredFiles => format!(
+                "{causes} can explain that, and the store does not promise to survive altered files. To demand that it does, add `--strict`"
+            ),
+            Unknown::Operator => causes.to_owned(),
+            Unknown::Eviction => {
+                format!("{causes}, which looks like a loss. Give it more memory, or turn evictions off")
+            }
+            Unknown::Command => format!("the run does not show what {causes} has done to the nodes"),
+            Unknown::Failover => format!("a failover would allow that, and the run does not show {causes}"),
+            Unknown::Lag => format!(
+                "the run does not show when the nodes had caught up after {causes}. Leave more time between the faults"
+            ),
+            Unknown::Strain => format!("a store need not be able to serve during {causes}"),
+            Unknown::Pause => format!(
+                "the clients asked too seldom to show when the outage of {causes} began and ended: raise their `rate`"
+            ),
+            Unknown::Settings => format!("the answer may have come from {causes}, whose settings allow that"),
+            Unknown::Loss => format!("the store may have lost writes at {causes}"),
+            Unknown::Order => format!(
+                "{causes} allows that if writes may be lost in any order, and the nodes report no index that would show a log"
+            ),
+            Unknown::Moment => format!("{causes} allows that if the nodes have gone back at different times"),
+        }
+    }
+}
+
+/// What a timeline assumes in favour of the store. By default nothing: it then has what the record shows.
+#[derive(Debug, Default)]
+pub struct Assumptions {
+    granted: Granted,
+    /// What has been asked for, with the causes.
+    asked: RefCell<BTreeMap<Unknown, Vec<String>>>,
+}
+
+#[derive(Debug, Default, PartialEq)]
+enum Granted {
+    #[default]
+    None,
+    One(Unknown),
+    All,
+}
+
+impl Assumptions {
+    /// For the timeline of what may have been.
+    pub fn all() -> Assumptions {
+        Assumptions { granted: Granted::All, ..Assumptions::default() }
+    }
+
+    /// Whether this `unknown` counts in favour of the store. `cause` says what has left it open.
+    pub fn grant(&self, unknown: Unknown, cause: impl FnOnce() -> String) -> bool {
+        let mut asked = self.asked.borrow_mut();
+        let causes = asked.entry(unknown).or_default();
+        if causes.len() < CAUSES_MAX {
+            let cause = cause();
+            causes.extend((!causes.contains(&cause)).then_some(cause));
+        }
+        self.granted == Granted::All || self.granted == Granted::One(unknown)
+    }
+}
+
+/// Checks, and the anomalies that make them fail; a violation comes first.
 #[derive(Default)]
 pub struct Judged {
     pub checks: Vec<Check>,
     pub anomalies: Vec<Anomaly>,
-    /// Whether a check is inconclusive because its finding needs the answer of a suspect node.
-    pub needs_suspect: bool,
 }
 
-/// Where a history is cut, and whose answers are left out.
-#[derive(Clone, Copy)]
-pub struct Terms<'a> {
-    pub rollbacks: &'a [&'a Rollback<'a>],
-    suspects: &'a [Suspect<'a>],
-}
-
-impl Terms<'_> {
-    /// Whether every answer counts.
-    pub fn trusts_all(self) -> bool {
-        self.suspects.is_empty()
+/// The result of `judge` on both timelines. A check that fails on only the first is inconclusive, and says what was not known.
+pub fn decide(judge: impl Fn(&Assumptions) -> Judged) -> Judged {
+    let (none, all) = (Assumptions::default(), Assumptions::all());
+    let shown = judge(&none);
+    if none.asked.borrow().is_empty() || !shown.checks.iter().any(Check::has_failed) {
+        return shown;
     }
-
-    /// Whether an answer of this node at this time is left out.
-    pub fn doubts(self, node: Option<&str>, time: Nanos) -> bool {
-        self.suspects.iter().any(|suspect| suspect.covers(node, time))
-    }
-}
-
-/// The result of a workload. A finding is inconclusive if it needs the answer of a suspect node, unless its check `is_demanded`. An allowed
-/// anomaly is inconclusive if it needs a rollback that the run does not show.
-pub fn decide(timeline: &Timeline<'_>, is_demanded: bool, judge: impl Fn(Terms<'_>) -> Judged) -> Judged {
-    let on = |rollbacks: &[&Rollback<'_>], suspects: &[Suspect<'_>]| judge(Terms { rollbacks, suspects });
-    let all = Vec::from_iter(&timeline.rollbacks);
-    let mut judged = on(&all, &[]);
-    let is_allowed = |check: &Check| check.status == CheckStatus::NotPromised;
-    if let Some(why) = all.iter().find_map(|rollback| rollback.doubt.as_ref())
-        && judged.checks.iter().any(is_allowed)
-    {
-        let certain = Vec::from_iter(all.iter().copied().filter(|rollback| rollback.doubt.is_none()));
-        let strict = on(&certain, &[]);
-        judged.doubt(why, |check| is_allowed(check) && strict.failure(check).is_some());
-    }
-    if !is_demanded && !timeline.suspects.is_empty() && judged.checks.iter().any(has_failed) {
-        let sound = on(&all, &timeline.suspects);
-        judged.needs_suspect =
-            judged.doubt(&why_suspect(timeline), |check| has_failed(check) && sound.failure(check).is_none());
-        judged.prove_by(sound);
-    }
-    judged
-}
-
-fn has_failed(check: &Check) -> bool {
-    matches!(check.status, CheckStatus::Violation | CheckStatus::Liveness)
-}
-
-fn why_suspect(timeline: &Timeline<'_>) -> String {
-    let mut causes = Vec::from_iter(timeline.suspects.iter().map(|suspect| suspect.cause.as_str()));
-    causes.dedup();
-    format!(
-        "{} can explain that, and the store does not promise to survive altered files. To demand that it does, add `--strict`",
-        causes.join(" or ")
-    )
+    let (possible, unknowns) = (judge(&all), all.asked.take());
+    let mut alone = BTreeMap::new();
+    let mut why = |check: &Check| {
+        let suffices = |unknown: &&Unknown| {
+            let assumptions = Assumptions { granted: Granted::One(**unknown), ..Assumptions::default() };
+            unknowns.len() == 1
+                || alone.entry(**unknown).or_insert_with(|| judge(&assumptions)).failure(check).is_none()
+        };
+        let needed = unknowns.keys().find(suffices);
+        let needed = unknowns.iter().filter(|(unknown, _)| needed.is_none_or(|needed| needed == *unknown));
+        Vec::from_iter(needed.map(|(unknown, causes)| unknown.explain(&causes.join(" or ")))).join(". Also, ")
+    };
+    let checks = Vec::from_iter(shown.checks.iter().map(|check| match possible.failure(check) {
+        _ if !check.has_failed() => check.clone(),
+        Some(certain) => certain.clone(),
+        None => {
+            let anomaly = shown.anomalies.iter().find(|one| one.checks.contains(&check.name));
+            Check {
+                detail: anomaly.map_or_else(|| check.detail.clone(), Anomaly::headline),
+                // The verdict leads with a loss.
+                witness: check.witness.clone().filter(|_| check.name == CheckName::LostWrites),
+                ..check.clone()
+            }
+            .in_doubt(&why(check))
+        }
+    }));
+    let mut anomalies = possible.anomalies;
+    anomalies.retain_mut(|anomaly| {
+        anomaly.checks.retain(|name| checks.iter().any(|check| check.name == *name && check.has_failed()));
+        !anomaly.allowed && !anomaly.checks.is_empty()
+    });
+    anomalies.extend(shown.anomalies.into_iter().filter(|anomaly| anomaly.allowed));
+    Judged { checks, anomalies }
 }
 
 impl Judged {
     pub fn new(checks: Vec<Check>, anomalies: Vec<Anomaly>) -> Judged {
-        Judged { checks, anomalies, needs_suspect: false }
+        Judged { checks, anomalies }
     }
 
     /// Adds further checks. Violations stay before allowed anomalies, and among those, a divergence before what follows from it.
@@ -82,40 +165,6 @@ impl Judged {
 
     /// The result of the same check, if it has failed here.
     fn failure(&self, check: &Check) -> Option<&Check> {
-        let mut checks = self.checks.iter();
-        checks.find(|own| own.name == check.name && has_failed(own))
-    }
-
-    /// Makes some checks inconclusive, and removes their anomalies. Only the proof of a loss stays, since the verdict leads with it.
-    /// Returns whether there were any.
-    fn doubt(&mut self, why: &str, is_in_doubt: impl Fn(&Check) -> bool) -> bool {
-        let mut names = Vec::new();
-        for check in self.checks.iter_mut().filter(|check| is_in_doubt(check)) {
-            let anomaly = self.anomalies.iter().find(|one| one.checks.contains(&check.name));
-            let found = anomaly.map_or_else(|| check.detail.clone(), Anomaly::headline);
-            (check.status, check.detail) = (CheckStatus::Inconclusive, format!("{found}; but {why}"));
-            check.witness.take_if(|_| check.name != CheckName::LostWrites);
-            names.push(check.name.clone());
-        }
-        self.anomalies.retain(|anomaly| anomaly.checks.iter().all(|name| !names.contains(name)));
-        !names.is_empty()
-    }
-
-    /// Gives the checks that still fail the proofs and counts that need no answer of a suspect node.
-    fn prove_by(&mut self, sound: Judged) {
-        let mut names = Vec::new();
-        for check in self.checks.iter_mut().filter(|check| has_failed(check)) {
-            if let Some(failure) = sound.failure(check) {
-                check.clone_from(failure);
-                names.push(check.name.clone());
-            }
-        }
-        let mut proved = sound.anomalies;
-        proved.retain_mut(|anomaly| {
-            anomaly.checks.retain(|name| names.contains(name));
-            !anomaly.allowed && !anomaly.checks.is_empty()
-        });
-        proved.extend(self.anomalies.drain(..).filter(|anomaly| anomaly.allowed));
-        self.anomalies = proved;
+        self.checks.iter().find(|own| own.name == check.name && own.has_failed())
     }
 }

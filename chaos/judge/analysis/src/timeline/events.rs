@@ -1,9 +1,10 @@
 //! The faults of a run with their effects, and what the nodes have reported.
 
 use record::effects::FaultEffect;
-use record::{FaultWindow, Nanos, NodeSample, Role};
+use record::{FaultWindow, Nanos, NodeSample};
 use storefile::guarantees::Ending;
 
+use super::{DamageLog, Promise};
 use crate::replication::Replication;
 use crate::{Period, seconds};
 
@@ -18,6 +19,9 @@ pub struct Events<'a> {
     pub samples: &'a [NodeSample],
     /// The nodes that hold the data.
     pub replicas: &'a [String],
+    pub damage: &'a DamageLog,
+    /// Empty if all nodes guarantee the same all the time.
+    pub promises: &'a [Promise<'a>],
 }
 
 /// A fault that was injected.
@@ -33,21 +37,10 @@ impl<'a> Events<'a> {
         // A node that is restored still runs when the healing begins.
         let ended =
             self.causes().filter(|cause| cause.effect.is_outage() && Ending::Restart.includes(cause.effect));
-        let mut restarts = Vec::new();
-        for cause in ended {
-            if cause.effect.restarts_unseen {
-                let silences = self.samples.iter().filter(|sample| {
-                    sample.role == Role::Unreachable
-                        && cause.hits(&sample.node)
-                        && (cause.restarts()..=cause.healed()).contains(&sample.time)
-                });
-                restarts.extend(silences.map(|sample| (sample.time, sample.node.as_str())));
-            } else {
-                let targets = cause.window.targets.iter();
-                restarts.extend(targets.filter_map(|node| Some((cause.window.healing?, node.as_str()))));
-            }
-        }
-        Replication::new(self.samples, restarts)
+        let restarts = ended.flat_map(|cause| {
+            cause.window.targets.iter().filter_map(move |node| Some((cause.window.healing?, node.as_str())))
+        });
+        Replication::new(self.samples, restarts.collect())
     }
 
     pub(super) fn causes(self) -> impl Iterator<Item = Cause<'a>> {
@@ -74,11 +67,7 @@ impl Cause<'_> {
 
     /// The earliest time at which a target that the fault has ended may run again.
     pub(super) fn restarts(self) -> Nanos {
-        if self.effect.restarts_unseen {
-            self.window.injecting
-        } else {
-            self.window.healing.unwrap_or(Nanos::MAX)
-        }
+        self.window.healing.unwrap_or(Nanos::MAX)
     }
 
     pub(super) fn healed(self) -> Nanos {
@@ -97,6 +86,6 @@ impl Cause<'_> {
 }
 
 /// The label and time of a fault, for messages.
-pub(super) fn named(window: &FaultWindow) -> String {
+pub fn named(window: &FaultWindow) -> String {
     format!("{} at {}", window.label, seconds(window.injecting))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use record::Nanos;
 
-use super::availability::{Impaired, Tolerance};
+use super::availability::Tolerance;
 
 /// Follows the nodes that are out of service through a run.
 pub(super) struct Failover<'a> {
@@ -27,18 +27,18 @@ impl<'a> Failover<'a> {
     }
 
     /// Whether the store has to serve without the nodes that are `out` from `now` on. Calls are in the order of time.
-    pub(super) fn covers(&mut self, now: Nanos, out: &Impaired<'a>) -> bool {
-        let is_whole = out.as_ref().is_some_and(BTreeSet::is_empty);
+    pub(super) fn covers(&mut self, now: Nanos, out: &BTreeSet<&'a str>) -> bool {
+        let is_whole = out.is_empty();
         let settle_time = self.tolerance.settle_time.unwrap_or_default().as_nanos() as Nanos;
-        self.state = match (std::mem::replace(&mut self.state, State::Unsettled), out) {
-            (whole @ State::Whole { .. }, _) if is_whole => whole,
+        self.state = match std::mem::replace(&mut self.state, State::Unsettled) {
+            whole @ State::Whole { .. } if is_whole => whole,
             _ if is_whole => State::Whole { settled_at: now + settle_time },
-            (State::Whole { settled_at }, Some(out)) if now >= settled_at => State::Lost(out.clone()),
-            (State::Lost(lost), Some(out)) if lost == *out => State::Lost(lost),
+            State::Whole { settled_at } if now >= settled_at => State::Lost(out.clone()),
+            State::Lost(lost) if lost == *out => State::Lost(lost),
             _ => State::Unsettled,
         };
         let is_able = self.tolerance.settle_time.is_none() || !matches!(self.state, State::Unsettled);
-        let are_few = |most| out.as_ref().is_some_and(|out| out.len() <= most);
+        let are_few = |most| out.len() <= most;
         is_whole || self.tolerance.fails_over && is_able && self.tolerance.shard_failures.is_none_or(are_few)
     }
 }
@@ -63,7 +63,7 @@ mod tests {
             settle_time,
         });
         let covers = |(second, out): &(u64, &'static str)| {
-            failover.covers(second * 1_000_000_000, &Some(out.split_whitespace().collect()))
+            failover.covers(second * 1_000_000_000, &out.split_whitespace().collect())
         };
         changes.iter().map(covers).collect()
     }

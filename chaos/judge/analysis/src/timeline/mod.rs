@@ -1,8 +1,10 @@
 //! What the faults of a run did to its nodes. No check sees a fault: it asks the [`Timeline`]. `chaos/docs/rules.md` is the manual.
 //!
 //! 1. A workload cuts its history into [`Pieces`] at each [`Rollback`] that the manual of the store allows, and checks each strictly.
-//! 2. [`decide`] says what a finding is worth, which may need the answer of a `Suspect`.
+//! 2. The answers of a `Suspect` are left out.
 //! 3. The [`Availability`] says when requests are due.
+//!
+//! A timeline rests on [`Assumptions`] about what its record leaves open. [`decide`] judges a run without any, and with all.
 
 mod availability;
 mod clocks;
@@ -12,7 +14,9 @@ mod decision;
 mod demands;
 mod events;
 mod failover;
+mod moments;
 mod pieces;
+mod promises;
 mod questions;
 mod rollbacks;
 mod standing;
@@ -21,18 +25,19 @@ mod suspects;
 use record::{Nanos, NodeSample};
 use storefile::guarantees::{Allows, Guarantees};
 
-use self::events::{Cause, named};
+use self::events::Cause;
 use self::suspects::Suspect;
 use super::replication::{Leadership, Replication};
 
-pub use self::availability::{Availability, Impaired, Impairment, Needs, Tolerance};
+pub use self::availability::{Availability, Impairment, Needs, Tolerance};
 pub use self::clocks::Skew;
 pub use self::context::{CheckContext, cited};
 pub use self::damage_log::DamageLog;
-pub use self::decision::{Judged, Terms, decide};
+pub use self::decision::{Assumptions, Judged, Unknown, decide};
 pub use self::demands::Demands;
-pub use self::events::Events;
+pub use self::events::{Events, named};
 pub use self::pieces::{Piece, Pieces, Place, Span};
+pub use self::promises::Promise;
 pub use self::rollbacks::Rollback;
 pub use self::standing::{Excuse, Standing};
 
@@ -46,6 +51,9 @@ const MARGIN: Nanos = 2 * SECOND;
 pub struct Timeline<'a> {
     /// What the timeline is made from.
     events: Events<'a>,
+    pub assumptions: &'a Assumptions,
+    /// The weakest that any node has at any time.
+    guarantees: &'a Guarantees,
     pub samples: &'a [NodeSample],
     /// The nodes that hold the data.
     pub replicas: &'a [String],
@@ -54,10 +62,12 @@ pub struct Timeline<'a> {
     /// Whether another server may answer for a node at any time.
     has_moving_addresses: bool,
     pub availability: Availability,
-    pub damage: DamageLog,
+    /// From when on the faults have broken the cluster in a way that it does not promise to survive.
+    pub broken_from: Option<Nanos>,
+    pub damage: &'a DamageLog,
     pub skews: Vec<Skew<'a>>,
     /// The rollbacks that the manual allows, also those that the user forbids.
-    rollbacks: Vec<Rollback<'a>>,
+    pub rollbacks: Vec<Rollback<'a>>,
     /// Empty if the store has to survive altered files.
     suspects: Vec<Suspect<'a>>,
     /// Whether the store promises to survive altered files, or the user demands it.
@@ -87,22 +97,26 @@ struct Absence<'a> {
 }
 
 impl<'a> Timeline<'a> {
-    /// The caller adds what only a whole record has: the availability, the damage and the skews.
+    /// The caller adds what only a whole record has: the availability and the skews.
     pub fn new(
         events: Events<'a>,
-        guarantees: &Guarantees,
+        guarantees: &'a Guarantees,
         demands: &Demands,
         layout: Layout,
+        assumptions: &'a Assumptions,
     ) -> Timeline<'a> {
         let mut timeline = Timeline {
             events,
+            assumptions,
+            guarantees,
             samples: events.samples,
             replicas: events.replicas,
             replication: events.replication(),
             has_shards: layout == Layout::Shards,
             has_moving_addresses: layout == Layout::Addresses,
             availability: Availability::default(),
-            damage: DamageLog::default(),
+            broken_from: None,
+            damage: events.damage,
             skews: Vec::new(),
             rollbacks: Vec::new(),
             suspects: Vec::new(),
@@ -114,7 +128,7 @@ impl<'a> Timeline<'a> {
             return timeline;
         }
         let absences = timeline.absences();
-        timeline.rollbacks = rollbacks::find(&timeline, &absences, guarantees);
+        timeline.rollbacks = rollbacks::find(&timeline, &absences);
         if !timeline.must_survive_damage {
             timeline.suspects = suspects::find(&timeline, &absences);
         }
@@ -124,7 +138,7 @@ impl<'a> Timeline<'a> {
 
     /// When the first fault began at which the manual allows the loss of this write.
     pub fn first_allowed_loss(&self, write: Span<'_>) -> Option<Nanos> {
-        let final_read = Span { node: None, from: Nanos::MAX, until: Nanos::MAX, is_final: true };
+        let final_read = Span { node: None, key: None, from: Nanos::MAX, until: Nanos::MAX, is_final: true };
         let losing = self.rollbacks.iter().filter(|one| one.is_loss() && one.separates(write, final_read));
         losing.map(|rollback| rollback.caused_at).min()
     }
@@ -132,6 +146,10 @@ impl<'a> Timeline<'a> {
     /// Whether an answer of this node at this time is in doubt.
     pub fn is_suspect(&self, node: Option<&str>, time: Nanos) -> bool {
         self.suspects.iter().any(|suspect| suspect.covers(node, time))
+    }
+
+    pub fn has_suspects(&self) -> bool {
+        !self.suspects.is_empty()
     }
 
     /// From when on all nodes are suspect.

@@ -1,9 +1,10 @@
 //! Cuts the operations of any workload into the pieces between rollbacks.
 //!
 //! A piece has the operations that certainly got their answers from the same side of every rollback. One that may have got it from either
-//! side is in no piece: its answer is not checked, and its write may be in both.
+//! side is in no piece at first, and its write may be in both. [`Pieces::refuted`] then finds its side.
 
 use std::collections::HashMap;
+use std::rc::Rc;
 
 use record::Nanos;
 
@@ -15,6 +16,8 @@ use crate::{Period, seconds};
 #[derive(Debug, Clone, Copy)]
 pub struct Span<'a> {
     pub node: Option<&'a str>,
+    /// Its key, if it has only one.
+    pub key: Option<&'a str>,
     pub from: Nanos,
     /// When its client stopped waiting.
     pub until: Nanos,
@@ -30,12 +33,15 @@ impl Span<'_> {
 }
 
 /// The pieces of a history. Operations are named by their positions in it.
+#[derive(Clone)]
 pub struct Pieces<'a> {
-    rollbacks: &'a [&'a Rollback<'a>],
-    spans: Vec<Span<'a>>,
+    pub(super) rollbacks: &'a [&'a Rollback<'a>],
+    pub(super) spans: Rc<[Span<'a>]>,
     /// The sides of the operations of each group, one for each rollback.
     groups: Vec<Vec<Side>>,
     group_of: Vec<usize>,
+    /// The end of a proof, if that rests on a rollback being used up.
+    pub(super) remark: Option<String>,
 }
 
 /// One piece, and what it has to know of the writes outside it.
@@ -44,6 +50,8 @@ pub struct Piece<'a> {
     own: usize,
     /// Whether the piece has final reads.
     pub is_final: bool,
+    /// When its first and its last operation began.
+    pub(super) starts: Period,
     /// By group.
     relations: Vec<Relation>,
 }
@@ -72,27 +80,61 @@ pub enum Place {
 
 impl<'a> Pieces<'a> {
     pub fn new(rollbacks: &'a [&'a Rollback<'a>], spans: Vec<Span<'a>>) -> Pieces<'a> {
-        let (mut groups, mut numbers) = (Vec::new(), HashMap::new());
-        let group_of = spans.iter().map(|span| {
-            let sides: Vec<Side> = rollbacks.iter().map(|rollback| rollback.side(*span)).collect();
-            *numbers.entry(sides).or_insert_with_key(|sides| {
-                groups.push(sides.clone());
-                groups.len() - 1
-            })
+        let (groups, group_of) = (vec![vec![Side::Either; rollbacks.len()]], vec![0; spans.len()]);
+        let mut pieces = Pieces { rollbacks, spans: spans.into(), groups, group_of, remark: None };
+        pieces.regroup(0..pieces.spans.len(), |span, sides| {
+            sides.iter_mut().zip(rollbacks).for_each(|(side, rollback)| *side = rollback.side(span));
         });
-        let group_of = group_of.collect();
-        Pieces { rollbacks, spans, groups, group_of }
+        pieces
+    }
+
+    /// These pieces, with other sides for some operations.
+    pub(super) fn with_sides(&self, operations: &[usize], change: impl Fn(&mut [Side])) -> Pieces<'a> {
+        let mut pieces = self.clone();
+        pieces.regroup(operations.iter().copied(), |_, sides| change(sides));
+        pieces
+    }
+
+    fn regroup(&mut self, operations: impl Iterator<Item = usize>, change: impl Fn(Span<'a>, &mut [Side])) {
+        let mut numbers = HashMap::<_, _>::from_iter(self.groups.iter().cloned().zip(0..));
+        for operation in operations {
+            let mut sides = self.sides(operation).to_vec();
+            change(self.spans[operation], &mut sides);
+            self.group_of[operation] = *numbers.entry(sides).or_insert_with_key(|sides| {
+                self.groups.push(sides.clone());
+                self.groups.len() - 1
+            });
+        }
+    }
+
+    pub(super) fn sides(&self, operation: usize) -> &[Side] {
+        &self.groups[self.group_of[operation]]
     }
 
     /// The pieces, in order of their first operations.
     pub fn iter(&self) -> impl Iterator<Item = Piece<'_>> {
-        let certain = (0..self.groups.len()).filter(|group| !self.groups[*group].contains(&Side::Either));
-        certain.map(|own| {
-            let mut spans = self.spans.iter().zip(&self.group_of);
-            let is_final = spans.any(|(span, group)| *group == own && span.is_final);
+        let mut all = Vec::from_iter(
+            (0..self.groups.len()).map(|own| (own, Period { from: Nanos::MAX, until: 0 }, false)),
+        );
+        for (span, group) in self.spans.iter().zip(&self.group_of) {
+            let (_, starts, is_final) = &mut all[*group];
+            *starts = Period { from: starts.from.min(span.from), until: starts.until.max(span.from) };
+            *is_final |= span.is_final;
+        }
+        all.retain(|(own, starts, _)| {
+            starts.from <= starts.until && !self.groups[*own].contains(&Side::Either)
+        });
+        all.sort_by_key(|(_, starts, _)| starts.from);
+        all.into_iter().map(|(own, starts, is_final)| {
             let relations = self.groups.iter().map(|other| self.relation(&self.groups[own], other, is_final));
-            Piece { pieces: self, own, is_final, relations: relations.collect() }
+            Piece { pieces: self, own, is_final, starts, relations: relations.collect() }
         })
+    }
+
+    /// The first result of `check` for a piece, wherever the rollbacks have happened.
+    pub fn find<T>(&self, check: impl Fn(&mut Piece<'_>) -> Option<T>) -> Option<T> {
+        let first = |pieces: &Pieces<'_>| pieces.iter().find_map(|mut piece| check(&mut piece));
+        first(self).or_else(|| first(&self.refuted(&|piece| check(piece).is_some())?))
     }
 
     fn relation(&self, own: &[Side], other: &[Side], is_final: bool) -> Relation {
@@ -110,7 +152,10 @@ impl<'a> Pieces<'a> {
                 _ => (0, 0),
             };
             relation.kept_until = relation.kept_until.min(kept_until);
-            relation.earlier_until = relation.earlier_until.min(earlier_until);
+            // A write may reach the other side late only if the nodes do not go back together.
+            if !rollback.is_one_moment {
+                relation.earlier_until = relation.earlier_until.min(earlier_until);
+            }
             relation.survivor.take_if(|_| rollback.is_per_key);
         }
         relation
@@ -136,11 +181,14 @@ impl Piece<'_> {
         relation.survivor = relation.survivor.map(|last| last.max(self.pieces.spans[write].from));
     }
 
-    /// The end of a proof with a write that was acknowledged at this time, if only a later write shows that no rollback has lost it.
-    pub fn why_kept(&self, acknowledged: Nanos) -> Option<String> {
-        let mut writes = self.pieces.spans.iter().zip(&self.pieces.group_of);
-        let (_, group) = writes.find(|(span, _)| span.until == acknowledged)?;
-        let began = self.relations[*group].outlived_by(acknowledged)?;
+    /// The end of a proof with writes that were acknowledged at these times, if it is not plain that no rollback explains it.
+    pub fn why_unexcused(&self, mut acknowledged: impl Iterator<Item = Nanos>) -> Option<String> {
+        let outlived_by = |time| {
+            let mut writes = self.pieces.spans.iter().zip(&self.pieces.group_of);
+            let (_, group) = writes.find(|(span, _)| span.until == time)?;
+            self.relations[*group].outlived_by(time)
+        };
+        let Some(began) = acknowledged.find_map(outlived_by) else { return self.pieces.remark.clone() };
         Some(format!(
             "; no rollback explains that, since a later write has survived, which began at {}",
             seconds(began)

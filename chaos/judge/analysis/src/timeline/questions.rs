@@ -40,17 +40,6 @@ impl Timeline<'_> {
         })
     }
 
-    /// Whether a fault had ended the process of a node at this time.
-    pub fn was_ended(&self, node: &str, time: Nanos) -> bool {
-        let mut faults = self.events.faults.iter().zip(self.events.effects);
-        faults.any(|(window, &effect)| {
-            let fault = Cause { window, effect };
-            Ending::Restart.includes(effect)
-                && fault.hits(node)
-                && (window.injecting..=fault.healed()).contains(&time)
-        })
-    }
-
     /// The fault that may have closed a connection to a node within `period`.
     pub(crate) fn closed_by(&self, node: Option<&str>, period: Period) -> Option<String> {
         let closes = |one: &Cause<'_>| {

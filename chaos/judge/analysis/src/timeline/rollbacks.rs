@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use record::{Nanos, NodeSample, Role};
-use storefile::guarantees::{Allowance, Allows, Crashed, Ending, Guarantees};
+use storefile::guarantees::{Allowance, Allows, Crashed, Ending};
 
-use super::{Absence, CATCH_UP, Cause, MARGIN, SECOND, Span, Timeline};
+use super::{Absence, CATCH_UP, Cause, MARGIN, SECOND, Span, Timeline, Unknown};
 use crate::replication::Leadership;
 use crate::{Period, seconds};
 
 /// A node may still answer as the leader for this long after a sample has shown it in another role.
-const DEMOTION: Nanos = SECOND / 2;
+pub(super) const DEMOTION: Nanos = SECOND / 2;
 
 /// A place at which a history is cut.
 #[derive(Debug)]
@@ -25,8 +25,15 @@ pub struct Rollback<'a> {
     pub period: Period,
     /// The writes that were acknowledged before this time survive.
     pub keeps_until: Nanos,
-    /// What the run does not show, if the rollback rests on an assumption.
-    pub(super) doubt: Option<String>,
+    /// Until when the nodes may have the old state, but for the `late` ones: those that were out of touch, each with its own time.
+    settled: Nanos,
+    late: Vec<(&'a str, Nanos)>,
+    /// How often a node may change sides; `None` for any number.
+    pub(super) times: Option<u8>,
+    /// Whether the nodes that are not late change sides together.
+    pub(super) is_one_moment: bool,
+    /// Whether each key may change sides at a moment of its own.
+    pub(super) has_shards: bool,
     /// Whether each key may go back to a moment of its own.
     pub(super) is_per_key: bool,
     /// Whether the old state goes on after the period, since the old leader was seen to outlast the new one.
@@ -55,7 +62,11 @@ impl<'a> Rollback<'a> {
             caused_at: from,
             period: Period { from, until },
             keeps_until: if allowance.allows.is_loss() { 0 } else { Nanos::MAX },
-            doubt: None,
+            settled: until,
+            late: Vec::new(),
+            times: Some(1),
+            is_one_moment: true,
+            has_shards: false,
             is_per_key: false,
             is_undone: false,
             old: Vec::new(),
@@ -72,17 +83,38 @@ impl<'a> Rollback<'a> {
         let has_answered = |(node, led): &Tenure<'_>| {
             span.node == Some(*node) && led.from <= span.from && span.until <= led.until
         };
+        let late = self.late.iter().filter(|(node, _)| span.node.is_none_or(|own| own == *node));
+        let settled = late.map(|(_, until)| *until).fold(self.settled, Nanos::max);
         if self.old.iter().any(has_answered) || span.until < self.period.from {
             Side::Old
         } else if self.new.iter().any(has_answered) {
             Side::New
-        } else if span.from <= self.period.until && !span.is_final {
+        } else if span.from <= settled && (!span.is_final || self.allowance.allows == Allows::Divergence) {
             Side::Either
-        } else if self.is_undone {
-            Side::Old
         } else {
-            Side::New
+            self.side_before(0)
         }
+    }
+
+    /// The side of a node that has so many changes of sides before it.
+    pub(super) fn side_before(&self, changes: u8) -> Side {
+        if changes.is_multiple_of(2) == self.is_undone { Side::Old } else { Side::New }
+    }
+
+    pub(super) fn is_late_at(&self, node: Option<&str>) -> bool {
+        self.late.iter().any(|(late, _)| Some(*late) == node)
+    }
+
+    /// Whether both excuse the same at the same moment.
+    pub(super) fn is_like(&self, other: &Rollback<'_>) -> bool {
+        let is_plain = |one: &Rollback<'_>| one.old.is_empty() && one.new.is_none() && !one.is_undone;
+        let reach = |one: &Rollback<'_>| (one.keeps_until, one.is_per_key);
+        is_plain(self) && is_plain(other) && reach(self) == reach(other)
+    }
+
+    /// Makes it one after which the old state goes on.
+    fn undo(&mut self) {
+        (self.is_undone, self.times) = (true, Some(2));
     }
 
     /// Whether this rollback may have hidden the `earlier` operation from the `later` one.
@@ -101,28 +133,19 @@ impl<'a> Rollback<'a> {
     }
 }
 
-/// The rollbacks that these guarantees allow in a run.
-pub(super) fn find<'a>(
-    timeline: &Timeline<'a>,
-    absences: &[Absence<'a>],
-    guarantees: &Guarantees,
-) -> Vec<Rollback<'a>> {
-    let finder = Finder { timeline, absences };
+/// The rollbacks that the guarantees allow in a run.
+pub(super) fn find<'a>(timeline: &Timeline<'a>, absences: &[Absence<'a>]) -> Vec<Rollback<'a>> {
     let mut all = Vec::new();
-    for &allowance in &guarantees.allowances {
+    for &allowance in &timeline.guarantees.allowances {
+        let finder = Finder { timeline, absences, allowance };
         let found = match allowance.allows {
             Allows::StaleReads | Allows::LostUpdates | Allows::PartialWrites => Vec::new(),
-            Allows::Divergence => vec![Rollback::new(allowance, None, 0, Nanos::MAX)],
-            Allows::LossInOutage => finder.outages(allowance),
-            Allows::LossInFailover | Allows::StaleReadsInFailover => finder.failovers(allowance),
-            Allows::LossInCrash { after, of, age } => finder.crashes(allowance, after, of, age),
+            Allows::Divergence => vec![finder.divergence()],
+            Allows::LossInOutage => finder.outages(),
+            Allows::LossInFailover | Allows::StaleReadsInFailover => finder.failovers(),
+            Allows::LossInCrash { after, of, age } => finder.crashes(after, of, age),
         };
-        all.extend(
-            found.into_iter().map(|rollback| Rollback {
-                is_per_key: rollback.is_per_key || timeline.has_shards,
-                ..rollback
-            }),
-        );
+        all.extend(found.into_iter().map(|rollback| finder.complete(rollback)));
     }
     all
 }
@@ -135,21 +158,55 @@ fn tenure<'a>(leadership: &Leadership<'a>) -> Tenure<'a> {
 struct Finder<'t, 'a> {
     timeline: &'t Timeline<'a>,
     absences: &'t [Absence<'a>],
+    allowance: Allowance,
 }
 
 impl<'t, 'a> Finder<'t, 'a> {
+    /// Whether one of some nodes has the allowance at this time.
+    fn applies(&self, is_meant: impl Fn(&str) -> bool, time: Nanos) -> bool {
+        let period = Period { from: time, until: time };
+        self.timeline.is_allowed_at(is_meant, period, |own| own.allowances.contains(&self.allowance))
+    }
+
+    /// Adds what holds for every rollback.
+    fn complete(&self, mut rollback: Rollback<'a>) -> Rollback<'a> {
+        let (timeline, period) = (self.timeline, rollback.period);
+        for cause in
+            self.absences.iter().map(|absence| absence.cause).filter(|cause| cause.period().overlaps(period))
+        {
+            let until = cause.healed().saturating_add(DEMOTION);
+            rollback.late.extend(cause.window.targets.iter().map(|node| (node.as_str(), until)));
+            rollback.period.until = rollback.period.until.max(until);
+        }
+        let grant = |unknown| {
+            timeline.assumptions.grant(unknown, || rollback.cause.clone().unwrap_or("a failover".to_owned()))
+        };
+        // A store that numbers its changes has a log, and goes back to some place in it.
+        let has_log = timeline.samples.iter().any(|sample| sample.applied > 0);
+        rollback.has_shards = timeline.has_shards;
+        rollback.is_per_key = rollback.is_per_key || timeline.has_shards || !has_log && grant(Unknown::Order);
+        rollback.is_one_moment = !grant(Unknown::Moment);
+        rollback
+    }
+
+    fn divergence(&self) -> Rollback<'a> {
+        let starts = self.timeline.events.promises.iter().map(|promise| promise.from);
+        let from = starts.filter(|from| self.applies(|_| true, *from)).min().unwrap_or(0);
+        Rollback { times: None, ..Rollback::new(self.allowance, None, from, Nanos::MAX) }
+    }
+
     /// Without roles, any absence may have led to a failover.
-    fn outages(&self, allowance: Allowance) -> Vec<Rollback<'a>> {
+    fn outages(&self) -> Vec<Rollback<'a>> {
         let causes = self.absences.iter().map(|absence| absence.cause);
-        let rollbacks = causes.map(|cause| {
+        let rollbacks = causes.filter(|cause| self.applies(|_| true, cause.begins())).map(|cause| {
             let until = cause.healed().saturating_add(CATCH_UP);
-            Rollback::new(allowance, Some(cause.named()), cause.window.injecting, until)
+            Rollback::new(self.allowance, Some(cause.named()), cause.window.injecting, until)
         });
         rollbacks.collect()
     }
 
-    /// A rollback for each node that began to lead after or beside others, and one if no node was seen to take over in the end.
-    fn failovers(&self, allowance: Allowance) -> Vec<Rollback<'a>> {
+    /// A rollback for each node that began to lead after or beside others.
+    fn failovers(&self) -> Vec<Rollback<'a>> {
         let all = &self.timeline.replication.leaderships;
         let seen = all.iter().enumerate().filter_map(|(number, new)| {
             let earlier = &all[..number];
@@ -160,41 +217,69 @@ impl<'t, 'a> Finder<'t, 'a> {
                 old.node != new.node && (old.until >= last_end || own.is_some_and(|own| own.from < old.from))
             };
             let old = earlier.iter().filter(is_replaced).max_by_key(|old| old.until)?;
-            Some(self.failover(allowance, earlier, old, new))
+            let rollback = self.failover(earlier, old, new);
+            self.applies(|node| node == old.node || node == new.node, rollback.period.from)
+                .then_some(rollback)
         });
-        let last = all.iter().max_by_key(|leadership| leadership.until);
-        let unseen = last.filter(|last| last.until < Nanos::MAX).map(|last| Rollback {
-            doubt: Some(format!(
-                "a failover would allow that, and the run does not show which node led after {} from {} on",
-                last.node,
-                seconds(last.until)
-            )),
-            ..Rollback::new(allowance, None, last.certain_until, Nanos::MAX)
+        let others = self.unseen_failovers().into_iter().chain(self.moves());
+        seen.chain(others.filter(|rollback| self.applies(|_| true, rollback.period.from))).collect()
+    }
+
+    /// A rollback if no node was seen to take over in the end, and one for each gap in the terms of the leaders.
+    fn unseen_failovers(&self) -> Vec<Rollback<'a>> {
+        let grant = |what: String| self.timeline.assumptions.grant(Unknown::Failover, || what);
+        let last = self.timeline.replication.leaderships.iter().max_by_key(|leadership| leadership.until);
+        let last = last.filter(|last| {
+            last.until < Nanos::MAX
+                && grant(format!("which node led after {} from {} on", last.node, seconds(last.until)))
         });
-        seen.chain(unseen).chain(self.moves(allowance)).collect()
+        let mut periods = Vec::from_iter(last.map(|last| (last.certain_until, Nanos::MAX)));
+        let mut latest = None::<&NodeSample>;
+        for new in
+            self.timeline.samples.iter().filter(|sample| sample.role == Role::Leader && sample.term > 0)
+        {
+            if let Some(old) = latest.filter(|old| new.term > old.term + 1)
+                && grant(format!("who led between the terms {} and {}", old.term, new.term))
+            {
+                periods.push((old.time.saturating_sub(MARGIN), new.time + DEMOTION));
+            }
+            latest = latest.filter(|old| old.term > new.term).or(Some(new));
+        }
+        let rollback =
+            |(from, until)| Rollback { times: None, ..Rollback::new(self.allowance, None, from, until) };
+        periods.into_iter().map(rollback).collect()
     }
 
     /// A rollback for each time that one address led to another leader than before.
-    fn moves(&self, allowance: Allowance) -> Vec<Rollback<'a>> {
+    fn moves(&self) -> Vec<Rollback<'a>> {
         let (mut last, mut all) = (None::<&NodeSample>, Vec::new());
-        let samples = self.timeline.samples.iter().filter(|_| self.timeline.has_moving_addresses);
-        for new in samples.filter(|sample| sample.role == Role::Leader) {
+        let samples = if self.timeline.has_moving_addresses { self.timeline.samples } else { &[] };
+        for new in samples.iter().filter(|sample| sample.role == Role::Leader) {
             let Some(old) =
                 last.replace(new).filter(|old| old.node == new.node && old.incarnation != new.incarnation)
             else {
                 continue;
             };
+            // A server may have another name after a restart. And clients may stay connected to the old one for longer than the observer.
+            let earlier = || samples.iter().take_while(|sample| sample.time < new.time);
+            let is_shown = earlier().any(|sample| sample.incarnation == new.incarnation)
+                || earlier()
+                    .all(|sample| sample.time < old.time || sample.node != new.node || sample.is_answer());
+            let what =
+                || format!("which server answered the clients of {} around {}", new.node, seconds(new.time));
+            let is_assumed = self.timeline.assumptions.grant(Unknown::Failover, what);
             let fault =
                 self.absences.iter().map(|absence| absence.cause).rfind(|cause| cause.begins() <= new.time);
             let after = fault.map(|cause| format!(", after {}", cause.named())).unwrap_or_default();
             let cause =
                 format!("the failover behind the address of {} at {}{after}", new.node, seconds(new.time));
-            // The observer and the clients each keep their connections to the old leader for a while.
-            let (from, until) = (old.time.saturating_sub(MARGIN + DEMOTION), new.time + CATCH_UP);
-            all.push(Rollback {
+            let from = old.time.saturating_sub(MARGIN + DEMOTION);
+            let until = new.time + if is_assumed { CATCH_UP } else { MARGIN };
+            all.extend((is_shown || is_assumed).then(|| Rollback {
                 caused_at: fault.map_or(from, Cause::begins),
-                ..Rollback::new(allowance, Some(cause), from, until)
-            });
+                times: (!is_assumed).then_some(1),
+                ..Rollback::new(self.allowance, Some(cause), from, until)
+            }));
         }
         all
     }
@@ -202,7 +287,6 @@ impl<'t, 'a> Finder<'t, 'a> {
     /// The rollback from `old`, which is one of the `earlier` leaders, to `new`.
     fn failover(
         &self,
-        allowance: Allowance,
         earlier: &[Leadership<'a>],
         old: &Leadership<'a>,
         new: &Leadership<'a>,
@@ -227,10 +311,15 @@ impl<'t, 'a> Finder<'t, 'a> {
         );
         let mut rollback = Rollback {
             caused_at: fault.map_or(new.from, |absence| absence.cause.begins()),
-            is_undone: old.last_seen > new.until,
+            // A leader that is silent leads no more, though it may answer when it is back.
+            settled: until.min(old.last_seen.max(new.from) + DEMOTION),
+            late: vec![(old.node, until)],
             old: earlier.iter().map(tenure).collect(),
-            ..Rollback::new(allowance, Some(cause), from, until)
+            ..Rollback::new(self.allowance, Some(cause), from, until)
         };
+        if old.last_seen > new.until {
+            rollback.undo();
+        }
         // A leader that gives way again may be a former one that has returned with an old state.
         if rollback.is_loss() || !rollback.is_undone {
             rollback.new = Some(tenure(new));
@@ -243,13 +332,7 @@ impl<'t, 'a> Finder<'t, 'a> {
         rollback
     }
 
-    fn crashes(
-        &self,
-        allowance: Allowance,
-        after: Ending,
-        of: Crashed,
-        age: Option<Duration>,
-    ) -> Vec<Rollback<'a>> {
+    fn crashes(&self, after: Ending, of: Crashed, age: Option<Duration>) -> Vec<Rollback<'a>> {
         let (absences, replicas) = (self.absences.iter(), self.timeline.replicas.len());
         let needed = match of {
             Crashed::Any => 1,
@@ -258,21 +341,23 @@ impl<'t, 'a> Finder<'t, 'a> {
             Crashed::Leader => {
                 let crashes = absences.map(|absence| absence.cause);
                 return crashes
-                    .filter(|cause| after.includes(cause.effect))
-                    .flat_map(|crash| self.leaders_after(allowance, crash, age))
+                    .filter(|cause| self.is_crash(*cause, after))
+                    .flat_map(|crash| self.leaders_after(crash, age))
                     .collect();
             }
         };
-        let rollbacks =
-            absences.filter_map(|last| self.crash_of_several(allowance, last, after, needed, age));
+        let rollbacks = absences.filter_map(|last| self.crash_of_several(last, after, needed, age));
         rollbacks.collect()
+    }
+
+    fn is_crash(&self, cause: Cause<'_>, ending: Ending) -> bool {
+        ending.includes(cause.effect) && self.applies(|node| cause.hits(node), cause.begins())
     }
 
     /// The rollback if `needed` replicas lack writes from the beginning of the `last` absence on: some have ended in this way, and other
     /// faults have kept the writes from the others. Later faults do not count.
     fn crash_of_several(
         &self,
-        allowance: Allowance,
         last: &'t Absence<'a>,
         ending: Ending,
         needed: usize,
@@ -287,7 +372,7 @@ impl<'t, 'a> Finder<'t, 'a> {
             let away = self.absences.iter().filter(|one| one.covers(from) && hit(&[*one]) > 0);
             away.filter(|one| is_meant(one)).collect()
         };
-        let is_crash = |absence: &Absence<'_>| ending.includes(absence.cause.effect);
+        let is_crash = |absence: &Absence<'_>| self.is_crash(absence.cause, ending);
         let suffice = |away: &[&Absence<'_>]| hit(away) >= needed && away.iter().any(|one| is_crash(one));
         let (away, crashed) = (those(&|_| true), those(&is_crash));
         let adds_nothing = !is_crash(last) && suffice(&those(&|one| !std::ptr::eq(one, last)));
@@ -308,26 +393,19 @@ impl<'t, 'a> Finder<'t, 'a> {
         let until = lacking.iter().map(|one| one.cause.healed()).max()?;
         let unsynced_since = crashed.iter().map(|one| self.unsynced_since(one.cause, age)).min()?;
         let crash = crashed.iter().max_by_key(|one| one.cause.begins())?;
-        let doubt = format!(
-            "that is allowed only if a node had not caught up when the next one went down, which the run does not show. Leave more \
-             than {} between the faults",
-            seconds(CATCH_UP)
-        );
-        Some(Rollback {
-            keeps_until: lacks_since.max(unsynced_since),
-            doubt: (!suffice(&those(&|one| one.certain_until >= from))).then_some(doubt),
-            is_per_key: crashed.iter().any(|one| loses_in_any_order(one.cause)),
-            ..Rollback::new(allowance, Some(crash.cause.named()), from, until.max(from))
+        let is_shown = suffice(&those(&|one| one.certain_until >= from));
+        let earliest = away.iter().min_by_key(|one| one.certain_until)?;
+        (is_shown || self.timeline.assumptions.grant(Unknown::Lag, || earliest.cause.named())).then(|| {
+            Rollback {
+                keeps_until: lacks_since.max(unsynced_since),
+                is_per_key: crashed.iter().any(|one| loses_in_any_order(one.cause)),
+                ..Rollback::new(self.allowance, Some(crash.cause.named()), from, until.max(from))
+            }
         })
     }
 
     /// A rollback for each time that a target of a crash began to lead before it had caught up with another leader.
-    fn leaders_after(
-        &self,
-        allowance: Allowance,
-        crash: Cause<'a>,
-        age: Option<Duration>,
-    ) -> Vec<Rollback<'a>> {
+    fn leaders_after(&self, crash: Cause<'a>, age: Option<Duration>) -> Vec<Rollback<'a>> {
         let (replication, restart) = (&self.timeline.replication, crash.restarts());
         let mut rollbacks = Vec::new();
         for node in &crash.window.targets {
@@ -344,7 +422,7 @@ impl<'t, 'a> Finder<'t, 'a> {
                     is_per_key: loses_in_any_order(crash),
                     new: Some(tenure(leader)),
                     ..Rollback::new(
-                        allowance,
+                        self.allowance,
                         Some(crash.named()),
                         restart.max(leader.began_after),
                         leader.from,
@@ -355,7 +433,9 @@ impl<'t, 'a> Finder<'t, 'a> {
                     rollbacks.push(rollback);
                     break;
                 }
-                (rollback.is_undone, rollback.period.until) = (true, leader.until.saturating_add(DEMOTION));
+                rollback.undo();
+                rollback.settled = leader.until.saturating_add(DEMOTION);
+                rollback.period.until = rollback.settled;
                 rollback.old = others.iter().map(|other| tenure(other)).collect();
                 rollbacks.push(rollback);
             }

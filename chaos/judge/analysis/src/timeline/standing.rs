@@ -1,6 +1,6 @@
 //! Whether an anomaly counts against the store.
 
-use record::{Anomaly, CheckStatus};
+use record::{Anomaly, Check, CheckStatus};
 use storefile::guarantees::Statement;
 
 use super::{CheckContext, Rollback, Span, cited};
@@ -82,21 +82,21 @@ impl Standing {
         }
     }
 
-    /// Writes the excuse into the anomaly. Returns the status of its check, which is `failure` if it counts, and the end of its detail.
-    pub fn apply(&self, anomaly: &mut Anomaly, failure: CheckStatus) -> (CheckStatus, String) {
-        match self {
-            Standing::Unexcused => (failure, String::new()),
-            Standing::Doubtful(why) => (CheckStatus::Inconclusive, format!("; but {why}")),
-            Standing::Excused(excuse) => {
-                (anomaly.excused, anomaly.allowed) = (anomaly.count, excuse.demand.is_none());
-                (anomaly.cause, anomaly.demand) = (excuse.cause.clone(), excuse.demand.clone());
-                anomaly.guarantee = cited(excuse.manual);
-                let cause = excuse.cause.iter().map(|cause| format!("; cause: {cause}"));
-                let demand = excuse.demand.iter();
-                let demand = demand.map(|demand| format!("; {demand} forbids what the manual allows"));
-                let status = if anomaly.allowed { CheckStatus::NotPromised } else { failure };
-                (status, cause.chain(demand).collect())
-            }
+    /// The final form of a check that has failed. The excuse also goes into its anomaly.
+    pub fn conclude(&self, check: Check, anomaly: Option<&mut Anomaly>) -> Check {
+        let excuse = match self {
+            Standing::Unexcused => return check,
+            Standing::Doubtful(why) => return check.in_doubt(why),
+            Standing::Excused(excuse) => excuse,
+        };
+        if let Some(anomaly) = anomaly {
+            (anomaly.excused, anomaly.allowed) = (anomaly.count, excuse.demand.is_none());
+            (anomaly.cause, anomaly.demand) = (excuse.cause.clone(), excuse.demand.clone());
+            anomaly.guarantee = cited(excuse.manual);
         }
+        let cause = excuse.cause.iter().map(|cause| format!("; cause: {cause}"));
+        let demand = excuse.demand.iter().map(|demand| format!("; {demand} forbids what the manual allows"));
+        let status = if excuse.demand.is_none() { CheckStatus::NotPromised } else { check.status };
+        Check { status, detail: check.detail + &String::from_iter(cause.chain(demand)), ..check }
     }
 }

@@ -3,16 +3,16 @@
 //! Few stores promise to survive that, and no manual allows what follows from it.
 
 use record::Nanos;
+use record::effects::OnData;
 
-use super::{Absence, Timeline};
+use super::{Absence, MARGIN, Timeline, Unknown};
+use crate::Period;
 
 /// A node whose answers are in doubt from some time on.
 pub(super) struct Suspect<'a> {
     /// `None` for all nodes.
     pub(super) node: Option<&'a str>,
     pub(super) from: Nanos,
-    /// The fault that has altered files.
-    pub(super) cause: String,
 }
 
 impl Suspect<'_> {
@@ -26,8 +26,15 @@ pub(super) fn find<'a>(timeline: &Timeline<'a>, absences: &[Absence<'a>]) -> Vec
     for damage in absences.iter().filter(|absence| absence.cause.effect.alters_files()) {
         let window = damage.cause.window;
         let Some(restart) = window.healing else { continue };
-        let suspect =
-            |node, from: Nanos| Suspect { node, from: from.max(restart), cause: damage.cause.named() };
+        // A node that has refused its damage and got its files back has never run on it.
+        let at_once = Period { until: damage.cause.healed().saturating_add(MARGIN), ..damage.cause.period() };
+        let is_repaired = |node: &String| timeline.damage.was_repaired(node, at_once);
+        if damage.cause.effect.data == OnData::Damaged && window.targets.iter().all(is_repaired)
+            || !timeline.assumptions.grant(Unknown::AlteredFiles, || damage.cause.named())
+        {
+            continue;
+        }
+        let suspect = |node, from: Nanos| Suspect { node, from: from.max(restart) };
         suspects.extend(window.targets.iter().map(|node| suspect(Some(node.as_str()), restart)));
         suspects.extend(spreads_at(timeline, absences, damage).map(|from| suspect(None, from)));
     }

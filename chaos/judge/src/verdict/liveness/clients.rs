@@ -39,7 +39,7 @@ fn compactions(record: &RunRecord) -> impl Iterator<Item = Nanos> {
     })
 }
 
-/// Reads and the requests of each workload are answered while the same majority is available; scans, watches and sessions while all
+/// Reads, each kind of write and the requests of each workload are answered while the same majority is available; scans, watches and sessions while all
 /// nodes are.
 pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let name = CheckName::ServesClients;
@@ -66,7 +66,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
         attempts.answered_before(Nanos::MAX)?;
         let from = facts.load().from.saturating_sub(lost).max(facts.record.load.started);
         let due = Vec::from_iter(facts.due(needs, Period { from, ..facts.load() }));
-        let outage = attempts.first_outage(&due, patience, calm)?;
+        let outage = attempts.first_outage(&due, patience, calm, facts.timeline.assumptions)?;
         // An outage of the whole store is a finding of its reads and writes.
         let (from, until) = (outage.from, outage.until - facts.limit);
         let is_due = facts.writes.count_acked(from, until) > 0 || reads.has_answer(Period { from, until });
@@ -82,13 +82,18 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
         let doubt = is_slow.then_some("they may not fit into their `timeout` with the delays in force");
         Some(missed.unless(doubt).with_last_error(&errors))
     });
+    // The other writes show that the node was within reach.
+    let kinds = facts.services.kinds_of_writes(facts.limit / 4).filter_map(|(kind, attempts)| {
+        let missed = silence(&format!("no {kind} was served"), &attempts, Needs::Majority, &facts.calm)?;
+        Some(missed.with_last_error(&last_error::of_keys(&facts.record.events, false)))
+    });
     let reads = outage(facts, name, reads, Needs::Majority, "no read was answered");
     let reads = reads.map(|missed| missed.with_last_error(&last_error::of_keys(&facts.record.events, true)));
     // Readers that stay with a single node show nothing about the others.
     let groups = &facts.brief.load.groups;
     let reads_anywhere = |group: &Group| group.reads && group.is_anywhere;
     let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
-    let missed: Vec<TimedCheck> = reads.into_iter().chain(auxiliary).chain(requests).collect();
+    let missed: Vec<TimedCheck> = reads.into_iter().chain(kinds).chain(auxiliary).chain(requests).collect();
     let passed = format!("no kind of client waited in vain for {}", seconds(facts.limit));
     let applies = !missed.is_empty() || facts.services.reads.answered_before(facts.end).is_some();
     applies.then(|| conclude(name, missed.into_iter(), passed))
@@ -144,6 +149,11 @@ fn outage(
     needs: Needs<'_>,
     what: &str,
 ) -> Option<TimedCheck> {
-    let outage = attempts.first_outage(&facts.during_load(needs), facts.limit, &facts.calm)?;
+    let outage = attempts.first_outage(
+        &facts.during_load(needs),
+        facts.limit,
+        &facts.calm,
+        facts.timeline.assumptions,
+    )?;
     Some(facts.overdue(name, what, outage, needs, facts.limit))
 }

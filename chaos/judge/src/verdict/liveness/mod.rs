@@ -61,8 +61,7 @@ impl TimedCheck {
     /// Makes a liveness violation inconclusive if there is a reason.
     fn unless(mut self, doubt: Option<&str>) -> TimedCheck {
         if let Some(why) = doubt.filter(|_| self.check.status == CheckStatus::Liveness) {
-            self.check.status = CheckStatus::Inconclusive;
-            self.check.detail += &format!("; but {why}");
+            self.check = self.check.in_doubt(why);
         }
         self
     }
@@ -185,7 +184,10 @@ impl<'a> Facts<'a> {
             Needs::Majority if !self.brief.tolerance.kinds.is_empty() => {
                 "enough nodes of each kind were available".to_owned()
             }
-            Needs::Majority if self.brief.cluster.is_drill => "no fault was in force".to_owned(),
+            Needs::Majority if self.brief.cluster.is_drill && self.record.nodes.len() > 2 => {
+                "most addresses answered".to_owned()
+            }
+            Needs::Majority if self.brief.cluster.is_drill => "the cluster was to serve".to_owned(),
             Needs::Majority => "the same majority was available".to_owned(),
             Needs::Node(node) | Needs::Place(node) => format!("{node} and the same majority were available"),
             Needs::AllBut(_) | Needs::AllNodes => "all nodes were available".to_owned(),

@@ -26,18 +26,14 @@ pub(in crate::verdict) fn check(run: Run<'_>) -> Option<Check> {
     if check.status != CheckStatus::Pass {
         return Some(check);
     }
-    let mut statements = probes.statements();
-    if probes.last_round.is_none() && probes.last_round_from.is_some() {
-        check.status = CheckStatus::Inconclusive;
-        statements.push("but the run ended before each node had shown its services".to_owned());
-    }
-    if probes.has_skipped_all() {
-        check.status = CheckStatus::Inconclusive;
-        statements.push("but no node could be asked for its services".to_owned());
-    }
-    statements.insert(0, check.detail);
-    check.detail = statements.join("; ");
-    Some(check)
+    check.detail = [vec![check.detail], probes.statements()].concat().join("; ");
+    Some(if probes.last_round.is_none() && probes.last_round_from.is_some() {
+        check.in_doubt("the run ended before each node had shown its services")
+    } else if probes.has_skipped_all() {
+        check.in_doubt("no node could be asked for its services")
+    } else {
+        check
+    })
 }
 
 /// The probe that has missed its deadline, or that the run has given up.
@@ -92,8 +88,9 @@ pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
         }
     };
     let (length, from) = (seconds(miss.period.length()), seconds(miss.period.from));
-    let detail = format!("{} for {length} from {from} on ({}); but {doubt}", miss.what(), miss.why);
-    name.check(CheckStatus::Inconclusive, detail).into()
+    let detail = format!("{} for {length} from {from} on ({})", miss.what(), miss.why);
+    let status = if miss.is_wrong { CheckStatus::Violation } else { CheckStatus::Liveness };
+    name.check(status, detail).in_doubt(&doubt).into()
 }
 
 /// Whether the miss may be one of a transfer that nobody vouches for.

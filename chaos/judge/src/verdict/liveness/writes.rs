@@ -108,7 +108,8 @@ fn first_outage(facts: &Facts<'_>, stretches: &[Period]) -> Option<Period> {
 
 /// The parts of `period` in which clients kept trying to write.
 fn waits<'a>(facts: &'a Facts<'_>, period: Period) -> impl Iterator<Item = Period> + 'a {
-    let tries = facts.services.writes_or_refusals.tries(period, facts.limit, &facts.calm);
+    let tries =
+        facts.services.writes_or_refusals.tries(period, facts.limit, &facts.calm, facts.timeline.assumptions);
     tries.into_iter().filter(|tried| !is_leader_unasked(facts, *tried))
 }
 

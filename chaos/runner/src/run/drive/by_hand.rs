@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use analysis::Period;
 use judge::RunRecord;
-use judge::facts::Deviation;
 use nodes::processes::Processes;
 use nodes::proxy::ManualFault;
 use record::nanos::to_nanos;
@@ -40,9 +39,6 @@ impl Driver<'_> {
         }
         let timeout = to_nanos(self.run.scenario.workload.timeout.0);
         for Disturbance { period, signs } in self.monitor.signs().disturbances() {
-            if self.monitor.signs().all_fell_silent(period) {
-                record.deviations.push((record.windows.len(), Deviation::AllFellSilent));
-            }
             // An operation fails up to a timeout after the fault.
             let from = period.from.saturating_sub(timeout).max(record.load.started);
             let is_over = period.until + timeout < record.load.ended;

@@ -143,7 +143,7 @@ pub(super) async fn drive(
     let at_each_node = services::at_each_node(scenario, &service, &node_clients, serving, keys.probe()).await;
     drop(node_clients);
     let settings_in_force = settings::in_force(run, testbed).await?;
-    let guarantees = scenario.guarantees(&settings_in_force);
+    let guarantees = scenario.weakest_guarantees(&settings_in_force);
     // Syncs the disks, so that no power cut loses what the nodes wrote during their start.
     testbed.sync_disks().await?;
     if let Some(changes) = testbed.cluster().proxy().manual_changes() {
@@ -237,8 +237,7 @@ impl Driver<'_> {
                 () = self.online.halted() => true,
             };
             record.interrupted = !settled;
-            if record.interrupted {
-                // Not all keys were read.
+            if record.interrupted && !record.has_read_back {
                 record.final_reads_from = None;
             }
         }

@@ -89,6 +89,7 @@ impl Driver<'_> {
         let time_left = if reads.unread.is_empty() { FINAL_READS_TIMEOUT } else { Duration::ZERO };
         self.record_reads(reads, record)?;
         sessions.final_reads(Instant::now() + time_left).await;
+        record.has_read_back = true;
         if self.online.halt().is_some() {
             return Ok(());
         }

@@ -1,7 +1,7 @@
 //! Histories with a loss, a stale read or a lost update, each with and without the cause that its excuse needs.
 
 use analysis::history::{FIRST_STRONG_READER, is_violation, judge};
-use analysis::timeline::{CheckContext, Demands, Events, Judged, Timeline};
+use analysis::timeline::{CheckContext, DamageLog, Demands, Events, Judged, Layout, Timeline, decide};
 use checker::Options;
 use checker::history::History;
 use judge::Judgement;
@@ -140,14 +140,18 @@ impl Story {
             effects: &self.effects(),
             samples: &samples.collect::<Vec<_>>(),
             replicas: &ALL.map(str::to_owned),
-        };
-        let context = CheckContext {
-            guarantees,
-            demands,
-            timeline: &Timeline::new(events, guarantees, demands, analysis::timeline::Layout::Replicas),
+            damage: &DamageLog::default(),
+            promises: &[],
         };
         let options = Options { final_reads_from: Some(FINAL_READS * MILLISECOND), ..Options::default() };
-        judge(&History::new(&self.events).unwrap(), &options, context)
+        decide(|assumptions| {
+            let timeline = &Timeline::new(events, guarantees, demands, Layout::Replicas, assumptions);
+            judge(
+                &History::new(&self.events).unwrap(),
+                &options,
+                CheckContext { guarantees, demands, timeline },
+            )
+        })
     }
 
     /// The leading anomaly, and whether it is allowed. The checks have to agree.

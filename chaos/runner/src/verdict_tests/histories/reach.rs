@@ -194,20 +194,6 @@ fn a_kill_excuses_the_same_within_any_fault() {
 }
 
 #[test]
-fn a_node_that_a_command_has_ended_may_be_back_before_the_healing() {
-    let states: States = |node, at| match (node, at) {
-        ("n1", 40_100..40_400) => (Role::Unreachable, 0),
-        ("n1", _) => (Role::Leader, 0),
-        _ => (Role::Follower, 0),
-    };
-    let story = loss(20_000).read(40_600, "n1", Some("a")).fault(40_000, "kill", &["n1"]);
-    let mut story = Story { states: Some(states), ..story };
-    assert_eq!(story.outcome("target: redis", &Demands::default()), Outcome::Violation);
-    story.deviations.push(judge::facts::Deviation::AllFellSilent);
-    assert_eq!(story.finding("target: redis"), ALLOWED_LOSS);
-}
-
-#[test]
 fn damage_is_only_held_against_a_store_that_promises_to_survive_it() {
     let (lenient, strict) = (Demands::default(), Demands::default().or_strict(true));
     let at_leader = |at| loss(at).fault(40_000, BIT_FLIP, &["n1"]);

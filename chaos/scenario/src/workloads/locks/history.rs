@@ -110,15 +110,21 @@ impl Operation for LockOperation {
             _ => None,
         };
         Attempt {
-            span: Span { node: Some(&self.node), from: self.invoked, until: self.completed, is_final: false },
+            span: Span {
+                node: Some(&self.node),
+                key: Some(&self.name),
+                from: self.invoked,
+                until: self.completed,
+                is_final: false,
+            },
             kind: self.f as usize,
-            is_served: error.is_none(),
+            is_served: error.is_none() && self.outcome != LockOutcome::NotHeld,
             error,
         }
     }
 
     fn forget(&mut self) {
-        let error = "the answer of a suspect node".to_owned();
+        let error = "its answer does not count".to_owned();
         self.outcome = LockOutcome::Unknown { error };
     }
 

@@ -49,6 +49,7 @@ impl Operation for Transaction {
         Attempt {
             span: Span {
                 node: start.node.as_deref(),
+                key: None,
                 from: start.time,
                 until: end.map_or(Nanos::MAX, |end| end.time),
                 is_final: start.is_final,

@@ -196,11 +196,9 @@ fn withdraw(judged: &mut Judged) {
 }
 
 fn withdrawn(finding: &Check) -> Check {
-    let mut check = finding.clone();
-    check.status = CheckStatus::Inconclusive;
     // A long headline ends at a colon, and has to keep both the condition and the finding.
-    check.detail = format!("if the adapter is right, {}", finding.detail);
-    check
+    let detail = format!("if the adapter is right, {}", finding.detail);
+    Check { detail, ..finding.clone().in_doubt("") }
 }
 
 /// The history in which the operations that these doubts cover have no answer.

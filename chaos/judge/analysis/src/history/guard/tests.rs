@@ -85,11 +85,20 @@ impl Script {
             ),
             samples: &[],
             replicas: &[],
+            damage: &Default::default(),
+            promises: &[],
         };
+        let assumptions = &Default::default();
         let context = CheckContext {
             guarantees,
             demands,
-            timeline: &Timeline::new(events, guarantees, demands, crate::timeline::Layout::Replicas),
+            timeline: &Timeline::new(
+                events,
+                guarantees,
+                demands,
+                crate::timeline::Layout::Replicas,
+                assumptions,
+            ),
         };
         let history = History::new(&self.events).unwrap();
         judge_guarded(&history, options, context, &adapter).judged

@@ -2,6 +2,7 @@
 
 mod deadlines;
 mod expiry;
+mod pieces;
 mod safety;
 
 use std::collections::{BTreeMap, HashMap};
@@ -125,12 +126,19 @@ pub(super) fn check(
 ) -> Result<Check, Box<Found>> {
     let (locks, store) = (Lock::all(operations), declared(rules.plan));
     let (ttl, grants) = (nanos(workload.ttl(rules.plan)), count(operations, LockOperation::is_grant));
-    let none_of = |kind, cases: &dyn for<'a> Fn(&Lock<'a>) -> Vec<Case<'a>>| {
-        gravest(kind, locks.iter().flat_map(cases).collect(), grants, rules).map_or(Ok(()), Err)
-    };
+    let none_of =
+        |kind, cases: pieces::Cases<'_>| pieces::gravest(kind, operations, cases, rules).map_or(Ok(()), Err);
     let (status, detail) = match name {
         CheckName::MutualExclusion => {
-            none_of(AnomalyKind::TwoHolders, &|lock| safety::two_holders(lock, ttl, rules))?;
+            let found = [
+                none_of(AnomalyKind::LostLocks, &|lock| safety::lost_locks(lock, ttl, rules)),
+                none_of(AnomalyKind::TwoHolders, &|lock| safety::two_holders(lock, ttl, rules)),
+            ];
+            found
+                .into_iter()
+                .filter_map(Result::err)
+                .max_by_key(|found| found.standing.gravity())
+                .map_or(Ok(()), Err)?;
             let renewals = plural(count(operations, LockOperation::is_lease) - grants, "renewal");
             let refusals = plural(count(operations, LockOperation::is_refusal), "refusal");
             (
@@ -142,7 +150,7 @@ pub(super) fn check(
             (Skipped, "the locks of this store have no fencing tokens".to_owned())
         }
         CheckName::FencingTokens => {
-            none_of(AnomalyKind::StaleTokens, &|lock| safety::stale_tokens(lock, rules))?;
+            none_of(AnomalyKind::StaleTokens, &|lock| safety::stale_tokens(lock))?;
             if count(operations, |one| one.token().is_some()) < grants {
                 (
                     Inconclusive,
@@ -154,7 +162,8 @@ pub(super) fn check(
         }
         _ => {
             let deadlines = Deadlines::new(operations, rules, ttl, nanos(store.grace()));
-            none_of(AnomalyKind::LateExpiry, &|lock| expiry::late(lock, &deadlines))?;
+            let late = locks.iter().flat_map(|lock| expiry::late(lock, &deadlines));
+            gravest(AnomalyKind::LateExpiry, late.collect(), grants, rules).map_or(Ok(()), Err)?;
             without_late_expiry(workload, &locks, ttl)
         }
     };
@@ -212,12 +221,7 @@ fn clock_shift(
     later: &LockOperation,
 ) -> Option<(Nanos, Excuse)> {
     let (context, from, until) = (rules.context, began.invoked, later.completed);
-    let shift = context.timeline.clock_shift(
-        context.guarantees,
-        expiry,
-        Period { from, until },
-        [&began.node, &later.node],
-    );
+    let shift = context.timeline.clock_shift(expiry, Period { from, until }, [&began.node, &later.node]);
     let demand = rules.demand.map(str::to_owned);
     shift.map(|(amount, cause, manual)| (amount, Excuse { cause: Some(cause), manual, demand }))
 }

@@ -1,30 +1,35 @@
-//! `mutual_exclusion` and `fencing_tokens`. Both rest on grants and renewals alone, so no failed or unknown operation can accuse the store.
+//! `mutual_exclusion` and `fencing_tokens`. No failed or unknown operation can accuse the store. These know of no rollback.
 
+use analysis::timeline::Excuse;
 use record::Nanos;
-use storefile::guarantees::Expiry;
+use storefile::guarantees::{Allows, Expiry};
 
 use super::{Case, Lock, LockOperation, Rules, Standing, Verb, clock_shift, seconds};
+use crate::workloads::locks::LockOutcome;
+use crate::workloads::workload::Operation;
 
 /// Stores round their times. Besides, a healthy clock may gain a hundredth of the TTL.
 const ROUNDING: Nanos = 10_000_000;
-/// A token is compared with at most so many earlier ones that are not smaller, from each end.
-const COMPARED_MAX: usize = 64;
+
+/// Until when a grant or a renewal certainly holds.
+fn valid_until(lease: &LockOperation, ttl: Nanos) -> Nanos {
+    lease.invoked + (ttl - ttl / 100).saturating_sub(ROUNDING)
+}
+
+/// The excuse if a clock may have let the `earlier` lease expire before the `later` answer.
+fn expired(earlier: &LockOperation, later: &LockOperation, ttl: Nanos, rules: Rules<'_>) -> Option<Excuse> {
+    let (gain, excuse) = clock_shift(rules, Expiry::Early, earlier, later)?;
+    (later.completed + gain >= valid_until(earlier, ttl)).then_some(excuse)
+}
 
 /// The grants and renewals that arrived while another owner certainly held the lock: from the response to its acquire or renewal until it
 /// began to release, or until the TTL had passed since the invocation.
 pub(super) fn two_holders<'a>(lock: &Lock<'a>, ttl: Nanos, rules: Rules<'_>) -> Vec<Case<'a>> {
-    let validity = (ttl - ttl / 100).saturating_sub(ROUNDING);
     let end = |lease: &LockOperation| {
         let releases = lock.of(&lease.owner, Verb::Release).map(|release| release.invoked);
-        releases.fold(lease.invoked + validity, Nanos::min)
+        releases.fold(valid_until(lease, ttl), Nanos::min)
     };
-    // Why the store may have let `later` follow `earlier`.
-    let standing = |earlier: &LockOperation, later: &LockOperation| {
-        let gain = clock_shift(rules, Expiry::Early, earlier, later);
-        let expired = gain.filter(|(gain, _)| later.completed + gain >= earlier.invoked + validity);
-        let expired = expired.into_iter().map(|(_, excuse)| excuse);
-        Standing::with(expired.chain(rules.losses_between(earlier, later)))
-    };
+    let standing = |earlier, later| Standing::with(expired(earlier, later, ttl, rules));
     let did = |lease: &LockOperation| if lease.is_grant() { "granted" } else { "renewed" };
     let (mut cases, mut holders) = (Vec::new(), Vec::<&LockOperation>::new());
     let leases = lock.completed(LockOperation::is_lease).into_iter();
@@ -58,20 +63,47 @@ pub(super) fn two_holders<'a>(lock: &Lock<'a>, ttl: Nanos, rules: Rules<'_>) -> 
     cases
 }
 
+/// The owners that were told within their TTL that they do not hold the lock, although all their earlier requests had succeeded.
+pub(super) fn lost_locks<'a>(lock: &Lock<'a>, ttl: Nanos, rules: Rules<'_>) -> Vec<Case<'a>> {
+    let cases = lock.completed(|one| one.outcome == LockOutcome::NotHeld).into_iter().filter_map(|denial| {
+        let mut earlier =
+            lock.by_owner[denial.owner.as_str()].iter().take_while(|one| !std::ptr::eq(**one, denial));
+        let lease = *earlier.clone().last().filter(|lease| denial.completed < valid_until(lease, ttl))?;
+        earlier.all(|one| one.is_lease() && one.completed <= denial.invoked).then_some(())?;
+        let (context, span) = (rules.context, denial.attempt().span);
+        let stale = context.guarantees.allowances.iter().filter(|one| {
+            one.allows == Allows::StaleReads
+                && context.timeline.is_allowed(span.node, span.period(), |own| own.allows(one.allows))
+        });
+        let stale = stale.map(|one| Excuse::of_manual(one.manual, rules.demand.map(str::to_owned)));
+        let sentence = format!(
+            "{} told {} at {} that it does not hold the lock, although {} had given it a TTL of {} at {}",
+            denial.node,
+            denial.owner,
+            seconds(denial.completed),
+            lease.node,
+            seconds(ttl),
+            seconds(lease.completed)
+        );
+        Some(Case {
+            proof: vec![lease, denial],
+            sentence,
+            standing: Standing::with(stale.chain(expired(lease, denial, ttl, rules))),
+        })
+    });
+    cases.collect()
+}
+
 /// The grants whose token is not above that of a grant which had arrived before they were invoked.
-pub(super) fn stale_tokens<'a>(lock: &Lock<'a>, rules: Rules<'_>) -> Vec<Case<'a>> {
+pub(super) fn stale_tokens<'a>(lock: &Lock<'a>) -> Vec<Case<'a>> {
     let grants = lock.completed(|one| one.token().is_some());
     let token = |grant: &LockOperation| grant.token().unwrap_or_default();
     let (mut cases, mut highest) = (Vec::new(), Vec::<u64>::new());
     for (number, &later) in grants.iter().enumerate() {
         let from = highest.partition_point(|highest| *highest < token(later));
-        let earlier = grants[from..number]
-            .iter()
-            .filter(|one| one.completed < later.invoked && token(one) >= token(later));
-        let compared = earlier.clone().take(COMPARED_MAX).chain(earlier.rev().take(COMPARED_MAX));
-        let judged = compared.map(|&earlier| (earlier, Standing::with(rules.losses_between(earlier, later))));
-        if let Some((earlier, standing)) =
-            judged.max_by_key(|(earlier, standing)| (standing.gravity(), earlier.completed))
+        let mut earlier = grants[from..number].iter().copied();
+        if let Some(earlier) =
+            earlier.rfind(|one| one.completed < later.invoked && token(one) >= token(later))
         {
             let sentence = format!(
                 "{} gave {} the token {} at {}, after {} had given {} the token {} at {}",
@@ -84,7 +116,7 @@ pub(super) fn stale_tokens<'a>(lock: &Lock<'a>, rules: Rules<'_>) -> Vec<Case<'a
                 token(earlier),
                 seconds(earlier.completed)
             );
-            cases.push(Case { proof: vec![earlier, later], sentence, standing });
+            cases.push(Case { proof: vec![earlier, later], sentence, standing: Standing::Unexcused });
         }
         highest.push(token(later).max(highest.last().copied().unwrap_or(0)));
     }

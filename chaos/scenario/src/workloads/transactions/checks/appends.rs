@@ -28,7 +28,7 @@ pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Resul
             let lost = history.losses().lost;
             let first = lost.first()?;
             let mut proof = history.proof_of_loss(first);
-            proof.conclusion.extend(piece.why_kept(first.acknowledged));
+            proof.conclusion.extend(piece.why_unexcused([first.acknowledged].into_iter()));
             Some((lost.len(), proof))
         })
     };

@@ -6,14 +6,48 @@ use checker::transactions::{Judgement, judge as judge_history};
 use record::format::plural;
 use record::transaction::{Isolation, Phenomenon, Proof};
 use record::{Check, CheckName, CheckStatus};
+use storefile::guarantees::{Guarantees, PromisedIsolation};
 
 use super::pieces::Transactions;
-use super::{Found, Rules, spans};
+use super::{Found, Rules, events, spans};
+use crate::workloads::workload::Operation;
 
 /// With fewer transactions that overlapped on a key, a run has not tested their isolation.
 const OVERLAPS_MIN: u64 = 5;
 
+/// Holds all transactions to the weakest promise of the run, and those of a node with a stronger one to that.
 pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Result<Check, Box<Found>> {
+    let Transactions { rules, all } = *transactions;
+    let (timeline, weakest) = (rules.context.timeline, rules.context.guarantees.promised_isolation());
+    let mut gravest = match hold_to(weakest, history, transactions) {
+        Err(found) => found,
+        passed => return passed,
+    };
+    let mut known = vec![weakest.model];
+    for promised in timeline.stronger_guarantees().map(Guarantees::promised_isolation) {
+        let Some(model) = promised.model.filter(|_| !known.contains(&promised.model)) else { continue };
+        known.push(promised.model);
+        let is_weaker =
+            |own: &Guarantees| !own.promised_isolation().model.is_some_and(|own| own.implies(model));
+        let all = &mut all.to_vec();
+        let weaker = all.iter_mut().filter(|one| {
+            timeline.is_allowed(one.attempt().span.node, one.attempt().span.period(), is_weaker)
+        });
+        weaker.for_each(Operation::forget);
+        let history =
+            History::of_events(&events(all)).expect("a valid history stays one without some answers");
+        if let Err(found) = hold_to(promised, &history, &Transactions { rules, all }) {
+            gravest = std::cmp::max_by_key(found, gravest, |one| one.standing.gravity());
+        }
+    }
+    Err(gravest)
+}
+
+fn hold_to(
+    promised: PromisedIsolation,
+    history: &History,
+    transactions: &Transactions<'_>,
+) -> Result<Check, Box<Found>> {
     let Rules { plan, context, rollbacks, demand, .. } = transactions.rules;
     let asked = plan.isolation.unwrap_or(Isolation::StrictSerializable);
     let judged = judge_history(history, asked);
@@ -27,7 +61,6 @@ pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Resul
     if judged.check.status != CheckStatus::Violation {
         return Ok(judged.check);
     }
-    let promised = context.guarantees.promised_isolation();
     let found = |judged: Judgement, standing| {
         let mut anomaly = judged.to_anomaly().expect("a violation has a proof");
         anomaly.guarantee = cited(promised.manual);
@@ -46,11 +79,14 @@ pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Resul
     }
     // The first piece between these rollbacks that breaks the model.
     let violation = |rollbacks: &[&Rollback<'_>], doubts_failures: bool| {
-        transactions.find(rollbacks, |mut piece, _| {
+        transactions.find(rollbacks, |mut history, piece| {
             if doubts_failures {
-                piece.doubt_failures();
+                history.doubt_failures();
             }
-            Some(judge_history(&piece, model)).filter(|judged| judged.check.status == CheckStatus::Violation)
+            let mut judged =
+                Some(judge_history(&history, model)).filter(|judged| judged.check.has_failed())?;
+            judged.check.detail.extend(piece.why_unexcused(std::iter::empty()));
+            Some(judged)
         })
     };
     let unexplained = match violation(rollbacks, false) {

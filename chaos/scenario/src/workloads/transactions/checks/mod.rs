@@ -44,6 +44,7 @@ fn spans(proof: &Proof) -> Vec<Span<'_>> {
     let telling = all.filter(|(index, _)| !proof.is_only_source(*index));
     let spans = telling.map(|(_, one)| Span {
         node: one.node.as_deref(),
+        key: None,
         from: one.start.unwrap_or(0),
         until: one.end.unwrap_or(Nanos::MAX),
         is_final: false,

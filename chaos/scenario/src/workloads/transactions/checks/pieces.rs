@@ -34,7 +34,7 @@ impl Transactions<'_> {
             all.enumerate().flat_map(|(number, one)| appended(one).map(move |element| (element, number)));
         let writers: HashMap<Element<'_>, usize> = writers.collect();
         let pieces = Pieces::new(rollbacks, self.spans(&writers));
-        pieces.iter().find_map(|mut piece| check(self.history(&mut piece, &writers), &piece))
+        pieces.find(|piece| check(self.history(piece, &writers), piece))
     }
 
     fn spans(&self, writers: &HashMap<Element<'_>, usize>) -> Vec<Span<'_>> {
