@@ -125,7 +125,11 @@ impl Attempts {
         let mut attempts: Vec<Period> = attempts.filter(|attempt| attempt.from <= attempt.until).collect();
         attempts.sort_unstable_by_key(|attempt| attempt.from);
         let covered = |may_have_served: bool| {
-            let is_answer = |time| may_have_served && self.answered.binary_search(&time).is_ok();
+            let is_answer = |time| {
+                may_have_served
+                    && [period.from, period.until].contains(&time)
+                    && self.answered.binary_search(&time).is_ok()
+            };
             let mut covered: Vec<Period> = Vec::new();
             for &attempt in &attempts {
                 // The store may have served during a pause next to an answer.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use analysis::lag;
-use analysis::timeline::{Assumptions, Availability, Impairment, Tolerance, Unknown, named};
+use analysis::timeline::{Assumptions, Availability, Impairment, NODES_MIN, Tolerance, Unknown, named};
 use record::requests::Act;
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
@@ -13,7 +13,7 @@ use super::{Conduct, Cut, Data, Impact};
 /// Every store must work with this much extra latency in each direction.
 pub const HARMLESS_DELAY_MAX: Duration = Duration::from_millis(50);
 /// Maximum age of a node's last sample before a fault: two samples that both took until their timeout.
-pub(super) const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
+pub(crate) const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
 /// Delays are harmless while they add up to this part of the failover time. A write meets each of them up to four times.
 const DELAYS_PER_FAILOVER: u32 = 4;
 /// A request meets a delay of its client's link up to so many times: in one round trip for itself, and in three for a new connection.
@@ -29,6 +29,8 @@ pub struct Setting<'a> {
     pub tolerance: Tolerance,
     /// In order of time.
     pub samples: &'a [NodeSample],
+    /// Whether their indexes never go back.
+    pub has_one_log: bool,
     /// In bytes a second.
     pub load: u64,
     /// When a write that began after some time was first acknowledged by any node, or first acknowledged or returned by this one.
@@ -122,9 +124,9 @@ impl<'a> InjectedFault<'a> {
 
     /// When its effect ends. A node that lost part of its log does not count until its index shows that a leader has restored it. Without
     /// an index, it may lack something until it has served a newer write.
-    fn ends(self, Setting { samples, first_served, assumptions, .. }: Setting<'_>) -> Nanos {
+    fn ends(self, Setting { samples, has_one_log, first_served, assumptions, .. }: Setting<'_>) -> Nanos {
         let healed = self.window.healed.unwrap_or(Nanos::MAX);
-        let restored = |node: &String| match lag::committed(samples, Nanos::MAX) {
+        let restored = |node: &String| match lag::committed(samples, Nanos::MAX).filter(|_| has_one_log) {
             Some(_) => {
                 let served = first_served(None, healed)?;
                 lag::caught_up(samples, node, served, lag::committed(samples, served).unwrap_or(0))
@@ -148,7 +150,12 @@ impl<'a> InjectedFault<'a> {
         };
         let healed = window.healed.unwrap_or(Nanos::MAX);
         if impact == Impact::Cluster {
-            return Strain { takes_targets: false, stops_until: may().then_some(healed), disturbs_all: true };
+            // A command may have taken away nodes that the run does not know, until the store has served again.
+            let is_blind = window.lacks_heal && setting.nodes.len() < NODES_MIN;
+            let served =
+                || (setting.first_served)(None, healed.saturating_add(SAMPLE_AGE_MAX)).unwrap_or(Nanos::MAX);
+            let stops_until = may().then(|| if is_blind { served() } else { healed });
+            return Strain { takes_targets: false, stops_until, disturbs_all: true };
         }
         let blocks = fault.skew.is_none()
             && fault.delay.is_none_or(|delay| 2 * delay >= setting.tolerance.timeout)

@@ -1,6 +1,5 @@
 //! What the judge knows of a fault: what it does, and not which kind it is. Each kind says that in its own file, in the package `scenario`.
 
-pub(crate) mod commands;
 mod effects;
 mod impairment;
 
@@ -12,6 +11,7 @@ use record::requests::Act;
 use serde::Serialize;
 
 pub use self::effects::{Data, Impact, NodeEffects, Process};
+pub(crate) use self::impairment::SAMPLE_AGE_MAX;
 pub use self::impairment::{HARMLESS_DELAY_MAX, InjectedFault, Setting, availability};
 
 /// What a fault does to its targets. The default keeps them from serving, in some way.

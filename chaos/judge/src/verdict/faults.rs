@@ -5,7 +5,8 @@ use std::collections::{BTreeSet, HashSet};
 use analysis::cost::{Loss, Observed};
 use analysis::recovery::{self, Leaders};
 use analysis::timeline::{
-    Assumptions, Availability, CheckContext, Events, Layout, Promise, Skew, Span, Timeline, Unknown, named,
+    Assumptions, Availability, CheckContext, Events, Layout, NODES_MIN, Promise, Skew, Span, Timeline,
+    Unknown, named,
 };
 use analysis::writes::{AckedWrite, Writes};
 use record::cost::FaultCost;
@@ -15,13 +16,10 @@ use record::{
 use record::{Phase, evidence_of, neutral_evidence};
 use storefile::guarantees::{Allows, Guarantees};
 
+use super::commands::{self, Silence};
 use super::{Judgement, Run, RunRecord, partitions, periods, validity};
 use crate::brief::Brief;
-use crate::fault::commands::{self, Silence};
-use crate::fault::{Conduct, Impact, InjectedFault, Process, RecordedFault, Setting};
-
-/// Fewer addresses do not show what a cluster consists of.
-const ADDRESSES_MIN: usize = 3;
+use crate::fault::{Conduct, Impact, InjectedFault, NodeEffects, Process, RecordedFault, Setting};
 
 /// Notes in each fault window what the fault has cost, which changes no later verdict of this record. Returns the writes of the load.
 pub(super) fn prepare(brief: &Brief, record: &mut RunRecord) -> Writes {
@@ -29,7 +27,7 @@ pub(super) fn prepare(brief: &Brief, record: &mut RunRecord) -> Writes {
     // Without the plan, the windows keep what the run has measured.
     if record.incomplete.is_none() {
         let all = &Assumptions::all();
-        let silences = commands::resolve(&record.windows, &mut record.effects(brief), &record.samples, all);
+        let silences = commands::resolve(record, &mut record.effects(brief), all);
         let availability = availability(brief, record, &silences, &writes, all);
         measure(brief, record, &availability, &writes);
     }
@@ -62,7 +60,7 @@ pub(super) fn on_timeline<T>(
     }
     let (guarantees, demands, samples) = (&guarantees, &brief.demands, &record.samples);
     let (mut faults, mut effects) = (record.windows.clone(), record.effects(brief));
-    let silences = commands::resolve(&faults, &mut effects, samples, assumptions);
+    let silences = commands::resolve(record, &mut effects, assumptions);
     faults.extend(silences.iter().map(|silence| silence.window.clone()));
     effects.extend(silences.iter().map(|silence| silence.effect));
     let (replicas, damage) = (&replicas_of(brief, record), &record.errors.damage);
@@ -214,15 +212,18 @@ fn availability(
         }
     }
     for Silence { command, window, .. } in silences.iter().filter(|_| record.incomplete.is_none()) {
-        // The command is taken for a fault of the nodes that fell silent.
-        faults[*command].fault.impact = Impact::None;
-        let is_member = !brief.cluster.is_drill
-            || record.nodes.len() >= ADDRESSES_MIN
-            || assumptions.grant(Unknown::Command, || named(&record.windows[*command]));
-        let impact = if is_member { Impact::Targets } else { Impact::None };
-        let fault = Conduct { impact, ..faults[*command].fault };
-        let effects = crate::fault::NodeEffects { process: Process::Paused, ..fault.effects };
-        faults.push(InjectedFault { window, fault: Conduct { effects, ..fault }, first_side: None });
+        // The command is taken for a fault of the nodes that fell silent, if the run knows all nodes.
+        let knows_all = !brief.cluster.is_drill || record.nodes.len() >= NODES_MIN;
+        let (name, is_by_hand) = (|| named(&record.windows[*command]), record.plan[*command].is_by_hand);
+        let command = &mut faults[*command].fault;
+        command.impact = if knows_all && !is_by_hand { Impact::None } else { Impact::Cluster };
+        let is_away = knows_all || assumptions.grant(Unknown::Command, name);
+        let fault = Conduct {
+            impact: if is_away { Impact::Targets } else { Impact::None },
+            effects: NodeEffects { process: Process::Paused, ..command.effects },
+            ..*command
+        };
+        faults.push(InjectedFault { window, fault, first_side: None });
     }
     let first_served = &|node: Option<&str>, from| match node {
         None => writes.first_ack_from(from),
@@ -236,12 +237,17 @@ fn availability(
     } else {
         (&record.nodes[..], Vec::new())
     };
-    let (without_data, tolerance, samples, load) =
-        (&without_data, brief.tolerance, &record.samples, record.load_rate(brief));
-    crate::fault::availability(
-        &faults,
-        Setting { nodes, without_data, tolerance, samples, load, first_served, assumptions },
-    )
+    let setting = Setting {
+        nodes,
+        without_data: &without_data,
+        tolerance: brief.tolerance,
+        samples: &record.samples,
+        has_one_log: !guarantees.may_fork(),
+        load: record.load_rate(brief),
+        first_served,
+        assumptions,
+    };
+    crate::fault::availability(&faults, setting)
 }
 
 /// When a node has first acknowledged a write after `from`, or returned the value of one that began then.

@@ -5,6 +5,7 @@
 mod adapter;
 pub mod agreement;
 mod answers;
+mod commands;
 mod company;
 mod copied;
 pub mod crash_states;

@@ -126,6 +126,7 @@ impl Obligations {
                 without_data: &[],
                 tolerance: self.tolerance,
                 samples,
+                has_one_log: true,
                 // A run waits only for what is certainly due.
                 load: u64::MAX,
                 first_served: &|_, at| Some(at),

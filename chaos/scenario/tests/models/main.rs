@@ -48,7 +48,12 @@ fn score(case: &Case, misstated: Option<Misstatement>) -> Score {
 /// The simplest form of a case that has its score, with the verdict.
 fn shrunk(mut case: Case) -> String {
     let own = score(&case, None);
-    while let Some(simpler) = case.simpler().into_iter().find(|simpler| score(simpler, None) == own) {
+    while let Some(simpler) = case
+        .simpler()
+        .into_iter()
+        .filter(|_| matches!(own, Score::FalseAlarm | Score::WrongPass))
+        .find(|simpler| score(simpler, None) == own)
+    {
         case = simpler;
     }
     let (verdict, _) = run(&case, None);

@@ -97,8 +97,8 @@ static PLANS: LazyLock<Vec<PlannedFault>> = LazyLock::new(|| {
     FAULTS.iter().map(plan).collect()
 });
 
-fn command() -> RecordedFault {
-    PlannedFault { kind: Fault::by_hand(), ..PLANS[0].clone() }.recorded()
+fn command(is_by_hand: bool) -> RecordedFault {
+    RecordedFault { is_by_hand, ..PlannedFault { kind: Fault::by_hand(), ..PLANS[0].clone() }.recorded() }
 }
 
 fn record_faults(cluster: &Cluster<'_>, scenario: &Scenario, record: &mut RunRecord) {
@@ -110,8 +110,8 @@ fn record_faults(cluster: &Cluster<'_>, scenario: &Scenario, record: &mut RunRec
                 add(record, scenario.expand().remove(0).recorded(), targets.clone(), from, until)
             }
             Mode::Run => add(record, PLANS[hit.fault.row].clone().recorded(), targets.clone(), from, until),
-            Mode::LoneCommands => add(record, command(), record.nodes.clone(), from, from + 2),
-            _ => add(record, command(), record.nodes.clone(), from, until),
+            Mode::LoneCommands => add(record, command(false), record.nodes.clone(), from, from + 2),
+            _ => add(record, command(false), record.nodes.clone(), from, until),
         }
         for node in targets.iter().filter(|_| matches!(harm, Harm::Damage | Harm::Restore)) {
             record.errors.damage.begin(node, if harm == Harm::Damage { from } else { until } * TICK);
@@ -129,7 +129,13 @@ fn record_disturbances(cluster: &Cluster<'_>, errors: &[Tick], record: &mut RunR
     let mut signs = Vec::from_iter(silences.map(|hit| hit.fault.ticks.start).chain(errors.iter().copied()));
     signs.sort_unstable();
     for signs in signs.chunk_by(|one, next| next - one < 50) {
-        add(record, command(), record.nodes.clone(), signs[0].saturating_sub(3), signs[signs.len() - 1] + 2);
+        add(
+            record,
+            command(true),
+            record.nodes.clone(),
+            signs[0].saturating_sub(3),
+            signs[signs.len() - 1] + 2,
+        );
     }
 }
 
@@ -148,7 +154,7 @@ fn add(record: &mut RunRecord, planned: RecordedFault, targets: Vec<String>, fro
         injected: Some(at(from)),
         healing: Some(at(until)),
         healed: Some(at(until)),
-        lacks_heal: false,
+        lacks_heal: record.is_external && until - from <= 2,
         evidence: vec![evidence_of(true, "the model has felt it".to_owned())],
         recovery: Recovery::default(),
     });

@@ -41,6 +41,8 @@ pub use self::promises::Promise;
 pub use self::rollbacks::Rollback;
 pub use self::standing::{Excuse, Standing};
 
+/// Fewer addresses do not show what a cluster consists of.
+pub const NODES_MIN: usize = 3;
 const SECOND: Nanos = 1_000_000_000;
 /// For how long a node may lag after its fault was healed, if no index shows when it has caught up.
 const CATCH_UP: Nanos = 15 * SECOND;

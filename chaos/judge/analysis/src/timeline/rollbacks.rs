@@ -6,7 +6,7 @@ use std::time::Duration;
 use record::{Nanos, NodeSample, Role};
 use storefile::guarantees::{Allowance, Allows, Crashed, Ending};
 
-use super::{Absence, CATCH_UP, Cause, MARGIN, SECOND, Span, Timeline, Unknown};
+use super::{Absence, CATCH_UP, Cause, MARGIN, NODES_MIN, SECOND, Span, Timeline, Unknown};
 use crate::replication::Leadership;
 use crate::{Period, seconds};
 
@@ -274,10 +274,11 @@ impl<'t, 'a> Finder<'t, 'a> {
             let cause =
                 format!("the failover behind the address of {} at {}{after}", new.node, seconds(new.time));
             let from = old.time.saturating_sub(MARGIN + DEMOTION);
-            let until = new.time + if is_assumed { CATCH_UP } else { MARGIN };
+            let may_linger = is_assumed && self.timeline.replicas.len() < NODES_MIN;
+            let until = new.time + if may_linger { CATCH_UP } else { MARGIN };
             all.extend((is_shown || is_assumed).then(|| Rollback {
                 caused_at: fault.map_or(from, Cause::begins),
-                times: (!is_assumed).then_some(1),
+                times: (!may_linger).then_some(1),
                 ..Rollback::new(self.allowance, Some(cause), from, until)
             }));
         }

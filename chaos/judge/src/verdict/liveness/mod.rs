@@ -20,7 +20,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use analysis::attempts::Services;
-use analysis::timeline::{Needs, Timeline};
+use analysis::timeline::{NODES_MIN, Needs, Timeline};
 use analysis::writes::Writes;
 use analysis::{Period, seconds};
 use record::{Check, CheckName, CheckStatus, Nanos, Observation};
@@ -184,10 +184,10 @@ impl<'a> Facts<'a> {
             Needs::Majority if !self.brief.tolerance.kinds.is_empty() => {
                 "enough nodes of each kind were available".to_owned()
             }
-            Needs::Majority if self.brief.cluster.is_drill && self.record.nodes.len() > 2 => {
+            Needs::Majority if self.brief.cluster.is_drill && self.record.nodes.len() >= NODES_MIN => {
                 "most addresses answered".to_owned()
             }
-            Needs::Majority if self.brief.cluster.is_drill => "the cluster was to serve".to_owned(),
+            Needs::Majority if self.brief.cluster.is_drill => "clients kept asking".to_owned(),
             Needs::Majority => "the same majority was available".to_owned(),
             Needs::Node(node) | Needs::Place(node) => format!("{node} and the same majority were available"),
             Needs::AllBut(_) | Needs::AllNodes => "all nodes were available".to_owned(),

@@ -2,12 +2,13 @@
 
 use analysis::timeline::{Assumptions, Unknown, named};
 use record::effects::{Closes, FaultEffect, OnData, OnProcess};
-use record::{FaultWindow, Nanos, NodeSample};
+use record::{FaultWindow, Nanos};
 
-use super::impairment::SAMPLE_AGE_MAX;
+use super::RunRecord;
+use crate::fault::SAMPLE_AGE_MAX;
 
 /// A period in which a node did not answer after a command.
-pub(crate) struct Silence {
+pub(super) struct Silence {
     /// The position of the command among the faults.
     pub command: usize,
     pub window: FaultWindow,
@@ -15,23 +16,17 @@ pub(crate) struct Silence {
 }
 
 /// Gives each command the effect that it has on all nodes, and returns the silences that follow it.
-pub(crate) fn resolve(
-    windows: &[FaultWindow],
+pub(super) fn resolve(
+    record: &RunRecord,
     effects: &mut [FaultEffect],
-    samples: &[NodeSample],
     assumptions: &Assumptions,
 ) -> Vec<Silence> {
-    let mut silences = Vec::new();
+    let (windows, samples, mut silences) = (&record.windows, &record.samples, Vec::<Silence>::new());
     for (command, (window, effect)) in windows.iter().zip(effects).enumerate() {
         if !effect.restarts_unseen || window.injected.is_none() {
             continue;
         }
         let is_anything = assumptions.grant(Unknown::Command, || named(window));
-        *effect = FaultEffect {
-            blocks_replication: is_anything,
-            closes: Closes::AnyTime,
-            ..FaultEffect::default()
-        };
         // What a command has begun may go on after it.
         let next = windows.iter().map(|other| other.injecting).filter(|at| *at > window.injecting).min();
         let healed = window.healed.filter(|_| !is_anything).map(|at| at + SAMPLE_AGE_MAX);
@@ -63,6 +58,11 @@ pub(crate) fn resolve(
                 silences.push(Silence { command, window, effect });
             }
         }
+        // Somebody may have done several things by hand.
+        let is_explained = silences.last().is_some_and(|last| last.command == command)
+            && record.plan.get(command).is_some_and(|planned| !planned.is_by_hand);
+        let blocks_replication = is_anything && !is_explained;
+        *effect = FaultEffect { blocks_replication, closes: Closes::AnyTime, ..FaultEffect::default() };
     }
     silences
 }
