@@ -33,14 +33,14 @@ etcd/adaptive-wait.tar.gz:
     skipped: [log_matching, leader_completeness, applied_within_commit]
   says: ['the deadline for a recovery was 60 s']
 
-# Only one node reaches both others, so no progress is due meanwhile.
+# Only one node reaches both others. etcd serves all the same.
 etcd/bridge.tar.gz:
   exit_code: 0
   checks:
     pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
       no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
     skipped: [log_matching, leader_completeness, applied_within_commit]
-  says: ['no progress was required for 6.21 s']
+  says: ['slowest recovery 0.08 s']
 
 # The nodes are cut off in turn, so the deadline begins anew with each majority.
 etcd/changing-majority.tar.gz:
@@ -153,14 +153,14 @@ etcd/late-fault.tar.gz:
     skipped: [log_matching, leader_completeness, applied_within_commit]
   says: ['too few writes after']
 
-# No write is due while the leader's disk stalls.
+# No write is due while a node leads whose disk stalls.
 etcd/leader-disk-stalls.tar.gz:
   exit_code: 0
   checks:
     pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
       no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
     skipped: [log_matching, leader_completeness, applied_within_commit]
-  says: ['no progress was required for 7.01 s']
+  says: ['no progress was required for 3.11 s']
 
 # No write is due while clients cannot reach the leader.
 etcd/leader-without-clients.tar.gz:
@@ -267,7 +267,7 @@ etcd/restored-transactions.tar.gz:
     pass: [integrity, one_leader_per_term, monotonic, same_state, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
       nodes_serve, elections_end, mutual_exclusion, fencing_tokens, lock_expiry]
     skipped: [log_matching, leader_completeness, applied_within_commit]
-  says: ['had lost committed writes']
+  says: ['does not promise to survive altered files']
 
 # A store file with the built-in client and no observer. Nothing fails, and the checks that need roles are skipped.
 etcd/short-store-file.tar.gz:
@@ -667,7 +667,7 @@ redis/corrupt-values.tar.gz:
     pass: [converges, no_crashes, faults_effective, traffic, recovers_within, catches_up, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, damage_noticed,
       elections_end]
-  says: ['from a damaged node']
+  says: ['never written to that key; but disk n1']
 
 # The manual allows this loss, but the scenario demands `lost_writes: none`.
 redis/demanded-writes.tar.gz:
@@ -842,17 +842,18 @@ shared/all-claim-to-lead.tar.gz:
     skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
   says: ['calls a follower']
 
-# Appends are dropped until 4 s, and later ones survive. The kill at 9 s cannot explain that.
+# Appends are dropped until 4 s, and reads miss them at once. The kill at 9 s cannot explain that, whatever it may have lost.
 shared/appends-dropped-before-a-kill.tar.gz:
   exit_code: 1
   checks:
-    violation: [lost_appends, isolation]
+    violation: [isolation]
+    inconclusive: [lost_appends]
     pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
       nodes_serve, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
       elections_end]
-  anomalies: [[lost-appends, 69], [isolation, 57]]
-  says: ['a later write has survived']
+  anomalies: [[isolation, 57]]
+  says: ['lost in any order']
 
 # The client program keeps exiting, which explains the outage.
 shared/client-exits.tar.gz:
@@ -863,14 +864,15 @@ shared/client-exits.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
   says: ['the client program did not work']
 
-# n2 is killed before the damaged n3 has acknowledged a write again, so there is no majority.
+# n2 is killed before the damaged n3 has acknowledged a write again. Nothing shows whether there was a majority.
 shared/damaged-node-is-still-recovering.tar.gz:
-  exit_code: 0
+  exit_code: 4
   checks:
-    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
-      nodes_serve, serves_again]
+    inconclusive: [recovers_within, serves_clients, nodes_serve]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, damage_noticed,
       catches_up, elections_end]
+  says: ['does not show when the nodes had caught up']
 
 # The digests differ, although all nodes return the same values.
 shared/digests-drift-apart.tar.gz:
@@ -971,16 +973,15 @@ shared/old-snapshot-is-no-loss.tar.gz:
   anomalies: [[isolation, 1]]
   says: ['did not write']
 
-# The store may lose writes if a majority crashes. It loses those of the first 2 s and keeps all later ones, which is no rollback.
+# The store may lose writes if a majority crashes. It loses those of the first 2 s and keeps all later ones, but promises no order.
 shared/oldest-writes-lost.tar.gz:
-  exit_code: 1
+  exit_code: 4
   checks:
-    violation: [linearizable, lost_writes]
+    inconclusive: [linearizable, lost_writes]
     pass: [adapter, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
       elections_end]
-  anomalies: [[lost-writes, 21]]
-  says: ['a later write has survived']
+  says: ['lost in any order']
 
 # No write succeeds for 10 s. Clients are delayed by 60 ms, which fits into their timeout.
 shared/outage-under-a-small-delay.tar.gz:

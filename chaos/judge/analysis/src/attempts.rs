@@ -263,7 +263,7 @@ mod tests {
                 &[run],
                 5,
                 &[run],
-                &Assumptions::default(),
+                &Assumptions::none(),
             )
         };
         assert_eq!(outage(vec![11, 53]), None);
@@ -286,7 +286,7 @@ mod tests {
             &[Period { from, until }],
             12,
             &[Period { from, until }],
-            &Assumptions::default(),
+            &Assumptions::none(),
         )?;
         Some((outage.from, outage.until))
     }

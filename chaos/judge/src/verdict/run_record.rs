@@ -125,9 +125,6 @@ pub struct RunRecord {
     pub client_breaks: Vec<ClientBreak>,
     /// The outages of single shards.
     pub shard_waits: Vec<ShardWait>,
-    /// TEMP
-    #[serde(default)]
-    pub evictions: Option<String>,
     /// Set if the record is from a folder that lacks facts.
     #[serde(skip)]
     pub incomplete: Option<Incomplete>,

@@ -335,7 +335,7 @@ fn renewals_that_never_work_are_no_pass() {
         &[
             (&owners("renew", 0), Pass),
             (&owners("renew?", 0), Inconclusive),
-            (&owners("renew-lost", 0), Inconclusive),
+            (&owners("renew-lost", 0), Violation),
             (&owners("renew-lost", 3), Pass),
         ],
     );

@@ -51,7 +51,11 @@ fn each_request_for_a_lock_has_to_be_answered_while_a_majority_is_available() {
             node: "n1".to_owned(),
             invoked: at,
             completed: at + 1,
-            outcome: if fails { LockOutcome::Fail { error: String::new() } } else { LockOutcome::NotHeld },
+            outcome: if fails {
+                LockOutcome::Fail { error: String::new() }
+            } else {
+                LockOutcome::Refused { holder: None }
+            },
         }));
         violated_with(
             &scenario("cluster: { target: etcd }\nworkload: { timeout: 1s, locks: {} }"),

@@ -90,8 +90,9 @@ impl Run {
         transactions.sort_by_key(|one| one.invocation.time);
         let samples = (0..600).map(|tenth| time(0.1) * tenth).flat_map(|at| {
             let n1_leads = at < time(self.failover + self.overlap);
-            [("n1", n1_leads), ("n2", at >= time(self.failover))].map(|(node, leads)| {
-                NodeSample::bare(node, at, if leads { Role::Leader } else { Role::Follower })
+            [("n1", n1_leads), ("n2", at >= time(self.failover))].map(|(node, leads)| NodeSample {
+                applied: 1,
+                ..NodeSample::bare(node, at, if leads { Role::Leader } else { Role::Follower })
             })
         });
         let mut record = RunRecord {

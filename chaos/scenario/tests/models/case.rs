@@ -110,6 +110,8 @@ pub(crate) enum Bug {
     Loss,
     /// A failover loses more than the new leader had lacked.
     DeepLoss,
+    /// A failover of a store with a log loses a write, and keeps later ones.
+    Hole,
     TwoHolders,
     NotHeld,
     DroppedAppends,
@@ -144,6 +146,8 @@ pub(crate) struct Case {
     pub has_names: bool,
     pub has_terms: bool,
     pub has_indexes: bool,
+    /// Whether it runs short of memory, and drops the keys of its first second.
+    pub evicts: bool,
     pub has_locks: bool,
     pub has_transactions: bool,
     pub faults: Vec<Fault>,
@@ -180,6 +184,7 @@ impl Case {
             has_names: mode != Mode::Run && random.random_bool(0.8),
             has_terms: is_run_with_roles && random.random_bool(0.5),
             has_indexes: is_run_with_roles && random.random_bool(0.5),
+            evicts: model == Buffer && random.random_bool(0.03),
             has_locks: random.random_bool(0.3),
             has_transactions: model != Shards && random.random_bool(0.2),
             faults: Vec::new(),
@@ -251,6 +256,7 @@ impl Case {
             Loss,
             Loss,
             DeepLoss,
+            Hole,
             TwoHolders,
             NotHeld,
             DroppedAppends,
@@ -267,9 +273,12 @@ impl Case {
         let is_outage = matches!(bug, Outage(_) | NoFailover);
         let length = random.random_range(if is_outage { 36..50 } else { 5..40 });
         let from = match self.faults.last_mut().filter(|_| random.random_bool(0.8)) {
+            Some(fault) if bug == Loss && random.random_bool(0.7) => {
+                pick(random, &[fault.ticks.start, fault.ticks.end])
+            }
             // All of the bug is within one fault.
             Some(fault) if bug == NoFailover || random.random_bool(0.5) => {
-                let is_at_once = matches!(bug, DeepLoss | NoFailover);
+                let is_at_once = matches!(bug, DeepLoss | Hole | NoFailover);
                 let from = fault.ticks.start + if is_at_once { 0 } else { random.random_range(0..25) };
                 fault.ticks.end = from + length + 2;
                 fault.aim =

@@ -164,6 +164,9 @@ impl<'a> Cluster<'a> {
         {
             self.shards[0].log.go_back_to(now.saturating_sub(self.random.random_range(3..15)) * TICK);
         }
+        if self.case.evicts && now == 30 {
+            self.shards[0].log.0.retain(|change| change.at > 10 * TICK || !change.key.starts_with('f'));
+        }
         (0..self.shards.len()).for_each(|shard| self.replicate(shard));
         self.note_outage();
         if now.is_multiple_of(2) {
@@ -361,8 +364,25 @@ impl<'a> Cluster<'a> {
                 self.occasion(since.saturating_sub(6), until, self.truth.loners.clone(), keeps);
             }
         }
+        if self.bug() == Some(Bug::Hole)
+            && self.case.has_indexes
+            && self.hits.len() == 1
+            && self.case.faults.len() == 1
+        {
+            let log = &mut self.shards[number].log.0;
+            // Before the first fault, every write is acknowledged. Nothing overwrites these.
+            let fresh = Vec::from_iter(
+                (0..log.len()).filter(|at| log[*at].key.starts_with('f') && log[*at].at < since * TICK),
+            );
+            if let [.., lost, _, _] = fresh[..] {
+                log.remove(lost);
+                self.truth.has_hole = self.hits[0].fault.harm != Harm::PowerLoss;
+            }
+        }
         if is_deep {
-            self.shards[number].log.go_back_to(copied.saturating_sub(40 * TICK));
+            // Its index does not show that.
+            let lost = self.shards[number].log.0.iter_mut().filter(|change| change.at + 40 * TICK > copied);
+            lost.for_each(|change| change.key.clear());
         }
     }
 
@@ -370,8 +390,10 @@ impl<'a> Cluster<'a> {
         let usable = Vec::from_iter((0..self.case.nodes).map(|node| self.is_usable(node)));
         let is_blocked =
             |shard: &Shard| self.is_stuck(shard) || self.suffers(shard.leader, |harm| harm == Harm::Block);
+        let is_restored =
+            self.hits.iter().any(|hit| hit.fault.harm == Harm::Restore && hit.fault.ticks.end == self.now);
         let refused = match self.bug() {
-            _ if !self.has_majority() || self.shards.iter().any(is_blocked) => None,
+            _ if is_restored || !self.has_majority() || self.shards.iter().any(is_blocked) => None,
             Some(Bug::Outage(Request::Transaction)) if !self.case.has_transactions => None,
             Some(Bug::Outage(Request::Lock)) if !self.case.has_locks => None,
             Some(Bug::Outage(request)) => Some(request),

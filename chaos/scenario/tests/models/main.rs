@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use record::Outcome;
 
-use self::case::Case;
+use self::case::{Bug, Case, Harm, Model};
 use self::run::{Misstatement, run};
 
 /// A verdict, by the truth.
@@ -94,5 +94,48 @@ fn no_sound_model_is_accused_and_no_broken_promise_passes() {
         let (undecided, all) = (of(undecided).len() as f64, (of(undecided).len() + of(decided).len()) as f64);
         // Four standard deviations allow for the luck of the draw.
         assert!(undecided <= 0.05 * all + 4.0 * (0.05 * all).sqrt(), "{undecided} of {all} are inconclusive");
+    }
+}
+
+/// The first property needs every allowance, and the second needs its limits.
+#[test]
+fn a_judge_that_is_told_of_other_promises_fails() {
+    use Harm::{ClockJump, Kill, PowerLoss, Stop};
+    use Model::*;
+    // A setting with a weaker and a stronger value, and the fault and the bug that tell them apart.
+    for (model, name, weaker, stronger, harm, bug) in [
+        (Majority, "loses", "kill-of-any", "kill-of-all", Kill, Bug::Loss),
+        (Majority, "loses", "kill-of-all", "never", Kill, Bug::Loss),
+        (Majority, "loses", "power-loss-of-majority", "never", PowerLoss, Bug::Loss),
+        (Majority, "reads", "weak", "strong", Kill, Bug::StaleReads),
+        (Majority, "level", "weak", "strong", Kill, Bug::OldSnapshots),
+        (Majority, "leases", "wall-clock", "monotonic", ClockJump, Bug::TwoHolders),
+        (Primary, "loses", "kill-of-leader", "never", Kill, Bug::Loss),
+        (Buffer, "loses", "restart-of-any", "kill-of-any", Stop, Bug::Loss),
+        (Buffer, "loses", "kill-of-any", "power-loss-of-any", Kill, Bug::Loss),
+        (Buffer, "loses", "power-loss-of-any", "never", PowerLoss, Bug::Loss),
+        (Quorums, "failover", "lossy", "safe", Kill, Bug::Loss),
+        (Shards, "failover", "lossy", "safe", Kill, Bug::Loss),
+    ] {
+        let is_found = |truth, stated, bug: Option<Bug>, wrong| {
+            let fits = |case: &Case| {
+                (case.model, case.bug.as_ref().map(|(bug, _)| *bug)) == (model, bug)
+                    && case.has(name, truth)
+                    && case.faults.iter().any(|fault| fault.harm == harm)
+            };
+            (0..100_000)
+                .map(Case::draw)
+                .filter(fits)
+                .take(200)
+                .any(|case| score(&case, Some((name, stated))) == wrong)
+        };
+        assert!(
+            is_found(weaker, stronger, None, Score::FalseAlarm),
+            "{model:?} does not need {name}: {weaker}"
+        );
+        assert!(
+            is_found(stronger, weaker, Some(bug), Score::WrongPass),
+            "{model:?} does not need {name}: {stronger}"
+        );
     }
 }

@@ -13,8 +13,8 @@ use crate::case::{Case, FAULTS, Harm, Mode, Model, Tick};
 use crate::clients::Clients;
 use crate::cluster::{Cluster, TICK};
 
-/// Changes the settings that the judge is told of.
-pub(crate) type Misstatement = (&'static str, &'static str, &'static str);
+/// A setting, and the value that the judge is told in the place of the true one.
+pub(crate) type Misstatement = (&'static str, &'static str);
 
 /// The verdict, and whether the record shows a broken promise.
 pub(crate) fn run(case: &Case, misstated: Option<Misstatement>) -> (Verdict, bool) {
@@ -25,7 +25,7 @@ pub(crate) fn run(case: &Case, misstated: Option<Misstatement>) -> (Verdict, boo
     events.sort_by_key(|event| event.time);
     let mut settings =
         BTreeMap::from_iter(case.settings.iter().map(|(name, value)| (name.to_string(), value.to_string())));
-    settings.extend(misstated.map(|(name, _, stated)| (name.to_owned(), stated.to_owned())));
+    settings.extend(misstated.map(|(name, stated)| (name.to_owned(), stated.to_owned())));
     let unsupported = [
         CheckName::LogMatching,
         CheckName::LeaderCompleteness,
@@ -46,6 +46,7 @@ pub(crate) fn run(case: &Case, misstated: Option<Misstatement>) -> (Verdict, boo
             .map(|name| (name.to_string(), "the model has none".to_owned()))
             .into(),
         settings_in_force: settings,
+        evictions: case.evicts.then(|| "n1 has evicted keys".to_owned()),
         ..RunRecord::default()
     };
     (record.load.ended, record.load.load.counts) = (case.end() * TICK, counts);
@@ -62,9 +63,11 @@ pub(crate) fn run(case: &Case, misstated: Option<Misstatement>) -> (Verdict, boo
 /// The scenario without its faults, but for an upgrade. The record has those.
 fn scenario_of(case: &Case) -> Arc<Scenario> {
     static PARSED: Mutex<BTreeMap<String, Arc<Scenario>>> = Mutex::new(BTreeMap::new());
-    let file = format!("{}/tests/models/{:?}.yaml", env!("CARGO_MANIFEST_DIR"), case.model);
-    let file =
-        file.replace(&format!("{:?}.yaml", case.model), &format!("{:?}.yaml", case.model).to_lowercase());
+    let file = format!(
+        "{}/tests/models/{}.yaml",
+        env!("CARGO_MANIFEST_DIR"),
+        format!("{:?}", case.model).to_lowercase()
+    );
     let addresses =
         (1..=if case.has_one_address { 1 } else { case.nodes }).map(|port| format!("127.0.0.1:{port}"));
     let cluster = match case.mode {

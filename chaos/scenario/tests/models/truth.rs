@@ -36,6 +36,8 @@ pub(crate) struct Truth {
     /// For each kind of request that is refused: since when, and the nodes that have been of use all that time.
     refusals: BTreeMap<Request, (Tick, Vec<bool>)>,
     has_outage: bool,
+    /// Whether a log lacks a write before others that it has.
+    pub has_hole: bool,
 }
 
 impl Truth {
@@ -64,6 +66,7 @@ impl Truth {
             all().any(|one| of_key(&one.key))
         };
         self.has_outage
+            || self.has_hole
             || self.contradictions.iter().any(|one| self.outnumber_occasions([one].into_iter(), 0))
             || (0..nodes).any(|own| too_many(&|node| node == own, TICK))
             || too_many(&|node| !self.loners.contains(&node), 7 * TICK)

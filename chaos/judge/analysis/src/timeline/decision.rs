@@ -2,7 +2,7 @@
 //! an accusation needs the second, and all between is inconclusive.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use record::{Anomaly, AnomalyKind, Check, CheckName};
 
@@ -51,9 +51,7 @@ impl Unknown {
             }
             Unknown::Command => format!("the run does not show what {causes} has done to the nodes"),
             Unknown::Failover => format!("a failover would allow that, and the run does not show {causes}"),
-            Unknown::Lag => format!(
-                "the run does not show when the nodes had caught up after {causes}. Leave more time between the faults"
-            ),
+            Unknown::Lag => format!("the run does not show when the nodes had caught up after {causes}"),
             Unknown::Strain => format!("a store need not be able to serve during {causes}"),
             Unknown::Pause => format!(
                 "the clients asked too seldom to show when the outage of {causes} began and ended: raise their `rate`"
@@ -68,26 +66,28 @@ impl Unknown {
     }
 }
 
-/// What a timeline assumes in favour of the store. By default nothing: it then has what the record shows.
-#[derive(Debug, Default)]
+/// What a timeline assumes in favour of the store.
+#[derive(Debug)]
 pub struct Assumptions {
-    granted: Granted,
+    /// `None` for all.
+    granted: Option<BTreeSet<Unknown>>,
     /// What has been asked for, with the causes.
     asked: RefCell<BTreeMap<Unknown, Vec<String>>>,
 }
 
-#[derive(Debug, Default, PartialEq)]
-enum Granted {
-    #[default]
-    None,
-    One(Unknown),
-    All,
-}
-
 impl Assumptions {
+    /// For the timeline of what the record shows.
+    pub fn none() -> Assumptions {
+        Assumptions::of(BTreeSet::new())
+    }
+
     /// For the timeline of what may have been.
     pub fn all() -> Assumptions {
-        Assumptions { granted: Granted::All, ..Assumptions::default() }
+        Assumptions { granted: None, ..Assumptions::none() }
+    }
+
+    fn of(granted: BTreeSet<Unknown>) -> Assumptions {
+        Assumptions { granted: Some(granted), asked: RefCell::default() }
     }
 
     /// Whether this `unknown` counts in favour of the store. `cause` says what has left it open.
@@ -98,7 +98,7 @@ impl Assumptions {
             let cause = cause();
             causes.extend((!causes.contains(&cause)).then_some(cause));
         }
-        self.granted == Granted::All || self.granted == Granted::One(unknown)
+        self.granted.as_ref().is_none_or(|granted| granted.contains(&unknown))
     }
 }
 
@@ -111,22 +111,27 @@ pub struct Judged {
 
 /// The result of `judge` on both timelines. A check that fails on only the first is inconclusive, and says what was not known.
 pub fn decide(judge: impl Fn(&Assumptions) -> Judged) -> Judged {
-    let (none, all) = (Assumptions::default(), Assumptions::all());
+    let (none, all) = (Assumptions::none(), Assumptions::all());
     let shown = judge(&none);
     if none.asked.borrow().is_empty() || !shown.checks.iter().any(Check::has_failed) {
         return shown;
     }
     let (possible, unknowns) = (judge(&all), all.asked.take());
-    let mut alone = BTreeMap::new();
+    let mut tried = BTreeMap::new();
+    // Names some unknowns that suffice, and of which none can be left out.
     let mut why = |check: &Check| {
-        let suffices = |unknown: &&Unknown| {
-            let assumptions = Assumptions { granted: Granted::One(**unknown), ..Assumptions::default() };
-            unknowns.len() == 1
-                || alone.entry(**unknown).or_insert_with(|| judge(&assumptions)).failure(check).is_none()
-        };
-        let needed = unknowns.keys().find(suffices);
-        let needed = unknowns.iter().filter(|(unknown, _)| needed.is_none_or(|needed| needed == *unknown));
-        Vec::from_iter(needed.map(|(unknown, causes)| unknown.explain(&causes.join(" or ")))).join(". Also, ")
+        let mut needed = BTreeSet::from_iter(unknowns.keys().copied());
+        for unknown in unknowns.keys().rev() {
+            let others = &needed - &BTreeSet::from([*unknown]);
+            let without = || judge(&Assumptions::of(others.clone()));
+            if !others.is_empty()
+                && tried.entry(others.clone()).or_insert_with(without).failure(check).is_none()
+            {
+                needed = others;
+            }
+        }
+        Vec::from_iter(needed.iter().map(|unknown| unknown.explain(&unknowns[unknown].join(" or "))))
+            .join("; and ")
     };
     let checks = Vec::from_iter(shown.checks.iter().map(|check| match possible.failure(check) {
         _ if !check.has_failed() => check.clone(),

@@ -130,7 +130,7 @@ impl Story {
         let samples = (0..FINAL_READS).step_by(100).flat_map(|at| {
             let role = |leads| if leads { Role::Leader } else { Role::Follower };
             [("n1", at < demoted), ("n2", at >= promoted)].map(|(node, leads)| {
-                let (role, applied) = self.states.map_or((role(leads), 0), |states| states(node, at));
+                let (role, applied) = self.states.map_or((role(leads), 1), |states| states(node, at));
                 NodeSample { applied, ..NodeSample::bare(node, at * MILLISECOND, role) }
             })
         });

@@ -88,7 +88,7 @@ impl Script {
             damage: &Default::default(),
             promises: &[],
         };
-        let assumptions = &Default::default();
+        let assumptions = &crate::timeline::Assumptions::none();
         let context = CheckContext {
             guarantees,
             demands,
