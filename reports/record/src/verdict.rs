@@ -19,6 +19,22 @@ impl Verdict {
         let mut checks = self.checks.iter();
         self.outcome == Outcome::Pass && checks.any(|check| check.status == CheckStatus::NotPromised)
     }
+
+    /// The check with the most severe [finding](Check::finding), whatever has decided the outcome.
+    pub fn worst_finding(&self) -> Option<&Check> {
+        let found = self.checks.iter().filter(|check| check.finding().is_some());
+        found.min_by_key(|check| check.finding() != Some(CheckStatus::Violation))
+    }
+
+    /// The best outcome that a suite, a sweep, a hunt, a control or a benchmark with this run may have. Only with [`Outcome::Pass`] may
+    /// other runs replace or outvote it: then it has passed, or lacks evidence.
+    pub fn best_summary(&self) -> Outcome {
+        match self.outcome {
+            Outcome::Liveness | Outcome::Violation => self.outcome,
+            _ if self.worst_finding().is_some() => Outcome::Inconclusive,
+            _ => Outcome::Pass,
+        }
+    }
 }
 
 /// Outcomes by severity, the most severe last. [`Outcome::exit_code`] is the exit code of the process.
@@ -92,11 +108,19 @@ impl Check {
         matches!(self.status, CheckStatus::Violation | CheckStatus::Liveness)
     }
 
+    /// What the check has found against the store, whether that is certain or in doubt.
+    pub fn finding(&self) -> Option<CheckStatus> {
+        match self.status {
+            CheckStatus::Inconclusive => self.suspected,
+            status => self.has_failed().then_some(status),
+        }
+    }
+
     /// This check, given a reason `why` its result may be wrong.
     #[must_use]
     pub fn in_doubt(self, why: &str) -> Check {
         Check {
-            suspected: self.suspected.or(self.has_failed().then_some(self.status)),
+            suspected: self.finding(),
             status: CheckStatus::Inconclusive,
             detail: format!("{}; but {why}", self.detail),
             ..self

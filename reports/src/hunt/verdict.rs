@@ -75,11 +75,21 @@ fn violations(hunt: &Hunt) -> Vec<Statement> {
     };
     let failed = hunt.counts.runs_with(|outcome| outcome >= Outcome::Liveness);
     let (finds, runs) = (count(violations.len(), "find"), plural(hunt.counts.runs(), "run"));
+    let extent = match (failed, runs_in_doubt(hunt)) {
+        (0, in_doubt @ 1..) => format!("{in_doubt} of {runs} saw an anomaly that may be the store's"),
+        _ => format!("{failed} of {runs} failed"),
+    };
     let clock = if worst.needs_fast_clock() { "only on a fast clock: " } else { "" };
     vec![
         (worst.standing(), format!("{clock}{}", worst.reason)),
-        (worst.standing(), format!("{finds}: {failed} of {runs} failed")),
+        (worst.standing(), format!("{finds}: {extent}")),
     ]
+}
+
+/// The runs that are inconclusive about a finding.
+fn runs_in_doubt(hunt: &Hunt) -> u64 {
+    let finds = hunt.finds.iter().filter(|find| find.outcome == Outcome::Inconclusive);
+    finds.fold(0, |runs, find| runs.saturating_add(find.runs))
 }
 
 fn missed_crash_points(hunt: &Hunt) -> Option<Statement> {

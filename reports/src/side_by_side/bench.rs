@@ -6,6 +6,8 @@ use std::path::Path;
 use record::{Outcome, OutputFile, RecordError, RunFolder, io_error};
 use serde::{Deserialize, Serialize};
 
+use super::column::runs_in;
+
 /// The name of the file in the directory of a benchmark.
 pub const BENCH_FILE: &str = "bench.json";
 
@@ -44,16 +46,32 @@ pub struct BenchColumn {
     pub failures: BTreeMap<String, String>,
 }
 
+impl BenchColumn {
+    /// The runs of all its steps, finished or not.
+    pub(super) fn runs(&self, directory: &Path) -> Vec<RunFolder> {
+        self.steps.keys().flat_map(|step| runs_in(&directory.join(&self.folder).join(step), 1)).collect()
+    }
+}
+
 impl Bench {
     /// Reads the file in a directory, if there is one.
     pub fn read(directory: &Path) -> Result<Option<Bench>, RecordError> {
         record::read_document(&directory.join(BENCH_FILE))
     }
 
-    /// Whether a run counts even if its measurement is not finished.
-    pub fn has_lost_writes(run: &RunFolder) -> bool {
-        let costs = run.read_costs().unwrap_or_default();
-        costs.iter().any(|cost| cost.lost_writes > Some(0))
+    /// If a run has seen an anomaly, the best outcome that its benchmark may have. It counts even if its measurement is not finished.
+    pub fn outcome_of_anomaly(run: &RunFolder) -> Option<Outcome> {
+        let outcome =
+            run.read_verdict().ok().flatten().map_or(Outcome::Pass, |verdict| verdict.best_summary());
+        let has_lost = run.read_costs().unwrap_or_default().iter().any(|cost| cost.lost_writes > Some(0));
+        (has_lost || outcome != Outcome::Pass).then_some(outcome)
+    }
+
+    /// The outcome of the gravest run of the benchmark in a directory.
+    pub fn outcome(&self, directory: &Path) -> Outcome {
+        let finished = self.columns.iter().flat_map(|column| column.finished.values().copied());
+        let runs = self.columns.iter().flat_map(|column| column.runs(directory));
+        finished.chain(runs.filter_map(|run| Bench::outcome_of_anomaly(&run))).max().unwrap_or(Outcome::Pass)
     }
 
     /// Replaces the file in a directory.

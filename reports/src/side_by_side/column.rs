@@ -139,11 +139,10 @@ impl Column {
     ) -> Result<Column, RecordError> {
         let finished = column.finished.keys().map(|step| directory.join(&column.folder).join(step));
         let mut folders = Vec::from_iter(finished.flat_map(|step| runs_in(&step, 1)));
-        // A run may have lost writes before it ended with an error, and a later try does not undo that.
-        let steps = column.steps.keys().map(|step| directory.join(&column.folder).join(step));
-        for run in steps.flat_map(|step| runs_in(&step, 1)) {
+        // A run may have seen an anomaly before it ended with an error or was interrupted, and a later try does not undo that.
+        for run in column.runs(directory) {
             let is_new = folders.iter().all(|known| known.path() != run.path());
-            folders.extend((is_new && Bench::has_lost_writes(&run)).then_some(run));
+            folders.extend((is_new && Bench::outcome_of_anomaly(&run).is_some()).then_some(run));
         }
         let mut read =
             Column::new(if folders.is_empty() { &column.target } else { &column.folder }, measure(&folders)?);
@@ -217,7 +216,7 @@ impl Column {
 }
 
 /// The run folders in a directory, in the order of their names.
-fn runs_in(directory: &Path, depth: usize) -> Vec<RunFolder> {
+pub(super) fn runs_in(directory: &Path, depth: usize) -> Vec<RunFolder> {
     if let Ok(run) = RunFolder::open(directory) {
         return vec![run];
     }

@@ -251,3 +251,23 @@ fn a_curve_has_a_gap_where_a_rate_is_left_out() {
     let joined = speed.points.windows(2).map(|pair| speed.are_neighbours(&pair[0], &pair[1]));
     assert_eq!(Vec::from_iter(joined), [true, false]);
 }
+
+#[test]
+fn a_benchmark_is_no_better_than_an_unfinished_run_that_has_seen_an_anomaly() {
+    let check = |status| Check::new("linearizable", status, String::new());
+    for (outcome, check, expected) in [
+        (Outcome::Error, check(CheckStatus::Pass), Outcome::Pass),
+        (Outcome::Error, check(CheckStatus::Violation).in_doubt("why"), Outcome::Inconclusive),
+        (Outcome::Liveness, check(CheckStatus::Liveness), Outcome::Liveness),
+    ] {
+        let root = tempfile::tempdir().unwrap();
+        let run = record::RunFolder::create(root.path().join("a/kill/1")).unwrap();
+        run.write_manifest(&manifest(RunKind::Chaos, "a", &[])).unwrap();
+        run.write_verdict(&Verdict { outcome, reason: String::new(), checks: vec![check] }).unwrap();
+        let column = json!({
+            "target": "a", "folder": "a", "has_leader": true, "steps": { "kill": [] }, "finished": { "kill/2": "pass" }, "failures": {}
+        });
+        let bench = json!({ "kind": "bench", "schema": 1, "command": [], "seed": 1, "method": [], "rows": {}, "columns": [column] });
+        assert_eq!(serde_json::from_value::<Bench>(bench).unwrap().outcome(root.path()), expected);
+    }
+}

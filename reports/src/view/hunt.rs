@@ -214,7 +214,7 @@ pub(crate) fn reproduction(find: &Find) -> Option<String> {
 
 fn why_not_shrunk(why: NotShrunk) -> Option<&'static str> {
     Some(match why {
-        NotShrunk::Allowed | NotShrunk::CrashState => return None,
+        NotShrunk::Allowed | NotShrunk::Inconclusive | NotShrunk::CrashState => return None,
         NotShrunk::Unrecorded => "the record does not say why",
         NotShrunk::Pending => "the hunt is still at it, or was killed",
         NotShrunk::TurnedOff => "shrinking is turned off (give it time with `--shrink-for`)",

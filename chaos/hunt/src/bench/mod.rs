@@ -202,8 +202,7 @@ impl Benchmark<'_> {
 
     /// That of the gravest run. A measurement that has failed counts as an error.
     pub fn outcome(&self) -> Outcome {
-        let outcomes = self.record.columns.iter().flat_map(|column| column.finished.values().copied());
-        outcomes.chain(self.has_failures().then_some(Outcome::Error)).max().unwrap_or(Outcome::Pass)
+        self.record.outcome(&self.root).max(if self.has_failures() { Outcome::Error } else { Outcome::Pass })
     }
 
     /// Each round begins with the next target, so that a drift of the machine favours none.
@@ -258,7 +257,7 @@ impl Benchmark<'_> {
             .envs(column.search_path.iter().map(|path| ("PATH", path)))
             .env_remove("GITHUB_STEP_SUMMARY");
         let ran = async {
-            if RunFolder::open(&out).is_ok_and(|run| Bench::has_lost_writes(&run)) {
+            if RunFolder::open(&out).is_ok_and(|run| Bench::outcome_of_anomaly(&run).is_some()) {
                 fs::rename(&out, out.with_extension(format!("lost-{}", unix_time_ms())))?;
             } else if out.exists() {
                 fs::remove_dir_all(&out)?;

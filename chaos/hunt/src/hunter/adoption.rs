@@ -112,10 +112,9 @@ impl KeptTry<'_> {
         let folder = &self.recorded.folder;
         let mut saved = SavedRun::read(folder, Terms::default())?;
         let verdict = saved.judge(&CheckOptions::default()).verdict;
-        let company = saved.company(&verdict);
         let nodes = folder.read_manifest()?.map(|manifest| manifest.nodes).unwrap_or_default();
         let exploration = Exploration::of(&saved.scenario, &nodes, &saved.record, &verdict);
-        let doubt = Doubt::of_verdict(&verdict, &exploration, company);
+        let doubt = Doubt::of_verdict(&verdict, &exploration, saved.record.had_company);
         Ok((exploration, doubt))
     }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use hosts::place::Inventory;
-use record::{HuntEnd, HuntTimes, Outcome, RunFolder, Verdict};
+use record::{Check, CheckStatus, HuntEnd, HuntTimes, Outcome, RunFolder, Verdict};
 use runner::exploration::Exploration;
 use runner::{Engine, SCENARIO_FILE, as_drawn, sim};
 use scenario::{AskedBy, CrashStates, Scenario, Span, panics};
@@ -201,6 +201,8 @@ impl Hunter<'_> {
         // A later run has had only the rest of the hunt for its start. The first shows why a hunt has no verdict.
         let began_too_late = number > 1 && exploration.load.is_zero();
         match verdict.outcome {
+            // The signal to the nodes may cause a missed deadline, but no wrong answer.
+            _ if verdict.worst_finding().and_then(Check::finding) == Some(CheckStatus::Violation) => false,
             Outcome::Interrupted => is_interrupted || !self.is_overdue() || began_too_late,
             // The signal may have reached the nodes too.
             Outcome::Inconclusive | Outcome::Error => {

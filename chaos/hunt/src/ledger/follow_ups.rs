@@ -168,8 +168,9 @@ impl Ledger {
     /// Offers a new find to the jobs, once its run is on the disk.
     pub(crate) fn offer_to_shrink(&mut self, find: usize) {
         let Find { outcome, check, .. } = &self.hunt.finds[find];
-        self.left_to_shrink
-            .extend((*outcome != Outcome::Pass && *check != record::CheckName::CrashStates).then_some(find));
+        self.left_to_shrink.extend(
+            (*outcome >= Outcome::Liveness && *check != record::CheckName::CrashStates).then_some(find),
+        );
     }
 
     /// Whether a find has this failure: on the real clock, unless the failure `is_on_fast_clock` itself.

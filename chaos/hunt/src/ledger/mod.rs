@@ -4,7 +4,7 @@ mod follow_ups;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use judge::symptom::Symptom;
@@ -20,7 +20,6 @@ use scenario::{Generator, Scenario};
 
 use super::crash_points::CrashPoints;
 use super::failover_times::FailoverTimes;
-use crate::scheduler::doubted_proofs;
 
 /// Subdirectories of the runs, and of the scenarios of the finds.
 pub(crate) const RUNS: &str = "runs";
@@ -48,8 +47,6 @@ pub(crate) struct Ledger {
     paces: Vec<(Nanos, Nanos)>,
     /// When each of the last runs ended, if they have ended with errors one after the other.
     errors_in_a_row: Vec<Duration>,
-    /// The checks for which a run with an inconclusive proof is kept.
-    doubted_checks: BTreeSet<String>,
     /// What is neither spent nor reserved of the time for shrinking.
     time_for_shrinking: Duration,
     /// The finds that jobs follow up on.
@@ -114,7 +111,6 @@ impl Ledger {
             failover_times: FailoverTimes::default(),
             paces: Vec::new(),
             errors_in_a_row: Vec::new(),
-            doubted_checks: BTreeSet::new(),
             time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
             examined: Vec::new(),
             is_repeating: false,
@@ -216,7 +212,7 @@ impl Ledger {
             Confirmation::ByEarlierFind => {
                 Some(self.find(self.find_like(&Symptom::of(run.verdict))?).clone())
             }
-            _ => run.find(),
+            _ => run.find().or_else(|| run.find_in_doubt()),
         }
     }
 
@@ -229,9 +225,7 @@ impl Ledger {
         let outcome = run.verdict.outcome;
         let is_example =
             !is_decided(outcome) && self.hunt.counts.runs_with(|other| other == outcome) < UNDECIDED_KEPT_MAX;
-        let has_new_proof = doubted_proofs(run.verdict).any(|check| !self.doubted_checks.contains(check));
         is_example
-            || has_new_proof
             || run.confirmation == Confirmation::Missing
             || self.find_of(run).into_iter().chain(run.finds_of_states()).any(is_new)
     }
@@ -257,7 +251,6 @@ impl Ledger {
             }
         }
         self.count_error(run, began);
-        self.doubted_checks.extend(doubted_proofs(verdict).map(str::to_owned));
         let new_find = self.find_of(run).and_then(|find| self.add_find(find));
         let new_states = run.finds_of_states().into_iter().filter_map(|find| self.add_find(find));
         let new_find = new_states.fold(new_find, |first, new| first.or(Some(new)));
@@ -306,7 +299,7 @@ impl Ledger {
             }
             return None;
         }
-        if find.outcome != Outcome::Pass && find.check != CheckName::CrashStates {
+        if find.outcome >= Outcome::Liveness && find.check != CheckName::CrashStates {
             self.checkpoint.to_shrink.push(find.folder.clone());
         }
         finds.push(find);
@@ -418,7 +411,30 @@ impl Ended<'_> {
         finds.collect()
     }
 
-    /// The find that this run would be the first of, if it has one.
+    /// The find of a run that other runs may not outvote, although it does not accuse the store.
+    fn find_in_doubt(&self) -> Option<Find> {
+        let is_in_doubt = self.verdict.best_summary() == Outcome::Inconclusive;
+        let check = self.verdict.worst_finding().filter(|_| is_in_doubt)?;
+        // The repetition decides such a deadline, and the hunt is inconclusive until then.
+        if self.confirmation == Confirmation::Missing && check.finding() == Some(CheckStatus::Liveness) {
+            return None;
+        }
+        Some(Find {
+            outcome: Outcome::Inconclusive,
+            check: check.name.clone(),
+            pattern: None,
+            reason: format!("{}: {}", check.name, check.detail.lines().next().unwrap_or_default()),
+            runs: 1,
+            after: to_nanos(self.after),
+            folder: self.folder.to_owned(),
+            reproduction: Reproduction::NotTried { why: NotShrunk::Inconclusive },
+            avoidable_wait: None,
+            fast_clock: None,
+            shards: Vec::new(),
+        })
+    }
+
+    /// The find that this run would be the first of, if it has a violation or an allowed anomaly.
     fn find(&self) -> Option<Find> {
         let verdict = self.verdict;
         let symptom = Symptom::of(verdict);

@@ -27,7 +27,6 @@ use tokio::time::sleep;
 use self::usage::{Meter, Usage};
 
 pub(crate) use self::doubt::Doubt;
-pub(crate) use self::doubt::doubted_proofs;
 
 /// The most jobs that a user may ask for.
 pub(crate) const JOBS_MAX: u32 = 1024;

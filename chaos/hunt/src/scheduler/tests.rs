@@ -85,6 +85,26 @@ fn only_a_failure_alone_ends_the_doubt_about_a_missed_deadline() {
 }
 
 #[test]
+fn a_repetition_replaces_only_a_run_that_has_found_nothing() {
+    use record::CheckStatus::{Liveness, Pass, Violation};
+    use record::Outcome::{Error, Inconclusive};
+    for outcome in [Inconclusive, Error] {
+        for (in_doubt, expected) in [
+            (&[Pass][..], Some(Doubt::NoVerdict)),
+            (&[Pass, Liveness], Some(Doubt::MissedDeadline)),
+            (&[Violation], None),
+            (&[Liveness, Violation], None),
+        ] {
+            let check = |status: &_| record::Check::new("a", *status, String::new()).in_doubt("why");
+            let checks = in_doubt.iter().map(check).collect();
+            let verdict = record::Verdict { outcome, reason: String::new(), checks };
+            let doubt = |had_company| Doubt::of_verdict(&verdict, &Default::default(), had_company);
+            assert_eq!([true, false].map(doubt), [expected, None], "{verdict:?}");
+        }
+    }
+}
+
+#[test]
 fn latencies_and_the_stores_of_users_are_measured_alone() {
     for (rest, by_default, with_flag) in [
         ("cluster: { target: etcd }", false, false),

@@ -3,7 +3,7 @@
 //! Only a summary of each seed is kept. A run that fails is repeated and recorded, since the same seed gives the same
 //! run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -26,8 +26,10 @@ pub struct Tally {
     pub first_seed: u64,
     pub seeds: u64,
     pub outcomes: BTreeMap<Outcome, u64>,
-    /// The first seeds of each outcome except passes, with the reason.
+    /// The first seeds of each outcome except passes, with the reason. Those that are `in_doubt` come first.
     pub found: BTreeMap<Outcome, Vec<(u64, String)>>,
+    /// The seeds that are inconclusive about a finding.
+    in_doubt: BTreeSet<u64>,
     pub coverage: Coverage,
     pub simulated: Duration,
     pub acknowledged: u64,
@@ -46,22 +48,25 @@ impl Tally {
         self.simulated += Duration::from_nanos(one.length);
         self.acknowledged += one.acknowledged;
         self.trace = self.trace.wrapping_add(one.trace);
+        self.in_doubt.extend((one.verdict.best_summary() == Outcome::Inconclusive).then_some(seed));
         if outcome != Outcome::Pass {
             let found = self.found.entry(outcome).or_default();
             found.push((seed, one.verdict.reason));
             // Threads finish in any order, but the report has to be the same each time.
-            found.sort_unstable();
+            found.sort_by_key(|(seed, _)| (!self.in_doubt.contains(seed), *seed));
             found.truncate(SEEDS_SHOWN_MAX);
         }
     }
 
     /// The most severe outcome. With `drawn` (random) faults, some seeds are inconclusive because a fault finds no
-    /// target; the result is still a pass if at least half of the seeds passed.
+    /// target; the result is still a pass if at least half of the seeds passed, and no other has found anything.
     pub fn outcome(&self, drawn: bool) -> Outcome {
         let worst = self.outcomes.keys().copied().max().unwrap_or(Outcome::Pass);
         let passed = self.outcomes.get(&Outcome::Pass).copied().unwrap_or(0);
         match worst {
-            Outcome::Inconclusive if drawn && 2 * passed >= self.seeds => Outcome::Pass,
+            Outcome::Inconclusive if drawn && self.in_doubt.is_empty() && 2 * passed >= self.seeds => {
+                Outcome::Pass
+            }
             worst => worst,
         }
     }
@@ -135,5 +140,28 @@ mod tests {
         assert_eq!(outcome(5, true), Outcome::Pass);
         assert_eq!(outcome(4, true), Outcome::Inconclusive);
         assert_eq!(outcome(9, false), Outcome::Inconclusive);
+    }
+
+    #[test]
+    fn a_seed_with_a_finding_in_doubt_is_named_first_and_not_outvoted() {
+        use record::CheckStatus::{Inconclusive, Pass, Violation};
+        let mut tally = Tally::default();
+        let mut add = |seed, outcome, check| {
+            let verdict = record::Verdict { outcome, reason: String::new(), checks: vec![check] };
+            let coverage = Coverage::default();
+            tally.add(
+                seed,
+                Simulated { verdict, inside: None, coverage, length: 0, acknowledged: 0, trace: 0 },
+            );
+            tally.outcome(true)
+        };
+        let check = |status| record::Check::new("a", status, String::new());
+        for seed in 0..10 {
+            add(seed, Outcome::Pass, check(Pass));
+            add(seed + 10, Outcome::Pass, check(Pass));
+            assert_eq!(add(seed + 20, Outcome::Inconclusive, check(Inconclusive)), Outcome::Pass);
+        }
+        assert_eq!(add(99, Outcome::Inconclusive, check(Violation).in_doubt("why")), Outcome::Inconclusive);
+        assert_eq!(tally.found[&Outcome::Inconclusive][0].0, 99);
     }
 }

@@ -7,13 +7,13 @@ use analysis::history::FIRST_STRONG_READER;
 use analysis::timeline::Demands;
 use checker::history::LoadError;
 use checker::history::read::locate;
-use judge::{CheckOptions, Company, Incomplete, Judgement, RunRecord};
+use judge::{CheckOptions, Incomplete, Judgement, RunRecord};
 use record::answers::ANSWERS_FILE;
 use record::cost::FaultCost;
 use record::periods::FindingPeriods;
 use record::{
     CheckName, CheckStatus, Event, EvidenceLevel, HISTORY_FILE, Manifest, OBSERVATIONS_FILE, Outcome,
-    RecordError, RunFolder, TIMELINE_FILE, Verdict,
+    RecordError, RunFolder, TIMELINE_FILE,
 };
 use scenario::fault::{PlannedFault, RandomKind};
 use scenario::syntax::{Span, Within};
@@ -133,12 +133,6 @@ impl SavedRun {
             }
             _ => judgement,
         }
-    }
-
-    pub fn company(&mut self, verdict: &Verdict) -> Company {
-        let (brief, workloads) =
-            (self.scenario.brief(&self.record), self.scenario.workloads_with(&self.histories));
-        Company::of(&brief, &mut self.record, &workloads, verdict)
     }
 
     pub fn finding_periods(&mut self, judgement: &Judgement) -> FindingPeriods {

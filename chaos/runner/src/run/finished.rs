@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use judge::facts::RunErrors;
-use judge::{CheckOptions, Company, Judgement, RunRecord};
+use judge::{CheckOptions, Judgement, RunRecord};
 use record::cost::FaultCost;
 use record::{
     Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict,
@@ -29,7 +29,8 @@ pub struct Finished {
     /// The episodes that ran. Their steps refer to the faults of the timeline.
     pub episodes: record::Episodes,
     pub exploration: Exploration,
-    pub company: Company,
+    /// Whether other clusters of the same command have run on this machine meanwhile.
+    pub had_company: bool,
     /// All planned faults, including the ones drawn from the seed.
     pub plan: Vec<PlannedFault>,
     /// The path of the report, unless it could not be written.
@@ -44,7 +45,7 @@ impl Finished {
         ended: Result<Observed, Failure>,
     ) -> Result<Finished, RecordError> {
         let (folder, had_company) = (run.folder, run.had_company());
-        let (mut company, mut costs) = (Company::new(had_company), Vec::new());
+        let mut costs = Vec::new();
         let mut results = record::Run { folder: folder.name(), ..record::Run::default() };
         let (judgement, observed) = match ended {
             Ok(mut observed) => {
@@ -53,11 +54,7 @@ impl Finished {
                 let written = write_record(run.scenario, folder, &mut manifest, &mut observed);
                 let judged = panics::catch(|| {
                     let Observed { record, histories, .. } = &mut observed;
-                    let (brief, workloads) =
-                        (run.scenario.brief(record), run.scenario.workloads_with(histories));
-                    let judgement = judge::judge(&brief, record, &workloads, &CheckOptions::default());
-                    company = Company::of(&brief, record, &workloads, &judgement.verdict);
-                    judgement
+                    run.scenario.judge(record, histories, &CheckOptions::default())
                 });
                 let judgement = judged.unwrap_or_else(|panic| {
                     let (interrupted, error) = (false, panic.to_string());
@@ -95,7 +92,7 @@ impl Finished {
             costs,
             episodes,
             exploration,
-            company,
+            had_company,
             plan: run.scenario.expand(),
             report: None,
         };

@@ -47,7 +47,8 @@ enum Made {
     AsTryOf(usize),
     /// From this second of the hunt to the next.
     At(u32),
-    WithProof,
+    /// With its check in doubt.
+    InDoubt,
 }
 
 fn add_run(
@@ -66,11 +67,9 @@ fn add_run(
         _ => ledger.next_run(began).unwrap(),
     };
     let mut check = CheckName::Linearizable.check(status, String::new());
-    check.witness = (made == Made::WithProof).then(|| record::Witness {
-        key: "k".to_owned(),
-        sentence: String::new(),
-        operations: Vec::new(),
-    });
+    if made == Made::InDoubt {
+        check = check.in_doubt("why");
+    }
     let mut scenario = Scenario::parse("a.yaml", &text).unwrap();
     scenario.clock_rate = (made == Made::OnFastClock).then(|| 6.into());
     let run = &Ended {
@@ -93,7 +92,7 @@ fn add_run(
             between_episodes: to_nanos(10 * SECOND) * u64::from(made == Made::WithLongWaits),
             ..HuntTimes::default()
         },
-        confirmation: if (outcome, status) == UNCONFIRMED {
+        confirmation: if (outcome, status) == UNCONFIRMED && made != Made::InDoubt {
             Confirmation::Missing
         } else if matches!(made, Made::Alone(_)) {
             Confirmation::OfEarlierRun
@@ -268,14 +267,29 @@ fn a_deadline_that_was_missed_on_a_fast_clock_accuses_only_with_the_real_one() {
 }
 
 #[test]
-fn the_first_inconclusive_proof_of_a_check_is_kept_after_any_number_of_inconclusive_runs() {
-    let mut ledger = ledger();
-    for _ in 0..UNDECIDED_KEPT_MAX {
-        add(&mut ledger, SAFETY_ONLY, 0, true);
+fn a_finding_in_doubt_is_kept_and_named_and_no_runs_outvote_it() {
+    use CheckStatus::{Liveness, Violation};
+    for run in
+        [(Outcome::Inconclusive, Violation), (Outcome::Inconclusive, Liveness), (Outcome::Error, Violation)]
+    {
+        let mut ledger = ledger();
+        for other in [PASS, PASS, PASS, PASS, SAFETY_ONLY, ERROR].repeat(UNDECIDED_KEPT_MAX as usize) {
+            add(&mut ledger, other, 0, true);
+        }
+        add(&mut ledger, PASS, 0, true);
+        let first = add_run(&mut ledger, run, 0, true, Made::InDoubt);
+        assert!(first.is_kept && !ledger.is_to_shrink(first.new_find.unwrap()));
+        assert_eq!(ledger.next_follow_up(SECOND, false), None);
+        let mut ledger = resumed(&ledger, SECOND);
+        assert!(!add_run(&mut ledger, run, 0, true, Made::InDoubt).is_kept);
+        ledger.end(HuntEnd::Time);
+        let hunt = ledger.record(SECOND);
+        assert_eq!(hunt.outcome, Outcome::Inconclusive, "{run:?}");
+        let summary = reports::hunt_summary(&hunt, "".as_ref(), loadgen::screen::ColorMode::Never);
+        for words in ["2 of 21 runs saw an anomaly", "linearizable", "runs/20/report.html"] {
+            assert!(summary.contains(words), "{summary}");
+        }
     }
-    let kept = [Made::Plainly, Made::WithProof, Made::WithProof]
-        .map(|made| add_run(&mut ledger, INCONCLUSIVE, 0, true, made).is_kept);
-    assert_eq!(kept, [false, true, false]);
 }
 
 #[test]

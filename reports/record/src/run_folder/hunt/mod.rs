@@ -121,11 +121,12 @@ pub enum HuntEnd {
 /// The runs in which the same check failed after an episode of the same pattern.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Find {
-    /// A violation of safety or of liveness; a pass for an anomaly that the manual of the store allows.
+    /// A violation of safety or of liveness; inconclusive for one that is in doubt; a pass for an anomaly that the manual of the store
+    /// allows.
     pub outcome: Outcome,
     /// The check that failed.
     pub check: String,
-    /// The name of the episode. Absent for an allowed anomaly, and if no episode had begun.
+    /// The name of the episode. Absent unless the find is a violation, and if no episode had begun.
     pub pattern: Option<String>,
     /// The headline of the first run.
     pub reason: String,
@@ -193,6 +194,8 @@ pub enum NotShrunk {
     Unrecorded,
     /// The find is an allowed anomaly.
     Allowed,
+    /// The find is in doubt, so no try could fail.
+    Inconclusive,
     /// The hunt was still at it when the record was written.
     Pending,
     /// The hunt was given no time for shrinking.
