@@ -10,7 +10,8 @@ use crate::{FaultWindow, Nanos};
 pub struct FaultCost {
     /// The fault as the scenario has it, such as `kill leader at 5s for 2s`. It is the same in every run, whichever node was hit.
     pub planned_fault: String,
-    /// The sum of the times in which clients waited for a write, and got none acknowledged that lasted.
+    /// The sum of the times in which clients waited for a write, and got none acknowledged that lasted. If only some writes
+    /// fail, each adds the time until the next one began.
     pub time_without_write: Option<Nanos>,
     /// The part of `time_without_write` that began with the healing or after it, as when a returning node causes an election.
     pub time_without_write_at_return: Option<Nanos>,
@@ -18,6 +19,8 @@ pub struct FaultCost {
     pub is_lower_bound: bool,
     /// The acknowledged writes that the final reads lack.
     pub lost_writes: Option<u64>,
+    /// The writes that ended with an error or a timeout. Absent with groups of clients, whose writes followers refuse all the time.
+    pub failed_writes: Option<u64>,
     /// The sum of the times in which clients waited for a read, and got no answer.
     pub time_without_read: Option<Nanos>,
     /// The p99 of the operations that were planned while the fault was in force, unless it is infinite.

@@ -8,7 +8,7 @@ use crate::view::cost::shown;
 
 /// What the brackets of a figure hold.
 pub(crate) const INTERVALS: &str = "Each figure is the median of its runs. Beside it stands their range, or from six runs on the 95 % \
-    confidence interval; lost writes always have their range.";
+    confidence interval; lost and failed writes always have their range.";
 
 /// The median of independent runs.
 #[derive(Debug, Clone, Copy)]
@@ -36,7 +36,7 @@ impl<'a> Estimate<'a> {
         runs.sort_by(|one, other| one.0.total_cmp(&other.0));
         let values = Vec::from_iter(runs.iter().map(|(value, _)| *value));
         let median = median(&values)?;
-        // A count is of lost writes, and an interval would hide those of a single run.
+        // A count is of lost or failed writes, and an interval would hide those of a single run.
         let interval = median_interval(&values).filter(|_| unit != ThresholdUnit::Count);
         let is_rare = unit == ThresholdUnit::Count && median == 0.0;
         Some(Estimate {

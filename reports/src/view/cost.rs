@@ -18,7 +18,7 @@ pub(crate) const WITHOUT_WRITE: usize = 0;
 pub(crate) const LOST_WRITES: usize = 1;
 
 /// The two numbers of a cost, and then those beside them.
-pub(crate) const MEASURES: [CostMeasure; 5] = [
+pub(crate) const MEASURES: [CostMeasure; 6] = [
     CostMeasure {
         name: "time_without_write",
         heading: "without a write",
@@ -30,6 +30,12 @@ pub(crate) const MEASURES: [CostMeasure; 5] = [
         heading: "writes lost",
         unit: ThresholdUnit::Count,
         of: |cost| Some(cost.lost_writes? as f64),
+    },
+    CostMeasure {
+        name: "failed_writes",
+        heading: "writes failed",
+        unit: ThresholdUnit::Count,
+        of: |cost| Some(cost.failed_writes? as f64),
     },
     CostMeasure {
         name: "time_without_write_at_return",
@@ -53,8 +59,9 @@ pub(crate) const MEASURES: [CostMeasure; 5] = [
 
 /// What the measures mean.
 pub(crate) const LEGEND: &str = "Without a write: the sum of all waits of 0.1 s or more for a write that lasted, until the next fault. \
-    The outage at the return is the part of it that began after the healing. p99: while the fault was in force; ∞ if more than 1 % \
-    failed. ≥: the outage had not ended, or lost writes could not be counted. –: not measured.";
+    If only some writes fail, their share of the time counts. The outage at the return is the part that began after the \
+    healing. p99: while the fault was in force; ∞ if more than 1 % failed. ≥: the outage had not ended, or lost writes could not be \
+    counted. –: not measured.";
 
 /// A value with its unit. Only a p99 is ever infinite.
 pub(crate) fn shown(value: f64, unit: ThresholdUnit) -> String {

@@ -46,6 +46,8 @@ impl Observed<'_> {
             (Requests::of(self, |f| f != Function::Read), Requests::of(self, |f| f == Function::Read));
         // The pools of groups do not wait for each other.
         let all = (!self.has_groups).then(|| Requests::of(self, |_| true));
+        // Followers refuse the writes of groups all the time.
+        let failed = (!self.has_groups).then(|| FailedWrites::of(self));
         let losses = self.losses.unwrap_or_default();
         let acked = if losses.is_empty() { Vec::new() } else { self.acked_writes() };
         let survivors =
@@ -54,20 +56,26 @@ impl Observed<'_> {
         let undone = undone_writes(&acked, losses, &blamed);
         let cost = |(number, fault): (usize, &FaultWindow)| {
             let next = self.faults.iter().map(|other| other.injecting).filter(|at| *at > fault.injecting);
-            let own = Period { from: fault.injecting, until: next.fold(self.end, Nanos::min) };
+            let reach = Period { from: fault.injecting, until: next.fold(Nanos::MAX, Nanos::min) };
+            let own = Period { until: reach.until.min(self.end), ..reach };
             let lost = losses.iter().zip(&blamed).filter(|(_, blamed)| **blamed == number);
             // A fault may lose writes that were acknowledged before it.
             let from = lost.clone().map(|(loss, _)| loss.write.started).fold(own.from, Nanos::min);
             let lasted = |write: &AckedWrite| undone.get(write) != Some(&number);
             // While all clients wait for answers to one kind of request, none of the other kind is even sent.
             let silences = all.as_ref().and_then(|all| all.outages(own, |_| true));
-            let without_write =
-                writes.with(writes.outages(Period { from, ..own }, lasted), silences.as_deref());
+            let waits = writes.with(writes.outages(Period { from, ..own }, lasted), silences.as_deref());
+            let is_unended = waits.iter().flatten().any(|outage| outage.until == own.until);
+            let shares = failed.as_ref().map(|failed| failed.shares(own));
+            let with_shares = writes.with(waits.clone(), shares.as_deref());
+            // Every fault may cost the few writes that are in flight.
+            let adds_outage =
+                total(with_shares.iter().flatten()) >= total(waits.iter().flatten()) + OUTAGE_MIN;
+            let without_write = if adds_outage { with_shares } else { waits };
             let without_read = reads.with(reads.outages(own, |_| true), silences.as_deref());
             let of_shards = Vec::from_iter(self.shard_outages.iter().map(|outage| outage.within(own)));
             let longest_of_shard = of_shards.iter().map(|outage| outage.length()).max().unwrap_or(0);
             let is_at_return = |outage: &&Period| fault.healing.is_some_and(|at| outage.from >= at);
-            let is_unended = without_write.iter().flatten().any(|outage| outage.until == own.until);
             let p99 = self.p99(fault);
             FaultCost {
                 planned_fault: String::new(),
@@ -77,6 +85,7 @@ impl Observed<'_> {
                     .map(|all| total(all.iter().filter(is_at_return))),
                 is_lower_bound: is_unended || self.losses.is_none(),
                 lost_writes: self.losses.map(|_| lost.count() as u64),
+                failed_writes: without_write.as_ref().and(failed.as_ref()).map(|failed| failed.count(reach)),
                 time_without_read: without_read.as_ref().map(total),
                 p99: p99.filter(|p99| *p99 < Nanos::MAX),
                 is_p99_infinite: p99 == Some(Nanos::MAX),
@@ -204,6 +213,67 @@ fn content(event: &Event) -> Option<(&str, &str)> {
     }
 }
 
+/// The writes of the load that have ended with an error or a timeout. A refusal that the client has overcome by a retry is latency.
+struct FailedWrites {
+    /// In order.
+    ends: Vec<Nanos>,
+    /// From the start of each to that of the next write, in order. If half of the writes fail, these cover half of the time.
+    shares: Vec<Period>,
+}
+
+impl FailedWrites {
+    fn of(observed: &Observed<'_>) -> FailedWrites {
+        let is_write = |event: &&Event| event.process < FIRST_AUXILIARY_PROCESS && event.f != Function::Read;
+        // The start of each write, and the end of its last attempt if that has failed; and the last write of each process.
+        let (mut writes, mut last) = (Vec::<(Nanos, Option<&Event>)>::new(), HashMap::new());
+        for event in observed.events.iter().filter(is_write) {
+            let write = last.get(&event.process).and_then(|index| writes.get_mut::<usize>(*index));
+            match (event.kind, write) {
+                (EventKind::Invoke, Some((_, failed))) if failed.is_some_and(|end| retries(event, end)) => {
+                    *failed = None
+                }
+                (EventKind::Invoke, _) => {
+                    last.insert(event.process, writes.len());
+                    writes.push((event.time, None));
+                }
+                (EventKind::Info, Some((_, failed))) => *failed = Some(event),
+                // A compare-and-swap that has found another value fails without an error.
+                (EventKind::Fail, Some((_, failed))) if event.error.is_some() => *failed = Some(event),
+                _ => {}
+            }
+        }
+        writes.retain(|(from, _)| *from < observed.end);
+        writes.sort_by_key(|(from, _)| *from);
+        let nexts = writes.iter().skip(1).map(|(from, _)| *from).chain([observed.end]);
+        let failed = writes
+            .iter()
+            .zip(nexts)
+            .filter_map(|(&(from, end), until)| Some((end?.time, Period { from, until })));
+        let (mut ends, shares): (Vec<_>, _) = failed.unzip();
+        ends.sort_unstable();
+        FailedWrites { ends, shares }
+    }
+
+    fn count(&self, period: Period) -> u64 {
+        let before = |time| self.ends.partition_point(|end| *end < time) as u64;
+        before(period.until) - before(period.from)
+    }
+
+    fn shares(&self, period: Period) -> Vec<Period> {
+        let later = self.shares[self.shares.partition_point(|share| share.until <= period.from)..].iter();
+        later.take_while(|share| share.from < period.until).map(|share| share.within(period)).collect()
+    }
+}
+
+/// Whether an invocation repeats the write that was `refused`. It then has a value such as `vr1-171` in the place of `v171`, or none.
+fn retries(invocation: &Event, refused: &Event) -> bool {
+    let is_renewed = |(_, name): (&str, &str)| {
+        let head = name.rsplit_once('-').map(|(head, _)| head.trim_end_matches(|c: char| c.is_ascii_digit()));
+        head.is_some_and(|head| head.ends_with('r'))
+    };
+    (invocation.f, &invocation.key) == (refused.f, &refused.key) && content(invocation).is_none_or(is_renewed)
+}
+
 /// Some requests of the load, such as its writes.
 struct Requests<'a> {
     times: Writes,
@@ -224,13 +294,13 @@ impl<'a> Requests<'a> {
         }
     }
 
-    /// The union of the outages of these requests and the times in which no request at all was served.
-    fn with(&self, own: Option<Vec<Period>>, silences: Option<&[Period]>) -> Option<Vec<Period>> {
-        let silences = silences.unwrap_or_default();
-        if self.times.started.is_empty() || silences.is_empty() {
+    /// The union of the outages of these requests and further times without service.
+    fn with(&self, own: Option<Vec<Period>>, further: Option<&[Period]>) -> Option<Vec<Period>> {
+        let further = further.unwrap_or_default();
+        if self.times.started.is_empty() || further.is_empty() {
             return own;
         }
-        let mut periods = [&own.unwrap_or_default(), silences].concat();
+        let mut periods = [&own.unwrap_or_default(), further].concat();
         periods.sort_by_key(|period| period.from);
         periods.dedup_by(|next, last| {
             let overlaps = next.from < last.until;
@@ -283,6 +353,8 @@ mod tests {
         Overwritten,
         Lost,
         Refused,
+        Mismatched,
+        TimedOut,
     }
 
     /// The costs of faults in these milliseconds, with a write every `step` milliseconds.
@@ -292,9 +364,14 @@ mod tests {
             let event =
                 |kind, f, time| Event::bare(at, kind, f, format!("k{at}"), Value::One("v".into()), time);
             let write = AckedWrite { started: at * MS, acked: (at + 1) * MS };
-            let outcome = if fate(at) == Fate::Refused { EventKind::Fail } else { EventKind::Ok };
+            let (outcome, error) = match fate(at) {
+                Fate::Refused => (EventKind::Fail, Some("unavailable".into())),
+                Fate::Mismatched => (EventKind::Fail, None),
+                Fate::TimedOut => (EventKind::Info, Some("timeout".into())),
+                _ => (EventKind::Ok, None),
+            };
             events.push(event(EventKind::Invoke, Function::Write, write.started));
-            events.push(event(outcome, Function::Write, write.acked));
+            events.push(Event { error, ..event(outcome, Function::Write, write.acked) });
             reads
                 .extend((fate(at) == Fate::ReadBack).then(|| event(EventKind::Ok, Function::Read, END * MS)));
             losses.extend((fate(at) == Fate::Lost).then_some(Loss { process: at, write, allowed_at: None }));
@@ -411,6 +488,41 @@ mod tests {
             if (6000..7000).contains(&at) { Fate::Lost } else { Fate::ReadBack }
         };
         assert_eq!(two_numbers(&costs(&FAULTS, 10, fate)), [(Some(1001), Some(100)), (Some(0), Some(0))]);
+    }
+
+    #[test]
+    fn writes_that_fail_among_others_cost_their_share_of_the_time() {
+        for (fate, period, millis, failed) in [
+            (Fate::Refused, 3000..11_000, 4000, 400),
+            (Fate::TimedOut, 3000..11_000, 4000, 400),
+            (Fate::Mismatched, 3000..11_000, 0, 0),
+            (Fate::Refused, 3000..3060, 0, 3),
+            (Fate::Refused, 0..3000, 0, 0),
+        ] {
+            let fate = |at| if period.contains(&at) && at % 20 == 0 { fate } else { Fate::ReadBack };
+            let costs = costs(&FAULTS, 10, fate);
+            assert_eq!(two_numbers(&costs), [(Some(millis), Some(0)), (Some(0), Some(0))]);
+            assert_eq!([costs[0].failed_writes, costs[1].failed_writes], [Some(failed), Some(0)]);
+        }
+    }
+
+    #[test]
+    fn a_refusal_is_no_failed_write_if_its_retry_succeeds() {
+        for (second, end, failed) in
+            [("vr1-7", EventKind::Ok, 0), ("vr1-7", EventKind::Info, 1), ("v8", EventKind::Info, 2)]
+        {
+            let attempts = [(4000, "v7", EventKind::Fail), (4002, second, end)];
+            let events = attempts.into_iter().flat_map(|(at, value, end)| {
+                let event = |kind, at| {
+                    Event::bare(0, kind, Function::Write, "k".into(), Value::One(value.into()), at * MS)
+                };
+                [
+                    event(EventKind::Invoke, at),
+                    Event { error: (end != EventKind::Ok).then(|| "no".into()), ..event(end, at + 1) },
+                ]
+            });
+            assert_eq!(observe(&FAULTS, &Vec::from_iter(events), &[], false)[0].failed_writes, Some(failed));
+        }
     }
 
     #[test]
