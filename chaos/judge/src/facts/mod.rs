@@ -32,6 +32,8 @@ pub enum Deviation {
     KeptRunning,
     /// Every node stopped answering after a command, which may therefore have ended them all.
     AllFellSilent,
+    /// A proxy acknowledged the bytes of a partition, and the store may have no other way to notice one than the timeouts of TCP.
+    AcknowledgedBytes,
 }
 
 /// A panic, by its message.

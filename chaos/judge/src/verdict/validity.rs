@@ -1,7 +1,9 @@
 //! The checks of the faults themselves: they took effect, and the nodes and the clients could notice them.
 
-use analysis::seconds;
+use std::collections::BTreeMap;
+
 use analysis::writes::Writes;
+use analysis::{Period, seconds};
 use notation::units::Span;
 use record::format::count_all;
 use record::{Check, CheckName, CheckStatus, LoadVerdict, Nanos, Phase};
@@ -15,6 +17,8 @@ use crate::fault::Data;
 pub(super) const PHASE_WRITES_MIN: usize = 10;
 /// Number of reasons listed; the rest are only counted.
 const REASONS_MAX: usize = 4;
+/// So many faults of one kind do not all miss by chance.
+const BLIND_KIND_MIN: usize = 2;
 /// The phase in which faults are in force.
 const DURING: &str = "during";
 /// The phase that follows the last fault.
@@ -86,13 +90,9 @@ pub(super) fn faults_effective(brief: &Brief, record: &RunRecord) -> Check {
     });
     let ineffective: Vec<String> = ineffective.collect();
     let (count, effective) = (windows.len(), windows.len() - ineffective.len());
-    // The share allows for faults that find nothing to do. It does not allow for a blind spot, which every later cut has too.
-    let blind = record.deviations.iter().find(|(_, deviation)| *deviation == Deviation::KeptUnseen);
-    if let Some(window) = blind.and_then(|(fault, _)| windows.get(*fault))
-        && let Some(doubt) = window.doubt()
-    {
-        return CheckName::FaultsEffective
-            .check(CheckStatus::Inconclusive, format!("{}: {doubt}", window.label));
+    // The share allows for faults that find nothing to do. It does not allow for a blind spot.
+    if let Some(why) = blind_spot(record).filter(|_| !ineffective.is_empty()) {
+        return CheckName::FaultsEffective.check(CheckStatus::Inconclusive, why);
     }
     let (status, detail) = match brief.checks.effective_faults {
         _ if ineffective.is_empty() => {
@@ -119,6 +119,53 @@ pub(super) fn faults_effective(brief: &Brief, record: &RunRecord) -> Check {
         ran => format!("; {} ran", record::format::count(ran, "episode")),
     };
     CheckName::FaultsEffective.check(status, detail + &episodes)
+}
+
+/// What the run could not test, however often it tried: a power cut that kept unsynced data, as every later one does too, or a kind of
+/// fault that takes nodes away, and never did. Other kinds, such as a transfer, may miss each time in a sound run.
+fn blind_spot(record: &RunRecord) -> Option<String> {
+    let unseen = record.deviations.iter().find(|(_, deviation)| *deviation == Deviation::KeptUnseen);
+    if let Some(window) = unseen.and_then(|(fault, _)| record.windows.get(*fault))
+        && let Some(doubt) = window.doubt()
+    {
+        return Some(format!("{}: {doubt}", window.label));
+    }
+    // The nodes may bypass the proxies between them, which the faults of links to clients would not show.
+    let mut kinds = BTreeMap::<_, Vec<_>>::new();
+    let faults = record.windows.iter().zip(&record.plan);
+    for (window, fault) in
+        faults.filter(|(_, fault)| fault.kind.cut.is_some() || fault.kind.effects.is_outage())
+    {
+        kinds
+            .entry((&window.kind, fault.kind.hits_peers))
+            .or_default()
+            .extend(window.injected.map(|_| window));
+    }
+    let is_blind = |tries: &Vec<&record::FaultWindow>| {
+        tries.len() >= BLIND_KIND_MIN && tries.iter().all(|window| window.doubt().is_some())
+    };
+    let tries = kinds.into_values().find(is_blind)?;
+    let reasons = tries.iter().filter_map(|window| Some(format!("{}: {}", window.label, window.doubt()?)));
+    let (count, kind) = (tries.len(), &tries[0].kind);
+    Some(format!("none of {count} tries of `{kind}` took effect: {}", join_reasons(reasons.collect())))
+}
+
+impl RunRecord {
+    /// Why an outage in `period` may be the fault of the proxies: it has lasted for `limit` only with partitions that the store may have
+    /// been unable to notice.
+    pub fn unnoticeable_cut(&self, period: Period, limit: Nanos) -> Option<&'static str> {
+        let cuts = self.deviations.iter().filter(|(_, deviation)| *deviation == Deviation::AcknowledgedBytes);
+        let cuts = cuts.filter_map(|(fault, _)| self.windows.get(*fault));
+        let cuts = Vec::from_iter(cuts.map(|cut| (cut.injecting, cut.healed.unwrap_or(Nanos::MAX))));
+        let is_cut = |from: Nanos| cuts.iter().any(|cut| cut.0 < from.saturating_add(limit) && from < cut.1);
+        let mut starts = cuts.iter().map(|cut| cut.1.max(period.from));
+        let has_had_its_time = !is_cut(period.from)
+            || starts.any(|from| from.saturating_add(limit) <= period.until && !is_cut(from));
+        (!has_had_its_time).then_some(
+            "a proxy acknowledged the bytes of the partition, so only heartbeats could notice it; if the store has them, add \
+             `own-heartbeats` to `assume` in its file",
+        )
+    }
 }
 
 /// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
@@ -282,4 +329,57 @@ pub(super) fn phases(record: &RunRecord) -> Vec<Phase> {
     let edges = [("before", begin, first), (DURING, first, last), (AFTER, last, end)];
     let phases = edges.into_iter().filter(|(_, start, end)| start < end);
     phases.map(|(name, start, end)| Phase { name: name.to_owned(), start, end }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use notation::units::Share;
+    use record::{FaultWindow, evidence_of};
+
+    use super::*;
+    use crate::fault::{Conduct, Cut, RecordedFault};
+    use crate::verdict::tests::{brief, window};
+
+    #[test]
+    fn a_cut_whose_bytes_were_acknowledged_explains_an_outage_only_while_it_lasts() {
+        let mut record = RunRecord { windows: vec![window(&["n1"], 10, 20)], ..RunRecord::default() };
+        let explains = |record: &RunRecord| {
+            let outages = [(2, 15), (10, 19), (10, 24), (10, 26), (21, 27)];
+            outages.map(|(from, until)| record.unnoticeable_cut(Period { from, until }, 5).is_some())
+        };
+        assert_eq!(explains(&record), [false; 5]);
+        record.deviations.push((0, Deviation::AcknowledgedBytes));
+        assert_eq!(explains(&record), [false, true, true, false, false]);
+    }
+
+    #[test]
+    fn no_share_of_other_faults_makes_up_for_a_kind_that_never_took_effect() {
+        let mut brief = brief();
+        brief.checks.effective_faults = Some(Share(40));
+        // A kind, whether it hits the links between nodes, and whether it took effect, if it was injected.
+        let (idle, cut) = (("partition", true, Some(false)), ("partition", true, Some(true)));
+        let (skipped, of_clients) = (("partition", true, None), ("partition", false, Some(true)));
+        for (others, expected) in [
+            (vec![idle], CheckStatus::Pass),
+            (vec![idle; BLIND_KIND_MIN], CheckStatus::Inconclusive),
+            (vec![idle, idle, idle, cut], CheckStatus::Pass),
+            (vec![idle, idle, idle, of_clients], CheckStatus::Inconclusive),
+            (vec![idle, skipped, skipped], CheckStatus::Pass),
+            (vec![("transfer", false, Some(false)); 3], CheckStatus::Pass),
+        ] {
+            let mut record = RunRecord::default();
+            for &(kind, hits_peers, effect) in [("kill", false, Some(true)); 5].iter().chain(&others) {
+                record.windows.push(FaultWindow {
+                    kind: kind.to_owned(),
+                    injected: effect.map(|_| 3),
+                    evidence: vec![evidence_of(effect == Some(true), String::new())],
+                    ..window(&["n1"], 3, 4)
+                });
+                let cut = (kind == "partition").then_some(Cut::Apart);
+                let kind = Conduct { cut, hits_peers, ..Conduct::default() };
+                record.plan.push(RecordedFault { kind, ..RecordedFault::default() });
+            }
+            assert_eq!(faults_effective(&brief, &record).status, expected, "{others:?}");
+        }
+    }
 }

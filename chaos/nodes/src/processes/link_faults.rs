@@ -3,8 +3,11 @@
 use std::vec;
 
 use futures_util::future::join_all;
-use proxy::network::LinkState;
-use scenario::testbed::{Injection, LinkFault, Result};
+use judge::facts::Deviation;
+use proxy::network::{LinkState, has_filter_failed};
+use scenario::store::Assumption;
+use scenario::syntax::Shape;
+use scenario::testbed::{Injection, LinkFault, Result, Route, Symptom};
 
 use super::links::{self, Change, CounterSnapshot};
 use super::{Processes, probe};
@@ -71,6 +74,10 @@ impl Processes {
         injection.evidence.extend(result.evidence);
         let counted = active.before.difference(result.probed.as_ref(), proxy, fault.symptom).await;
         injection.evidence.extend(counted);
+        if self.may_be_unnoticeable(fault) {
+            let what = "the proxies acknowledged its bytes, so no timeout of TCP could notice it";
+            injection.deviates(Deviation::AcknowledgedBytes, what);
+        }
         self.proofs_on(&active.changes).for_each(probe::Proof::invalidate);
         let mut undoing = Vec::new();
         for change in &active.changes {
@@ -86,6 +93,24 @@ impl Processes {
         let healed = probe::healed(proxy, &active.changes, &kept).await;
         injection.evidence.push(healed);
         Ok(())
+    }
+
+    /// Whether this is a partition between nodes that only heartbeats would notice, which the store is not known to have.
+    fn may_be_unnoticeable(&self, fault: &LinkFault) -> bool {
+        let is_one_way = matches!(
+            fault.route,
+            Route::Cut(Shape::OneWay | Shape::Deaf) | Route::Between { is_one_way: true, .. }
+        );
+        let drops_packets = self.cluster.namespace(0).is_some()
+            && matches!(**self.cluster.proxy(), FaultProxy::Embedded(_))
+            && !has_filter_failed();
+        let is_acknowledged = match fault.symptom {
+            Symptom::Dropped => is_one_way || !drops_packets,
+            symptom => symptom == Symptom::Held,
+        };
+        let lacks_heartbeats =
+            self.cluster.file().is_some_and(|file| !file.assumes(Assumption::OwnHeartbeats));
+        is_acknowledged && lacks_heartbeats && fault.route.links().has_peers()
     }
 
     /// The proofs of the faults in force that share a link with these changes.

@@ -29,6 +29,7 @@ use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 
 use crate::netns::Namespace;
 use entrance::Entrance;
+pub use packet_loss::has_filter_failed;
 use ports::NodePorts;
 
 /// The path to one port of a node, from one namespace or from the machine.

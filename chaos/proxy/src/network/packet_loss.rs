@@ -4,6 +4,8 @@
 //! may demand `CAP_NET_ADMIN` for a filter on a TCP socket. A user has that in the namespaces of the nodes, but not on the machine.
 
 use std::future::pending;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use socket2::{SockFilter, SockRef};
@@ -18,6 +20,13 @@ use crate::silence::{DropCounter, Endpoints};
 const DROP_ALL: [SockFilter; 1] = [SockFilter::new(0x06, 0, 0, 0)];
 const COUNT_INTERVAL: Duration = Duration::from_millis(10);
 const IDLE_INTERVAL_MAX: Duration = Duration::from_millis(250);
+
+static HAS_FILTER_FAILED: AtomicBool = AtomicBool::new(false);
+
+/// Whether the system has forbidden a socket filter, so that the bytes of a silent connection were acknowledged.
+pub fn has_filter_failed() -> bool {
+    HAS_FILTER_FAILED.load(Relaxed)
+}
 
 /// Forwards a connection until it ends, or until its partition is healed.
 pub(super) async fn relay(mut caller: PortCheckingStream, mut callee: PortCheckingStream) {
@@ -34,6 +43,7 @@ pub(super) async fn relay(mut caller: PortCheckingStream, mut callee: PortChecki
     // A reset needs no acknowledgement, so no retransmission backoff delays it after the partition.
     let _ = node.stream.set_zero_linger();
     if let Err(error) = SockRef::from(&node.stream).attach_filter(&DROP_ALL) {
+        HAS_FILTER_FAILED.store(true, Relaxed);
         tracing::debug!(%error, "cannot filter a socket, so only the proxy drops its bytes");
     }
     let listeners = &node.network.nodes[number].ports.listeners;

@@ -72,7 +72,7 @@ pub struct Scenario {
     /// `--max-memory`: how much memory a run may need. That is a matter of the machine, so no file says it.
     #[serde(skip)]
     pub max_memory: Option<u64>,
-    /// Whether the user allows faults in a cluster that `url` names, and the commands of a recorded run. No file can say so.
+    /// Whether the user allows faults in a cluster that `url` names, and all faults of a recorded run. No file can say so.
     #[serde(skip)]
     pub has_consent: bool,
     /// Whether the commands come from a command line, where a shell has put the values of its variables into them. No file gets their
@@ -256,7 +256,8 @@ pub struct Checks {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_acknowledged: Option<u64>,
     /// The share of faults that must show an effect; with less, the run is inconclusive. The default is 100 %, or 70 %
-    /// for random faults and 40 % for drawn episodes, which are drawn without knowing the state of the cluster.
+    /// for random faults and 40 % for drawn episodes, which are drawn without knowing the state of the cluster. With any share, a kind
+    /// of fault that cuts off, ends or suspends nodes has to show an effect once if it was injected twice.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub effective_faults: Option<Share>,
 }

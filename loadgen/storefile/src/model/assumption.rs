@@ -27,4 +27,7 @@ pub enum Assumption {
     /// A write before or after the load takes at most 1 s. With episodes, both deadlines are 20 times the failover time and at least 20 s,
     /// unless the file has `recovers_within`. Random faults leave at most 10 s for the last recovery, unless the scenario has a deadline.
     ShortTimeouts,
+    /// The nodes notice a silent peer by their own heartbeats, and not only by TCP's keepalive or `TCP_USER_TIMEOUT`. So a deadline counts
+    /// also in a partition whose bytes a proxy acknowledges.
+    OwnHeartbeats,
 }
