@@ -164,7 +164,8 @@ impl<'a> Conditions<'a> {
                 None => Obstacle::Error(error.to_string()),
             },
         })?;
-        let refusals = admit_here(&scenario, self.place, self.engine, &program::executable());
+        let demanding = scenario.clone().demanding(source.demands().or_strict(self.is_strict));
+        let refusals = admit_here(&demanding, self.place, self.engine, &program::executable());
         if in_folder && refusals.iter().any(|refusal| !refusal.is_of_engine()) {
             let reasons: Vec<String> = refusals.iter().map(Refusal::why).collect();
             return Err(Obstacle::Skip(reasons.join("; ")));

@@ -58,3 +58,10 @@ guarantees:
     allows: [stale-reads]
     says: such a query runs on the local member, whose data may be out of date
     source: https://rabbitmq.github.io/khepri/khepri.html#type-favor_option
+
+refuse:
+  - faults: [backup-restore]
+    reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.
+
+# Ra has a failure detector of its own.
+assume: [own-heartbeats]

@@ -39,3 +39,7 @@ guarantees:
     allows: [stale-reads]
     says: all read preference modes except primary may return stale data
     source: https://www.mongodb.com/docs/manual/core/read-preference/
+
+refuse:
+  - faults: [backup-restore]
+    reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.

@@ -33,3 +33,9 @@ guarantees:
   - allows: [lost-writes, stale-reads]
     says: replication is asynchronous, and a primary that is cut off goes on serving until the node timeout
     source: https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#write-safety
+
+refuse:
+  - faults: [bit-flip]
+    reason: Its append-only file has no checksums, so it cannot notice a damaged value.
+  - faults: [backup-restore]
+    reason: Its nodes report no index, so nothing shows what a restore has taken.

@@ -42,7 +42,7 @@ pub enum Again {
 
 /// What has become of a cell.
 pub enum Visit<'a> {
-    /// By the table, for this reason.
+    /// By the store file or the table, for this reason.
     Refused(&'a str),
     NotRun(&'a str),
     /// Its directory cannot be used.

@@ -8,7 +8,8 @@ use std::path::Path;
 use notation::yaml::{
     Problem, Spanned, Variables, misplaced_variables, nearest, parse_yaml, read_yaml, show_problems,
 };
-use scenario::{Included, Overrides, Scenario, ScenarioError, Store};
+use runner::Engine;
+use scenario::{Included, Overrides, Refusal, Scenario, ScenarioError, Store, admit};
 use serde::Deserialize;
 
 use super::expectation::KnownBug;
@@ -159,7 +160,13 @@ impl Row {
         let entries = self.entries.iter().filter(|entry| {
             entry.scenarios.contains(&scenario) && entry.versions.as_ref().is_none_or(is_installed)
         });
-        let mut expected = Expectation::default();
+        let own = self.scenarios.iter().filter(|(included, _)| included.name == scenario);
+        let mut refusals = own.flat_map(|(_, scenario)| admit(scenario, None, Engine::Process));
+        let refusal = refusals.find_map(|refusal| match refusal {
+            Refusal::Unsuited { reason, .. } => Some(reason),
+            _ => None,
+        });
+        let mut expected = Expectation { refusal, ..Expectation::default() };
         for entry in entries {
             match &entry.says {
                 Says::Refused(reason) => expected.refusal = Some(reason),
@@ -324,6 +331,10 @@ mod tests {
         let dqlite = table.rows.iter().find(|row| row.name == "dqlite").unwrap();
         let sizes = dqlite.scenarios.iter().map(|(_, scenario)| scenario.cluster.nodes.value);
         assert_eq!(sizes.max(), Some(3));
+        // `chaos run` knows only the refusals of store files.
+        let mut entries = table.rows.iter().flat_map(|row| &row.entries);
+        assert!(!entries.any(|entry| matches!(entry.says, Says::Refused(_))));
+        assert!(dqlite.expectation("disk-full", None).refusal.is_some_and(|why| why.contains("AIO")));
         let findings = std::fs::read_to_string(package.join("docs/findings.md")).unwrap();
         for entry in table.rows.iter().flat_map(|row| &row.entries) {
             if let Says::Bug(KnownBug { finding, .. }) = &entry.says {

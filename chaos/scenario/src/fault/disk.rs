@@ -48,6 +48,16 @@ fields! {
     }
 }
 
+impl super::Fault {
+    /// What a fault of a disk does to it.
+    pub(crate) fn disk_effect(&self) -> Option<Effect> {
+        match self {
+            super::Fault::Disk(disk) => Some(disk.effect.value),
+            _ => None,
+        }
+    }
+}
+
 /// The kinds of disk faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]

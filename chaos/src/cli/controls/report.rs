@@ -19,7 +19,7 @@ pub(super) struct Report {
     mismatches: Vec<String>,
     /// The cells that have shown a known bug, each with its finding.
     known_bugs: Vec<String>,
-    /// Cells that the table refuses.
+    /// Cells that the store file or the table refuses.
     refused: usize,
     /// Cells that match, but have missed a deadline beside other clusters.
     undecided: usize,
@@ -96,7 +96,7 @@ impl Report {
         for (cells, note) in [
             (mismatches, format!("mismatched: {}", self.mismatches.join(" ")).as_str()),
             (self.known_bugs.len(), format!("showed a known bug: {}", self.known_bugs.join(" ")).as_str()),
-            (self.refused, "refused by the table"),
+            (self.refused, "refused"),
             (
                 self.undecided,
                 "undecided: a deadline was missed beside other clusters, but not alone; `--again mismatches` runs them",

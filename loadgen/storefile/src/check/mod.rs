@@ -66,6 +66,7 @@ fn check_all<'a>(file: &'a Definition, text: &'a str) -> Check<'a> {
     check.transactions();
     check.operators();
     check.guarantees();
+    file.refuse.iter().for_each(|entry| check.conditions(&entry.when));
     check.duration(file.recovers_within.as_ref());
     check.duration(file.episodes.settle_time.as_ref());
     if let Some(rate) = file.episodes.clock_rate

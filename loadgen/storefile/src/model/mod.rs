@@ -15,6 +15,7 @@ mod numbers;
 mod operators;
 mod options;
 mod pattern;
+mod refuse;
 mod setup;
 mod topology;
 
@@ -38,6 +39,7 @@ pub use non_default::NonDefault;
 pub use operators::{Operators, Request};
 pub use options::{Choice, Options};
 pub use pattern::Pattern;
+pub use refuse::{Refuse, RefusedFault};
 pub use setup::{Setup, SetupNodes, SetupSteps};
 pub use topology::{Addresses, Shards, Sizes};
 
@@ -134,6 +136,10 @@ pub struct Definition {
     /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards
     /// a majority.
     pub max_voters: Option<std::num::NonZeroU32>,
+    /// The faults that say nothing about the store. `chaos` refuses a scenario that lists one, unless it demands more than the store
+    /// promises, as `--strict` does.
+    #[serde(default)]
+    pub refuse: Vec<Refuse>,
     /// The sizes and settings that `faults: { episodes: 3 }` and `chaos hunt` draw from.
     #[serde(default)]
     pub episodes: Episodes,

@@ -39,7 +39,8 @@ client: { builtin: etcd }
 locks: { tokens: true, renewals: true }
 observer: etcd
 # These make the verdict stricter. In a copy, keep only those that hold for your store.
-assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts,
+  own-heartbeats]
 
 # Through the gateway for HTTP. No request makes etcd take a snapshot of its log: `snapshot-count` decides that.
 operators:
@@ -87,3 +88,7 @@ episodes:
     snapshots: [{ snapshot-count: 50 }, { snapshot-count: 1000 }, {}]
     batches: [{ backend-batch-limit: 1 }, { backend-batch-interval: 10ms }, {}, {}]
     elections: [{ pre-vote: true }, { pre-vote: false }]
+
+refuse:
+  - faults: [backup-restore]
+    reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.

@@ -92,7 +92,8 @@ loadgen: { starts_within: 2m }
 client: { builtin: galera, with: { wsrep_sync_wait: '{with.wsrep_sync_wait}', cas: '{with.cas}', isolation: '{with.isolation}' } }
 observer: galera
 # These make the verdict stricter. In a copy, keep only those that hold for your store.
-assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts,
+  own-heartbeats]
 # The released seeds of `faults: random` have none for this store.
 random_link_faults: false
 guarantees_of: galera
@@ -105,3 +106,7 @@ episodes:
   survives_slow_disks: false
   # Its quorum is a majority of the last primary component, which a node that returns has to join first.
   settle_time: 2s
+
+refuse:
+  - faults: [backup-restore]
+    reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.

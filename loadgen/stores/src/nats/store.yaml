@@ -53,5 +53,10 @@ loadgen: { starts_within: 30s }
 client: { builtin: nats, with: { replicas: '{with.replicas}' } }
 observer: nats
 # These make the verdict stricter. In a copy, keep only those that hold for your store.
-assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts,
+  own-heartbeats]
 guarantees_of: nats
+
+refuse:
+  - faults: [backup-restore]
+    reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.

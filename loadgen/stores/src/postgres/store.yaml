@@ -121,7 +121,8 @@ loadgen: { starts_within: 2m }
 client: { builtin: postgres, with: { isolation: '{with.isolation}' } }
 observer: postgres
 # These make the verdict stricter. In a copy, keep only those that hold for your store.
-assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts,
+  own-heartbeats]
 guarantees_of: postgres
 
 episodes:
@@ -137,3 +138,14 @@ episodes:
 
 operators:
   transfer: { http: { request: POST /switchover, port: patroni, json: { leader: '{id}', candidate: '{target.id}' } } }
+
+refuse:
+  - faults: [backup-restore]
+    when: { synchronous_mode: true }
+    reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.
+  - faults: [transfer]
+    when: { synchronous_mode: true }
+    reason: In synchronous mode, Patroni switches over only to the synchronous standby, which a scenario cannot name.
+  - faults: [two-nodes-down]
+    when: { synchronous_mode: true }
+    reason: With one synchronous standby, Patroni tolerates the loss of one node, whatever the size of the cluster.

@@ -85,7 +85,8 @@ client: { builtin: redis, with: { wait: '{with.wait}', ask-sentinels: '{with.ask
 locks: { renewals: true }
 observer: redis
 # These make the verdict stricter. In a copy, keep only those that hold for your store.
-assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts,
+  own-heartbeats]
 guarantees_of: redis
 
 episodes:
@@ -101,3 +102,7 @@ episodes:
 operators:
   snapshot: { command: [redis-cli, -h, '{host}', -p, '{server.port}', bgsave] }
   snapshot_file: '^dump\.rdb$'
+
+refuse:
+  - faults: [bit-flip]
+    reason: Its append-only file has no checksums, so it cannot notice a damaged value.

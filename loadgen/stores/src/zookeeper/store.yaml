@@ -81,7 +81,8 @@ loadgen:
 client: { builtin: zookeeper, with: { sync: '{with.sync}' } }
 observer: zookeeper
 # These make the verdict stricter. In a copy, keep only those that hold for your store.
-assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts,
+  own-heartbeats]
 # The released seeds of `faults: random` have none for this store.
 random_link_faults: false
 guarantees_of: zookeeper
@@ -96,3 +97,7 @@ episodes:
       - { preAllocSize: 1024, snapCount: 2000 }
       - { preAllocSize: 1024 }
     batches: [{ maxBatchSize: 1 }, {}, {}]
+
+refuse:
+  - faults: [backup-restore]
+    reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | a fault | the [`Capability`]s that it needs | `NEEDS` and `capabilities` in its file |
 //! | a store | the capabilities that it offers | [`Store::offers`], from its `StoreInfo` |
+//! | a store file | the faults that say nothing about its store | `refuse` |
 //! | a place | the capabilities that it offers | [`Site::offers`] |
 //! | an engine | the stores that it runs; the simulator also its settings | [`Engine::runs`], [`simulator::SIMULATED_SETTINGS`] |
 //!
@@ -19,6 +20,7 @@ mod site;
 #[cfg(test)]
 mod tests;
 mod tracing;
+mod unsuited;
 
 use hosts::place::{ExternalNodes, Inventory};
 
@@ -92,6 +94,10 @@ pub fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engine) -> 
         let traced = first_missing(&needs, &|capability| capability != Capability::FileOperations);
         refusals.extend(traced.into_iter().map(Refusal::NoSimulatedTracer));
         refusals.extend(scenario.simulated_settings().err().map(Refusal::SimulatorSetting));
+    }
+    // No demand makes possible what is not.
+    if refusals.is_empty() {
+        refusals.extend(unsuited::refusal(scenario));
     }
     refusals
 }

@@ -20,6 +20,12 @@ pub enum Refusal {
     StoreLacks(Store, Need),
     /// The store has none of the operations in the mix.
     NoOperations(Store),
+    /// The file of the store refuses a fault of this kind, for a reason that is a sentence.
+    Unsuited {
+        store: Store,
+        fault: &'static str,
+        reason: &'static str,
+    },
     SiteLacks(Site, Need),
     SimulatorSetting(SettingError),
     /// The simulator has no nodes of this store.
@@ -114,6 +120,10 @@ impl Refusal {
             Refusal::NoOperations(store) => (
                 format!("{store} has none of the operations in the mix"),
                 "add `put` and `get` to the mix, or the operations to the client in the store file",
+            ),
+            Refusal::Unsuited { store, fault, reason } => (
+                format!("{store} refuses this `{fault}`. {}", reason.trim_end_matches('.')),
+                "leave the fault out, or demand more than the store promises with --strict",
             ),
             Refusal::SiteLacks(site, need) => site_lacks(*site, need),
             Refusal::SimulatorSetting(SettingError::NotSimulated(name)) => {

@@ -311,3 +311,25 @@ fn without_namespaces_faults_between_nodes_of_zookeeper_are_refused_by_name() {
     }
     assert_eq!(refused("latency: { links: clients, delay: 20ms, target: n1, at: 5s, for: 2s }"), "");
 }
+
+#[test]
+fn a_store_file_refuses_the_faults_that_say_nothing_about_it_unless_more_is_demanded() {
+    let (synchronous, restore) =
+        ("with: { synchronous_mode: true }", "backup-restore: { target: n1, for: 1s,");
+    for (cluster, fault, is_refused) in [
+        ("raft".to_owned(), restore, false),
+        ("etcd".to_owned(), restore, true),
+        ("redis".to_owned(), "disk: { target: n1, effect: bit-flip, for: 1s,", true),
+        ("redis".to_owned(), "disk: { target: n1, effect: full, for: 1s,", false),
+        ("postgres, nodes: 5".to_owned(), "kill: { target: minority, for: 1s,", false),
+        (format!("postgres, nodes: 3, {synchronous}"), "kill: { target: minority, for: 1s,", false),
+        (format!("postgres, nodes: 5, {synchronous}"), "kill: { target: minority, for: 1s,", true),
+    ] {
+        let mut scenario =
+            scenario(&format!("cluster: {{ target: {cluster} }}\nfaults: [{fault} at: 3s }}]"));
+        let refusals = admit(&scenario, None, Engine::Process);
+        assert_eq!(matches!(refusals[..], [Refusal::Unsuited { .. }]), is_refused, "{cluster}: {refusals:?}");
+        scenario.demands = scenario.demands.or_strict(true);
+        assert_eq!(admit(&scenario, None, Engine::Process), []);
+    }
+}
