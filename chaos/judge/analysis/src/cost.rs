@@ -9,6 +9,7 @@ use record::{Event, EventKind, FIRST_AUXILIARY_PROCESS, FaultWindow, Function, M
 
 use super::Period;
 use super::idle_gaps::IdleGaps;
+use super::invocations::is_unserved;
 use super::writes::{AckedWrite, Writes};
 
 /// A shorter wait is latency, and no outage.
@@ -236,9 +237,7 @@ impl FailedWrites {
                     last.insert(event.process, writes.len());
                     writes.push((event.time, None));
                 }
-                (EventKind::Info, Some((_, failed))) => *failed = Some(event),
-                // A compare-and-swap that has found another value fails without an error.
-                (EventKind::Fail, Some((_, failed))) if event.error.is_some() => *failed = Some(event),
+                (_, Some((_, failed))) if is_unserved(event) => *failed = Some(event),
                 _ => {}
             }
         }
@@ -366,7 +365,7 @@ mod tests {
             let write = AckedWrite { started: at * MS, acked: (at + 1) * MS };
             let (outcome, error) = match fate(at) {
                 Fate::Refused => (EventKind::Fail, Some("unavailable".into())),
-                Fate::Mismatched => (EventKind::Fail, None),
+                Fate::Mismatched => (EventKind::Fail, Some(record::MISMATCH.into())),
                 Fate::TimedOut => (EventKind::Info, Some("timeout".into())),
                 _ => (EventKind::Ok, None),
             };

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use record::{Event, EventKind, Nanos};
 
 use super::Period;
-use super::invocations::ended;
+use super::invocations::{ended, is_unserved};
 
 /// Of random arrivals, one gap in 30,000 is longer than this many times their median gap.
 const MEDIANS_MAX: u64 = 15;
@@ -30,8 +30,7 @@ impl<'a> IdleGaps<'a> {
         for (from, event) in ended(events) {
             let (node, until) = (event.node.as_deref(), event.time);
             acks.extend((event.kind == EventKind::Ok).then_some((until, node)));
-            // A compare-and-swap that has found another value fails without an error.
-            if (event.kind != EventKind::Ok && event.error.is_some()) || until.saturating_sub(from) >= slow {
+            if is_unserved(event) || until.saturating_sub(from) >= slow {
                 unserved.entry(node).or_default().push(Period { from, until });
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use foldhash::fast::FixedState;
-use record::{Event, EventKind, Nanos};
+use record::{Event, EventKind, MISMATCH, Nanos};
 
 /// The start of the open operation of each client.
 #[derive(Debug, Default)]
@@ -36,6 +36,11 @@ pub(crate) fn ended<'a>(
 ) -> impl Iterator<Item = (Nanos, &'a Event)> {
     let mut open = Invocations::default();
     events.into_iter().filter_map(move |event| Some((open.pair(event)?, event)))
+}
+
+/// Whether an operation has ended with an error. A compare-and-swap that has found another value was served.
+pub(crate) fn is_unserved(end: &Event) -> bool {
+    end.kind != EventKind::Ok && end.error.as_ref().is_some_and(|error| error != MISMATCH)
 }
 
 /// The invocations of the operations that have never ended.
