@@ -50,7 +50,7 @@ fields! {
 
 impl super::Fault {
     /// What a fault of a disk does to it.
-    pub(crate) fn disk_effect(&self) -> Option<Effect> {
+    pub(super) fn disk_effect(&self) -> Option<Effect> {
         match self {
             super::Fault::Disk(disk) => Some(disk.effect.value),
             _ => None,

@@ -20,6 +20,7 @@ mod obligations;
 mod pacer;
 mod planned;
 mod random;
+mod refused;
 mod restarts;
 mod runner;
 mod schedule;

@@ -1,13 +1,10 @@
 //! The faults that a store file refuses.
 
 use storefile::guarantees::Allows;
-use storefile::model::{Refuse, RefusedFault};
+use storefile::model::Refuse;
 
 use super::{Refusal, Scenario};
-use crate::fault::{Effect, Fault, ListedFault};
-use crate::store::Capability;
 use crate::store::settings::is_same;
-use crate::syntax::Target;
 
 /// The refusal of the first listed fault that the file of the store refuses. What the user demands counts more than what the maker
 /// promises, and a recorded run has the consent to be repeated.
@@ -20,7 +17,7 @@ pub(super) fn refusal(scenario: &Scenario) -> Option<Refusal> {
         entry.when.iter().all(|(name, wanted)| settings.get(name).is_some_and(|value| is_same(value, wanted)))
     };
     scenario.faults.iter().find_map(|fault| {
-        let is_meant = |refused: &RefusedFault| is(fault, *refused, scenario.cluster.nodes.value);
+        let is_meant = |refused: &_| fault.is(*refused, scenario.cluster.nodes.value);
         let entry = file.refuse.iter().filter(applies).find(|entry| entry.faults.iter().any(is_meant))?;
         Some(Refusal::Unsuited {
             store: store.clone(),
@@ -28,22 +25,4 @@ pub(super) fn refusal(scenario: &Scenario) -> Option<Refusal> {
             reason: entry.reason.trim(),
         })
     })
-}
-
-fn is(fault: &ListedFault, refused: RefusedFault, nodes: u32) -> bool {
-    let (effect, target) = (fault.kind.disk_effect(), fault.target.map(|target| target.value));
-    match refused {
-        RefusedFault::BackupRestore => matches!(fault.kind, Fault::BackupRestore(_)),
-        RefusedFault::Transfer => matches!(fault.kind, Fault::Transfer(_)),
-        RefusedFault::BitFlip => effect == Some(Effect::BitFlip),
-        RefusedFault::MisdirectedWrite => effect == Some(Effect::MisdirectedWrite),
-        RefusedFault::IoError => effect == Some(Effect::IoError),
-        RefusedFault::SlowDisk => matches!(effect, Some(Effect::Stall | Effect::Slow)),
-        RefusedFault::FullDisk => effect == Some(Effect::Full),
-        RefusedFault::AllDisksFull => effect == Some(Effect::Full) && target == Some(Target::All),
-        RefusedFault::TornWrites => fault.kind.capabilities().contains(&Capability::TornWrites),
-        RefusedFault::TwoNodesDown => {
-            fault.kind.node_effects().is_outage() && target == Some(Target::Minority) && nodes >= 5
-        }
-    }
 }
