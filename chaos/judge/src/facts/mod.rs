@@ -28,6 +28,8 @@ pub enum Deviation {
     EndedAfterError,
     /// The process outlived the errors of its disk.
     KeptRunning,
+    /// A proxy acknowledged the bytes of a partition, and the store may have no other way to notice one than the timeouts of TCP.
+    AcknowledgedBytes,
     /// One that no check asks for.
     #[serde(other)]
     Other,
