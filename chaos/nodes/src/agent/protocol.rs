@@ -142,6 +142,7 @@ pub(crate) enum NodeFailure {
     },
     /// The node is to blame.
     Crash(String),
+    /// Any [`ClusterError::Disorderly`].
     Segfault(String),
     Other(String),
 }
@@ -169,7 +170,7 @@ impl NodeFailure {
             ClusterError::NotReady { node, port, waited, log } => {
                 NodeFailure::NotReady { node, port, waited, log: relocated(log.display().to_string()).into() }
             }
-            ClusterError::Segfault(crash) => NodeFailure::Segfault(relocated(with_causes(&*crash))),
+            ClusterError::Disorderly(crash) => NodeFailure::Segfault(relocated(with_causes(&*crash))),
             error if error.is_crash() => NodeFailure::Crash(relocated(with_causes(&error))),
             error => NodeFailure::Other(relocated(with_causes(&error))),
         }
@@ -184,7 +185,7 @@ impl NodeFailure {
             }
             NodeFailure::LateStart { node, program, late } => late.of(format!("{node} on {host}"), program),
             NodeFailure::Crash(what) => on_host(what, true),
-            NodeFailure::Segfault(what) => ClusterError::Segfault(Box::new(on_host(what, true))),
+            NodeFailure::Segfault(what) => ClusterError::Disorderly(Box::new(on_host(what, true))),
             NodeFailure::Other(what) => on_host(what, false),
         }
     }

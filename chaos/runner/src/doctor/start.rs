@@ -87,6 +87,7 @@ pub(super) fn explain(
 ) -> Finding {
     const SEE_THE_LOG: &str = "correct what the log complains about; the command can be tried by hand";
     let (name, what, advice) = match error {
+        ClusterError::Disorderly(end) => return explain(launcher, plan, end, is_first),
         ClusterError::EndedEarly { node, exit, .. } if exit.is_success() => (
             node,
             format!("{node} ended with {exit} before it was ready, and left no process behind"),

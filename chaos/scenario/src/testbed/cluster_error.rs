@@ -92,9 +92,9 @@ pub enum ClusterError {
         /// The errors in the node's log, and its last lines.
         tail: String,
     },
-    /// A crash by SIGSEGV, which is not how a program gives up after an error.
+    /// The end of a node that [has crashed](stores::target::Log::shows_crash), and did not give up. No fault excuses it.
     #[error(transparent)]
-    Segfault(Box<ClusterError>),
+    Disorderly(Box<ClusterError>),
     /// The crash of an external node, whose log is unknown.
     #[error("node {node}: {what}")]
     ExternalCrash { node: String, what: String },
@@ -222,7 +222,7 @@ impl ClusterError {
             ClusterError::NotReady { .. }
             | ClusterError::OutOfMemory { .. }
             | ClusterError::ExternalCrash { .. } => true,
-            ClusterError::Segfault(crash) => crash.is_crash(),
+            ClusterError::Disorderly(crash) => crash.is_crash(),
             ClusterError::OnHost { is_crash, .. } => *is_crash,
             _ => self.may_wait_for_peers(),
         }

@@ -15,7 +15,7 @@ impl RunError for ClusterError {
 
 pub(super) fn failure_of(error: &ClusterError, at: Nanos) -> FailedNode {
     let (node, kind) = match error {
-        ClusterError::Segfault(crash) => return failure_of(crash, at),
+        ClusterError::Disorderly(crash) => return failure_of(crash, at),
         ClusterError::NotReady { node, .. } | ClusterError::Spawn { node, .. } => {
             (Some(node), FailureKind::LateStart)
         }

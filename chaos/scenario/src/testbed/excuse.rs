@@ -85,21 +85,13 @@ impl Excuse {
         self.lock().failure.take()
     }
 
-    /// The error, unless it is excused. A kill by somebody else never is, and a disk error excuses no segmentation fault.
+    /// The error, unless it is excused. A kill by somebody else never is, nor is a [disorderly](ClusterError::Disorderly) end.
     pub fn judge(&self, error: ClusterError) -> Result<(), ClusterError> {
-        use ClusterError::{Crashed, EndedEarly, NotReady, OnHost, Segfault};
+        use ClusterError::{Crashed, EndedEarly, OnHost};
         let mut state = self.lock();
-        let may_exit = state.expects_disk_errors && !matches!(error, Segfault(_));
-        if let Some(cause) = may_exit.then_some(Cause::DiskError).or(state.cause)
+        if let Some(cause) = state.expects_disk_errors.then_some(Cause::DiskError).or(state.cause)
             && (error.is_late_start()
-                || matches!(
-                    error,
-                    Crashed { .. }
-                        | Segfault(_)
-                        | EndedEarly { .. }
-                        | NotReady { .. }
-                        | OnHost { is_crash: true, .. }
-                ))
+                || matches!(error, Crashed { .. } | EndedEarly { .. } | OnHost { is_crash: true, .. }))
         {
             state.failure = Some(error.to_string());
             state.all_failures.push(ExcusedFailure { cause, noticed: Instant::now(), error });
@@ -110,5 +102,26 @@ impl Excuse {
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_may_give_up_for_any_cause_but_crash_for_none() {
+        use Cause::{Damage, DiskError, EarlierDamage, FailedSync, Removal, Restore};
+        let exit =
+            || ClusterError::OnHost { host: "a".to_owned(), what: "it ended".to_owned(), is_crash: true };
+        for cause in [Removal, Damage, EarlierDamage, Restore, DiskError, FailedSync] {
+            let excuse = Excuse::default();
+            excuse.set(Some(cause));
+            excuse.expect_disk_errors(cause == DiskError);
+            assert!(excuse.judge(exit()).is_ok(), "{cause:?}");
+            assert!(
+                excuse.judge(ClusterError::Disorderly(Box::new(exit()))).is_err_and(|end| end.is_crash())
+            );
+        }
     }
 }

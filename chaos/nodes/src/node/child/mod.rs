@@ -249,11 +249,7 @@ impl ChildNode {
             log: self.node_spec.log.clone(),
             tail: self.cause_in_log(),
         };
-        if exit.is_some_and(|exit| exit.is_due_to(Signal::SIGSEGV)) {
-            ClusterError::Segfault(Box::new(crash))
-        } else {
-            crash
-        }
+        self.ended(exit, crash)
     }
 
     fn process_error(&self, what: String) -> ClusterError {

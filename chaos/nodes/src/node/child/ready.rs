@@ -71,12 +71,13 @@ impl ChildNode {
     fn ended_early(&self) -> ClusterError {
         match self.exit {
             Some(exit) if exit.is_due_to(Signal::SIGKILL) => self.killed(),
-            Some(exit) => ClusterError::EndedEarly {
-                node: self.name().to_owned(),
-                exit,
-                log: self.node_spec.log.clone(),
-                tail: self.cause_in_log(),
-            },
+            Some(exit) => {
+                let (node, log) = (self.name().to_owned(), self.node_spec.log.clone());
+                self.ended(
+                    Some(exit),
+                    ClusterError::EndedEarly { node, exit, log, tail: self.cause_in_log() },
+                )
+            }
             None => self.process_error("has not been started".to_owned()),
         }
     }

@@ -1,7 +1,7 @@
 //! Finds the cause of a failure in what a node or a command has printed.
 //!
 //! The cause may be anywhere: etcd prints it before its usage text, Java between stack traces, and MariaDB before the lines of its
-//! shutdown. No verdict depends on the choice of lines.
+//! shutdown. No verdict depends on the choice of lines, but only on [whether the process has crashed](Log::shows_crash).
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -10,6 +10,9 @@ use std::path::Path;
 
 use edges::secrets::mask_line;
 use edges::text::without_colours;
+use nix::sys::signal::Signal;
+
+use crate::target::Exit;
 
 /// How many bytes are read from each end of a long log.
 const PART_BYTES: u64 = 256 << 10;
@@ -55,10 +58,38 @@ const LETTER_FIELD: &str = "s";
 const LEADING_FIELDS: [&str; 5] = ["msg", "message", "@message", "error", "err"];
 const IGNORED_FIELDS: [&str; 6] = ["ts", "t", "time", "timestamp", "caller", "stacktrace"];
 
+/// The signals by which no program gives up.
+const CRASH_SIGNALS: [Signal; 3] = [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIGFPE];
+/// How Go, the JVM and Python begin a line about such a signal, or about an error that their runtime has found.
+const CRASH_REPORTS: [&str; 10] = [
+    "panic: runtime error:",
+    "[signal SIG",
+    "SIGSEGV: ",
+    "SIGBUS: ",
+    "SIGFPE: ",
+    "panic: assignment to entry in nil map",
+    "panic: interface conversion:",
+    "# A fatal error has been detected by the Java Runtime Environment",
+    "Fatal Python error: Segmentation fault",
+    "Fatal Python error: Bus error",
+];
+/// How the JVM, Rust, Redis, MariaDB and PostgreSQL mention such a signal within a line.
+const CRASH_MENTIONS: [&str; 8] = [
+    "java.lang.InternalError: a fault occurred in",
+    " has overflowed its stack",
+    " crashed by signal: 11,",
+    " crashed by signal: 7,",
+    " got signal 11 ;",
+    " got signal 7 ;",
+    " was terminated by signal 11:",
+    " was terminated by signal 7:",
+];
+
 /// What a node or a command has printed, without stack frames and usage texts.
 #[derive(Debug, Default)]
 pub struct Log {
     lines: Vec<Line>,
+    reports_crash: bool,
 }
 
 #[derive(Debug)]
@@ -99,7 +130,13 @@ impl Log {
                 lines.push(Line { text, severity });
             }
         }
-        Log { lines }
+        Log { lines, reports_crash: reports_crash(text) }
+    }
+
+    /// Whether the process that has printed this and then ended has crashed, and did not give up. Runtimes and wrappers turn a signal into
+    /// an exit code. Programs also give up by an abort, a panic or an exception, so these alone are no crash.
+    pub fn shows_crash(&self, exit: Exit) -> bool {
+        self.reports_crash || CRASH_SIGNALS.into_iter().any(|signal| exit.is_due_to(signal))
     }
 
     /// All lines of the log.
@@ -169,6 +206,17 @@ impl Log {
         }
         shown
     }
+}
+
+fn reports_crash(text: &str) -> bool {
+    // Other programs give up with these words too, and the machine may be to blame for a lack of memory.
+    let is_of_go = text.contains("\ngoroutine ");
+    let is_fatal = |line: &str| is_of_go && line.starts_with("fatal error: ") && !line.contains(" memory");
+    text.lines().map(str::trim_start).any(|line| {
+        is_fatal(line)
+            || CRASH_REPORTS.iter().any(|start| line.starts_with(start))
+            || CRASH_MENTIONS.iter().any(|words| line.contains(words))
+    })
 }
 
 fn both_ends(path: &Path, from: u64) -> io::Result<Vec<u8>> {
@@ -298,6 +346,41 @@ mod tests {
                 let cause = Log::new(&format!("{before}{printed}\n{after}")).cause() + " |";
                 assert!(cause.contains(words) && cause.len() < 600, "{words}: {cause}");
             }
+        }
+    }
+
+    #[test]
+    fn a_crash_is_told_from_giving_up_whatever_the_exit_code() {
+        let shows_crash = |printed: &str, status| Log::new(printed).shows_crash(Exit::from_raw(status));
+        for printed in [
+            "panic: runtime error: index out of range [4] with length 1\n\ngoroutine 1 [running]:",
+            "panic: cannot sync\n\tpanic: runtime error: invalid memory address or nil pointer dereference",
+            "unexpected fault address 0x7f\nfatal error: fault\n[signal SIGBUS: bus error code=0x2]",
+            "fatal error: concurrent map writes\n\ngoroutine 7 [running]:",
+            "SIGSEGV: segmentation violation\nPC=0x7f m=0 sigcode=1",
+            "#\n# A fatal error has been detected by the Java Runtime Environment:\n#",
+            "Fatal Python error: Segmentation fault",
+            "thread 'main' has overflowed its stack",
+            "UTC [7] LOG:  startup process (PID 9) was terminated by signal 11: Segmentation fault",
+        ] {
+            assert!(shows_crash(printed, 2 << 8), "{printed}");
+        }
+        for printed in [
+            "panic: cannot sync: input/output error\n\ngoroutine 1 [running]:",
+            "http: panic serving 127.0.0.1:9: runtime error: index out of range\ngoroutine 1 [running]:",
+            "fatal error: runtime: out of memory\n\ngoroutine 1 [running]:",
+            "fatal error: cannot write the log",
+            "INFO installed a handler for SIGSEGV",
+        ]
+        .into_iter()
+        .chain(FAILURES.iter().map(|(printed, _)| *printed))
+        {
+            assert!(!shows_crash(printed, 2 << 8), "{printed}");
+        }
+        for (signal, is_crash) in [(Signal::SIGSEGV, true), (Signal::SIGBUS, true), (Signal::SIGABRT, false)]
+        {
+            let (direct, of_wrapper) = (signal as i32, (128 + signal as i32) << 8);
+            assert_eq!([direct, of_wrapper].map(|status| shows_crash("", status)), [is_crash; 2]);
         }
     }
 
