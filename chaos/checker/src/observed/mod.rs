@@ -45,7 +45,7 @@ pub struct Basis<'a> {
     pub settled_at: Option<Nanos>,
     /// Later answers are not judged.
     pub until: Option<Nanos>,
-    /// What the nodes have reported. Like terms, they count only with indexes.
+    /// What the nodes have reported. They count only with indexes that are ordered.
     pub samples: &'a [NodeSample],
 }
 
@@ -54,7 +54,7 @@ pub struct Basis<'a> {
 pub enum Indexes {
     /// Nothing: only values and real time count.
     Unused,
-    /// They are only compared for equality: a change has the same one in all answers, and no other change has it.
+    /// They are only compared for equality: a change has the same one in all answers, and no other change has it. So are terms.
     Compared,
     /// Each is that of a change. For an absent key, it is that of its deletion.
     OfChanges,
@@ -66,6 +66,11 @@ impl Indexes {
     /// Whether a larger index or term is a later one.
     fn are_ordered(self) -> bool {
         matches!(self, Indexes::OfChanges | Indexes::OfValues)
+    }
+
+    /// Whether an index or term is known to be no earlier than another.
+    fn reaches(self, one: u64, other: u64) -> bool {
+        self != Indexes::Unused && (one == other || (self.are_ordered() && one > other))
     }
 }
 

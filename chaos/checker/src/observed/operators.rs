@@ -6,8 +6,8 @@ use record::answers::{Done, Invalid, OperatorCall, OperatorReply, OperatorReques
 use record::format::count;
 use record::{Check, CheckName, EventKind, Function, Nanos, Role, Witness, place_of_member};
 
-use super::Basis;
 use super::finding::{Finding, conclude, node_at, witness};
+use super::{Basis, Indexes};
 use crate::history::{History, Operation};
 
 type Found = Option<Box<Witness>>;
@@ -26,8 +26,8 @@ enum Act {
 struct Attempts<'a> {
     /// When the first request was sent that was not refused.
     possible_from: Option<Nanos>,
-    /// The responses that say that it is done, each with the time of its request.
-    done: Vec<(Nanos, &'a Done)>,
+    /// The responses that say that it is done, and the first committed list of each term that shows it.
+    done: Vec<&'a Done>,
     /// The address that a move has asked for.
     address: Option<&'a str>,
 }
@@ -59,7 +59,8 @@ pub(super) fn check(history: &History, calls: &[&OperatorCall], basis: &Basis<'_
         _ => None,
     });
     done.clone().next()?;
-    let operators = Operators::of(history, calls, basis);
+    let mut operators = Operators::of(history, calls, basis);
+    done.clone().for_each(|(call, done)| operators.learn(call.begun, done));
 
     let lists = || done.clone().filter_map(|(_, done)| List::of(done));
     let violation = done
@@ -67,7 +68,8 @@ pub(super) fn check(history: &History, calls: &[&OperatorCall], basis: &Basis<'_
         .find_map(|(call, done)| operators.untrue_answer(call, done))
         .or_else(|| operators.unrequested_change(lists()))
         .or_else(|| operators.differing_lists(lists()))
-        .or_else(|| operators.shared_condition(done.clone()));
+        .or_else(|| operators.shared_condition(done.clone()))
+        .or_else(|| operators.shared_term(done.clone().map(|(_, done)| done)));
     let passed = || {
         let lists = done.clone().filter(|(call, _)| call.request == OperatorRequest::Members).count();
         format!(
@@ -150,6 +152,14 @@ impl Act {
             Act::Remove => "removed",
         }
     }
+
+    /// What an answer has said about it, such as "added it".
+    fn said_by(self, done: &Done) -> String {
+        match done.says {
+            OperatorResult::Members { .. } => format!("listed it as {}", self.done()),
+            _ => format!("{} it", self.done()),
+        }
+    }
 }
 
 impl<'a> Operators<'a> {
@@ -168,7 +178,7 @@ impl<'a> Operators<'a> {
                 attempts.possible_from.get_or_insert(call.begun);
             }
             if let OperatorReply::Done(done) = &call.reply {
-                attempts.done.push((call.begun, done));
+                attempts.done.push(done);
             }
         }
         for (number, operation) in (0..).zip(history.operations()) {
@@ -181,6 +191,40 @@ impl<'a> Operators<'a> {
             writes.sort_by_key(|(_, write)| write.start);
         }
         operators
+    }
+
+    /// The changes that a committed list shows are done, also if their requests got no answer.
+    fn learn(&mut self, begun: Nanos, done: &'a Done) {
+        let Some(list) = List::of(done).filter(|list| list.committed.is_some()) else {
+            return;
+        };
+        let mut shown = Vec::new();
+        for (&member, acts) in &self.members {
+            let (is_new, is_listed) = (self.is_newcomer(member), list.names().any(|name| name == member));
+            let was_member = || match acts.get(&Act::Add) {
+                Some(added) => is_new && added.done.iter().any(|added| self.must_know(added, begun, done)),
+                None => true,
+            };
+            let is_shown = |(act, attempts): &(&Act, &Attempts<'_>)| match act {
+                _ if attempts
+                    .done
+                    .last()
+                    .is_some_and(|last| last.term == done.term && last.node == done.node) =>
+                {
+                    false
+                }
+                Act::Add => is_new && is_listed,
+                Act::Move => {
+                    is_new && list.addresses.get(member).is_some_and(|at| Some(&**at) == attempts.address)
+                }
+                Act::Promote => is_new && list.voters.iter().any(|voter| voter == member),
+                Act::Remove => !is_listed && was_member(),
+            };
+            shown.extend(acts.iter().filter(is_shown).map(|(act, _)| (member, *act)));
+        }
+        for (member, act) in shown {
+            self.members.entry(member).or_default().entry(act).or_default().done.push(done);
+        }
     }
 
     /// Whether an act may have happened by `time`.
@@ -239,6 +283,23 @@ impl<'a> Operators<'a> {
         })
     }
 
+    /// A term has one leader: only that lists the members, and a transfer names it.
+    fn shared_term(&self, done: impl Iterator<Item = &'a Done>) -> Found {
+        let mut first = BTreeMap::new();
+        done.filter(|_| self.basis.indexes != Indexes::Unused).find_map(|done| {
+            let leader = match &done.says {
+                OperatorResult::Members { .. } => &done.node,
+                OperatorResult::Leader(leader) => leader,
+                OperatorResult::Changed | OperatorResult::Snapshot(_) => return None,
+            };
+            let (other, earlier) = *first.entry(done.term).or_insert((leader, done));
+            let earlier = (other != leader).then(|| node_at(&earlier.node, earlier.time))?;
+            let said =
+                format!("that {leader} leads term {}, but {earlier} answered that {other} does", done.term);
+            self.violation(leader, done, &said, &[])
+        })
+    }
+
     /// All lists of one committed configuration are equal.
     fn differing_lists(&self, mut lists: impl Iterator<Item = List<'a>>) -> Found {
         let mut first = BTreeMap::new();
@@ -263,13 +324,9 @@ impl<'a> Operators<'a> {
             self.violation(member, done, &format!("that it had {} {member}, but {but}", act.done()), &[])
         };
         for (other, attempts) in self.members[member].range(act..) {
-            let mut earlier = attempts.done.iter().filter(|(_, earlier)| !std::ptr::eq(*earlier, done));
-            if let Some((_, earlier)) = earlier.find(|(_, earlier)| earlier.time < begun) {
-                return said(format!(
-                    "{} had already {} it",
-                    node_at(&earlier.node, earlier.time),
-                    other.done()
-                ));
+            if let Some(earlier) = attempts.done.iter().find(|earlier| earlier.time < begun) {
+                let witness = node_at(&earlier.node, earlier.time);
+                return said(format!("{witness} had already {}", other.said_by(earlier)));
             }
         }
         let is_stranger = self.is_newcomer(member) && !self.is_possible(member, Act::Add, done.time);
@@ -308,8 +365,8 @@ impl<'a> Operators<'a> {
                 Act::Remove => is_listed,
             });
             missing.find_map(|(act, attempts)| {
-                let (_, done) = attempts.done.iter().find(|(_, done)| self.must_know(done, begun, list))?;
-                said(format!("{} had {} it", node_at(&done.node, done.time), act.done()))
+                let done = attempts.done.iter().find(|done| self.must_know(done, begun, list))?;
+                said(format!("{} had {}", node_at(&done.node, done.time), act.said_by(done)))
             })
         })
     }
@@ -339,7 +396,7 @@ impl<'a> Operators<'a> {
             let mut before_list = later.take_while(|(_, write)| write.start < begun);
             before_list.any(|(_, write)| write.end().is_some_and(|end| end < begun))
         };
-        let has_term = self.basis.indexes.are_ordered() && list.term >= change.term;
+        let has_term = self.basis.indexes.reaches(list.term, change.term);
         change.time < begun && (list.node == change.node || has_term || has_written())
     }
 
@@ -366,13 +423,21 @@ impl<'a> Operators<'a> {
     /// A snapshot includes what its node had acknowledged before. That the node has not restarted shows only if it still leads that term.
     fn outdated_snapshot(&self, begun: Nanos, index: u64, done: &Done) -> Found {
         let (_, later) = self.writes_after(&done.node, done.time).first()?;
-        if !self.basis.indexes.are_ordered() || u64::from(later.term) != done.term {
+        if self.basis.indexes == Indexes::Unused || u64::from(later.term) != done.term {
             return None;
         }
+        // Without the order of indexes, a write is later if it began after the one at that index was acknowledged.
+        let is_last = |write: &Operation| write.f != Function::Delete && write.index() == Some(index);
+        let last = self.writes.values().flatten().find(|(_, write)| is_last(write));
+        let is_later = |write: &Operation| match last.and_then(|(_, last)| last.end()) {
+            _ if self.basis.indexes.are_ordered() => write.index() > Some(index),
+            end => end.is_some_and(|end| end < write.start),
+        };
         let (number, write) = self.writes[place(&done.node)].iter().find(|(_, write)| {
             write.term == later.term
+                && write.index().is_some()
                 && write.end().is_some_and(|end| end < begun)
-                && write.index() > Some(index)
+                && is_later(write)
         })?;
         let said = format!(
             "that its snapshot reaches index {index}, but it had acknowledged entry {} before the request",

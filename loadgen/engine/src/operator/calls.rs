@@ -13,7 +13,7 @@ use record::answers::{Done, Invalid, OperatorCall, OperatorReply, OperatorReques
 use tonic::Status;
 use tonic::metadata::MetadataValue;
 
-use super::Operator;
+use super::{Operator, Stage};
 use crate::auxiliary::is_not_executed;
 
 /// The time limit of a call.
@@ -139,9 +139,14 @@ impl Operator {
         let Response::Membership(list) = self.call(node, request, None, timeout).await? else {
             return Err(unexpected());
         };
-        let (list, settled) = (Arc::new(list), &mut self.memory().settled);
-        if is_settled(&list) && settled.as_ref().is_none_or(|known| known.index != list.index) {
-            *settled = Some(Arc::clone(&list));
+        let (list, memory) = (Arc::new(list), &mut *self.memory());
+        if is_settled(&list) && memory.settled.as_ref().is_none_or(|known| known.index != list.index) {
+            for member in &list.members {
+                let is_voter = member.role() == MemberRole::Voter;
+                memory.learn(&member.node_id, if is_voter { Stage::Voter } else { Stage::Member });
+            }
+            list.removed.iter().for_each(|name| memory.learn(name, Stage::Removed));
+            memory.settled = Some(Arc::clone(&list));
         }
         Ok(list)
     }

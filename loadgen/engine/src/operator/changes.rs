@@ -13,8 +13,8 @@ use rand::RngExt;
 use record::requests::Act;
 use tonic::Status;
 
-use super::Operator;
 use super::calls::{ANSWER_TIMEOUT, Request, Response, is_of_leader, is_settled};
+use super::{Operator, Stage};
 
 /// The pause before a change is requested again from a leader that has not made it.
 const REFUSED_PAUSE: Duration = Duration::from_millis(50);
@@ -59,6 +59,14 @@ impl Change {
             }
     }
 
+    fn stage(&self) -> Stage {
+        match self {
+            Change::Add(_) | Change::Move(_) => Stage::Member,
+            Change::Promote => Stage::Voter,
+            Change::Remove => Stage::Removed,
+        }
+    }
+
     fn act(&self) -> Act {
         match self {
             Change::Add(_) => Act::Join,
@@ -90,6 +98,7 @@ impl Operator {
         let error = &Mutex::new(Status::unavailable("there was no leader"));
         let insist = |node| self.insist(node, name, change, is_conditional, error);
         let made = self.at_every_node(insist, patience).await;
+        made.inspect(|_| self.memory().learn(name, change.stage()));
         made.ok_or_else(|| error.lock().unwrap_or_else(PoisonError::into_inner).clone())
     }
 

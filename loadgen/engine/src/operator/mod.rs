@@ -14,6 +14,7 @@ mod changes;
 mod faults;
 mod routine;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -66,12 +67,35 @@ struct Memory {
     rng: ChaCha8Rng,
     /// The last list of members that was committed and not joint.
     settled: Option<Arc<GetMembershipResponse>>,
+    /// How far each node has got, by all answers so far. A later answer takes nothing back.
+    stages: BTreeMap<String, Stage>,
+}
+
+/// What a node has been, in the only order in which that can happen.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Member,
+    Voter,
+    Removed,
+}
+
+impl Memory {
+    fn learn(&mut self, name: &str, stage: Stage) {
+        match self.stages.get_mut(name) {
+            Some(known) => *known = stage.max(*known),
+            None => drop(self.stages.insert(name.to_owned(), stage)),
+        }
+    }
 }
 
 impl Operator {
     /// An operator who knows nothing yet, and records its calls in `requests`.
     pub fn new(connections: Arc<dyn Connections>, requests: Requests, seed: u64) -> Operator {
-        let memory = Memory { rng: ChaCha8Rng::seed_from_u64(seed.rotate_left(24)), settled: None };
+        let memory = Memory {
+            rng: ChaCha8Rng::seed_from_u64(seed.rotate_left(24)),
+            settled: None,
+            stages: BTreeMap::new(),
+        };
         Operator { connections, requests, memory: Arc::new(Mutex::new(memory)) }
     }
 

@@ -11,9 +11,9 @@ use rand::seq::IndexedRandom;
 use record::Nanos;
 use record::answers::Invalid;
 
-use super::Operator;
 use super::calls::{ANSWER_TIMEOUT, Request, is_settled};
 use super::changes::Change;
+use super::{Memory, Operator, Stage};
 use crate::auxiliary::is_not_executed;
 use crate::groups::ShapeControl;
 
@@ -167,33 +167,41 @@ impl Operator {
         }
     }
 
-    /// A request that stays invalid whatever happens after this committed `list`, however late a node reads it.
+    /// A request that stays invalid whatever happens, however late a node reads it. It follows from all earlier answers, so a node that has
+    /// forgotten something is asked about that. Only a request with a condition follows from the committed `list` alone.
     fn draw_invalid(
         &self,
         list: &GetMembershipResponse,
         learner: &str,
         outdated: Option<u64>,
     ) -> Option<(Request, Invalid)> {
-        let rng = &mut self.memory().rng;
+        let Memory { rng, stages, .. } = &mut *self.memory();
+        let those = |meant: &[Stage]| {
+            Vec::from_iter(
+                stages.iter().filter(|(_, stage)| meant.contains(stage)).map(|(name, _)| name.as_str()),
+            )
+        };
+        let (voter, member) =
+            (*those(&[Stage::Voter]).choose(rng)?, *those(&[Stage::Member, Stage::Voter]).choose(rng)?);
+        let removed = those(&[Stage::Removed]);
         let voters = Vec::from_iter(list.members.iter().filter(|member| member.role() == MemberRole::Voter));
-        let (voter, member) = (voters.choose(rng)?, list.members.choose(rng)?);
         let [add, moved] = [Change::Add, Change::Move].map(|change| change(ADDRESSES[2].to_owned()));
         let any = [&moved, &Change::Promote, &Change::Remove][rng.random_range(0..3)];
         Some(match rng.random_range(0..11) {
             0 | 1 => (add.request(STRAY, Some(outdated?)), Invalid::Outdated),
-            2 => (add.request(&member.node_id, None), Invalid::WasAdded),
-            3 | 4 => (add.request(list.removed.choose(rng)?, None), Invalid::WasRemoved),
-            5 => (any.request(list.removed.choose(rng)?, None), Invalid::WasRemoved),
-            6 => (Change::Promote.request(&voter.node_id, None), Invalid::WasPromoted),
+            2 => (add.request(member, None), Invalid::WasAdded),
+            3 | 4 => (add.request(removed.choose(rng)?, None), Invalid::WasRemoved),
+            5 => (any.request(removed.choose(rng)?, None), Invalid::WasRemoved),
+            6 => (Change::Promote.request(voter, None), Invalid::WasPromoted),
             7 => (any.request(STRANGER, None), Invalid::Stranger),
             8 => (Request::transfer(learner), Invalid::Learner),
             9 if voters.len() == 1 => {
-                (Change::Remove.request(&voter.node_id, Some(list.index)), Invalid::LastVoter)
+                (Change::Remove.request(&voters[0].node_id, Some(list.index)), Invalid::LastVoter)
             }
-            _ => (
-                Change::Move(member.address.clone()).request(&member.node_id, Some(list.index)),
-                Invalid::SameAddress,
-            ),
+            _ => {
+                let listed = list.members.iter().find(|listed| listed.node_id == member)?;
+                (Change::Move(listed.address.clone()).request(member, Some(list.index)), Invalid::SameAddress)
+            }
         })
     }
 }

@@ -191,7 +191,7 @@ fn session_reply(begun: Nanos, words: &[&str]) -> SessionReply {
 }
 
 /// `n1` answers requests about `n4`, and `n2` lists the members. After the first word, `if=5` is a condition, `index=5` the index of a
-/// committed list, `at=x` an address, and `invalid` marks a request that must be refused.
+/// committed list, `at=x` an address, `term=2` another term than 1, and `invalid` marks a request that must be refused.
 fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> OperatorCall {
     let member = "n4".to_owned();
     let listed = |role| Vec::from_iter((words[0] == role).then(|| "n4".to_owned()));
@@ -216,7 +216,12 @@ fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> O
     let reply = match words[0] {
         "refused" => OperatorReply::Refused,
         "unknown" => OperatorReply::Unknown,
-        _ => OperatorReply::Done(Done { time, node: node.to_owned(), term: 1, says }),
+        _ => OperatorReply::Done(Done {
+            time,
+            node: node.to_owned(),
+            term: option("term").map_or(1, |term| term.parse().unwrap()),
+            says,
+        }),
     };
     OperatorCall {
         begun,
@@ -301,6 +306,13 @@ const CASES: &[(&str, &str)] = &[
     ("1 2 members voter; 3 4 members {learner|voter}", "no change of it was requested"),
     ("1 2 members none; 3 4 members {voter|none}", "no change of it was requested"),
     ("1 2 transfer {n3|n4}", "named n3 as the leader"),
+    // What an answer has said stays known.
+    ("1 2 add unknown; 3 4 members learner {index=5|}; 5 6 members none", "had listed it as added"),
+    ("1 2 add unknown; 3 4 members learner {index=5|}; 5 6 add done", "had already listed it as added"),
+    ("1 2 remove unknown; 3 4 members none {index=5|}; 5 6 members voter", "had listed it as removed"),
+    ("1 2 add unknown; 3 4 members learner index=5; 5 6 remove unknown; 7 8 members none {index=6|}; 9 10 members learner", "had listed it as removed"),
+    ("1 2 add done term=2; 3 4 members none term={2|1}; 0 0 compared", "had added it"),
+    ("1 2 transfer n4 term={1|2}; 3 4 members voter; 0 0 compared", "that n2 leads term 1, but n1 at 0.000000002 s answered that n4 does"),
 ];
 
 #[test]
