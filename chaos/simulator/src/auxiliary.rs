@@ -9,7 +9,7 @@ use engine::auxiliary::{
 use engine::groups::ShapeControl;
 use prost::Message as _;
 use proxy::Stream;
-use record::answers::Answer;
+use record::answers::{Answer, Refusal};
 use record::{Nanos, Observation};
 use server::raft::Index;
 use tonic::Status;
@@ -28,6 +28,8 @@ pub(super) struct Auxiliary {
     calls: u32,
     /// The place in `clients` of the last single call.
     single: Option<usize>,
+    /// The streams that their clients have given up on, until their nodes send something or end.
+    silent: Vec<(Call, Refusal)>,
     /// Buffer, kept for its memory.
     reports: Vec<Report>,
     pub(super) observations: Vec<Observation>,
@@ -138,7 +140,25 @@ impl World {
             State::Done | State::Abandoned => {}
             _ if self.now < client.deadline => self.set_timer(number),
             State::Calling => self.take_step(number, Some(Err(timed_out()))),
-            State::Waiting | State::Holding => self.take_step(number, None),
+            State::Waiting | State::Holding => {
+                if let Some(silence) = client.rules.silence() {
+                    let call = client.call.take_if(|call| !call.is_broken && call.in_transit.is_empty());
+                    self.auxiliary.silent.extend(call.map(|call| (call, silence)));
+                }
+                self.take_step(number, None);
+            }
+        }
+    }
+
+    /// Records and closes the silent streams whose ticket and node are meant.
+    pub(super) fn end_silences(&mut self, is_meant: impl Fn(Ticket, usize) -> bool) {
+        let ended = self.auxiliary.silent.extract_if(.., |(call, _)| is_meant(call.ticket, call.node));
+        for (call, silence) in Vec::from_iter(ended) {
+            let time = self.load_time();
+            self.auxiliary.answers.push(Answer::Refusal(Refusal { time, ..silence }));
+            if let Some(process) = &mut self.machines[call.node].node {
+                process.close_watch(call.ticket);
+            }
         }
     }
 
@@ -152,7 +172,7 @@ impl World {
     /// Sends the reply of a node to an auxiliary client.
     pub(super) fn send_to_auxiliary(&mut self, node: usize, ticket: Ticket, reply: Reply) {
         if self.auxiliary.call(ticket).is_none_or(|call| call.is_broken) {
-            return;
+            return self.end_silences(|silent, _| silent == ticket);
         }
         let result = reply.map(|response| match *response {
             node::Response::Client(response) => response,

@@ -400,6 +400,7 @@ impl World {
                 self.disconnect(wire);
             }
         }
+        self.end_silences(|_, at| at == node);
         let at = self.now + self.network.profile.delay;
         for ticket in [
             self.clients.waiting_for(node),

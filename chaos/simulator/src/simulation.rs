@@ -299,6 +299,7 @@ impl Simulation {
     pub fn finish(mut self) -> Observed {
         self.stop_routine();
         let mut world = self.world;
+        world.end_silences(|_, _| true);
         Observed {
             events: world.take_events(),
             observations: world.auxiliary.observations,

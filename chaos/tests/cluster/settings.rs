@@ -53,6 +53,22 @@ fn redis_fails_a_demand_for_a_loss_that_it_is_allowed() {
 
 #[test]
 #[ignore = "needs Redis (Debian: redis-server)"]
+fn the_evictions_of_redis_are_a_fact_of_the_run() {
+    for (memory, evicts) in [("3mb", true), ("1gb", false)] {
+        let scratch = Scratch::new();
+        let file = scratch.write(&without_deadlines(&format!(
+            "name: a\nduration: 3s\nworkload: {{ rate: 200/s, fresh_keys: 100%, value_size: 16384 }}\n\
+             cluster: {{ target: redis, nodes: 1, with: {{ maxmemory: {memory}, maxmemory-policy: allkeys-lru }} }}\n"
+        )));
+        let output = scratch.run(&file, &[]);
+        let facts = fs::read_to_string(scratch.out().join("facts.json")).unwrap();
+        assert_eq!(facts.contains("n1 has evicted"), evicts, "{output:?}");
+        scratch.wait_until_gone();
+    }
+}
+
+#[test]
+#[ignore = "needs Redis (Debian: redis-server)"]
 fn redis_is_not_tested_with_another_value_than_that_of_the_scenario() {
     let cluster = "target: redis, nodes: 1, with: { appendonly: yes }";
     let more = ["--node-arg=--appendonly", "--node-arg=no"];

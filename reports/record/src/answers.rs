@@ -116,10 +116,10 @@ pub enum SessionReply {
     },
 }
 
-/// An error in response to a valid request.
+/// An error in response to a valid request, or the [silence](Cause::SilentSince) of a stream.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
-    /// When the error arrived.
+    /// When the error arrived, or the silence ended.
     pub time: Nanos,
     /// Node that was asked.
     pub node: String,
@@ -165,6 +165,9 @@ pub enum Cause {
     ReplyForgotten,
     /// The stamp was used for another kind of command.
     StampReused,
+    /// Nothing: the client has given up on a stream that had been silent since this time. The run has listened on, until the stream spoke
+    /// or ended, or the run did.
+    SilentSince(Nanos),
     /// Nothing that can be checked.
     Other,
 }

@@ -8,11 +8,12 @@ use engine::clock::RunClock;
 use proto::raft::key_value_service_client::KeyValueServiceClient;
 use stores::target::{RangeClient, WatchStream};
 use tokio::sync::watch::{Receiver, Sender};
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint};
 
-use super::{AnswerSink, EventSink};
+use super::{AnswerSink, EventSink, Silences};
 
 pub(super) struct Connected {
     pub(super) client: AuxiliaryClient,
@@ -24,6 +25,7 @@ pub(super) struct Connected {
     pub(super) stopping: Receiver<bool>,
     /// The last index that a watch client has received.
     pub(super) progress: Sender<u64>,
+    pub(super) silences: Silences,
 }
 
 /// The connection to a node.
@@ -54,6 +56,7 @@ impl Connected {
     pub(super) async fn run(&mut self) {
         let (mut result, mut reports) = (None, Vec::new());
         let mut stream: Option<Box<dyn WatchStream>> = None;
+        let mut listeners = JoinSet::new();
         loop {
             if *self.stopping.borrow() {
                 self.client.stop_writing();
@@ -83,9 +86,14 @@ impl Connected {
                     result = Some(response.unwrap_or_else(|_| Err(timed_out())));
                 }
                 Step::Receive(limit) => {
-                    let stream = stream.as_mut().expect("a client receives only after its watch has begun");
-                    let message = timeout(limit, stream.next()).await.unwrap_or(Ok(None));
-                    result = message.transpose().map(|message| message.map(Response::Changes));
+                    let mut open = stream.take().expect("a client receives only after its watch has begun");
+                    if let Ok(message) = timeout(limit, open.next()).await {
+                        result = message.transpose().map(|message| message.map(Response::Changes));
+                        stream = Some(open);
+                    } else if let Some(silence) = self.client.silence() {
+                        while listeners.try_join_next().is_some() {}
+                        listeners.spawn(self.silences.listen(silence, open, self.clock));
+                    }
                 }
                 Step::Sleep(pause) | Step::Hold(pause) => sleep(pause).await,
                 Step::Done => return,

@@ -8,6 +8,7 @@
 //! [`checker`](checker::check_observations) judges it. Their operations on single keys are part of the history.
 
 mod connected;
+mod silences;
 mod single;
 
 use std::ops::ControlFlow;
@@ -25,6 +26,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::connected::Connected;
+use self::silences::Silences;
 
 pub(crate) use self::connected::Node;
 pub(crate) use self::single::single_call;
@@ -74,6 +76,7 @@ pub struct Clients {
     sessions: JoinSet<Connected>,
     /// The last index that each watch client has received.
     progress: Vec<state::Receiver<u64>>,
+    pub(crate) silences: Silences,
     _others: JoinSet<()>,
 }
 
@@ -121,8 +124,13 @@ impl Clients {
         sink: Arc<dyn EventSink>,
     ) -> Clients {
         let (stopping, stop_requested) = state::channel(false);
-        let mut clients =
-            Clients { stopping, sessions: JoinSet::new(), progress: Vec::new(), _others: JoinSet::new() };
+        let mut clients = Clients {
+            stopping,
+            sessions: JoinSet::new(),
+            progress: Vec::new(),
+            silences: Silences::default(),
+            _others: JoinSet::new(),
+        };
         let node = |(_, address): &(String, String)| {
             Node::new((setup.ranges)(address), address, setup.config.timeout)
         };
@@ -138,6 +146,7 @@ impl Clients {
                 sink: Arc::clone(&sink),
                 stopping: stop_requested.clone(),
                 progress,
+                silences: clients.silences.clone(),
             };
             if connected.client.is_session() {
                 clients.sessions.spawn(async move {

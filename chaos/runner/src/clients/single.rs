@@ -27,6 +27,7 @@ pub(crate) async fn single_call(
         sink,
         stopping: watch::channel(false).1,
         progress: watch::channel(0).0,
+        silences: super::Silences::default(),
     };
     connected.run().await;
     connected.client.take_result().unwrap_or_else(|| Err(timed_out()))

@@ -261,12 +261,11 @@ mod tests {
     impl Member {
         fn new(size: u64, quota: u64) -> Member {
             Member(Arc::new(Mutex::new(Some(QuotaUsage {
-                buffers: 0,
                 size,
                 quota: Some(quota),
                 keeps_history: true,
-                alarms: Vec::new(),
                 remedy: "compact".to_owned(),
+                ..QuotaUsage::default()
             }))))
         }
 

@@ -20,9 +20,9 @@ pub use network::LocalNetwork;
 pub use referenced_files::referenced_files;
 pub use storefile::model::Assumption;
 pub use stores::store::{
-    Capability, Feature, Installation, Introduction, NodeOptions, Observer, Operators, Order, Placeholder,
-    ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate,
-    StoreError, StoreKind, channel, settings,
+    Capability, Evictions, Feature, Installation, Introduction, NodeOptions, Observer, Operators, Order,
+    Placeholder, ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup,
+    ShownCertificate, StoreError, StoreKind, channel, settings,
 };
 pub use survey::{Surveyed, Visitor, survey};
 

@@ -21,8 +21,8 @@ const BALANCER_TRIES: usize = 8;
 /// The connections of the load to one node, at most and at least.
 const LOAD_CONNECTIONS_MAX: u64 = 8;
 const LOAD_CONNECTIONS_MIN: u64 = 2;
-/// Those of the gauge, the probes and the reads at single nodes.
-const PROBE_CONNECTIONS: u64 = 5;
+/// Those of the gauges for room and for evictions, the probes and the reads at single nodes.
+const PROBE_CONNECTIONS: u64 = 6;
 /// That of the observer, and the one that replaces it.
 const OBSERVER_CONNECTIONS: u64 = 2;
 
@@ -261,10 +261,10 @@ mod tests {
     fn a_quarter_of_the_free_connections_is_left_to_the_owner() {
         let of = |free, other_clients| load_connections(free, other_clients).ok();
         assert_eq!(
-            [of(None, 0), of(Some(97), 0), of(Some(16), 0), of(Some(12), 0)],
-            [Some(8), Some(8), Some(5), Some(2)]
+            [of(None, 0), of(Some(97), 0), of(Some(16), 0), of(Some(14), 0)],
+            [Some(8), Some(8), Some(4), Some(2)]
         );
-        assert_eq!([of(Some(11), 0), of(Some(16), 4), of(Some(0), 0)], [None; 3]);
+        assert_eq!([of(Some(13), 0), of(Some(16), 4), of(Some(0), 0)], [None; 3]);
     }
 
     #[test]

@@ -30,7 +30,7 @@ use proto::raft::{
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use record::answers::Answer;
+use record::answers::{Answer, Refusal};
 use record::{Event, Nanos, Observation};
 use tonic::Status;
 
@@ -220,6 +220,15 @@ impl AuxiliaryClient {
     pub fn watched_up_to(&self) -> Option<u64> {
         match &self.kind {
             Kind::Watch(watch) => Some(watch.received()),
+            _ => None,
+        }
+    }
+
+    /// After a [`Step::Receive`] has run out of time: the record of that silence, if the stream is owed every change. The client goes on
+    /// at another node. The caller keeps the stream, and fills in the time at which it speaks or ends.
+    pub fn silence(&self) -> Option<Refusal> {
+        match &self.kind {
+            Kind::Watch(watch) => watch.silence(),
             _ => None,
         }
     }

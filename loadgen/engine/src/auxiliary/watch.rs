@@ -7,7 +7,7 @@ use proto::raft::{WatchRequest, WatchResponse};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use record::answers::Refused;
+use record::answers::{Cause, Refusal, Refused};
 use record::{Change, Nanos, Observation, WatchMessage};
 use tonic::{Code, Status};
 
@@ -30,6 +30,8 @@ pub(super) struct Watch {
     arguments: Arguments,
     /// While a stream is open: when it is time to change the node.
     leave_at: Option<Nanos>,
+    /// When the stream was opened, or has sent its last message.
+    heard_at: Nanos,
     /// The first index that has not been received.
     next_index: u64,
     /// The lowest index that any of the refusing nodes still has.
@@ -46,6 +48,7 @@ impl Watch {
             nodes,
             arguments,
             leave_at: None,
+            heard_at: 0,
             rng: ChaCha8Rng::seed_from_u64(seed ^ u64::from(number)),
             next_index: 1,
             earliest_available: None,
@@ -56,6 +59,18 @@ impl Watch {
     /// The last index that was received.
     pub(super) fn received(&self) -> u64 {
         self.next_index - 1
+    }
+
+    /// The silence of the open stream, which has no end yet.
+    pub(super) fn silence(&self) -> Option<Refusal> {
+        self.leave_at.map(|_| Refusal {
+            time: Nanos::MAX,
+            node: self.nodes.name().to_owned(),
+            key: self.prefix.clone(),
+            request: Refused::Watch { start_index: self.next_index },
+            cause: Cause::SilentSince(self.heard_at),
+            message: String::new(),
+        })
     }
 
     /// Reads a stream until it ends or is silent for too long, or until it is time to change the node.
@@ -70,6 +85,7 @@ impl Watch {
             None => {}
             Some(Err(error)) => self.handle_error(&error, now, reports),
             Some(Ok(response)) => {
+                self.heard_at = now;
                 if let Response::Changes(message) = response {
                     self.clear_refusals();
                     self.record(message, now, reports);

@@ -83,11 +83,11 @@ impl StatusResponse {
         };
         QuotaUsage {
             size: self.db_size.cast_unsigned(),
-            buffers: 0,
             quota,
             keeps_history: true,
             alarms,
             remedy,
+            ..QuotaUsage::default()
         }
     }
 }

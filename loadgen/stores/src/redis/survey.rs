@@ -8,7 +8,7 @@ use super::guarantees::PERSISTENCE;
 use super::observe::{field, text};
 use super::sentinel::fields;
 use crate::store::connect::failed;
-use crate::store::{Attempt, Contact, GAUGE_TIMEOUT, QuotaGauge, QuotaUsage, Survey, as_client};
+use crate::store::{Attempt, Contact, Evictions, GAUGE_TIMEOUT, QuotaGauge, QuotaUsage, Survey, as_client};
 use crate::target::NodeConnection;
 
 /// What a server allocates for the connections of a run, and for its statistics of their commands.
@@ -64,6 +64,10 @@ impl QuotaGauge for MemoryGauge {
             Ok(usage(&String::from_utf8_lossy(&status)))
         })
     }
+
+    fn can_evict(&self) -> bool {
+        true
+    }
 }
 
 fn usage(info: &str) -> QuotaUsage {
@@ -84,6 +88,12 @@ fn usage(info: &str) -> QuotaUsage {
         buffers: backlog + CLIENTS_BYTES,
         quota: limit("maxmemory").or(limit("total_system_memory")),
         remedy,
+        evictions: number(info, "evicted_keys").map(|count| Evictions {
+            process: field(info, "run_id").unwrap_or_default().to_owned(),
+            count,
+            is_on: limit("maxmemory").is_some() && field(info, "maxmemory_policy") != Some("noeviction"),
+            setting: "maxmemory-policy",
+        }),
         ..QuotaUsage::default()
     }
 }

@@ -39,7 +39,7 @@ pub use operators::{Operators, Order};
 pub use placeholder::Placeholder;
 pub use probe::{Ping, ProbeConnection, Protocol, channel};
 pub(crate) use quota::GAUGE_TIMEOUT;
-pub use quota::{QuotaGauge, QuotaUsage};
+pub use quota::{Evictions, QuotaGauge, QuotaUsage};
 pub use settings::Settings;
 pub use survey::{Contact, Survey, Topology};
 pub use tls::ShownCertificate;

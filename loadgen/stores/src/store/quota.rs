@@ -17,6 +17,24 @@ pub trait QuotaGauge: Send {
     fn try_room(&mut self, _bytes: u64, _percent: u64) -> Attempt<'_, ()> {
         Box::pin(async { Ok(()) })
     }
+
+    /// Whether some settings make the store evict keys. Its usage then has [`QuotaUsage::evictions`].
+    fn can_evict(&self) -> bool {
+        false
+    }
+}
+
+/// What a process of a node reports about the keys that it has evicted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Evictions {
+    /// Changes with a restart, which resets the count.
+    pub process: String,
+    /// The number of evicted keys.
+    pub count: u64,
+    /// Whether its settings make it evict keys at its quota.
+    pub is_on: bool,
+    /// The name of the setting that says so.
+    pub setting: &'static str,
 }
 
 /// What a node reports about its quota.
@@ -34,4 +52,6 @@ pub struct QuotaUsage {
     pub alarms: Vec<String>,
     /// How an operator frees space, and disarms these alarms.
     pub remedy: String,
+    /// Absent if the node does not count them.
+    pub evictions: Option<Evictions>,
 }

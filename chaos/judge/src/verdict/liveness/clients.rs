@@ -88,7 +88,8 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let groups = &facts.brief.load.groups;
     let reads_anywhere = |group: &Group| group.reads && group.is_anywhere;
     let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
-    let missed: Vec<TimedCheck> = reads.into_iter().chain(auxiliary).chain(requests).collect();
+    let missed: Vec<TimedCheck> =
+        reads.into_iter().chain(auxiliary).chain(requests).chain(super::streams::unanswered(facts)).collect();
     let passed = format!("no kind of client waited in vain for {}", seconds(facts.limit));
     let applies = !missed.is_empty() || facts.services.reads.answered_before(facts.end).is_some();
     applies.then(|| conclude(name, missed.into_iter(), passed))

@@ -10,6 +10,7 @@ mod patience;
 mod requests;
 pub(super) mod services;
 pub(super) mod shards;
+mod streams;
 mod writes;
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod by_hand;
 mod capacity;
 mod connections;
 mod crash_states;
+mod evictions;
 mod failover;
 mod first_write;
 mod load;
@@ -41,6 +42,7 @@ use stores::target::{RangeOptions, Target};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use self::evictions::EvictionWatch;
 use self::probe_writes::{ProbeWrite, attempt_timeout, probe_value, wait_until_ready, write_value};
 use self::shard_probes::ShardProbes;
 use super::failure::Failure;
@@ -144,6 +146,7 @@ pub(super) async fn drive(
     drop(node_clients);
     let settings_in_force = settings::in_force(run, testbed).await?;
     let guarantees = scenario.guarantees(&settings_in_force);
+    let evictions = EvictionWatch::start(testbed.cluster().quota_gauges()).await;
     // Syncs the disks, so that no power cut loses what the nodes wrote during their start.
     testbed.sync_disks().await?;
     if let Some(changes) = testbed.cluster().proxy().manual_changes() {
@@ -153,7 +156,8 @@ pub(super) async fn drive(
 
     // Time 0 of the run is the start of its load.
     let clock = RunClock::start();
-    let grounds = Grounds::of(scenario, &guarantees, run.options.keep_going);
+    let grounds =
+        Grounds::of(scenario, &guarantees, run.options.keep_going).with_evictions(evictions.is_some());
     let online = OnlineChecker::new(testbed.freezer(), clock, grounds);
     let (kind, is_drill) = (Arc::clone(testbed.cluster().kind()), scenario.is_drill());
     let on_sample = online.sample_hook(
@@ -187,11 +191,15 @@ pub(super) async fn drive(
         at_each_node,
         responding,
     };
-    driver.drive(testbed).await
+    driver.drive(testbed, evictions).await
 }
 
 impl Driver<'_> {
-    async fn drive(self, testbed: &mut Processes) -> Result<Observed, Failure> {
+    async fn drive(
+        self,
+        testbed: &mut Processes,
+        evictions: Option<EvictionWatch>,
+    ) -> Result<Observed, Failure> {
         let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
         let monitor = match self.run.place {
             None if !scenario.is_drill() => StallMonitor::start(self.run.folder.path(), self.clock),
@@ -227,6 +235,7 @@ impl Driver<'_> {
                     workloads.read_back(self.timeout_after_load()).await;
                 }
                 self.probe_services(&mut prober, testbed, &record).await;
+                self.await_silent_streams(&clients, &record).await;
                 Ok::<_, Failure>(true)
             };
             let settled = tokio::select! {
@@ -248,6 +257,9 @@ impl Driver<'_> {
             // A last sample, so that the final events of the run are checked too.
             self.monitor.sample_now().await;
         }
+        if let Some(evictions) = evictions {
+            record.evictions = evictions.finish().await;
+        }
         let is_undecided = self.stop_for_missing_key(&mut record);
         record.halt = self.online.finish();
         record.samples = match &record.halt {
@@ -261,6 +273,9 @@ impl Driver<'_> {
         };
         record.requests = self.monitor.log().requests().all();
         record.stalls = stalls(monitor.as_ref(), testbed).await;
+        for silence in clients.silences.answers(self.clock.now()) {
+            self.sink().answer(silence);
+        }
         drop(clients);
         record.client_breaks.extend(self.client_breaks());
         self.note_unsupported_checks(testbed, &mut record);
@@ -314,6 +329,18 @@ impl Driver<'_> {
         let nodes: Vec<(String, String)> =
             nodes.map(|node| (own_names.own(&node.id).to_owned(), node.endpoint.clone())).collect();
         Clients::start_with(&setup, &nodes, self.clock, Arc::new(self.sink()))
+    }
+
+    /// Gives each silent stream a whole deadline to speak, unless a fault has hit its node since its last message.
+    async fn await_silent_streams(&self, clients: &Clients, record: &RunRecord) {
+        let may_be_broken = |node: &str, from| {
+            let mut later = record.windows.iter().filter(|fault| fault.healed.is_none_or(|at| at >= from));
+            later.any(|fault| fault.targets.iter().any(|target| self.service.own_names.own(target) == node))
+        };
+        let limit = record.recovery_limit(&self.run.scenario.brief(record));
+        if let Some(limit) = limit.filter(|_| record.final_write_acknowledged == Some(true)) {
+            let _ = tokio::time::timeout(limit, clients.silences.ended(may_be_broken)).await;
+        }
     }
 
     /// Where the clients beside the load record their events.

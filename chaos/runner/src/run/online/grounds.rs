@@ -50,8 +50,14 @@ impl Grounds {
                 trusts_errors: adapter.as_ref().is_none_or(|adapter| adapter.trusts_errors),
                 // Only a program can answer for a node that is down.
                 trusts_acknowledgements: file.client.command.is_none() || !has_outages,
+                keeps_keys: true,
             }),
         }
+    }
+
+    /// The same for a store that `can_evict` keys. It may begin at any time, so only the whole record shows whether it has.
+    pub(in crate::run) fn with_evictions(self, can_evict: bool) -> Grounds {
+        Grounds { values: self.values.map(|rules| ValueRules { keeps_keys: !can_evict, ..rules }), ..self }
     }
 }
 

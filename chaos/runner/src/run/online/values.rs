@@ -18,6 +18,8 @@ pub(super) struct ValueRules {
     pub(super) trusts_errors: bool,
     /// Whether `ok` is beyond doubt for a write that nobody has read.
     pub(super) trusts_acknowledgements: bool,
+    /// Whether the store never evicts a key.
+    pub(super) keeps_keys: bool,
 }
 
 pub(super) struct ValueOrder {
@@ -186,7 +188,7 @@ impl ValueOrder {
     fn read_absent(&mut self, read: &Event, newest: Nanos) -> Option<String> {
         const WHAT: &str = "absent for a key that was written before the read began";
         let key = self.keys.get_mut(&read.key)?;
-        let must_exist = key.open_deletes == 0 && key.deleted < Some(newest);
+        let must_exist = self.rules.keeps_keys && key.open_deletes == 0 && key.deleted < Some(newest);
         if !(must_exist && self.rules.forbids_stale_reads) {
             return None;
         }
@@ -216,8 +218,12 @@ mod tests {
 
     use super::*;
 
-    const ALL: ValueRules =
-        ValueRules { forbids_stale_reads: true, trusts_errors: true, trusts_acknowledgements: true };
+    const ALL: ValueRules = ValueRules {
+        forbids_stale_reads: true,
+        trusts_errors: true,
+        trusts_acknowledgements: true,
+        keeps_keys: true,
+    };
 
     /// `w` writes, `f` fails to, `u` may have, `t` does with a truncated response; `d` deletes, `x` fails to, and `r` reads. The value follows.
     fn operation(process: u64, word: &str, (from, until): (Nanos, Nanos)) -> [Event; 2] {
@@ -244,6 +250,15 @@ mod tests {
     fn stops(rules: ValueRules, script: &str) -> bool {
         let mut order = ValueOrder::new(rules);
         events(script).any(|event| order.follow(&event).is_some())
+    }
+
+    #[test]
+    fn a_key_that_may_be_evicted_neither_stops_a_run_nor_is_missing() {
+        for trusts_errors in [true, false] {
+            let mut order = ValueOrder::new(ValueRules { keeps_keys: false, trusts_errors, ..ALL });
+            assert!(events("wa r").all(|event| order.follow(&event).is_none()) && order.missing.is_none());
+        }
+        assert!(stops(ValueRules { keeps_keys: false, ..ALL }, "wa wb ra"));
     }
 
     #[test]
