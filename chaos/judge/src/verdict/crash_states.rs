@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use record::format::{count, plural};
 use record::{Check, CheckName, CheckStatus};
 use serde::{Deserialize, Serialize};
+use storefile::guarantees::{Allowance, Allows, Ending};
 
 /// What a user can do about writes that the tracer could not see.
 pub const UNSEEN_ADVICE: &str =
@@ -61,10 +62,41 @@ pub enum Demand {
     /// It starts, and has every acknowledged write.
     #[default]
     Writes,
+    /// The same if nothing was undone, as after a kill. Otherwise it starts: its manual allows it to lose writes in a power cut.
+    WritesAfterKill,
     /// It starts: it is one of several nodes.
     StartAlone,
-    /// It starts: its manual allows it to lose writes in a crash.
+    /// It starts: its manual allows it to lose writes in a kill.
     Start,
+}
+
+impl Demand {
+    /// What the only node of a store with these allowances has to do.
+    pub fn of_single_node(allowances: &[Allowance]) -> Demand {
+        let may_lose = |endings: &[Ending]| {
+            allowances.iter().any(|one| match one.allows {
+                Allows::LossInCrash { after, .. } => endings.contains(&after),
+                allows => allows == Allows::Divergence,
+            })
+        };
+        if may_lose(&[Ending::Restart, Ending::Crash]) {
+            Demand::Start
+        } else if may_lose(&[Ending::PowerLoss]) {
+            Demand::WritesAfterKill
+        } else {
+            Demand::Writes
+        }
+    }
+
+    /// Whether the node has to keep its writes in a state that lacks these changes.
+    pub fn keeps_writes(self, undone: &[String]) -> bool {
+        self == Demand::Writes || (self == Demand::WritesAfterKill && undone.is_empty())
+    }
+
+    /// Whether it has to in any state.
+    pub fn has_reads(self) -> bool {
+        self.keeps_writes(&[])
+    }
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -163,7 +195,7 @@ impl TriedStates {
     fn is_optional(&self) -> bool {
         self.is_store_down
             || self.purpose == Purpose::Hunt
-            || (self.purpose == Purpose::Scenario && self.demand != Demand::Writes && self.unseen.is_empty())
+            || (self.purpose == Purpose::Scenario && !self.demand.has_reads() && self.unseen.is_empty())
     }
 
     /// Why the tries prove nothing, although none has failed.
@@ -183,9 +215,10 @@ impl TriedStates {
             }
             Some(how) => format!("the node fails even on its data without any loss: {how}"),
             None if self.tried == 0 => "no node has changed a file in `{data}`".to_owned(),
-            None if self.demand == Demand::Writes && self.reads == 0 && self.purpose != Purpose::Replay => {
+            None if self.demand.has_reads() && self.reads == 0 && self.purpose != Purpose::Replay => {
+                let kill = if self.demand == Demand::Writes { "" } else { ", with nothing undone" };
                 format!(
-                    "none of {} was from after an acknowledged write",
+                    "none of {} was from after an acknowledged write{kill}",
                     plural(self.tried, "tried crash state")
                 )
             }
@@ -230,6 +263,10 @@ impl TriedStates {
         );
         let more = match self.demand {
             Demand::Writes => format!(", and {} found each acknowledged write", plural(self.reads, "read")),
+            Demand::WritesAfterKill => format!(
+                ", and {} found each acknowledged write where nothing was undone; its manual allows a loss in the others",
+                plural(self.reads, "read")
+            ),
             Demand::StartAlone => "; only a cluster of one node is asked for its writes".to_owned(),
             Demand::Start => "; its manual allows it to lose writes".to_owned(),
         };
@@ -251,7 +288,28 @@ impl TriedStates {
 
 #[cfg(test)]
 mod tests {
+    use storefile::guarantees::{Crashed, Guarantees};
+
     use super::*;
+
+    #[test]
+    fn a_state_is_excused_only_by_the_ending_that_leaves_it() {
+        for (after, in_kill, in_power_cut) in [
+            (Ending::Restart, false, false),
+            (Ending::Crash, false, false),
+            (Ending::PowerLoss, true, false),
+            (Ending::Restore, true, true),
+            (Ending::Damage, true, true),
+        ] {
+            let mut guarantees = Guarantees::linearizable();
+            guarantees.allow(Allows::LossInCrash { after, of: Crashed::Any, age: None }, "", "");
+            let demand = Demand::of_single_node(&guarantees.allowances);
+            let keeps = (demand.keeps_writes(&[]), demand.keeps_writes(&["write to log".to_owned()]));
+            assert_eq!(keeps, (in_kill, in_power_cut), "{after:?}");
+            let unread = TriedStates { demand, tried: 10, ..TriedStates::default() };
+            assert_eq!(unread.check().status == CheckStatus::Inconclusive, in_kill, "{after:?}");
+        }
+    }
 
     #[test]
     fn the_states_of_a_store_that_no_longer_serves_are_named_as_not_checked() {

@@ -21,7 +21,6 @@ use record::{Nanos, Outcome, Value};
 use scenario::testbed::{ClusterError, Testbed};
 use scenario::{AskedBy, CrashStates, Reads};
 use serde::{Deserialize, Serialize};
-use storefile::guarantees::Allows;
 use tracer::{CrashState, Request};
 
 use self::acknowledged::{Expected, Writes};
@@ -89,7 +88,7 @@ impl Driver<'_> {
         };
         let (began, nodes) = (Instant::now(), testbed.running().len());
         let mut result = TriedStates {
-            demand: self.demand(nodes),
+            demand: self.demand(nodes, record),
             purpose: match wanted.asked_by {
                 AskedBy::Scenario => Purpose::Scenario,
                 AskedBy::Hunt(_) => Purpose::Hunt,
@@ -105,7 +104,7 @@ impl Driver<'_> {
             .into_iter()
             .map(|number| (input.workload.key(number).to_string(), number))
             .collect();
-        let writes = Writes::of(if result.demand == Demand::Writes { &record.events } else { &[] }, &numbers);
+        let writes = Writes::of(if result.demand.has_reads() { &record.events } else { &[] }, &numbers);
         let harmed_at = first_harm(record);
         result.skipped.extend(
             (harmed_at < Nanos::MAX).then(|| "all after a fault that may take synced data".to_owned()),
@@ -126,17 +125,13 @@ impl Driver<'_> {
         Ok(())
     }
 
-    fn demand(&self, nodes: usize) -> Demand {
-        let allowances = self.run.scenario.demands.tighten(&self.guarantees).allowances;
+    fn demand(&self, nodes: usize, record: &RunRecord) -> Demand {
         if nodes > 1 {
             Demand::StartAlone
-        } else if allowances
-            .iter()
-            .any(|one| matches!(one.allows, Allows::LossInCrash { .. } | Allows::Divergence))
-        {
+        } else if record.evictions.is_some() {
             Demand::Start
         } else {
-            Demand::Writes
+            Demand::of_single_node(&self.run.scenario.demands.tighten(&self.guarantees).allowances)
         }
     }
 
@@ -235,7 +230,14 @@ impl Trials<'_> {
             AskedBy::Hunt(tried) => Some(tried),
             AskedBy::Scenario => None,
         };
-        let states = self.untried_first(states.into_iter(), tried);
+        let mut states = self.untried_first(states.into_iter(), tried);
+        // The states that are read take turns with the others, so that the time suffices for some of each.
+        let mut turns = [0, 0];
+        states.sort_by_cached_key(|(_, (_, state))| {
+            let turn = &mut turns[usize::from(self.result.demand.keeps_writes(&state.undone))];
+            *turn += 1;
+            *turn
+        });
         self.try_all(&states, writes, Instant::now() + time).await
     }
 
@@ -359,8 +361,9 @@ impl Trials<'_> {
                 model: state.model.to_string(),
                 undone: state.undone.clone(),
             };
-            let mut state =
-                KeptState { format: FORMAT, is_loss: false, origin, expected: writes.expected(*time) };
+            let is_read = self.result.demand.keeps_writes(&state.undone);
+            let expected = if is_read { writes.expected(*time) } else { Vec::new() };
+            let mut state = KeptState { format: FORMAT, is_loss: false, origin, expected };
             if let Some(failure) = self.try_state(&data, &state).await? {
                 state.is_loss = failure.is_loss();
                 let directory = crate::folder::or_warn(self.keep(*index, &state).await);
