@@ -310,7 +310,7 @@
     summary: No node exits by itself, and each one starts again after its fault.
     meaning: >-
       A node is killed, and at its restart it exits with an error. The check also fails if a node exits while it runs, or does not get ready
-      in time. An exit after a disk error, or after the removal of that member, is no crash.
+      in time. An exit after a disk error, or after the removal of that member, is allowed if the node has only given up.
     example: { record: zookeeper/empty-log, about: A follower of ZooKeeper 3.8.0 was killed just after it had created a log file. }
     advice:
     - Read the last words of the node in the verdict. Its whole log is `nodes/NAME/log` in the run folder.

@@ -106,7 +106,7 @@ pub struct RunRecord {
     /// The settings of the store: as a node has told them, or else as they were given.
     #[serde(serialize_with = "forms::masked_settings")]
     pub settings_in_force: Settings,
-    /// Set if the store has evicted keys during the run, or may have: "n1 has evicted 301 keys by its `maxmemory-policy`". It is only quoted.
+    /// Set if the store has evicted keys during the run, or may have: "n1 has evicted 301 keys by its `maxmemory-policy`".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evictions: Option<String>,
     /// For the page: the latencies of a load on real processes.

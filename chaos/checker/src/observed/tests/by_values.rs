@@ -152,7 +152,7 @@ impl Record {
     }
 
     fn operation(&mut self, (begun, time): (Nanos, Nanos), what: &str, words: &[&str]) {
-        let Change { key, value, .. } = change(words[0]);
+        let Change { key, value, index } = change(words[0]);
         let one = value.clone().map_or(Value::Absent, Value::One);
         let (f, asked, answered) = match (what, &value) {
             ("read", _) => (Function::Read, Value::Absent, one),
@@ -172,6 +172,8 @@ impl Record {
         self.events.push(Event::bare(process, EventKind::Invoke, f, key.clone(), asked, begun));
         self.events.push(Event {
             node: Some("n2".to_owned()),
+            index: (index > 0).then_some(index),
+            term: (index > 0).then_some(1),
             ..Event::bare(process, outcome, f, key, answered, time)
         });
     }
@@ -190,8 +192,8 @@ fn session_reply(begun: Nanos, words: &[&str]) -> SessionReply {
     }
 }
 
-/// `n1` answers requests about `n4`, and `n2` lists the members. After the first word, `if=5` is a condition, `index=5` the index of a
-/// committed list, `at=x` an address, `term=2` another term than 1, and `invalid` marks a request that must be refused.
+/// `n1` answers requests about `n4`, and `n2` lists the members and takes snapshots. After the first word, `if=5` is a condition, `index=5`
+/// the index of a committed list, `at=x` an address, `term=2` a term, and `invalid` marks a request that must be refused.
 fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> OperatorCall {
     let member = "n4".to_owned();
     let listed = |role| Vec::from_iter((words[0] == role).then(|| "n4".to_owned()));
@@ -201,6 +203,7 @@ fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> O
         "add" => (OperatorRequest::Add(member), "n1", OperatorResult::Changed),
         "promote" => (OperatorRequest::Promote(member), "n1", OperatorResult::Changed),
         "remove" => (OperatorRequest::Remove(member), "n1", OperatorResult::Changed),
+        "snapshot" => (OperatorRequest::Snapshot, "n2", OperatorResult::Snapshot(words[0].parse().unwrap())),
         "transfer" => (OperatorRequest::Transfer(member), "n1", OperatorResult::Leader(words[0].to_owned())),
         _ => (
             OperatorRequest::Members,
@@ -310,8 +313,9 @@ const CASES: &[(&str, &str)] = &[
     ("1 2 add unknown; 3 4 members learner {index=5|}; 5 6 members none", "had listed it as added"),
     ("1 2 add unknown; 3 4 members learner {index=5|}; 5 6 add done", "had already listed it as added"),
     ("1 2 remove unknown; 3 4 members none {index=5|}; 5 6 members voter", "had listed it as removed"),
-    ("1 2 add unknown; 3 4 members learner index=5; 5 6 remove unknown; 7 8 members none {index=6|}; 9 10 members learner", "had listed it as removed"),
+    ("1 2 add unknown; 3 4 members learner index=5; 5 6 remove unknown; 7 8 members none {index=6|}; 9 9 members learner", "as removed"),
     ("1 2 add done term=2; 3 4 members none term={2|1}; 0 0 compared", "had added it"),
+    ("1 2 write a=1@4; 3 4 write b=1@5; 5 6 snapshot {4|5}; 7 8 write c=1@6; 0 0 compared", "its snapshot reaches index 4"),
     ("1 2 transfer n4 term={1|2}; 3 4 members voter; 0 0 compared", "that n2 leads term 1, but n1 at 0.000000002 s answered that n4 does"),
 ];
 

@@ -10,7 +10,7 @@ use record::{CheckName, EventKind, Function, Nanos};
 
 use super::{Facts, TimedCheck};
 
-/// The result for each stream that has owed a change for more than a deadline, at a node that no fault has disturbed since its last message.
+/// The result for each stream that has owed a change for more than a deadline, at a node that is undisturbed since its last message.
 pub(super) fn unanswered(facts: &Facts<'_>) -> Vec<TimedCheck> {
     let changes = LazyCell::new(|| Writes::of_values(&facts.record.events));
     let missed = facts.record.answers.iter().filter_map(|answer| {
@@ -50,7 +50,7 @@ fn listened_until(facts: &Facts<'_>) -> Nanos {
     stops.into_iter().flatten().chain(early_end).min().unwrap_or(Nanos::MAX)
 }
 
-/// The last acknowledgement in `period` of a write before this index. After a rollback, a watch waits until the store is at its index again.
+/// The last acknowledgement in `period` of a write before this index. After a rollback, a watch waits for the store to get there again.
 fn last_write_before(facts: &Facts<'_>, index: u64, period: Period) -> Nanos {
     let events = facts.record.events.iter().filter(|event| event.time <= period.until);
     let writes = events.filter(|event| event.kind == EventKind::Ok && event.f != Function::Read);
