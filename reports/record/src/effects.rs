@@ -22,7 +22,7 @@ pub struct FaultEffect {
     pub blocks_syncs: bool,
     /// When the targets' connections may have been closed.
     pub closes: Closes,
-    /// Whether the targets may have restarted at any time from the injection on, as after a user's command, instead of at the healing.
+    /// Whether it is a user's command, after which the targets may have restarted at any time. Only their samples show what it did.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub restarts_unseen: bool,
 }

@@ -6,7 +6,6 @@ mod adapter;
 pub mod agreement;
 mod answers;
 mod commands;
-mod company;
 mod copied;
 pub mod crash_states;
 mod deadlines;
@@ -47,7 +46,6 @@ use crate::brief::Brief;
 
 pub use self::adapter::ClientBreak;
 pub use self::answers::Answers;
-pub use self::company::Company;
 pub use self::copied::Incomplete;
 pub use self::deadlines::{CONVERGE_TIMEOUT, Deadlines};
 pub use self::evidence::limit_history;

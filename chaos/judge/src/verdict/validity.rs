@@ -153,7 +153,7 @@ fn blind_spot(record: &RunRecord) -> Option<String> {
 impl RunRecord {
     /// Why an outage in `period` may be the fault of the proxies: it has lasted for `limit` only with partitions that the store may have
     /// been unable to notice.
-    pub fn unnoticeable_cut(&self, period: Period, limit: Nanos) -> Option<&'static str> {
+    pub(super) fn unnoticeable_cut(&self, period: Period, limit: Nanos) -> Option<&'static str> {
         let cuts = self.deviations.iter().filter(|(_, deviation)| *deviation == Deviation::AcknowledgedBytes);
         let cuts = cuts.filter_map(|(fault, _)| self.windows.get(*fault));
         let cuts = Vec::from_iter(cuts.map(|cut| (cut.injecting, cut.healed.unwrap_or(Nanos::MAX))));

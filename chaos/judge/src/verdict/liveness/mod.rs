@@ -10,6 +10,7 @@ mod patience;
 mod requests;
 pub(super) mod services;
 pub(super) mod shards;
+mod streams;
 mod writes;
 
 #[cfg(test)]
@@ -214,8 +215,8 @@ impl<'a> Facts<'a> {
             "the test machine or one with nodes stalled for {} of that time (disk, CPU or network)",
             seconds(stalled(self.stalls, period.from, period.until))
         );
-        let (doubt, period) = (self.blind_clients(name, period, limit), Some(period));
-        TimedCheck { check, period }.unless(doubt.or((!has_run).then_some(&stall)))
+        let doubt = self.blind_clients(name, period, limit).or(self.record.unnoticeable_cut(period, limit));
+        TimedCheck { check, period: Some(period) }.unless(doubt.or((!has_run).then_some(&stall)))
     }
 }
 

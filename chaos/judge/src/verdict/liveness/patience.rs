@@ -30,8 +30,7 @@ pub(super) fn doubt_passes(run: Run<'_>, checks: &mut Vec<Check>) {
             continue;
         }
         let doubt = not_awaited(Duration::from_nanos(limit_of(&asked, &missed)));
-        let undecided =
-            Check::new(&missed.name, CheckStatus::Inconclusive, format!("{}; but {doubt}", missed.detail));
+        let undecided = missed.clone().in_doubt(&doubt);
         match place {
             Some(place) => checks[place] = undecided,
             // A run without faults lists no pass, and a check that is now off stays off.
