@@ -4,7 +4,7 @@
 //! and [`fault`] is what it knows of its faults. [`symptom`] says whether two runs failed in the same way.
 //!
 //! Nothing that a node reports about itself can make a run pass: its reports only select targets and reveal violations. There is one
-//! exception: no progress is required while the leader has bad links.
+//! exception: no progress is required while the leader's links or disk let nothing through.
 //!
 //! This package starts no process and opens no socket: it depends on no package that can, and `clippy.toml` refuses the standard
 //! library's means.

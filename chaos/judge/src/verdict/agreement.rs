@@ -291,7 +291,13 @@ impl Agreement {
 }
 
 fn agreement(status: CheckStatus, detail: String) -> Agreement {
-    Agreement { check: CheckName::Converges.check(status, detail), differing: None, keys: OpenKeys::new() }
+    // Whenever this check is inconclusive, the nodes have differed.
+    let suspected = (status == CheckStatus::Inconclusive).then_some(CheckStatus::Liveness);
+    Agreement {
+        check: Check { suspected, ..CheckName::Converges.check(status, detail) },
+        differing: None,
+        keys: OpenKeys::new(),
+    }
 }
 
 /// The result for nodes that had not agreed when the run had `waited` so long.

@@ -228,12 +228,16 @@ impl TriedStates {
 
     pub(super) fn check(&self) -> Check {
         let (status, detail) = match self.worst() {
-            Some(failure) if !failure.is_repeated => {
-                (CheckStatus::Inconclusive, format!("in one of two tries, {}", failure.headline()))
+            Some(failure) => {
+                let status = if failure.is_loss() { CheckStatus::Violation } else { CheckStatus::Liveness };
+                let check = CheckName::CrashStates.check(status, failure.headline());
+                return if failure.is_repeated {
+                    check
+                } else {
+                    check.in_doubt("a second try has not failed")
+                };
             }
-            Some(failure) if failure.is_loss() => (CheckStatus::Violation, failure.headline()),
-            Some(failure) => (CheckStatus::Liveness, failure.headline()),
-            _ => match self.shortcoming() {
+            None => match self.shortcoming() {
                 None => (CheckStatus::Pass, self.summary()),
                 Some(why) if self.tried == 0 && self.is_optional() => (CheckStatus::Skipped, why),
                 Some(why) => (CheckStatus::Inconclusive, why),

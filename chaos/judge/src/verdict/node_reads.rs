@@ -129,14 +129,13 @@ impl NodeReads {
         let round = wait.deciding(timeout);
         let (status, what) = self.finding(&round.seen, record.must_agree(brief))?;
         let what = format!("{:?} after the load, {what}", Duration::from_secs(round.ended.as_secs()));
-        let (status, detail) = match record.node_limit(brief) {
-            None => (CheckStatus::Inconclusive, what),
-            Some(limit) if round.began < timeout => {
-                (CheckStatus::Inconclusive, format!("{what}; but {}", not_awaited(limit)))
-            }
-            Some(_) => (status, what),
-        };
-        Some(CheckName::ServesAgain.check(status, detail))
+        let suspected = (status == CheckStatus::Inconclusive).then_some(CheckStatus::Liveness);
+        let check = Check { suspected, ..CheckName::ServesAgain.check(status, what) };
+        Some(match record.node_limit(brief) {
+            None => check.in_doubt("no check sets a deadline"),
+            Some(limit) if round.began < timeout => check.in_doubt(&not_awaited(limit)),
+            Some(_) => check,
+        })
     }
 
     fn finding(&self, seen: &[KeyResponses], must_agree: bool) -> Option<(CheckStatus, String)> {

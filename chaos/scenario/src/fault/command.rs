@@ -1,6 +1,6 @@
 //! `command`: runs a program of the user on this machine, such as a cloud's call for a failover, and perhaps one that heals.
 //!
-//! Nobody knows what it does, so every node may be away while it is in force. What the cluster shows meanwhile is its proof.
+//! Nobody knows what it does. What the cluster shows meanwhile is its proof.
 
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ pub(super) mod listed {
         pub within: Option<Spanned<Span>>,
         /// Start time, from the start of the load.
         pub at: Spanned<Span>,
-        /// Time from the effect until `heal`. The store need not serve meanwhile.
+        /// Time from the effect until `heal`.
         #[serde(rename = "for", default, skip_serializing_if = "Option::is_none")]
         pub length: Option<Spanned<Span>>,
         /// Repeats the fault: time from one start to the next, without the time that the programs and the recovery take.
