@@ -39,6 +39,8 @@ pub struct Cluster {
     pub without_keys: Vec<String>,
     /// Whether it is known only by its URL.
     pub is_drill: bool,
+    /// Whether it may have nodes that its URL does not name.
+    pub may_have_more_nodes: bool,
     /// The rate of the clocks, unless it is that of real time.
     pub fast_clock: Option<u32>,
     /// Absent for a built-in client.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
+use record::{Event, EventKind, Function, MISMATCH, Nanos};
 
 use super::timeline::{Assumptions, Unknown};
 use super::writes::AckedWrite;
@@ -158,8 +158,6 @@ pub struct Services<'a> {
     pub reads: Attempts,
     /// Writes, wherever they went. A refusal is an answer too.
     pub writes_or_refusals: Attempts,
-    /// Each kind of write by its name: when and where it was tried, and whether it was served.
-    kinds: BTreeMap<&'static str, Vec<(Period, Option<&'a str>, bool)>>,
     /// The operations of session clients.
     pub sessions: Attempts,
     /// The operations that ended at each node.
@@ -184,12 +182,8 @@ impl<'a> Services<'a> {
         // Several clients append to a history, each in the order of its own events.
         ended.sort_by_key(|(_, event)| event.time);
         let mut services = Services::default();
-        let creates = events
-            .iter()
-            .filter(|one| one.kind == EventKind::Invoke && matches!(one.value, Value::Pair(None, _)));
-        let creates = BTreeSet::from_iter(creates.map(|one| (one.process, one.time)));
         for (from, event) in ended {
-            services.add(from, event, creates.contains(&(event.process, from)));
+            services.add(from, event);
             if session_keys.contains(event.key.as_str()) {
                 let until = event.time;
                 services.sessions.add(Period { from, until }, false);
@@ -209,21 +203,7 @@ impl<'a> Services<'a> {
         services
     }
 
-    /// The attempts of each kind of write. One in vain counts only if its node has served another write within `near` of it.
-    pub fn kinds_of_writes(&self, near: Nanos) -> impl Iterator<Item = (&'static str, Attempts)> {
-        self.kinds.iter().map(move |(name, all)| {
-            let counts = |(period, node, is_served): &&(Period, Option<&str>, bool)| {
-                let around = Period { from: period.from.saturating_sub(near), until: period.until + near };
-                *is_served || node.is_some_and(|node| self.nodes[node].writes.has_answer(around))
-            };
-            (
-                *name,
-                Attempts::of(all.iter().filter(counts).map(|(period, _, is_served)| (*period, *is_served))),
-            )
-        })
-    }
-
-    fn add(&mut self, from: Nanos, end: &'a Event, is_create: bool) {
+    fn add(&mut self, from: Nanos, end: &'a Event) {
         let period = Period { from, until: end.time };
         let is_served = end.kind == EventKind::Ok || end.error.as_deref() == Some(MISMATCH);
         let node = end.node.as_deref().map(|node| self.nodes.entry(node).or_default());
@@ -233,13 +213,6 @@ impl<'a> Services<'a> {
                 node.reads.add(period, is_served);
             }
         } else {
-            let kind = match end.f {
-                Function::Delete => "delete",
-                Function::Cas if is_create => "create",
-                Function::Cas => "compare-and-swap",
-                _ => "put",
-            };
-            self.kinds.entry(kind).or_default().push((period, end.node.as_deref(), is_served));
             let is_answered = end.kind != EventKind::Info;
             self.writes_or_refusals.add(period, is_answered);
             if let Some(node) = node {

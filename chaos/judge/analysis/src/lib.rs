@@ -4,7 +4,7 @@
 //! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
 //! * [`writes`]: when writes were pending and acknowledged.
 //! * [`events`]: what a running cluster has done that a fault can wait for.
-//! * [`attempts`]: when clients tried to use a service in vain; [`lag`]: when a node stayed behind.
+//! * [`attempts`]: when clients tried to use a service in vain, [`kinds`]: with each kind of request; [`lag`]: when a node stayed behind.
 //! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
 //! * `replication`: who led when, and how far the followers had copied that leader.
 //! * [`situations`]: which of the situations in which stores go wrong a run has reached.
@@ -18,6 +18,7 @@ pub mod events;
 pub mod history;
 mod idle_gaps;
 mod invocations;
+pub mod kinds;
 pub mod lag;
 pub mod recovery;
 pub(crate) mod replication;

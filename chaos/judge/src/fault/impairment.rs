@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use analysis::lag;
-use analysis::timeline::{Assumptions, Availability, Impairment, NODES_MIN, Tolerance, Unknown, named};
+use analysis::timeline::{Assumptions, Availability, Impairment, Tolerance, Unknown, named};
 use record::requests::Act;
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
@@ -26,6 +26,7 @@ pub struct Setting<'a> {
     pub nodes: &'a [String],
     /// The other members. A quorum has a majority of the `nodes` and one of all members.
     pub without_data: &'a [String],
+    pub may_have_more_nodes: bool,
     pub tolerance: Tolerance,
     /// In order of time.
     pub samples: &'a [NodeSample],
@@ -151,7 +152,7 @@ impl<'a> InjectedFault<'a> {
         let healed = window.healed.unwrap_or(Nanos::MAX);
         if impact == Impact::Cluster {
             // A command may have taken away nodes that the run does not know, until the store has served again.
-            let is_blind = window.lacks_heal && setting.nodes.len() < NODES_MIN;
+            let is_blind = window.lacks_heal && setting.may_have_more_nodes;
             let served =
                 || (setting.first_served)(None, healed.saturating_add(SAMPLE_AGE_MAX)).unwrap_or(Nanos::MAX);
             let stops_until = may().then(|| if is_blind { served() } else { healed });

@@ -62,7 +62,12 @@ pub(super) fn resolve(
         let is_explained = silences.last().is_some_and(|last| last.command == command)
             && record.plan.get(command).is_some_and(|planned| !planned.is_by_hand);
         let blocks_replication = is_anything && !is_explained;
-        *effect = FaultEffect { blocks_replication, closes: Closes::AnyTime, ..FaultEffect::default() };
+        *effect = FaultEffect {
+            blocks_replication,
+            closes: Closes::AnyTime,
+            restarts_unseen: true,
+            ..FaultEffect::default()
+        };
     }
     silences
 }

@@ -213,11 +213,12 @@ fn availability(
     }
     for Silence { command, window, .. } in silences.iter().filter(|_| record.incomplete.is_none()) {
         // The command is taken for a fault of the nodes that fell silent, if the run knows all nodes.
-        let knows_all = !brief.cluster.is_drill || record.nodes.len() >= NODES_MIN;
+        let knows_all = !brief.cluster.may_have_more_nodes;
         let (name, is_by_hand) = (|| named(&record.windows[*command]), record.plan[*command].is_by_hand);
         let command = &mut faults[*command].fault;
         command.impact = if knows_all && !is_by_hand { Impact::None } else { Impact::Cluster };
-        let is_away = knows_all || assumptions.grant(Unknown::Command, name);
+        let is_away =
+            knows_all || record.nodes.len() >= NODES_MIN || assumptions.grant(Unknown::Command, name);
         let fault = Conduct {
             impact: if is_away { Impact::Targets } else { Impact::None },
             effects: NodeEffects { process: Process::Paused, ..command.effects },
@@ -240,6 +241,7 @@ fn availability(
     let setting = Setting {
         nodes,
         without_data: &without_data,
+        may_have_more_nodes: brief.cluster.may_have_more_nodes,
         tolerance: brief.tolerance,
         samples: &record.samples,
         has_one_log: !guarantees.may_fork(),

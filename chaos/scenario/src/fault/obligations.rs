@@ -124,6 +124,7 @@ impl Obligations {
             let setting = Setting {
                 nodes: &names,
                 without_data: &[],
+                may_have_more_nodes: false,
                 tolerance: self.tolerance,
                 samples,
                 has_one_log: true,

@@ -48,6 +48,8 @@ impl Scenario {
                 nodes: self.cluster.nodes.value,
                 without_keys: record.nodes.iter().filter(|node| !with_keys.contains(node)).cloned().collect(),
                 is_drill: self.is_drill(),
+                may_have_more_nodes: self.is_drill()
+                    && store.nearest_size(u8::MAX.into()) > record.nodes.len() as u32,
                 fast_clock: self.fast_clock(),
                 adapter: store.file().and_then(Adapter::of),
                 has_correct_adapter: self.assumes(Assumption::CorrectAdapter),

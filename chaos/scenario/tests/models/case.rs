@@ -62,7 +62,7 @@ pub(crate) const FAULTS: [(&str, Harm, u32); 25] = [
     ("move: { target: n1, for: 1s", Harm::Stop, 2),
     ("partition: { target: n1, for: 1s, shape: clients-only", Harm::Block, 3),
     ("partition: { for: 1s, shape: ring", Harm::Strain, 2),
-    ("latency: { target: n1, for: 1s, delay: 20ms", Harm::None, 6),
+    ("latency: { target: n1, for: 1s, delay: 10ms", Harm::None, 6),
     ("latency: { target: n1, for: 1s, delay: 90ms", Harm::Strain, 2),
     ("latency: { target: n1, for: 1s, delay: 900ms", Harm::Block, 2),
     ("bandwidth: { target: n1, for: 1s, rate: 1MB/s", Harm::None, 8),
@@ -118,6 +118,10 @@ pub(crate) enum Bug {
     OldSnapshots,
     /// It refuses this kind of request.
     Outage(Request),
+    /// It refuses to read the keys of one shard.
+    ShardOutage,
+    /// It answers every compare-and-swap with a mismatch.
+    Mismatches,
     NoFailover,
 }
 
@@ -159,7 +163,7 @@ impl Case {
         use Model::*;
         let random = &mut ChaCha8Rng::seed_from_u64(seed);
         let model = pick(random, &[Majority, Majority, Majority, Primary, Primary, Quorums, Buffer, Shards]);
-        let modes = [Mode::Commands, Mode::LoneCommands, Mode::ByHand];
+        let modes = [Mode::Commands, Mode::Commands, Mode::LoneCommands, Mode::LoneCommands, Mode::ByHand];
         let mode = if random.random_bool(0.2) { pick(random, &modes) } else { Mode::Run };
         let settings: &[(&str, &[&str])] = match model {
             Majority => &[
@@ -176,7 +180,12 @@ impl Case {
         let mut case = Case {
             seed,
             model,
-            nodes: if model == Buffer { 1 } else { pick(random, &[3, 3, 3, 3, 5]) },
+            // Only with five addresses does a drill know that it has them all.
+            nodes: if model == Buffer {
+                1
+            } else {
+                pick(random, if mode == Mode::Run { &[3, 3, 3, 3, 5] } else { &[3, 5, 5] })
+            },
             mode,
             has_one_address: mode != Mode::Run && model == Primary && random.random_bool(0.3),
             settings: settings.iter().map(|(name, values)| (*name, pick(random, values))).collect(),
@@ -264,14 +273,15 @@ impl Case {
             outage,
             outage,
             outage,
+            if self.model == Model::Shards { ShardOutage } else { Mismatches },
             NoFailover,
         ];
         let bug = pick(random, &bugs);
         self.has_locks |= matches!(bug, TwoHolders | NotHeld | Outage(Request::Lock));
         self.has_transactions |= self.model != Model::Shards
             && matches!(bug, DroppedAppends | OldSnapshots | Outage(Request::Transaction));
-        let is_outage = matches!(bug, Outage(_) | NoFailover);
-        let length = random.random_range(if is_outage { 36..50 } else { 5..40 });
+        let is_outage = matches!(bug, Outage(_) | ShardOutage | Mismatches | NoFailover);
+        let length = random.random_range(if is_outage { 36..60 } else { 5..40 });
         let from = match self.faults.last_mut().filter(|_| random.random_bool(0.8)) {
             Some(fault) if bug == Loss && random.random_bool(0.7) => {
                 pick(random, &[fault.ticks.start, fault.ticks.end])
@@ -288,6 +298,7 @@ impl Case {
             Some(fault) => random.random_range(fault.ticks.start..fault.ticks.end + 20),
             None => random.random_range(12..80),
         };
+        self.evicts = false;
         self.bug = Some((bug, from..from + length));
     }
 

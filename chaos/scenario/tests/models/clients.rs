@@ -43,7 +43,9 @@ pub(crate) struct Clients<'a> {
     promised: HashMap<String, (Content, Nanos, usize)>,
     /// What has been written with an unknown outcome, and so may appear at any time.
     unsure: Vec<(String, Content)>,
-    /// By lock: its holder as the clients see it, and its node.
+    /// The last of these for each key, until that is written again.
+    partial: HashMap<String, Content>,
+    /// By lock: its holder as the clients see it.
     holders: HashMap<String, String>,
     number: u64,
     is_final: bool,
@@ -59,6 +61,7 @@ impl<'a> Clients<'a> {
             errors: Vec::new(),
             promised: HashMap::new(),
             unsure: Vec::new(),
+            partial: HashMap::new(),
             holders: HashMap::new(),
             number: 0,
             is_final: false,
@@ -124,6 +127,7 @@ impl<'a> Clients<'a> {
             _ => pick(random, &servers),
         };
         let is_refused = bug == Some(Bug::Outage(request))
+            || bug == Some(Bug::ShardOutage) && request == Request::Read && shard == 0
             || request == Request::Swap && bug == Some(Bug::Outage(Request::Write));
         let is_served = (servers.contains(&node) || rival == Some(node)) && !is_refused;
         let kind = match is_served {
@@ -162,7 +166,9 @@ impl<'a> Clients<'a> {
     fn put(&mut self, call: &Call, key: &str, content: Content, is_dropped: bool) {
         if call.kind == EventKind::Info {
             self.unsure.push((key.to_owned(), content.clone()));
+            self.partial.insert(key.to_owned(), content.clone());
         } else if call.kind == EventKind::Ok && !call.is_at_rival {
+            self.partial.remove(key);
             self.promised.insert(key.to_owned(), (content.clone(), call.until, call.node));
         }
         if call.takes_effect && !is_dropped {
@@ -204,7 +210,8 @@ impl<'a> Clients<'a> {
                 let ago = pick(&mut self.cluster.random, &[0, 0, 6]);
                 let expected = self.get(&call, &key, ago);
                 let asked = Value::Pair(text(&expected), text(&new));
-                if self.get(&call, &key, 0) == expected || call.bug == Some(Bug::IgnoredConditions) {
+                let matches = self.get(&call, &key, 0) == expected && call.bug != Some(Bug::Mismatches);
+                if matches || call.bug == Some(Bug::IgnoredConditions) {
                     self.compare_text(&call, &expected);
                     self.put(&call, &key, new, false);
                 } else if kind == EventKind::Ok {
@@ -247,7 +254,14 @@ impl<'a> Clients<'a> {
         let may_be_stale =
             is_free || [call.node, leader].iter().any(|node| cluster.is_weak("reads", *node, 60));
         let is_partial = cluster.case.model == Model::Quorums && cluster.random.random_bool(0.4);
-        let partial = self.unsure.iter().rfind(|(key, _)| is_partial && *key == call.key);
+        // It mostly stays only until its key is written again.
+        let is_stuck = self.cluster.case.seed.is_multiple_of(16);
+        let mut partial = self
+            .partial
+            .get_key_value(&call.key)
+            .into_iter()
+            .chain(self.unsure.iter().filter(|_| is_stuck).rev().map(|(key, content)| (key, content)));
+        let partial = partial.find(|(key, _)| is_partial && **key == call.key);
         let content =
             partial.map(|(_, content)| content.clone()).unwrap_or_else(|| self.get(call, &call.key, ago));
         if self.is_final || !may_be_stale {

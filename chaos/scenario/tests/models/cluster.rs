@@ -397,6 +397,7 @@ impl<'a> Cluster<'a> {
             Some(Bug::Outage(Request::Transaction)) if !self.case.has_transactions => None,
             Some(Bug::Outage(Request::Lock)) if !self.case.has_locks => None,
             Some(Bug::Outage(request)) => Some(request),
+            Some(Bug::ShardOutage) => Some(Request::Read),
             Some(Bug::NoFailover)
                 if self.shards.iter().all(|shard| shard.election.is_some() && shard.rival.is_none()) =>
             {
@@ -404,7 +405,11 @@ impl<'a> Cluster<'a> {
             }
             _ => None,
         };
-        match refused {
+        match refused.or(self
+            .bug()
+            .filter(|bug| *bug == Bug::Mismatches && self.in_force().next().is_none())
+            .map(|_| Request::Swap))
+        {
             Some(request) => self.truth.refuses(request, self.now, &usable),
             None => self.truth.owes_nothing(),
         }

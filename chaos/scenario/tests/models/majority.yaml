@@ -1,5 +1,6 @@
 # A leader acknowledges what a majority has.
 name: majority
+nodes: [3, 5]
 ports: [api]
 lists: { peers: { of: others, each: '{api.advertised}', join: ',' } }
 node: { command: [model, '{api.port}', '{data}', '{peers}', '{with.loses}', '{with.reads}', '{with.level}', '{with.leases}'] }

@@ -1,5 +1,6 @@
 # A primary acknowledges a write before its replicas have it.
 name: primary
+nodes: [3, 5]
 ports: [api]
 lists: { peers: { of: others, each: '{api.advertised}', join: ',' } }
 node: { command: [model, '{api.port}', '{data}', '{peers}', '{with.loses}'] }

@@ -1,5 +1,6 @@
 # Each node coordinates its own requests, and has no role.
 name: quorums
+nodes: [3, 5]
 ports: [api]
 lists: { peers: { of: others, each: '{api.advertised}', join: ',' } }
 node: { command: [model, '{api.port}', '{data}', '{peers}', '{with.failover}'] }

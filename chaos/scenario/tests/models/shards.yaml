@@ -1,5 +1,6 @@
 # Each of three shards has a leader of its own.
 name: shards
+nodes: [3, 5]
 ports: [api]
 lists: { peers: { of: others, each: '{api.advertised}', join: ',' } }
 node: { command: [model, '{api.port}', '{data}', '{peers}', '{with.failover}'] }

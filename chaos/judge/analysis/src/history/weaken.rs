@@ -7,7 +7,7 @@ use record::{Event, Function, Nanos};
 use storefile::guarantees::{Allows, Guarantees};
 
 use super::operation::{Content, FIRST_SPARE_PROCESS, FIRST_STRONG_READER, Operation};
-use crate::timeline::Timeline;
+use crate::timeline::{Timeline, Unknown};
 
 /// The `recorded` operations without the answers that may be stale, or may come from a partial write. A compare-and-swap that may lose an
 /// update becomes a plain write: one that overlaps another write, or any if reads may be stale.
@@ -25,18 +25,26 @@ pub(super) fn weaken(
     let final_reads = recorded.iter().filter(|one| one.span(final_reads_from).is_final);
     let final_values: HashSet<_> =
         final_reads.filter_map(|read| Some((read.key(), Some(read.read()??)))).collect();
-    let only_if = |allows, find: fn(&[Operation]) -> HashSet<usize>| {
-        if guarantees.allows(allows) { find(recorded) } else { HashSet::new() }
+    let racing =
+        if guarantees.allows(Allows::LostUpdates) { concurrent_writes(recorded) } else { HashSet::new() };
+    let diverged = timeline
+        .rollbacks
+        .iter()
+        .find(|one| one.allowance.allows == Allows::Divergence && one.period.until < Nanos::MAX);
+    let diverged_until =
+        diverged.filter(|_| guarantees.allows(Allows::Divergence)).map(|one| one.period.until);
+    let may_be_partial = guarantees.allows(Allows::PartialWrites) || diverged_until.is_some();
+    let rewrites = Rewrites::of(if may_be_partial { recorded } else { &[] });
+    let partial = if guarantees.allows(Allows::PartialWrites) {
+        beside_partial_writes(recorded, &rewrites, timeline)
+    } else {
+        HashSet::new()
     };
-    let (racing, partial) = (
-        only_if(Allows::LostUpdates, concurrent_writes),
-        only_if(Allows::PartialWrites, beside_partial_writes),
-    );
     let weakened = recorded.iter().filter_map(|one| {
-        let (may_be_stale, is_partial) = (
-            allows(Allows::StaleReads, one),
-            partial.contains(&one.number) && allows(Allows::PartialWrites, one),
-        );
+        let may_be_stale = allows(Allows::StaleReads, one);
+        // Nodes that have diverged may differ in a key until it is written again.
+        let is_partial = partial.contains(&one.number) && allows(Allows::PartialWrites, one)
+            || diverged_until.is_some_and(|until| one.start() <= rewrites.after(one.key(), until));
         if one.is_change(has_indexes) {
             let may_race = allows(Allows::LostUpdates, one) && (may_be_stale || racing.contains(&one.number));
             return Some(if may_race || is_partial { one.unconditional() } else { one.clone() });
@@ -50,8 +58,32 @@ pub(super) fn weaken(
     weakened.collect()
 }
 
+/// The acknowledged writes of each key, in order.
+struct Rewrites<'a>(HashMap<&'a str, Vec<&'a Operation>>);
+
+impl<'a> Rewrites<'a> {
+    fn of(recorded: &'a [Operation]) -> Rewrites<'a> {
+        let mut all = HashMap::<_, Vec<_>>::new();
+        for write in recorded.iter().filter(|one| one.is_acknowledged_write()) {
+            all.entry(write.key()).or_default().push(write);
+        }
+        Rewrites(all)
+    }
+
+    /// When the first write to a key that began after this time was acknowledged.
+    fn after(&self, key: &str, time: Nanos) -> Nanos {
+        let first =
+            self.0.get(key).and_then(|all| all.get(all.partition_point(|write| write.start() <= time)));
+        first.map_or(Nanos::MAX, |write| write.finish())
+    }
+}
+
 /// The numbers of the operations that have seen a write, or may have, which had not been acknowledged when they began.
-fn beside_partial_writes(recorded: &[Operation]) -> HashSet<usize> {
+fn beside_partial_writes(
+    recorded: &[Operation],
+    rewrites: &Rewrites<'_>,
+    timeline: &Timeline<'_>,
+) -> HashSet<usize> {
     // Until when a write of each content was under way, and with `None` any write, by key.
     let mut open = HashMap::<(&str, Option<Content<'_>>), Nanos>::new();
     let (mut ends, mut writes) = (Vec::from_iter(recorded), recorded.iter().peekable());
@@ -60,7 +92,13 @@ fn beside_partial_writes(recorded: &[Operation]) -> HashSet<usize> {
         while let Some(write) = writes.next_if(|write| write.start() <= one.finish()) {
             for content in write.written().into_iter().flat_map(|content| [Some(content), None]) {
                 let until = open.entry((write.key(), content)).or_default();
-                *until = write.latest().max(*until);
+                let is_late = || timeline.assumptions.grant(Unknown::LateWrite, || write.key().to_owned());
+                let ends = if write.is_ok() || is_late() {
+                    write.latest()
+                } else {
+                    rewrites.after(write.key(), write.finish())
+                };
+                *until = ends.max(*until);
             }
         }
         let seen = one.read().or(one.replaced()).map(Some).or(one.missed().map(|_| None));

@@ -32,6 +32,8 @@ pub enum Unknown {
     Settings,
     /// Whether a rollback has lost anything.
     Loss,
+    /// When a write of unknown outcome has arrived.
+    LateWrite,
     /// In which order a store keeps its writes.
     Order,
     /// Whether the nodes go back together.
@@ -49,7 +51,9 @@ impl Unknown {
             Unknown::Eviction => {
                 format!("{causes}, which looks like a loss. Give it more memory, or turn evictions off")
             }
-            Unknown::Command => format!("the run does not show what {causes} has done to the nodes"),
+            Unknown::Command => {
+                format!("the run does not show all that {causes} has done, nor to which nodes")
+            }
             Unknown::Failover => format!("a failover would allow that, and the run does not show {causes}"),
             Unknown::Lag => format!("the run does not show when the nodes had caught up after {causes}"),
             Unknown::Strain => format!("a store need not be able to serve during {causes}"),
@@ -57,6 +61,9 @@ impl Unknown {
                 "the clients asked too seldom to show when the outage of {causes} began and ended: raise their `rate`"
             ),
             Unknown::Settings => format!("the answer may have come from {causes}, whose settings allow that"),
+            Unknown::LateWrite => {
+                format!("the write of unknown outcome to {causes} may have arrived after later ones")
+            }
             Unknown::Loss => format!("the store may have lost writes at {causes}"),
             Unknown::Order => format!(
                 "{causes} allows that if writes may be lost in any order, and the nodes report no index that would show a log"

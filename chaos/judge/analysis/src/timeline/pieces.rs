@@ -182,17 +182,20 @@ impl Piece<'_> {
     }
 
     /// The end of a proof with writes that were acknowledged at these times, if it is not plain that no rollback explains it.
-    pub fn why_unexcused(&self, mut acknowledged: impl Iterator<Item = Nanos>) -> Option<String> {
-        let outlived_by = |time| {
-            let mut writes = self.pieces.spans.iter().zip(&self.pieces.group_of);
-            let (_, group) = writes.find(|(span, _)| span.until == time)?;
-            self.relations[*group].outlived_by(time)
+    pub fn why_unexcused(&self, acknowledged: impl Iterator<Item = Nanos>) -> Option<String> {
+        let spans = &self.pieces.spans;
+        let writes =
+            Vec::from_iter(acknowledged.filter_map(|time| spans.iter().position(|span| span.until == time)));
+        let outlived_by =
+            |write: &usize| self.relations[self.pieces.group_of[*write]].outlived_by(spans[*write].until);
+        let why = match writes.iter().find_map(outlived_by) {
+            Some(began) => format!("a later write has survived, which began at {}", seconds(began)),
+            None if writes.last().is_some_and(|write| self.place(*write) == Place::Earlier) => {
+                "that write was not lost: another answer after the rollback has it".to_owned()
+            }
+            None => return self.pieces.remark.clone(),
         };
-        let Some(began) = acknowledged.find_map(outlived_by) else { return self.pieces.remark.clone() };
-        Some(format!(
-            "; no rollback explains that, since a later write has survived, which began at {}",
-            seconds(began)
-        ))
+        Some(format!("; no rollback explains that, since {why}"))
     }
 
     pub fn place(&self, write: usize) -> Place {

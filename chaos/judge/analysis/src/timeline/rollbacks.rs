@@ -189,18 +189,30 @@ impl<'t, 'a> Finder<'t, 'a> {
         rollback
     }
 
+    /// From when the first node may diverge until the last one no longer does.
     fn divergence(&self) -> Rollback<'a> {
-        let starts = self.timeline.events.promises.iter().map(|promise| promise.from);
-        let from = starts.filter(|from| self.applies(|_| true, *from)).min().unwrap_or(0);
-        Rollback { times: None, ..Rollback::new(self.allowance, None, from, Nanos::MAX) }
+        let starts = || self.timeline.events.promises.iter().map(|promise| promise.from);
+        let applying = || starts().filter(|from| self.applies(|_| true, *from));
+        let until = starts().filter(|from| Some(*from) > applying().max()).min().unwrap_or(Nanos::MAX);
+        Rollback { times: None, ..Rollback::new(self.allowance, None, applying().min().unwrap_or(0), until) }
     }
 
-    /// Without roles, any absence may have led to a failover.
+    /// Without roles, any absence may have led to a failover. Its nodes may take a while to learn of that.
     fn outages(&self) -> Vec<Rollback<'a>> {
         let causes = self.absences.iter().map(|absence| absence.cause);
         let rollbacks = causes.filter(|cause| self.applies(|_| true, cause.begins())).map(|cause| {
-            let until = cause.healed().saturating_add(CATCH_UP);
-            Rollback::new(self.allowance, Some(cause.named()), cause.window.injecting, until)
+            let [soon, until] = [MARGIN, CATCH_UP].map(|time| cause.healed().saturating_add(time));
+            let is_slow = self
+                .timeline
+                .assumptions
+                .grant(Unknown::Failover, || format!("whether one followed {} much later", cause.named()));
+            Rollback {
+                settled: if is_slow { until } else { soon },
+                late: cause.window.targets.iter().map(|node| (node.as_str(), until)).collect(),
+                // A command may have made any number of faults.
+                times: (!cause.effect.restarts_unseen).then_some(1),
+                ..Rollback::new(self.allowance, Some(cause.named()), cause.window.injecting, until)
+            }
         });
         rollbacks.collect()
     }

@@ -15,7 +15,7 @@ impl ChildNode {
     }
 
     /// What the node's last process has logged.
-    fn last_log(&self) -> Log {
+    pub(super) fn last_log(&self) -> Log {
         Log::read(&self.node_spec.log, self.log_from)
     }
 

@@ -392,7 +392,8 @@ impl Node for ChildNode {
         let exit = self.reaped(stopped)?;
         let is_stop_code = self.kind.stop_code().is_none_or(|code| exit.code() == Some(code));
         let is_expected = exit.is_success() || is_stop_code;
-        if is_expected || (is_other_store && exit.is_due_to(Signal::SIGTERM)) {
+        let is_orderly = is_expected || (is_other_store && exit.is_due_to(Signal::SIGTERM));
+        if is_orderly && !self.last_log().shows_crash(exit) {
             Ok(pid)
         } else {
             let crash = self.crashed(format!("ended with {exit} after SIGTERM"), Some(exit));

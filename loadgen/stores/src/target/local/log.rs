@@ -61,7 +61,7 @@ const IGNORED_FIELDS: [&str; 6] = ["ts", "t", "time", "timestamp", "caller", "st
 /// The signals by which no program gives up.
 const CRASH_SIGNALS: [Signal; 3] = [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIGFPE];
 /// How Go, the JVM and Python begin a line about such a signal, or about an error that their runtime has found.
-const CRASH_REPORTS: [&str; 10] = [
+const CRASH_REPORTS: [&str; 11] = [
     "panic: runtime error:",
     "[signal SIG",
     "SIGSEGV: ",
@@ -72,9 +72,11 @@ const CRASH_REPORTS: [&str; 10] = [
     "# A fatal error has been detected by the Java Runtime Environment",
     "Fatal Python error: Segmentation fault",
     "Fatal Python error: Bus error",
+    "Fatal Python error: Floating",
 ];
-/// How the JVM, Rust, Redis, MariaDB and PostgreSQL mention such a signal within a line.
-const CRASH_MENTIONS: [&str; 8] = [
+/// How AddressSanitizer, the JVM, Rust, Redis, MariaDB and PostgreSQL mention such a signal within a line.
+const CRASH_MENTIONS: [&str; 9] = [
+    "ERROR: AddressSanitizer: ",
     "java.lang.InternalError: a fault occurred in",
     " has overflowed its stack",
     " crashed by signal: 11,",
