@@ -7,54 +7,80 @@ use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
 use super::Period;
 use super::attempts::{Attempts, Services};
 
-/// The attempts of puts, creates, compare-and-swaps and deletes.
-///
-/// One in vain counts only if its node has served another write within `near` of it, and so was within reach. A mismatch serves nobody: it
-/// is in vain if the key was last acknowledged to hold what was expected, and otherwise no attempt.
-pub fn of_writes(
-    events: &[Event],
-    services: &Services<'_>,
-    near: Nanos,
-) -> impl Iterator<Item = (&'static str, Attempts)> + use<> {
-    let (mut open, mut held) = (HashMap::new(), HashMap::new());
-    let mut kinds = BTreeMap::<_, Vec<_>>::new();
-    for event in events.iter().filter(|event| event.f != Function::Read) {
-        if event.kind == EventKind::Invoke {
-            open.insert(event.process, event);
-            continue;
-        }
-        let Some(invoke) = open.remove(&event.process) else { continue };
-        let (kind, expected, new) = match &invoke.value {
-            Value::Pair(None, new) => ("create", None, new.as_ref()),
-            Value::Pair(expected, new) => ("compare-and-swap", expected.as_ref(), new.as_ref()),
-            Value::One(new) => ("put", None, Some(new)),
-            _ => ("delete", None, None),
-        };
-        let (is_served, around) = (
-            event.kind == EventKind::Ok,
-            Period { from: invoke.time.saturating_sub(near), until: event.time + near },
-        );
-        if is_served {
-            held.insert(&event.key, new);
-        }
-        let is_fair =
-            event.error.as_deref() == Some(MISMATCH) && held.get(&event.key).copied().flatten() != expected;
-        let node = event.node.as_deref().and_then(|node| services.nodes.get(node));
-        if is_served || !is_fair && node.is_some_and(|node| node.writes.has_answer(around)) {
-            kinds.entry(kind).or_default().push((Period { from: invoke.time, until: event.time }, is_served));
-        }
-    }
-    kinds.into_iter().map(|(kind, all)| (kind, Attempts::of(all.into_iter())))
+/// Attempts, by the name of their kind, and by their key if that counts.
+pub struct Kinds<'a> {
+    by_key: bool,
+    all: BTreeMap<(&'static str, Option<&'a str>), Vec<(Period, bool)>>,
 }
 
-/// The reads of each key of which some have failed.
-pub fn of_reads(events: &[Event]) -> impl Iterator<Item = (&str, Attempts)> {
-    let mut keys = BTreeMap::<_, Vec<_>>::new();
-    for (from, end) in super::invocations::ended(events).filter(|(_, end)| end.f == Function::Read) {
-        keys.entry(end.key.as_str())
-            .or_default()
-            .push((Period { from, until: end.time }, end.kind == EventKind::Ok));
+impl<'a> Kinds<'a> {
+    /// With shards, the requests of one key may fail while the others succeed, so they have to be told apart `by_key`.
+    pub fn new(by_key: bool) -> Kinds<'a> {
+        Kinds { by_key, all: BTreeMap::new() }
     }
-    keys.retain(|_, all| all.iter().any(|(_, is_served)| !is_served));
-    keys.into_iter().map(|(key, all)| (key, Attempts::of(all.into_iter())))
+
+    /// Adds an attempt. Its kind is named by the words for its outage.
+    pub fn add(&mut self, outage: &'static str, key: Option<&'a str>, period: Period, is_served: bool) {
+        self.all.entry((outage, key.filter(|_| self.by_key))).or_default().push((period, is_served));
+    }
+
+    /// The kinds of which some attempt was in vain, each with the words for its outage.
+    pub fn failing(self) -> impl Iterator<Item = (String, Attempts)> {
+        let failing = self.all.into_iter().filter(|(_, all)| all.iter().any(|(_, is_served)| !is_served));
+        failing.map(|((outage, key), all)| {
+            let outage = key.map_or_else(|| outage.to_owned(), |key| format!("for `{key}`, {outage}"));
+            (outage, Attempts::of(all.into_iter()))
+        })
+    }
+
+    /// Adds the reads, if their keys count.
+    pub fn add_reads(&mut self, events: &'a [Event]) {
+        let events = if self.by_key { events } else { &[] };
+        for (from, end) in super::invocations::ended(events).filter(|(_, end)| end.f == Function::Read) {
+            self.add(
+                "no read was answered",
+                Some(&end.key),
+                Period { from, until: end.time },
+                end.kind == EventKind::Ok,
+            );
+        }
+    }
+
+    /// Adds the puts, creates, compare-and-swaps and deletes.
+    ///
+    /// An error counts only if its node has served another write within `near` of it, and so was within reach. A mismatch is an answer. But
+    /// it serves nobody if its key was last acknowledged to hold what was expected.
+    pub fn add_writes(&mut self, events: &'a [Event], services: &Services<'_>, near: Nanos) {
+        let (mut open, mut held) = (HashMap::new(), HashMap::new());
+        for event in events.iter().filter(|event| event.f != Function::Read) {
+            if event.kind == EventKind::Invoke {
+                open.insert(event.process, event);
+                continue;
+            }
+            let Some(invoke) = open.remove(&event.process) else { continue };
+            let (kind, expected, new) = match &invoke.value {
+                Value::Pair(None, new) => ("no create was answered", None, new.as_ref()),
+                Value::Pair(expected, new) => {
+                    ("no compare-and-swap was answered", expected.as_ref(), new.as_ref())
+                }
+                Value::One(new) => ("no put was acknowledged", None, Some(new)),
+                _ => ("no delete was acknowledged", None, None),
+            };
+            let (key, period) = (Some(event.key.as_str()), Period { from: invoke.time, until: event.time });
+            let (is_done, is_mismatch) =
+                (event.kind == EventKind::Ok, event.error.as_deref() == Some(MISMATCH));
+            let around = Period { from: period.from.saturating_sub(near), until: period.until + near };
+            let node = event.node.as_deref().and_then(|node| services.nodes.get(node));
+            if is_done || is_mismatch || node.is_some_and(|node| node.writes.has_answer(around)) {
+                self.add(kind, key, period, is_done || is_mismatch);
+            }
+            let is_unfair = is_mismatch && held.get(&event.key).copied().flatten() == expected;
+            if event.f == Function::Cas && (is_done || is_unfair) {
+                self.add("no compare-and-swap with the current value succeeded", key, period, is_done);
+            }
+            if is_done {
+                held.insert(&event.key, new);
+            }
+        }
+    }
 }

@@ -83,8 +83,8 @@ pub trait Workloads {
     /// Adds their checks. Transactions are held to `isolation`, if that is given.
     fn judge(&self, _run: Run<'_>, _isolation: Option<Isolation>, _judged: &mut Judged) {}
 
-    /// Their kinds of requests that have a deadline.
-    fn requests(&self) -> Vec<Requests<'_>> {
+    /// Their kinds of requests that have a deadline, perhaps for each key.
+    fn requests(&self, _by_key: bool) -> Vec<Requests<'_>> {
         Vec::new()
     }
 }
@@ -92,7 +92,7 @@ pub trait Workloads {
 impl Workloads for () {}
 
 /// One kind of request: the words for an outage, the attempts, and their errors with their times.
-pub type Requests<'a> = (&'static str, Attempts, Vec<(Nanos, &'a str)>);
+pub type Requests<'a> = (String, Attempts, Vec<(Nanos, &'a str)>);
 
 /// Runs all checks. It also notes in each fault window what the fault has cost, which changes no later verdict of this record.
 pub fn judge(

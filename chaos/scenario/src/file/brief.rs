@@ -129,8 +129,8 @@ impl Workloads for Beside<'_> {
         }
     }
 
-    fn requests(&self) -> Vec<Requests<'_>> {
+    fn requests(&self, by_key: bool) -> Vec<Requests<'_>> {
         let plan = self.scenario.workloads();
-        KINDS.iter().flat_map(|kind| kind.requests(&plan, self.histories)).collect()
+        KINDS.iter().flat_map(|kind| kind.requests(&plan, self.histories, by_key)).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use analysis::attempts::Attempts;
+use analysis::kinds::Kinds;
 use analysis::timeline::{CheckContext, Excuse, Judged, Rollback, Standing};
 use analysis::writes::Writes;
 use analysis::{Period, seconds};
@@ -109,11 +109,13 @@ fn too_thin<W: Workload>(workload: &W, history: &[W::Operation], rules: Rules<'_
     Some(error.map_or(why.clone(), |error| format!("{why}; last error: {error}")))
 }
 
-pub(super) fn requests<W: Workload>(history: &[W::Operation]) -> Vec<Requests<'_>> {
-    let kinds = W::INFO.outages.iter().enumerate().map(|(kind, outage)| {
+pub(super) fn requests<W: Workload>(history: &[W::Operation], by_key: bool) -> Vec<Requests<'_>> {
+    let kinds = W::INFO.outages.iter().enumerate().flat_map(|(kind, outage)| {
         let alike = || history.iter().map(Operation::attempt).filter(|one| one.kind == kind);
-        let errors = alike().filter_map(|one| Some((one.span.until, one.error?)));
-        (*outage, Attempts::of(alike().map(|one| (one.span.period(), one.is_served))), errors.collect())
+        let errors = Vec::from_iter(alike().filter_map(|one| Some((one.span.until, one.error?))));
+        let mut kinds = Kinds::new(by_key);
+        alike().for_each(|one| kinds.add(outage, one.span.key, one.span.period(), one.is_served));
+        kinds.failing().map(move |(outage, attempts)| (outage, attempts, errors.clone()))
     });
     kinds.collect()
 }

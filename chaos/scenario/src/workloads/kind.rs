@@ -39,7 +39,7 @@ pub trait Kind: Sync {
     /// Its checks by the first two rules.
     fn judge(&self, histories: &Histories, rules: Rules<'_>) -> Judged;
     /// Its kinds of requests for the third rule.
-    fn requests<'a>(&self, plan: &Plan<'_>, histories: &'a Histories) -> Vec<Requests<'a>>;
+    fn requests<'a>(&self, plan: &Plan<'_>, histories: &'a Histories, by_key: bool) -> Vec<Requests<'a>>;
 
     /// Whether a store has a client for it.
     fn is_offered(&self, store: &Store) -> bool {
@@ -143,8 +143,8 @@ impl<W: Workload> Kind for Entry<W> {
         self.of(rules.plan).map(judge).unwrap_or_default()
     }
 
-    fn requests<'a>(&self, plan: &Plan<'_>, histories: &'a Histories) -> Vec<Requests<'a>> {
+    fn requests<'a>(&self, plan: &Plan<'_>, histories: &'a Histories, by_key: bool) -> Vec<Requests<'a>> {
         let due = self.of(plan).filter(|workload| workload.reaches_any_node(plan));
-        due.map_or(Vec::new(), |_| checks::requests::<W>((self.history)(histories)))
+        due.map_or(Vec::new(), |_| checks::requests::<W>((self.history)(histories), by_key))
     }
 }

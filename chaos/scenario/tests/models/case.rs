@@ -118,7 +118,7 @@ pub(crate) enum Bug {
     OldSnapshots,
     /// It refuses this kind of request.
     Outage(Request),
-    /// It refuses to read the keys of one shard.
+    /// It refuses the reads and the locks of one shard.
     ShardOutage,
     /// It answers every compare-and-swap with a mismatch.
     Mismatches,

@@ -85,7 +85,7 @@ impl<'a> Clients<'a> {
         let (f, hot) = ([Function::Read, Function::Cas][now as usize % 2], format!("k{}", now / 2 % 3));
         self.access(f, hot, 1);
         if case.has_locks {
-            self.lock(format!("l{}", now / 7 % 2));
+            self.lock(format!("l{}", now / 2 % 2));
         }
         if case.has_transactions {
             self.transact(now / 25, true, 2);
@@ -127,7 +127,9 @@ impl<'a> Clients<'a> {
             _ => pick(random, &servers),
         };
         let is_refused = bug == Some(Bug::Outage(request))
-            || bug == Some(Bug::ShardOutage) && request == Request::Read && shard == 0
+            || bug == Some(Bug::ShardOutage)
+                && shard == 0
+                && request == if cluster.case.has_locks { Request::Lock } else { Request::Read }
             || request == Request::Swap && bug == Some(Bug::Outage(Request::Write));
         let is_served = (servers.contains(&node) || rival == Some(node)) && !is_refused;
         let kind = match is_served {

@@ -403,7 +403,18 @@ impl<'t, 'a> Finder<'t, 'a> {
             .into_iter()
             .map(|bound| (bound, those(&|one| lacks_from(one) <= bound)))
             .find(|(_, lacking)| suffice(lacking))?;
-        let until = lacking.iter().map(|one| one.cause.healed()).max()?;
+        let healed = lacking.iter().map(|one| one.cause.healed()).max()?;
+        // While another node has the writes, their loss may show only when one that lacks them takes over.
+        let takeovers = lacking.iter().filter(|_| hit(&crashed) < replicas.len()).filter_map(|one| {
+            let leaders = self.timeline.leaderships();
+            let mut own =
+                leaders.iter().filter(|leader| one.cause.hits(leader.node) && one.covers(leader.from));
+            let at = if leaders.is_empty() { one.until } else { own.next()?.from };
+            let is_known = at <= one.certain_until && !leaders.is_empty();
+            (at > healed && (is_known || self.timeline.assumptions.grant(Unknown::Lag, || one.cause.named())))
+                .then_some(at)
+        });
+        let until = takeovers.fold(healed, Nanos::max);
         let unsynced_since = crashed.iter().map(|one| self.unsynced_since(one.cause, age)).min()?;
         let crash = crashed.iter().max_by_key(|one| one.cause.begins())?;
         let is_shown = suffice(&those(&|one| one.certain_until >= from));

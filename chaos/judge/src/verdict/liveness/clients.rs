@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use analysis::attempts::{Attempts, NodeServices};
+use analysis::kinds::Kinds;
 use analysis::timeline::Needs;
 use analysis::writes::Writes;
-use analysis::{Period, kinds, seconds};
+use analysis::{Period, seconds};
 use record::answers::{Answer, Cause, Refusal, Refused};
 use record::format::count_all;
 use record::{CheckName, CheckStatus, Nanos, Observation};
@@ -76,30 +77,32 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let auxiliary = auxiliary.iter();
     let auxiliary =
         auxiliary.filter_map(|(what, attempts)| silence(what, attempts, Needs::AllNodes, &[Period::ALWAYS]));
-    let requests = facts.workloads.requests().into_iter().filter_map(|(what, attempts, errors)| {
-        let missed = silence(what, &attempts, Needs::Majority, &facts.calm)?;
+    let by_key = facts.brief.has_shards();
+    let requests = facts.workloads.requests(by_key).into_iter().filter_map(|(what, attempts, errors)| {
+        let missed = silence(&what, &attempts, Needs::Majority, &facts.calm)?;
         let is_slow = facts.tolerated_delay(missed.period?) * DELAYS_PER_REQUEST > facts.brief.load.timeout;
         let doubt = is_slow.then_some("they may not fit into their `timeout` with the delays in force");
         Some(missed.unless(doubt).with_last_error(&errors))
     });
-    let events = &facts.record.events;
-    let kinds = kinds::of_writes(events, &facts.services, facts.limit / 4).filter_map(|(kind, attempts)| {
-        let missed = silence(&format!("no {kind} succeeded"), &attempts, Needs::Majority, &facts.calm)?;
-        Some(missed.with_last_error(&last_error::of_keys(events, false)))
-    });
-    // One shard may fail while the others serve. The clients of a group do not follow a key to its node.
-    let has_shards = facts.brief.has_shards() && facts.brief.load.groups.is_empty();
-    let shards = kinds::of_reads(if has_shards { events } else { &[] }).filter_map(|(key, attempts)| {
-        silence(&format!("no read of the key `{key}` was answered"), &attempts, Needs::Majority, &facts.calm)
-    });
+    // The clients of a group do not follow a key to its node.
+    let (events, mut kinds) =
+        (&facts.record.events, Kinds::new(by_key && facts.brief.load.groups.is_empty()));
+    kinds.add_reads(events);
+    kinds.add_writes(events, &facts.services, facts.limit / 4);
+    let kinds =
+        kinds.failing().filter_map(|(what, attempts)| {
+            let missed = silence(&what, &attempts, Needs::Majority, &facts.calm)?;
+            Some(missed.with_last_error(
+                &[false, true].map(|of_reads| last_error::of_keys(events, of_reads)).concat(),
+            ))
+        });
     let reads = outage(facts, name, reads, Needs::Majority, "no read was answered");
     let reads = reads.map(|missed| missed.with_last_error(&last_error::of_keys(&facts.record.events, true)));
     // Readers that stay with a single node show nothing about the others.
     let groups = &facts.brief.load.groups;
     let reads_anywhere = |group: &Group| group.reads && group.is_anywhere;
     let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
-    let others =
-        kinds.chain(shards).chain(auxiliary).chain(requests).chain(super::streams::unanswered(facts));
+    let others = kinds.chain(auxiliary).chain(requests).chain(super::streams::unanswered(facts));
     let missed: Vec<TimedCheck> = reads.into_iter().chain(others).collect();
     let passed = format!("no kind of client waited in vain for {}", seconds(facts.limit));
     let applies = !missed.is_empty() || facts.services.reads.answered_before(facts.end).is_some();

@@ -131,8 +131,8 @@ impl Workload for Locks {
         proves_in_detail: false,
         outages: &[
             "no acquire of a lock was answered",
-            "no renewal of a lock was answered",
-            "no release of a lock was answered",
+            "no renewal of a lock succeeded",
+            "no release of a lock succeeded",
         ],
         is_offered: |file| file.locks.is_some(),
         is_declared: |file| file.locks.is_some(),

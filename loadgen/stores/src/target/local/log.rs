@@ -213,10 +213,15 @@ impl Log {
 fn reports_crash(text: &str) -> bool {
     // Other programs give up with these words too, and the machine may be to blame for a lack of memory.
     let is_of_go = text.contains("\ngoroutine ");
-    let is_fatal = |line: &str| is_of_go && line.starts_with("fatal error: ") && !line.contains(" memory");
+    let lacks_memory = |line: &str| line.contains("out of memory") || line.contains("cannot allocate memory");
+    let is_fatal = |line: &str| is_of_go && line.contains("fatal error: ") && !lacks_memory(line);
+    // Go does not begin a new line for its report.
+    let reports = |line: &str, start: &str| {
+        line.starts_with(start) || is_of_go && start.starts_with("panic") && line.contains(start)
+    };
     text.lines().map(str::trim_start).any(|line| {
         is_fatal(line)
-            || CRASH_REPORTS.iter().any(|start| line.starts_with(start))
+            || CRASH_REPORTS.iter().any(|start| reports(line, start))
             || CRASH_MENTIONS.iter().any(|words| line.contains(words))
     })
 }
