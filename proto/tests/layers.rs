@@ -149,7 +149,7 @@ fn no_check_sees_a_fault() {
         files_naming(&["FaultWindow", "FaultEffect", "RecordedFault", "record.windows", "record.plan"]);
     seeing.retain(|name| of_checks.iter().any(|folder| name.starts_with(folder)));
     // These store the faults, make the timeline of them, or judge whether they have worked.
-    let of_faults = ["copied", "faults", "partitions", "run_record", "validity"];
+    let of_faults = ["commands", "copied", "faults", "partitions", "run_record", "validity"];
     assert_eq!(seeing, of_faults.map(|file| format!("verdict/{file}.rs")), "ask the `Timeline`");
 }
 

@@ -46,15 +46,16 @@ fn each_request_for_a_lock_has_to_be_answered_while_a_majority_is_available() {
         histories.locks.extend(attempts(until).map(|(at, fails)| LockOperation {
             client: 0,
             f,
-            name: "l".to_owned(),
+            name: at.to_string(),
             owner: at.to_string(),
             node: "n1".to_owned(),
             invoked: at,
             completed: at + 1,
-            outcome: if fails {
-                LockOutcome::Fail { error: String::new() }
-            } else {
-                LockOutcome::Refused { holder: None }
+            outcome: match f {
+                _ if fails => LockOutcome::Fail { error: String::new() },
+                Verb::Acquire => LockOutcome::Granted { token: None, ttl: SECOND },
+                Verb::Renew => LockOutcome::Renewed,
+                Verb::Release => LockOutcome::Released,
             },
         }));
         violated_with(
