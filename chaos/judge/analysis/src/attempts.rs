@@ -77,6 +77,12 @@ impl Attempts {
         self.tried[ended..].iter().any(|attempt| attempt.from <= period.until)
     }
 
+    /// When the attempts began that lie inside `period`.
+    pub fn starts(&self, period: Period) -> impl Iterator<Item = Nanos> {
+        let inside = self.tried.iter().filter(move |one| period.from < one.from && one.until < period.until);
+        inside.map(|attempt| attempt.from)
+    }
+
     /// The number of attempts within `period` that got no answer.
     pub fn unanswered(&self, period: Period) -> usize {
         let is_within = |at: Nanos| period.from <= at && at <= period.until;

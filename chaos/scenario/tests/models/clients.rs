@@ -47,6 +47,7 @@ pub(crate) struct Clients<'a> {
     partial: HashMap<String, Content>,
     /// By lock: its holder as the clients see it.
     holders: HashMap<String, String>,
+    last_informed_swap: Tick,
     number: u64,
     is_final: bool,
 }
@@ -63,6 +64,7 @@ impl<'a> Clients<'a> {
             unsure: Vec::new(),
             partial: HashMap::new(),
             holders: HashMap::new(),
+            last_informed_swap: 0,
             number: 0,
             is_final: false,
         }
@@ -209,9 +211,10 @@ impl<'a> Clients<'a> {
         let (asked, answer) = match f {
             Function::Read => (Value::Absent, value(&self.read(&call))),
             Function::Cas => {
-                let ago = pick(&mut self.cluster.random, &[0, 0, 6]);
+                let ago = pick(&mut self.cluster.random, &[0, 0, 0, 0, 6]);
                 let expected = self.get(&call, &key, ago);
                 let asked = Value::Pair(text(&expected), text(&new));
+                self.note_swap(&call, &expected);
                 let matches = self.get(&call, &key, 0) == expected && call.bug != Some(Bug::Mismatches);
                 if matches || call.bug == Some(Bug::IgnoredConditions) {
                     self.compare_text(&call, &expected);
@@ -240,6 +243,15 @@ impl<'a> Clients<'a> {
             event(EventKind::Invoke, asked, call.from),
             Event { node, error, ..event(kind, answer, call.until) },
         ]);
+    }
+
+    /// Mismatches show an outage only while clients keep expecting what they know to be the current value.
+    fn note_swap(&mut self, call: &Call, expected: &Content) {
+        if self.promised.get(&call.key).is_some_and(|(held, at, _)| held == expected && *at < call.from) {
+            self.last_informed_swap = self.cluster.now;
+        } else if call.bug == Some(Bug::Mismatches) && self.cluster.now > self.last_informed_swap + 4 {
+            self.cluster.truth.owes_nothing();
+        }
     }
 
     fn read(&mut self, call: &Call) -> Content {
@@ -358,9 +370,11 @@ impl<'a> Clients<'a> {
     fn transact(&mut self, generation: u64, appends: bool, slot: u64) {
         let keys = ["x", "y"].map(|name| format!("{name}{generation}"));
         let call = self.call(&keys[0], Request::Transaction, slot);
-        let is_weak = |around| self.cluster.is_weak("level", call.node, around);
-        let is_old = !appends && (is_weak(0) || call.bug == Some(Bug::OldSnapshots));
-        let is_strict = !is_weak(60);
+        let is_old =
+            !appends && (self.cluster.is_weak("level", call.node, 0) || call.bug == Some(Bug::OldSnapshots));
+        // Any node may ask the leader.
+        let deciding = [call.node, self.cluster.shards[0].leader];
+        let is_strict = !deciding.iter().any(|node| self.cluster.is_weak("level", *node, 60));
         let (mut asked, mut answered) = (Vec::new(), Vec::new());
         for key in &keys {
             let Content::List(list) = self.get(&call, key, if is_old { 5 } else { 0 }) else {

@@ -4,7 +4,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use record::{Nanos, NodeSample, Role};
 
-use crate::case::{Aim, Bug, Case, DEADLINE, Fault, Harm, Mode, Model, Request, Tick, pick};
+use crate::case::{Aim, Bug, Case, DEADLINE, FAULTS, Fault, Harm, Mode, Model, Request, Tick, pick};
 use crate::log::Log;
 use crate::truth::{Occasion, Truth};
 
@@ -177,7 +177,7 @@ impl<'a> Cluster<'a> {
     fn inject(&mut self, fault: &Fault) {
         let (nodes, leader) = (self.case.nodes, self.shards[0].leader);
         let (first, count) = match fault.aim {
-            _ if crate::case::FAULTS[fault.row].0.contains("ring") => (0, nodes),
+            _ if FAULTS[fault.row].0.contains("ring") => (0, nodes),
             Aim::Follower => (leader + self.random.random_range(1..nodes.max(2)), 1),
             Aim::Majority | Aim::All if fault.harm.silences() && fault.harm != Harm::Damage => (
                 self.random.random_range(0..nodes),
@@ -343,7 +343,10 @@ impl<'a> Cluster<'a> {
         let (old, is_deep) = (self.shards[number].leader, self.bug() == Some(Bug::DeepLoss));
         let goes_on = self.suffers(old, |harm| matches!(harm, Harm::Cut | Harm::Pause))
             && !self.suffers(old, Harm::ends_process);
-        let (loses, left) = (self.loses_in_failover(), self.random.random_range(1..15));
+        // A node that only its clients cannot reach goes on replicating.
+        let hands_over = (self.in_force().filter(|hit| hit.targets.contains(&old)))
+            .all(|hit| !hit.fault.harm.separates() || FAULTS[hit.fault.row].0.contains("clients-only"));
+        let (loses, left) = (self.loses_in_failover() && !hands_over, self.random.random_range(1..15));
         let back_at =
             self.in_force().filter(|hit| hit.targets.contains(&old)).map(|hit| hit.fault.ticks.end).max();
         let shard = &mut self.shards[number];
@@ -351,8 +354,12 @@ impl<'a> Cluster<'a> {
         let copied = shard.copied[successor];
         if loses {
             let has_rival = goes_on && !self.case.has_one_address;
+            let own = shard.rival.take_if(|rival| rival.0 == successor);
             shard.rival = has_rival.then(|| (old, shard.log.clone(), true, left));
-            shard.log.go_back_to(copied);
+            match own {
+                Some((_, log, ..)) => shard.log = log,
+                None => shard.log.go_back_to(copied),
+            }
             shard.copied.iter_mut().for_each(|own| *own = copied.min(*own));
             self.has_gone_back = !is_deep;
             let until = back_at.filter(|_| has_rival).map_or(self.now, |at| at + left) + 10;

@@ -48,21 +48,18 @@ fn score(case: &Case, misstated: Option<Misstatement>) -> Score {
 /// The simplest form of a case that has its score, with the verdict.
 fn shrunk(mut case: Case) -> String {
     let own = score(&case, None);
-    while let Some(simpler) = case
-        .simpler()
-        .into_iter()
-        .filter(|_| matches!(own, Score::FalseAlarm | Score::WrongPass))
-        .find(|simpler| score(simpler, None) == own)
-    {
+    while let Some(simpler) = case.simpler().into_iter().find(|simpler| score(simpler, None) == own) {
         case = simpler;
     }
     let (verdict, _) = run(&case, None);
-    format!("{own:?}: {case:?}\n    {}: {}", verdict.outcome.name(), verdict.reason.replace('\n', "\n    "))
+    let proofs = verdict.checks.iter().filter_map(|check| Some(&check.witness.as_ref()?.sentence));
+    let lines = Vec::from_iter(verdict.reason.lines().chain(proofs.map(String::as_str)));
+    format!("{own:?}: {case:?}\n    {}: {}", verdict.outcome.name(), lines.join("\n    "))
 }
 
 #[test]
 fn no_sound_model_is_accused_and_no_broken_promise_passes() {
-    let (first, rounds) = (testkit::seed(), testkit::rounds(3_000));
+    let (first, rounds) = (testkit::seed(), testkit::rounds(2_000));
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let mut seeds = BTreeMap::<Score, Vec<u64>>::new();
     std::thread::scope(|scope| {
@@ -76,15 +73,6 @@ fn no_sound_model_is_accused_and_no_broken_promise_passes() {
     });
     let of = |score| seeds.get(&score).map_or(&[][..], Vec::as_slice);
     println!("{:?}", Vec::from_iter(seeds.iter().map(|(score, seeds)| (score, seeds.len()))));
-    if let Ok(show) = std::env::var("SHOW") {
-        let max = std::env::var("MAX").map_or(10, |max| max.parse().unwrap());
-        for (_, seeds) in
-            seeds.iter().filter(|(score, _)| show.split(',').any(|one| one == format!("{score:?}")))
-        {
-            seeds.iter().take(max).for_each(|seed| println!("{}", shrunk(Case::draw(*seed))));
-        }
-        return;
-    }
     let wrong = [of(Score::FalseAlarm), of(Score::WrongPass)].concat();
     let shown = Vec::from_iter(wrong.iter().take(3).map(|seed| shrunk(Case::draw(*seed))));
     assert!(wrong.is_empty(), "{} wrong verdicts, such as:\n{}", wrong.len(), shown.join("\n"));

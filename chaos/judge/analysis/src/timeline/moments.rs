@@ -131,7 +131,8 @@ impl<'a> Search<'_, 'a> {
                 continue;
             }
             tried.push(rollback);
-            let moment = if is_near { misfit.from.saturating_sub(slack) } else { rollback.period.from };
+            let moment =
+                misfit.from.saturating_sub(slack).max(if is_near { 0 } else { rollback.period.from });
             let before = Vec::from_iter(answers.iter().copied().filter(|one| self.span(*one).until < moment));
             let mut uses = uses.to_vec();
             uses[number] += 1;

@@ -237,15 +237,32 @@ impl<'t, 'a> Finder<'t, 'a> {
         seen.chain(others.filter(|rollback| self.applies(|_| true, rollback.period.from))).collect()
     }
 
-    /// A rollback if no node was seen to take over in the end, and one for each gap in the terms of the leaders.
+    /// A rollback if no node was seen to take over in the end, or before the next fault; and one for each gap in the terms of the leaders.
     fn unseen_failovers(&self) -> Vec<Rollback<'a>> {
         let grant = |what: String| self.timeline.assumptions.grant(Unknown::Failover, || what);
-        let last = self.timeline.replication.leaderships.iter().max_by_key(|leadership| leadership.until);
+        let leaders = &self.timeline.replication.leaderships;
+        let last = leaders.iter().max_by_key(|leadership| leadership.until);
         let last = last.filter(|last| {
             last.until < Nanos::MAX
                 && grant(format!("which node led after {} from {} on", last.node, seconds(last.until)))
         });
         let mut periods = Vec::from_iter(last.map(|last| (last.certain_until, Nanos::MAX)));
+        let causes = || self.absences.iter().map(|absence| absence.cause);
+        for (first, next) in causes().flat_map(|first| causes().map(move |next| (first, next))) {
+            let gap = first.begins()..next.begins();
+            let is_old = |one: &Leadership<'_>| {
+                first.hits(one.node) && !next.hits(one.node) && (one.from..=one.until).contains(&gap.start)
+            };
+            if !gap.is_empty()
+                && gap.end <= first.healed().saturating_add(MARGIN)
+                && leaders.iter().any(is_old)
+                && !leaders.iter().any(|one| gap.contains(&one.from))
+                && grant(format!("whether one came just before {}", next.named()))
+            {
+                let healed = first.healed().max(next.healed());
+                periods.push((gap.start.saturating_sub(MARGIN), healed.saturating_add(DEMOTION)));
+            }
+        }
         let mut latest = None::<&NodeSample>;
         for new in
             self.timeline.samples.iter().filter(|sample| sample.role == Role::Leader && sample.term > 0)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use analysis::attempts::{Attempts, NodeServices};
 use analysis::kinds::Kinds;
-use analysis::timeline::Needs;
+use analysis::timeline::{Needs, Unknown};
 use analysis::writes::Writes;
 use analysis::{Period, seconds};
 use record::answers::{Answer, Cause, Refusal, Refused};
@@ -132,10 +132,20 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
     // A node whose shards have moved to others only has to refuse.
     let optional = if facts.brief.has_shards() { 2 } else { 0 };
     let services: Vec<_> = services.into_iter().skip(optional).filter(is_everywhere).collect();
+    let nodes = &nodes;
     let missed = services.iter().flat_map(|(service, what)| {
         nodes.iter().filter_map(move |(node, attempts)| {
             let what = format!("{node} {what}");
-            outage(facts, name, service(attempts), Needs::Node(node), &what)
+            let missed = outage(facts, name, service(attempts), Needs::Node(node), &what)?;
+            // The store may have served only for a moment between two outages, in which nobody asked this node.
+            let (period, near) = (missed.period?, facts.limit / 10);
+            let served =
+                |from, until| nodes.iter().any(|(_, one)| service(one).has_answer(Period { from, until }));
+            let is_amid = |at: Nanos| served(at.saturating_sub(near), at) && served(at, at + near);
+            let is_open = served(period.from + near, period.until - near)
+                && !service(attempts).starts(period).any(is_amid);
+            (!is_open || !facts.timeline.assumptions.grant(Unknown::Pause, || seconds(period.from)))
+                .then_some(missed)
         })
     });
     let passed = format!(
