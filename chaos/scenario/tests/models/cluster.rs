@@ -343,9 +343,10 @@ impl<'a> Cluster<'a> {
         let (old, is_deep) = (self.shards[number].leader, self.bug() == Some(Bug::DeepLoss));
         let goes_on = self.suffers(old, |harm| matches!(harm, Harm::Cut | Harm::Pause))
             && !self.suffers(old, Harm::ends_process);
-        // A node that only its clients cannot reach goes on replicating.
-        let hands_over = (self.in_force().filter(|hit| hit.targets.contains(&old)))
-            .all(|hit| !hit.fault.harm.separates() || FAULTS[hit.fault.row].0.contains("clients-only"));
+        // A node that only its clients cannot reach goes on replicating, so only an election could lose its writes.
+        let hands_over = self.case.model != Model::Primary
+            && (self.in_force().filter(|hit| hit.targets.contains(&old)))
+                .all(|hit| !hit.fault.harm.separates() || FAULTS[hit.fault.row].0.contains("clients-only"));
         let (loses, left) = (self.loses_in_failover() && !hands_over, self.random.random_range(1..15));
         let back_at =
             self.in_force().filter(|hit| hit.targets.contains(&old)).map(|hit| hit.fault.ticks.end).max();

@@ -59,7 +59,7 @@ fn shrunk(mut case: Case) -> String {
 
 #[test]
 fn no_sound_model_is_accused_and_no_broken_promise_passes() {
-    let (first, rounds) = (testkit::seed(), testkit::rounds(2_000));
+    let (first, rounds) = (testkit::seed_or(0), testkit::rounds(2_000));
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let mut seeds = BTreeMap::<Score, Vec<u64>>::new();
     std::thread::scope(|scope| {
