@@ -7,10 +7,13 @@ use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
 use super::Period;
 use super::attempts::{Attempts, Services};
 
-/// Attempts, by the name of their kind, and by their key if that counts.
+/// The words for an outage, and a key if that counts.
+type Kind<'a> = (&'static str, Option<&'a str>);
+
+/// Attempts, by their kind.
 pub struct Kinds<'a> {
     by_key: bool,
-    all: BTreeMap<(&'static str, Option<&'a str>), Vec<(Period, bool)>>,
+    all: BTreeMap<Kind<'a>, Vec<(Period, bool)>>,
 }
 
 impl<'a> Kinds<'a> {

@@ -254,6 +254,7 @@ impl<'t, 'a> Finder<'t, 'a> {
                 first.hits(one.node) && !next.hits(one.node) && (one.from..=one.until).contains(&gap.start)
             };
             if !gap.is_empty()
+                && next.window.targets.iter().any(|node| !first.hits(node))
                 && gap.end <= first.healed().saturating_add(MARGIN)
                 && leaders.iter().any(is_old)
                 && !leaders.iter().any(|one| gap.contains(&one.from))
