@@ -6,7 +6,7 @@ use record::{Event, EventKind, Function, MISMATCH, Nanos};
 
 use super::timeline::{Assumptions, Unknown};
 use super::writes::AckedWrite;
-use super::{Period, invocations, seconds};
+use super::{Period, invocations};
 
 /// Clients that pause for more than 1/N of a deadline have not kept trying.
 pub(super) const PAUSES_PER_DEADLINE: Nanos = 3;
@@ -153,7 +153,7 @@ impl Attempts {
         let is_late = |covered: &[Period]| covered.iter().any(|tried| tried.length() > limit);
         let (shown, possible) = (covered(false), covered(true));
         let is_open = is_late(&shown) && !is_late(&possible);
-        if is_open && assumptions.grant(Unknown::Pause, || seconds(period.from)) { possible } else { shown }
+        if is_open && assumptions.grant(Unknown::Pause, String::new) { possible } else { shown }
     }
 }
 

@@ -6,6 +6,7 @@ use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
 
 use super::Period;
 use super::attempts::{Attempts, Services};
+use super::timeline::{Assumptions, Unknown};
 
 /// The words for an outage, and a key if that counts.
 type Kind<'a> = (&'static str, Option<&'a str>);
@@ -17,14 +18,16 @@ pub struct Kinds<'a> {
 }
 
 impl<'a> Kinds<'a> {
-    /// With shards, the requests of one key may fail while the others succeed, so they have to be told apart `by_key`.
+    /// With shards, the requests of one key may fail while the others succeed, so they also count `by_key`.
     pub fn new(by_key: bool) -> Kinds<'a> {
         Kinds { by_key, all: BTreeMap::new() }
     }
 
     /// Adds an attempt. Its kind is named by the words for its outage.
     pub fn add(&mut self, outage: &'static str, key: Option<&'a str>, period: Period, is_served: bool) {
-        self.all.entry((outage, key.filter(|_| self.by_key))).or_default().push((period, is_served));
+        for key in [None].into_iter().chain(key.filter(|_| self.by_key).map(Some)) {
+            self.all.entry((outage, key)).or_default().push((period, is_served));
+        }
     }
 
     /// The kinds of which some attempt was in vain, each with the words for its outage.
@@ -51,9 +54,15 @@ impl<'a> Kinds<'a> {
 
     /// Adds the puts, creates, compare-and-swaps and deletes.
     ///
-    /// An error counts only if its node has served another write within `near` of it, and so was within reach. A mismatch is an answer. But
-    /// it serves nobody if its key was last acknowledged to hold what was expected.
-    pub fn add_writes(&mut self, events: &'a [Event], services: &Services<'_>, near: Nanos) {
+    /// An error counts only if its node was within reach: it has served another write within the deadline `limit`, and surely so within a
+    /// part of that. A mismatch is an answer. But it serves nobody if its key was last acknowledged to hold what was expected.
+    pub fn add_writes(
+        &mut self,
+        events: &'a [Event],
+        services: &Services<'_>,
+        limit: Nanos,
+        assumptions: &Assumptions,
+    ) {
         let (mut open, mut held) = (HashMap::new(), HashMap::new());
         for event in events.iter().filter(|event| event.f != Function::Read) {
             if event.kind == EventKind::Invoke {
@@ -72,9 +81,16 @@ impl<'a> Kinds<'a> {
             let (key, period) = (Some(event.key.as_str()), Period { from: invoke.time, until: event.time });
             let (is_done, is_mismatch) =
                 (event.kind == EventKind::Ok, event.error.as_deref() == Some(MISMATCH));
-            let around = Period { from: period.from.saturating_sub(near), until: period.until + near };
             let node = event.node.as_deref().and_then(|node| services.nodes.get(node));
-            if is_done || is_mismatch || node.is_some_and(|node| node.writes.has_answer(around)) {
+            let serves_within = |near: Nanos| {
+                let around = Period { from: period.from.saturating_sub(near), until: period.until + near };
+                node.is_some_and(|node| node.writes.has_answer(around))
+            };
+            let was_in_reach = || {
+                serves_within(limit / 4)
+                    || serves_within(limit) && !assumptions.grant(Unknown::Pause, String::new)
+            };
+            if is_done || is_mismatch || was_in_reach() {
                 self.add(kind, key, period, is_done || is_mismatch);
             }
             let is_unfair = is_mismatch && held.get(&event.key).copied().flatten() == expected;

@@ -142,7 +142,7 @@ impl<'a> InjectedFault<'a> {
         altered.fold(healed, |ends, node| restored(node).unwrap_or(Nanos::MAX).max(ends))
     }
 
-    /// The record shows that such a fault keeps a store from serving only if it lets no request through in time, and has hit the leader.
+    /// The record shows that such a fault keeps a store from serving only if it lets no request through in time, and has hit the only leader.
     fn strain(self, impact: Impact, setting: Setting<'_>) -> Strain {
         let InjectedFault { window, fault, .. } = self;
         let may = || {
@@ -167,10 +167,14 @@ impl<'a> InjectedFault<'a> {
         } else {
             leaders(window, setting.samples)
         };
-        let led_until =
-            leaders.iter().filter(|one| window.targets.contains(&one.node)).map(|one| one.time).max();
-        let disturbs_all = leaders.is_empty() || led_until.is_some();
-        let shown = led_until.filter(|_| blocks).map(|at| healed.min(at + SAMPLE_AGE_MAX / 2));
+        let (hit, others): (Vec<_>, Vec<_>) =
+            leaders.into_iter().partition(|one| window.targets.contains(&one.node));
+        let last = hit.into_iter().max_by_key(|one| one.time);
+        let disturbs_all = others.is_empty() || last.is_some();
+        let shown = last.filter(|_| blocks).map(|last| {
+            let successors = others.iter().filter(|other| other.term >= last.term).map(|other| other.time);
+            successors.fold(healed.min(last.time + SAMPLE_AGE_MAX / 2), Nanos::min)
+        });
         Strain {
             takes_targets: impact == Impact::TargetsOrLeader && (blocks || may()),
             stops_until: if disturbs_all && shown != Some(healed) && may() { Some(healed) } else { shown },

@@ -123,6 +123,8 @@ pub(crate) enum Bug {
     /// It answers every compare-and-swap with a mismatch.
     Mismatches,
     NoFailover,
+    /// A stream stays open, and delivers nothing more.
+    SilentStream,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -174,7 +176,10 @@ impl Case {
             ],
             Primary => &[("loses", &["never", "kill-of-leader"])],
             Buffer => &[("loses", &["never", "restart-of-any", "kill-of-any", "power-loss-of-any"])],
-            Quorums | Shards => &[("failover", &["safe", "lossy"])],
+            Quorums => {
+                &[("failover", &["safe", "lossy"]), ("reads", &["strong", "strong", "strong", "weak"])]
+            }
+            Shards => &[("failover", &["safe", "lossy"])],
         };
         let is_run_with_roles = mode == Mode::Run && matches!(model, Majority | Primary);
         let mut case = Case {
@@ -215,8 +220,14 @@ impl Case {
                 row = pick(random, &[0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 3, 3, 3, 4]);
                 // Nothing in the record shows when such a cut ends.
                 row = if row == 4 && self.mode == Mode::LoneCommands { 0 } else { row };
-            } else if self.model == Model::Majority && self.upgrade.is_none() && random.random_bool(0.15) {
-                let name = pick(random, &["reads", "level"]);
+            } else if let Model::Majority | Model::Quorums = self.model
+                && self.upgrade.is_none()
+                && random.random_bool(0.15)
+            {
+                let name = pick(
+                    random,
+                    if self.model == Model::Majority { &["reads", "level"] } else { &["reads"] },
+                );
                 self.has_transactions |= name == "level";
                 self.upgrade = Some((name, if self.has(name, "weak") { "strong" } else { "weak" }));
                 row = FAULTS.len() - 1;
@@ -276,7 +287,8 @@ impl Case {
             if self.model == Model::Shards { ShardOutage } else { Mismatches },
             NoFailover,
         ];
-        let bug = pick(random, &bugs);
+        let bug =
+            if self.has_ranges() && random.random_bool(0.3) { SilentStream } else { pick(random, &bugs) };
         self.has_locks |= matches!(bug, TwoHolders | NotHeld | Outage(Request::Lock));
         self.has_transactions |= self.model != Model::Shards
             && matches!(bug, DroppedAppends | OldSnapshots | Outage(Request::Transaction));
@@ -298,8 +310,18 @@ impl Case {
             Some(fault) => random.random_range(fault.ticks.start..fault.ticks.end + 20),
             None => random.random_range(12..80),
         };
-        self.evicts = false;
+        self.evicts &= self.one_in(3);
         self.bug = Some((bug, from..from + length));
+    }
+
+    /// Whether it has a trait that one of so many cases has.
+    pub(crate) fn one_in(&self, cases: u64) -> bool {
+        self.seed.is_multiple_of(cases)
+    }
+
+    /// Whether its clients scan and watch.
+    pub(crate) fn has_ranges(&self) -> bool {
+        self.one_in(7) && self.mode == Mode::Run && matches!(self.model, Model::Primary | Model::Buffer)
     }
 
     pub(crate) fn has(&self, name: &str, value: &str) -> bool {

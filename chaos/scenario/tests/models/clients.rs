@@ -1,15 +1,16 @@
 //! The clients of a model, and what it answers them.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use rand::RngExt;
+use record::answers::{Answer, Cause, Refusal, Refused};
 use record::transaction::{Step, TransactionEvent};
-use record::{Counts, Event, EventKind, Function, MISMATCH, Nanos, Value};
+use record::{Counts, Event, EventKind, Function, MISMATCH, Nanos, Observation, ScanAnswer, Value};
 use scenario::workloads::Histories;
 use scenario::workloads::locks::{LockOperation, LockOutcome, Verb};
 use scenario::workloads::transactions::Transaction;
 
-use crate::case::{Bug, Harm, Model, Request, Tick, pick};
+use crate::case::{Bug, DEADLINE, Harm, Model, Request, Tick, pick};
 use crate::cluster::{Cluster, TICK};
 use crate::log::{Change, Content, Log};
 use crate::truth::Contradiction;
@@ -36,6 +37,8 @@ pub(crate) struct Clients<'a> {
     pub cluster: Cluster<'a>,
     pub events: Vec<Event>,
     pub histories: Histories,
+    pub observations: Vec<Observation>,
+    pub answers: Vec<Answer>,
     pub counts: Counts,
     /// The ticks in which a request of the load got an error.
     pub errors: Vec<Tick>,
@@ -47,6 +50,10 @@ pub(crate) struct Clients<'a> {
     partial: HashMap<String, Content>,
     /// By lock: its holder as the clients see it.
     holders: HashMap<String, String>,
+    /// The nodes whose last request of some kind has failed. They have no time left to fail another.
+    overdue: BTreeSet<(usize, Request)>,
+    /// Since when the watch at the first node has received nothing.
+    silent_since: Option<Tick>,
     last_informed_swap: Tick,
     number: u64,
     is_final: bool,
@@ -58,12 +65,16 @@ impl<'a> Clients<'a> {
             cluster,
             events: Vec::new(),
             histories: Histories::default(),
+            observations: Vec::new(),
+            answers: Vec::new(),
             counts: Counts::default(),
             errors: Vec::new(),
             promised: HashMap::new(),
             unsure: Vec::new(),
             partial: HashMap::new(),
             holders: HashMap::new(),
+            overdue: BTreeSet::new(),
+            silent_since: None,
             last_informed_swap: 0,
             number: 0,
             is_final: false,
@@ -93,6 +104,56 @@ impl<'a> Clients<'a> {
             self.transact(now / 25, true, 2);
             self.transact(now / 25, now.is_multiple_of(4), 3);
         }
+        if case.has_ranges() {
+            self.scan();
+            self.watch();
+        }
+    }
+
+    /// Reads all keys that are written more than once.
+    fn scan(&mut self) {
+        let call = self.call("k", Request::Read, 4);
+        let mut entries = BTreeMap::new();
+        for (index, change) in (1..).zip(&self.log(&call).0).filter(|(_, change)| change.key.starts_with('k'))
+        {
+            let value = if let Content::Text(text) = &change.content { Some(text.clone()) } else { None };
+            entries.insert(change.key.clone(), record::Change { key: change.key.clone(), value, index });
+        }
+        let scan = ScanAnswer {
+            begun: call.from,
+            time: call.until,
+            node: self.cluster.name(call.node),
+            start: "k".to_owned(),
+            end: Some("l".to_owned()),
+            index: self.log(&call).0.len() as u64,
+            entries: entries.into_values().filter(|entry| entry.value.is_some()).collect(),
+        };
+        self.observations.extend((call.kind == EventKind::Ok).then_some(Observation::Scan(scan)));
+    }
+
+    /// A stream does not survive the absence of its node. Its client gives up on it after two deadlines.
+    fn watch(&mut self) {
+        let (now, cluster) = (self.cluster.now, &mut self.cluster);
+        let is_dropped = cluster
+            .case
+            .bug
+            .as_ref()
+            .is_some_and(|(bug, ticks)| (*bug, ticks.start) == (Bug::SilentStream, now));
+        if is_dropped || !cluster.is_usable(0) {
+            self.silent_since.get_or_insert(now - 1);
+        }
+        let Some(since) = self.silent_since.take_if(|since| now == *since + 2 * DEADLINE) else { return };
+        cluster.truth.has_outage |= cluster.hits.iter().all(|hit| {
+            hit.fault.ticks.end + DEADLINE < since && !matches!(hit.fault.harm, Harm::Damage | Harm::Restore)
+        });
+        self.answers.push(Answer::Refusal(Refusal {
+            time: now * TICK,
+            node: cluster.name(0),
+            key: String::new(),
+            request: Refused::Watch { start_index: 1 },
+            cause: Cause::SilentSince(since * TICK),
+            message: String::new(),
+        }));
     }
 
     /// Reads every key. Returns when that began.
@@ -134,11 +195,13 @@ impl<'a> Clients<'a> {
                 && request == if cluster.case.has_locks { Request::Lock } else { Request::Read }
             || request == Request::Swap && bug == Some(Bug::Outage(Request::Write));
         let is_served = (servers.contains(&node) || rival == Some(node)) && !is_refused;
+        let is_overdue = self.overdue.remove(&(node, request));
         let kind = match is_served {
-            true if is_calm || random.random_bool(0.93) => EventKind::Ok,
+            true if is_calm || random.random_bool(0.93) || is_overdue => EventKind::Ok,
             false if random.random_bool(0.7) => EventKind::Fail,
             _ => EventKind::Info,
         };
+        self.overdue.extend((kind != EventKind::Ok).then_some((node, request)));
         let from = cluster.now * TICK + (1 + slot * 20) * MILLISECOND + self.number;
         Call {
             key: key.to_owned(),
@@ -256,20 +319,21 @@ impl<'a> Clients<'a> {
 
     fn read(&mut self, call: &Call) -> Content {
         let cluster = &mut self.cluster;
+        let leader = cluster.shards[call.shard].leader;
         let is_free = cluster.is_weak("reads", call.node, 0)
-            || cluster.is_damaged(call.node) && cluster.case.seed.is_multiple_of(3);
+            || cluster.is_weak("reads", leader, 0) && cluster.case.one_in(5)
+            || cluster.is_damaged(call.node) && cluster.case.one_in(3);
         let ago = match call.bug {
             _ if self.is_final => 0,
             _ if is_free => cluster.random.random_range(0..20),
             Some(Bug::StaleReads) => 5,
             _ => 0,
         };
-        let leader = cluster.shards[call.shard].leader;
         let may_be_stale =
             is_free || [call.node, leader].iter().any(|node| cluster.is_weak("reads", *node, 60));
         let is_partial = cluster.case.model == Model::Quorums && cluster.random.random_bool(0.4);
         // It mostly stays only until its key is written again.
-        let is_stuck = self.cluster.case.seed.is_multiple_of(16);
+        let is_stuck = self.cluster.case.one_in(16);
         let mut partial = self
             .partial
             .get_key_value(&call.key)

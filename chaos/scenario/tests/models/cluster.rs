@@ -47,6 +47,8 @@ pub(crate) struct Cluster<'a> {
     pub has_gone_back: bool,
     /// Whether only the leader serves.
     refuses_at_followers: bool,
+    /// Whether it has lost its majority, and serves no more by itself.
+    pub needs_operator: bool,
     lag: Nanos,
     starts: Vec<u64>,
 }
@@ -77,6 +79,7 @@ impl<'a> Cluster<'a> {
             truth: Truth::default(),
             samples: Vec::new(),
             has_gone_back: false,
+            needs_operator: false,
             refuses_at_followers: case.has_one_address
                 || case.model != Model::Quorums && random.random_bool(0.4),
             lag: pick(&mut random, &[0, 1, 3, 10, 30]) * TICK,
@@ -101,7 +104,7 @@ impl<'a> Cluster<'a> {
         self.suffers(node, Harm::silences)
     }
 
-    fn is_usable(&self, node: usize) -> bool {
+    pub(crate) fn is_usable(&self, node: usize) -> bool {
         !self.suffers(node, |harm| harm.silences() || matches!(harm, Harm::Cut | Harm::Block))
     }
 
@@ -132,7 +135,7 @@ impl<'a> Cluster<'a> {
 
     fn has_majority(&self) -> bool {
         let away = (0..self.case.nodes).filter(|node| !self.is_usable(*node)).count();
-        2 * away < self.case.nodes && (self.case.model != Model::Shards || away <= 1)
+        !self.needs_operator && 2 * away < self.case.nodes && (self.case.model != Model::Shards || away <= 1)
     }
 
     /// Whether a fault keeps a shard from serving although a majority is there.
@@ -159,6 +162,10 @@ impl<'a> Cluster<'a> {
         for number in 0..self.hits.len() {
             self.crash(number);
         }
+        let ended = (0..self.case.nodes).filter(|node| self.suffers(*node, Harm::ends_process)).count();
+        self.needs_operator |= (self.case.model, self.case.mode) == (Model::Quorums, Mode::Run)
+            && self.case.one_in(11)
+            && 2 * ended > self.case.nodes;
         if self.bug() == Some(Bug::Loss)
             && self.case.bug.as_ref().is_some_and(|(_, ticks)| ticks.start == now)
         {
@@ -247,17 +254,25 @@ impl<'a> Cluster<'a> {
             }
         }
         let ended = (0..self.case.nodes).filter(|node| self.suffers(*node, counts)).count();
-        let shard = &self.shards[0];
+        // Without an index, nothing shows that a node still lacks the writes since an earlier fault.
+        let may_lag = self.case.one_in(3) && !self.case.has_indexes && !is_drill && ended + 1 == needed;
+        let lagging = self.hits.iter().filter(|_| may_lag).find(|hit| {
+            matches!(hit.fault.harm, Harm::Pause | Harm::Cut)
+                && (hit.fault.ticks.end..hit.fault.ticks.end + 40).contains(&self.now)
+                && hit.targets.iter().any(|node| !self.is_silent(*node))
+        });
+        let (shard, lags_since) = (&self.shards[0], lagging.map(|hit| hit.fault.ticks.start));
         let is_due = match of {
-            "any" => self.now == if self.case.seed.is_multiple_of(2) { ticks.start } else { ticks.end },
+            "any" => self.now == if self.case.one_in(2) { ticks.start } else { ticks.end },
             // It comes back before another node has taken over.
             "leader" => self.now == ticks.end && targets.contains(&shard.leader) && shard.rival.is_none(),
-            _ => self.now == ticks.start && ended >= needed,
+            _ => self.now == ticks.start && (ended >= needed || lags_since.is_some()),
         };
         if !is_due || !counts(harm) {
             return;
         }
-        let back = ticks.start.saturating_sub(self.random.random_range(0..30)) * TICK;
+        let back =
+            ticks.start.saturating_sub(self.random.random_range(0..30)).max(lags_since.unwrap_or(0)) * TICK;
         let follower = (shard.leader + 1) % self.case.nodes;
         let lingers =
             of == "any" && self.case.nodes > 1 && self.now + 6 < ticks.end && !self.refuses_at_followers;
@@ -373,7 +388,7 @@ impl<'a> Cluster<'a> {
             }
         }
         if self.bug() == Some(Bug::Hole)
-            && self.case.has_indexes
+            && (self.case.has_indexes || self.case.model == Model::Primary && self.case.one_in(3))
             && self.hits.len() == 1
             && self.case.faults.len() == 1
         {

@@ -21,7 +21,7 @@ pub(crate) fn run(case: &Case, misstated: Option<Misstatement>) -> (Verdict, boo
     let mut clients = Clients::new(Cluster::new(case));
     (0..case.end()).for_each(|now| clients.tick(now));
     let final_reads_from = Some(clients.read_back());
-    let Clients { cluster, mut events, histories, counts, errors, .. } = clients;
+    let Clients { cluster, mut events, histories, observations, answers, counts, errors, .. } = clients;
     events.sort_by_key(|event| event.time);
     let mut settings =
         BTreeMap::from_iter(case.settings.iter().map(|(name, value)| (name.to_string(), value.to_string())));
@@ -40,8 +40,10 @@ pub(crate) fn run(case: &Case, misstated: Option<Misstatement>) -> (Verdict, boo
             .collect(),
         is_external: case.mode != Mode::Run,
         events,
+        observations,
+        answers,
         final_reads_from,
-        final_write_acknowledged: Some(true),
+        final_write_acknowledged: Some(!cluster.needs_operator),
         unsupported_checks: unsupported
             .map(|name| (name.to_string(), "the model has none".to_owned()))
             .into(),

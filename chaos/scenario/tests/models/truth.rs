@@ -35,7 +35,7 @@ pub(crate) struct Truth {
     pub loners: Vec<usize>,
     /// For each kind of request that is refused: since when, and the nodes that have been of use all that time.
     refusals: BTreeMap<Request, (Tick, Vec<bool>)>,
-    has_outage: bool,
+    pub has_outage: bool,
     /// Whether a log lacks a write before others that it has.
     pub has_hole: bool,
 }

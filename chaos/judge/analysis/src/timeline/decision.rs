@@ -57,9 +57,10 @@ impl Unknown {
             Unknown::Failover => format!("a failover would allow that, and the run does not show {causes}"),
             Unknown::Lag => format!("the run does not show when the nodes had caught up after {causes}"),
             Unknown::Strain => format!("a store need not be able to serve during {causes}"),
-            Unknown::Pause => format!(
-                "the clients asked too seldom to show when the outage of {causes} began and ended: raise their `rate`"
-            ),
+            Unknown::Pause => {
+                "the clients asked too seldom to show when that outage began and ended: raise their `rate`"
+                    .to_owned()
+            }
             Unknown::Settings => format!("the answer may have come from {causes}, whose settings allow that"),
             Unknown::LateWrite => {
                 format!("the write of unknown outcome to {causes} may have arrived after later ones")

@@ -88,7 +88,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let (events, mut kinds) =
         (&facts.record.events, Kinds::new(by_key && facts.brief.load.groups.is_empty()));
     kinds.add_reads(events);
-    kinds.add_writes(events, &facts.services, facts.limit / 4);
+    kinds.add_writes(events, &facts.services, facts.limit, facts.timeline.assumptions);
     let kinds =
         kinds.failing().filter_map(|(what, attempts)| {
             let missed = silence(&what, &attempts, Needs::Majority, &facts.calm)?;
@@ -144,8 +144,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
             let is_amid = |at: Nanos| served(at.saturating_sub(near), at) && served(at, at + near);
             let is_open = served(period.from + near, period.until - near)
                 && !service(attempts).starts(period).any(is_amid);
-            (!is_open || !facts.timeline.assumptions.grant(Unknown::Pause, || seconds(period.from)))
-                .then_some(missed)
+            (!is_open || !facts.timeline.assumptions.grant(Unknown::Pause, String::new)).then_some(missed)
         })
     });
     let passed = format!(
