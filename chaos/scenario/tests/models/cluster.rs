@@ -312,7 +312,8 @@ impl<'a> Cluster<'a> {
                 hit.fault.harm.ends_process() && hit.fault.ticks.contains(&now) && hit.targets.contains(&node)
             })
         };
-        shard.rival.take_if(|(node, .., left)| *left == 0 && usable[*node] || is_ended(*node));
+        // A former leader gives up its own writes only to a leader that it can reach.
+        shard.rival.take_if(|(node, _, leads, left)| *left == 0 && usable[*node] && (usable[leader] || !*leads) || is_ended(*node));
         if !usable[leader] {
             shard.election.get_or_insert((now, now + takes));
         }

@@ -19,6 +19,9 @@ use record::Outcome;
 use self::case::{Bug, Case, Harm, Model};
 use self::run::{Misstatement, run};
 
+/// Seeds that have shown a rare fault of the judge.
+const RARE: [u64; 5] = [8942, 12789, 32721, 33500, 200_911];
+
 /// A verdict, by the truth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Score {
@@ -63,7 +66,7 @@ fn no_sound_model_is_accused_and_no_broken_promise_passes() {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let mut seeds = BTreeMap::<Score, Vec<u64>>::new();
     std::thread::scope(|scope| {
-        let part = move |part| (first..first + rounds).skip(part).step_by(threads);
+        let part = move |part| (first..first + rounds).chain(RARE).skip(part).step_by(threads);
         let scores =
             move |number| Vec::from_iter(part(number).map(|seed| (score(&Case::draw(seed), None), seed)));
         let parts = Vec::from_iter((0..threads).map(|number| scope.spawn(move || scores(number))));

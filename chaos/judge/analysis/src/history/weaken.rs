@@ -111,12 +111,16 @@ fn beside_partial_writes(
 /// condition. It is left out too if nothing counts any more from its start on.
 pub fn without_answers(history: &History, is_doubted: impl Fn(Option<&str>, Nanos) -> bool) -> History {
     let (mut events, is_over) = (Vec::<Event>::new(), is_doubted(None, Nanos::MAX));
-    for operation in Operation::all(history) {
+    let operations = Operation::all(history);
+    // The history may be the result of an earlier call.
+    let taken = operations.iter().map(|one| one.invoke.process).filter(|process| *process < FIRST_STRONG_READER);
+    let first_spare = taken.fold(FIRST_SPARE_PROCESS, u64::max) + 1;
+    for operation in operations {
         if !is_doubted(operation.node(), operation.finish()) {
             events.extend([operation.invoke].into_iter().chain(operation.end));
         } else if operation.invoke.f != Function::Read && !(is_over && is_doubted(None, operation.start())) {
             events.push(Event {
-                process: FIRST_SPARE_PROCESS + operation.number as u64,
+                process: first_spare + operation.number as u64,
                 ..operation.unconditional().invoke
             });
         }
