@@ -313,7 +313,9 @@ impl<'a> Cluster<'a> {
             })
         };
         // A former leader gives up its own writes only to a leader that it can reach.
-        shard.rival.take_if(|(node, _, leads, left)| *left == 0 && usable[*node] && (usable[leader] || !*leads) || is_ended(*node));
+        shard.rival.take_if(|(node, _, leads, left)| {
+            *left == 0 && usable[*node] && (usable[leader] || !*leads) || is_ended(*node)
+        });
         if !usable[leader] {
             shard.election.get_or_insert((now, now + takes));
         }

@@ -113,7 +113,8 @@ pub fn without_answers(history: &History, is_doubted: impl Fn(Option<&str>, Nano
     let (mut events, is_over) = (Vec::<Event>::new(), is_doubted(None, Nanos::MAX));
     let operations = Operation::all(history);
     // The history may be the result of an earlier call.
-    let taken = operations.iter().map(|one| one.invoke.process).filter(|process| *process < FIRST_STRONG_READER);
+    let taken =
+        operations.iter().map(|one| one.invoke.process).filter(|process| *process < FIRST_STRONG_READER);
     let first_spare = taken.fold(FIRST_SPARE_PROCESS, u64::max) + 1;
     for operation in operations {
         if !is_doubted(operation.node(), operation.finish()) {
