@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
 
 use super::Period;
-use super::attempts::{Attempts, Services};
+use super::attempts::{Attempts, NodeServices, Services};
 use super::timeline::{Assumptions, Unknown};
 
 /// The words for an outage, and a key if that counts.
@@ -54,8 +54,9 @@ impl<'a> Kinds<'a> {
 
     /// Adds the puts, creates, compare-and-swaps and deletes.
     ///
-    /// An error counts only if its node was within reach: it has served another write within the deadline `limit`, and surely so within a
-    /// part of that. A mismatch is an answer. But it serves nobody if its key was last acknowledged to hold what was expected.
+    /// An error counts only if another write was served within a part of the deadline `limit`, and its node was within reach: surely if
+    /// that has served it, and perhaps if it has served one within `limit`. A mismatch is an answer. But it serves nobody if its key was
+    /// last acknowledged to hold what was expected.
     pub fn add_writes(
         &mut self,
         events: &'a [Event],
@@ -82,15 +83,17 @@ impl<'a> Kinds<'a> {
             let (is_done, is_mismatch) =
                 (event.kind == EventKind::Ok, event.error.as_deref() == Some(MISMATCH));
             let node = event.node.as_deref().and_then(|node| services.nodes.get(node));
-            let serves_within = |near: Nanos| {
-                let around = Period { from: period.from.saturating_sub(near), until: period.until + near };
-                node.is_some_and(|node| node.writes.has_answer(around))
+            let serves_within = |near: Nanos, node: &NodeServices| {
+                node.writes
+                    .has_answer(Period { from: period.from.saturating_sub(near), until: period.until + near })
             };
-            let was_in_reach = || {
-                serves_within(limit / 4)
-                    || serves_within(limit) && !assumptions.grant(Unknown::Pause, String::new)
+            let was_in_reach = |node| {
+                serves_within(limit / 4, node)
+                    || serves_within(limit, node)
+                        && services.nodes.values().any(|other| serves_within(limit / 4, other))
+                        && !assumptions.grant(Unknown::Pause, String::new)
             };
-            if is_done || is_mismatch || was_in_reach() {
+            if is_done || is_mismatch || node.is_some_and(was_in_reach) {
                 self.add(kind, key, period, is_done || is_mismatch);
             }
             let is_unfair = is_mismatch && held.get(&event.key).copied().flatten() == expected;
