@@ -153,14 +153,14 @@ etcd/late-fault.tar.gz:
     skipped: [log_matching, leader_completeness, applied_within_commit]
   says: ['too few writes after']
 
-# No write is due while a node leads whose disk stalls.
+# No write is due while a node leads whose disk stalls: from 2.02 s until another is elected, at 4.14 s.
 etcd/leader-disk-stalls.tar.gz:
   exit_code: 0
   checks:
     pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
       no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
     skipped: [log_matching, leader_completeness, applied_within_commit]
-  says: ['no progress was required for 3.11 s']
+  says: ['no progress was required for 2.13 s']
 
 # No write is due while clients cannot reach the leader.
 etcd/leader-without-clients.tar.gz:
