@@ -4,6 +4,7 @@
 //! The record of the run has the point that each step has reached.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use judge::crash_states::Demand;
@@ -14,7 +15,7 @@ use scenario::fault::episode::Episode;
 use scenario::syntax::FileEvent;
 use scenario::testbed::CutPoints;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use storefile::guarantees::Allows;
 use tracer::{CrashPoint, Model, Moment, Operation};
 
@@ -24,7 +25,10 @@ const POINTS_MAX: usize = 500;
 const PATIENCE: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(5)];
 /// How much longer it waits for any point.
 const LAST_CHANCE: Duration = Duration::from_secs(3);
-const AIMED_PER_DRAWN: usize = 2;
+/// An aimed episode comes before so many drawn ones, if those have armed cuts of their own.
+const DRAWN_PER_AIMED: usize = 4;
+/// The armed cuts of a drawn episode, one after the other.
+const ARMED_CUTS: usize = 2;
 /// So many cuts in a row interrupt the recovery from the one before: if few points are left, and if many are.
 const CUTS_IN_RECOVERY: [usize; 2] = [2, 8];
 const MANY_POINTS: usize = 20;
@@ -95,23 +99,31 @@ impl CrashPoints {
         }
     }
 
-    /// Puts aimed episodes between those of a scenario.
+    /// The kinds of files that the store writes.
+    pub(crate) fn written_files(&self) -> Vec<String> {
+        let written = self.points.keys().filter(|(operation, _)| *operation == Operation::Write);
+        written.map(|(_, files)| files.clone()).collect()
+    }
+
+    /// Arms the cut at first sight in each episode of a scenario, and puts aimed episodes between them.
     pub(crate) fn aim(&self, scenario: &mut Scenario, model: Model) {
         // A store that may lose what all nodes have acknowledged need not form again either.
         let guarantees = scenario.weakest_guarantees(&scenario.cluster.settings());
         let may_forget =
             guarantees.allowances.iter().any(|one| matches!(one.allows, Allows::LossInCrash { .. }));
-        let survives_outages = !may_forget
-            && scenario.cluster.target.file().is_none_or(|file| file.episodes.survives_total_outages);
+        let may_lose_any =
+            scenario.cluster.target.file().is_none_or(|file| file.episodes.survives_total_outages);
         let uncut = self.points.values().filter(|count| count.before + count.after == 0).count();
-        let (cuts, mut numbers) =
-            (CUTS_IN_RECOVERY[usize::from(self.points.is_empty() || uncut >= MANY_POINTS)], 0..);
-        for drawn in std::mem::take(&mut scenario.episodes) {
-            let aimed = numbers
-                .by_ref()
-                .take(AIMED_PER_DRAWN)
-                .map(|number| episode(number, cuts, survives_outages, model));
-            scenario.episodes.extend(aimed.chain([drawn]));
+        let cuts = CUTS_IN_RECOVERY[usize::from(self.points.is_empty() || uncut >= MANY_POINTS)];
+        let every = if may_lose_any && scenario.cluster.nodes.value > 1 { DRAWN_PER_AIMED } else { 1 };
+        for (number, mut drawn) in std::mem::take(&mut scenario.episodes).into_iter().enumerate() {
+            let aimed = number
+                .is_multiple_of(every)
+                .then(|| episode(number / every, cuts, may_lose_any && !may_forget, model));
+            if may_lose_any {
+                arm(&mut drawn, number, model);
+            }
+            scenario.episodes.extend(aimed.into_iter().chain([drawn]));
         }
     }
 
@@ -127,30 +139,21 @@ pub(crate) fn set_model(scenario: &mut Scenario, model: Model) {
     }
 }
 
-/// The aimed episode with this number. One of each pair hits the load, or the recovery from a drawn episode, and the other a restart.
-fn episode(number: usize, cuts: usize, survives_outages: bool, model: Model) -> Episode {
-    let is_of_restart = number % 2 == 1;
-    let patience = PATIENCE[usize::from(is_of_restart)];
-    let cut = |turn: usize, target: &str| {
-        let (within, torn) = (format!("{}s", (patience + LAST_CHANCE).as_secs()), (number + turn) % 3 != 2);
-        let mut cut = json!({ "id": format!("s{turn}"), "target": target, "on": { "before": "sync" }, "within": within, "torn": torn, "model": model, "for": "0.1T" });
+/// Power cuts at first sight, each after the step of the turn before.
+fn cuts(turns: Range<usize>, target: &str, number: usize, within: &str, model: Model) -> Vec<Value> {
+    let cut = |turn: usize| {
+        let mut cut = json!({ "id": format!("cut-{turn}"), "target": target, "on": { "before": "sync" }, "within": within,
+            "torn": (number + turn) % 3 != 2, "model": model, "for": "0.1T" });
         if turn > 0 {
-            cut["after"] = json!(format!("s{}", turn - 1));
+            cut["after"] = json!(format!("cut-{}", turn - 1));
         }
         json!({ "power-loss": cut })
     };
-    // The other nodes hide what one has lost, so every other cut under load hits all.
-    let written = match (number % 4, survives_outages) {
-        (0, true) => json!({ "name": "cut-all-at-new-point", "steps": [cut(0, "all")] }),
-        (0 | 2, _) => {
-            json!({ "name": "cut-at-new-point", "wait": !survives_outages, "steps": [cut(0, "source")] })
-        }
-        (side, _) => {
-            let kill = json!({ "kill": { "id": "s0", "target": "a", "for": "1.5T" } });
-            let steps = Vec::from_iter([kill].into_iter().chain((1..=cuts).map(|turn| cut(turn, "a"))));
-            json!({ "name": "cut-recovery-at-new-points", "roles": { "a": if side == 1 { "random" } else { "leader" } }, "steps": steps })
-        }
-    };
+    turns.map(cut).collect()
+}
+
+/// After `patience`, its steps take any crash point.
+fn at_first_sight(written: &Value, patience: Duration) -> Episode {
     let mut episode = Episode::parse(&written.to_string()).expect("it has the syntax of an episode");
     for step in &mut episode.steps {
         if let Some(event) = step.file_event().cloned() {
@@ -158,6 +161,34 @@ fn episode(number: usize, cuts: usize, survives_outages: bool, model: Model) -> 
         }
     }
     episode
+}
+
+/// Adds cuts that come only if a node reaches a new crash point during the episode. Rare operations happen within other faults.
+fn arm(drawn: &mut Episode, number: usize, model: Model) {
+    let within = format!("{}T", drawn.longest(Duration::from_secs(1)).as_secs() + 1);
+    let written = json!({ "name": "armed", "steps": cuts(0..ARMED_CUTS, "source", number, &within, model) });
+    drawn.steps.extend(at_first_sight(&written, Duration::MAX).steps);
+}
+
+/// The aimed episode with this number. One of three hits the load, and the others a restart.
+fn episode(number: usize, in_recovery: usize, may_cut_all: bool, model: Model) -> Episode {
+    let patience = PATIENCE[usize::from(!number.is_multiple_of(3))];
+    let within = format!("{}s", (patience + LAST_CHANCE).as_secs());
+    let cuts = |turns, target| cuts(turns, target, number, &within, model);
+    let written = match number % 3 {
+        // The other nodes hide what one has lost.
+        0 if may_cut_all => json!({ "name": "cut-all-at-new-point", "steps": cuts(0..1, "all") }),
+        0 => json!({ "name": "cut-at-new-point", "steps": cuts(0..1, "source") }),
+        side => {
+            let kill = json!({ "kill": { "id": "cut-0", "target": "a", "for": "1.5T" } });
+            let (role, steps) = (
+                if side == 1 { "random" } else { "leader" },
+                [vec![kill], cuts(1..in_recovery + 1, "a")].concat(),
+            );
+            json!({ "name": "cut-recovery-at-new-points", "roles": { "a": role }, "steps": steps })
+        }
+    };
+    at_first_sight(&written, patience)
 }
 
 #[cfg(test)]
@@ -189,25 +220,22 @@ mod tests {
 
         let scenario = aimed(&points, "etcd");
         let sights = scenario.steps().filter_map(|step| step.file_event()?.first_sight);
-        assert_eq!(sights.count(), 2 + 2 * CUTS_IN_RECOVERY[0]);
+        assert_eq!(sights.count(), 1 + 2 * ARMED_CUTS);
         let recorded = scenario.with_crash_points(&[(2, point, 4)]).to_yaml();
         let recorded = Scenario::parse("b.yaml", &recorded).unwrap_or_else(|error| panic!("{error}"));
-        let events =
-            Vec::from_iter(recorded.steps().take(3).map(|step| step.file_event().map(FileEvent::to_string)));
+        let events = recorded.steps().map(|step| step.file_event().map(FileEvent::to_string));
         assert_eq!(
-            events,
-            [Some("before sync".to_owned()), None, Some("after rename #5 of *.snap".to_owned())]
+            Vec::from_iter(events),
+            [Some("before sync".to_owned()), None, Some("after rename #5 of *.snap".to_owned()), None]
         );
     }
 
     #[test]
     fn a_store_that_survives_no_total_outage_loses_one_node_at_a_time() {
-        let is_bold = |store| {
-            aimed(&CrashPoints::default(), store)
-                .episodes
-                .iter()
-                .any(|episode| !episode.wait || episode.name.contains("all"))
+        let cuts = |store| {
+            let scenario = aimed(&CrashPoints::default(), store);
+            (scenario.episodes[0].name.contains("all"), scenario.steps().any(|step| step.is_armed()))
         };
-        assert!(is_bold("etcd") && !is_bold("galera") && !is_bold("nats"));
+        assert_eq!(["etcd", "nats", "galera"].map(cuts), [(true, true), (false, true), (false, false)]);
     }
 }

@@ -1,12 +1,13 @@
 //! What a run with episodes has explored, whatever its verdict: the situations that it reached, and the episode during which it failed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use analysis::history::shown_at;
 use analysis::situations::{self, Effect, NodeFault, Observed, Reached};
 use judge::RunRecord;
 use judge::crash_states::TriedStates;
+use judge::facts::FailedNode;
 use judge::fault::RecordedFault;
 use record::{
     Cell, Cells, CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeInfo, TargetRole, Verdict,
@@ -24,6 +25,11 @@ pub struct Exploration {
     pub failover_time: Option<Duration>,
     /// The number of episodes that began.
     pub episodes: u64,
+    /// The same by their names.
+    pub patterns: BTreeMap<String, u64>,
+    pub chores: record::Chores,
+    /// The nodes that have exited by themselves, also with an excuse.
+    pub failed_nodes: Vec<FailedNode>,
     /// The number of faults with evidence of their effect.
     pub proven_faults: u64,
     /// Whether the run has a verdict on safety, whatever became of its deadlines.
@@ -66,7 +72,14 @@ impl Exploration {
         };
         let reached = situations::reached(observed);
         let length = |run: &EpisodeRun| run.ended.unwrap_or(record.load.ended).saturating_sub(run.began);
+        let mut patterns = BTreeMap::new();
+        for run in &record.episodes.runs {
+            *patterns.entry(run.name.clone()).or_default() += 1;
+        }
         Exploration {
+            patterns,
+            chores: record.chores.clone(),
+            failed_nodes: record.errors.failed_nodes.clone(),
             cells: cells(scenario, record, observed),
             failover_time: scenario.failover_time.map(|time| time.0),
             episodes: record.episodes.runs.len() as u64,

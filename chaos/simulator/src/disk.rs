@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use nix::errno::Errno;
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use record::Nanos;
 use server::disk::{Disk, DiskFile, DiskLock, LockError};
@@ -24,11 +25,13 @@ use server::simulation::{COMMITTED_FILE, CommitRecord};
 const CAPACITY_BYTES: u64 = 16 << 30;
 /// How often the kernel writes back a file that is never synced. Linux takes 30 s, which is longer than most runs.
 const WRITEBACK_INTERVAL: Nanos = 1_000_000_000;
+/// While a disk has errors, every sync fails, and this share of the other calls.
+const FAILING_CALLS: f64 = 0.25;
 
 /// Errors that disk faults have caused so far.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct DiskStats {
-    pub(super) syncs_failed: u64,
+    pub(super) calls_failed: u64,
     pub(super) out_of_space: u64,
 }
 
@@ -52,6 +55,8 @@ struct DiskState {
     /// The position in `files` of the file behind each name.
     names: Names<usize>,
     faults: DiskFaults,
+    /// Decides which calls fail, while the disk has errors.
+    errors: Option<ChaCha8Rng>,
     stats: DiskStats,
     /// Syncs fail, so everything that is written from now on will be lost.
     powered_off: bool,
@@ -130,8 +135,19 @@ impl SimDisk {
         self.0.lock().expect("no thread panics while it holds the lock")
     }
 
-    pub(super) fn set_faults(&self, faults: DiskFaults) {
-        self.state().faults = faults;
+    pub(super) fn set_faults(&self, faults: DiskFaults, seed: u64) {
+        let mut state = self.state();
+        (state.faults, state.errors) = (faults, faults.io_errors.then(|| ChaCha8Rng::seed_from_u64(seed)));
+    }
+
+    /// The state, unless this call fails.
+    fn call(&self) -> io::Result<MutexGuard<'_, DiskState>> {
+        let mut state = self.state();
+        if state.errors.as_mut().is_some_and(|rng| rng.random_bool(FAILING_CALLS)) {
+            state.stats.calls_failed += 1;
+            return Err(Errno::EIO.into());
+        }
+        Ok(state)
     }
 
     pub(super) fn faults(&self) -> DiskFaults {
@@ -252,7 +268,7 @@ impl DiskState {
             None => {}
         }
         if self.powered_off || self.faults.io_errors {
-            self.stats.syncs_failed += u64::from(!self.powered_off);
+            self.stats.calls_failed += u64::from(!self.powered_off);
             return Err(Errno::EIO.into());
         }
         Ok(())
@@ -275,22 +291,22 @@ impl DiskState {
 
 impl Disk for SimDisk {
     fn create_dir_all(&self, _dir: &Path) -> io::Result<()> {
-        Ok(())
+        self.call().map(drop)
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
-        let state = self.state();
+        let state = self.call()?;
         let inside = state.names.files.keys().filter(|path| path.parent() == Some(dir));
         Ok(inside.filter_map(|path| Some(path.file_name()?.to_str()?.to_owned())).collect())
     }
 
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
-        let file = self.state().find(path)?;
+        let file = self.call()?.find(path)?;
         Ok(self.handle(file))
     }
 
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
-        let mut state = self.state();
+        let mut state = self.call()?;
         let bytes = state.spare_buffers.pop().unwrap_or_default();
         state.files.push(File { bytes, ..File::default() });
         let file = state.files.len() - 1;
@@ -299,14 +315,14 @@ impl Disk for SimDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = self.call()?;
         let file = state.find(from)?;
         state.names.change([(to, Some(file)), (from, None)]);
         Ok(())
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = self.call()?;
         state.find(path)?;
         state.names.change([(path, None)]);
         Ok(())
@@ -368,7 +384,7 @@ impl SimDisk {
 
 impl DiskFile for SimFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let state = self.disk.state();
+        let state = self.disk.call()?;
         let bytes = &state.files[self.file].bytes;
         let from = (offset as usize).min(bytes.len());
         let len = buf.len().min(bytes.len() - from);
@@ -377,7 +393,7 @@ impl DiskFile for SimFile {
     }
 
     fn write_all_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
-        let mut state = self.disk.state();
+        let mut state = self.disk.call()?;
         self.has_failed.store(false, Relaxed);
         let end = offset as usize + buf.len();
         if end > state.files[self.file].bytes.len() {
@@ -411,11 +427,11 @@ impl DiskFile for SimFile {
     }
 
     fn len_bytes(&self) -> io::Result<u64> {
-        Ok(self.disk.state().files[self.file].bytes.len() as u64)
+        Ok(self.disk.call()?.files[self.file].bytes.len() as u64)
     }
 
     fn allocate(&self, len_bytes: u64) -> io::Result<()> {
-        let mut state = self.disk.state();
+        let mut state = self.disk.call()?;
         if len_bytes as usize > state.files[self.file].bytes.len() {
             state.grow(self.file, len_bytes as usize)?;
             state.files[self.file].extend(len_bytes as usize);
@@ -426,7 +442,6 @@ impl DiskFile for SimFile {
 
 #[cfg(test)]
 mod tests {
-    use rand_chacha::rand_core::SeedableRng;
     use server::faults::SECTOR_BYTES;
 
     use super::*;
@@ -483,11 +498,35 @@ mod tests {
         let disk = SimDisk::default();
         let file = written(&disk);
         file.write_all_at(&[2; 100], 0).unwrap();
-        disk.set_faults(DiskFaults { io_errors: true, full: true, ..DiskFaults::default() });
-        assert!(file.sync_data().is_err() && file.allocate(9999).is_err());
+        disk.set_faults(DiskFaults { io_errors: true, ..DiskFaults::default() }, 1);
+        assert!(file.sync_data().is_err());
         file.sync_data().expect("the error is reported once");
+        disk.set_faults(DiskFaults { full: true, ..DiskFaults::default() }, 1);
+        assert!(file.allocate(9999).is_err());
         assert_eq!(read(&disk), [1; 2048]);
-        let stats = disk.stats();
-        assert_eq!((stats.syncs_failed, stats.out_of_space), (1, 1));
+        assert_eq!(disk.stats(), DiskStats { calls_failed: 1, out_of_space: 1 });
+    }
+
+    #[test]
+    fn each_call_of_a_disk_with_errors_fails_for_some_seeds_and_not_for_others() {
+        let (path, other) = (Path::new("dir/file.x"), Path::new("dir/other.x"));
+        let failures = |seed| {
+            let disk = SimDisk::default();
+            let file = written(&disk);
+            drop(disk.create(other));
+            disk.set_faults(DiskFaults { io_errors: true, ..DiskFaults::default() }, seed);
+            [
+                disk.list(path).is_err(),
+                disk.open(path).is_err(),
+                disk.create(Path::new("dir/new.x")).is_err(),
+                file.read_at(&mut [0], 0).is_err(),
+                file.write_all_at(&[0], 0).is_err(),
+                file.allocate(4096).is_err(),
+                disk.rename(path, Path::new("dir/renamed.x")).is_err(),
+                disk.remove(other).is_err(),
+            ]
+        };
+        let outcomes = BTreeSet::from_iter((0..100).flat_map(|seed| failures(seed).into_iter().enumerate()));
+        assert_eq!(outcomes.len(), 2 * 8);
     }
 }

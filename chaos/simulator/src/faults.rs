@@ -264,7 +264,7 @@ impl Simulation {
                 |calls: u64, noun: &str, how: &str| (calls > 0, format!("{} {how}", count(calls, noun)));
             let (took_effect, what) = match before.fault {
                 DiskFaults { io_errors: true, .. } => {
-                    affected(now.syncs_failed - before.disk_stats.syncs_failed, "sync", "failed with EIO")
+                    affected(now.calls_failed - before.disk_stats.calls_failed, "call", "failed with EIO")
                 }
                 DiskFaults { full: true, .. } => {
                     affected(now.out_of_space - before.disk_stats.out_of_space, "write", "failed with ENOSPC")

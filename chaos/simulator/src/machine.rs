@@ -88,7 +88,7 @@ impl Machine {
         (self.paused, self.sync_waiting, self.turn_scheduled) = (false, false, false);
         self.backlog.clear();
         self.call_timer = Timer::default();
-        self.disk.set_faults(DiskFaults::default());
+        self.disk.set_faults(DiskFaults::default(), 0);
         (self.clock_error, self.clock) = ((0, 0.0), SimClock::default());
     }
 

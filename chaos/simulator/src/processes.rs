@@ -430,7 +430,7 @@ impl World {
     /// Sets the disk faults of a running node.
     pub(super) fn set_disk(&mut self, node: usize, disk_faults: DiskFaults) {
         let machine = &mut self.machines[node];
-        machine.disk.set_faults(disk_faults);
+        machine.disk.set_faults(disk_faults, self.now ^ node as u64);
         if !disk_faults.stall && std::mem::take(&mut machine.sync_waiting) {
             self.schedule_for(node, self.now, ProcessEvent::WriteDone);
         }

@@ -35,6 +35,7 @@ pub mod answers;
 mod causes;
 mod cells;
 mod check_name;
+mod chores;
 #[cfg(feature = "runs")]
 pub mod cost;
 #[cfg(feature = "runs")]
@@ -70,6 +71,7 @@ pub use anomaly::{Anomaly, AnomalyKind, Citation};
 pub use causes::with_causes;
 pub use cells::{Cell, CellRow, Cells, TargetRole};
 pub use check_name::CheckName;
+pub use chores::{ChoreCount, Chores};
 pub use edges::output::OutputFile;
 pub use edges::text_file;
 pub use episodes::{EpisodeRun, Episodes, LoadChange, ServiceWait, StepRun};

@@ -135,6 +135,7 @@ fn key_numbers(hunt: &Hunt) -> Html {
             section #pace {
                 h2 { "Pace" }
                 p { "Faults: " (faults) "." }
+                @if let Some(chores) = view::chores(hunt) { p { "Chores: " (chores) "." } }
                 @if let Some(spent) = view::time_spent(hunt) { p { "Time spent: " (spent) "." } }
             }
         }

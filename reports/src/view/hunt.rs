@@ -241,6 +241,14 @@ pub(crate) fn faults(hunt: &Hunt) -> Option<String> {
     Some(format!("{} proven, {} an hour", format::grouped(proven), format::grouped(hourly)))
 }
 
+/// `compact 120, defragment 81`: how often each chore has succeeded, and why one never has.
+pub(crate) fn chores(hunt: &Hunt) -> Option<String> {
+    let chores = Some(&hunt.counts.chores).filter(|chores| !chores.is_empty())?;
+    let counts = chores.0.iter().map(|(name, count)| format!("{name} {}", format::grouped(count.succeeded)));
+    let parts = [Vec::from_iter(counts).join(", ")].into_iter().chain(chores.failures());
+    Some(Vec::from_iter(parts).join("; "))
+}
+
 /// `starting 20 %, episodes 61 %, …; 2.8 jobs at a time`. Simulated runs have no such times.
 pub(crate) fn time_spent(hunt: &Hunt) -> Option<String> {
     let times = hunt.counts.times;
@@ -294,6 +302,7 @@ fn example_finds() -> Vec<Find> {
         outcome: Outcome::Violation,
         check: "linearizable".into(),
         pattern: Some("frozen".into()),
+        cause: None,
         reason: "1 of 9 <reads> returned\u{1b} a stale value".into(),
         runs: 2,
         after: 41_000_000_000,

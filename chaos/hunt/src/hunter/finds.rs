@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use judge::symptom::Symptom;
-use record::{Episodes, NotShrunk, Outcome, Reproduction, Shrunk};
+use record::{Episodes, Find, NotShrunk, Outcome, Reproduction, Shrunk};
 use runner::{Engine, SCENARIO_FILE, Steering};
 use scenario::syntax::Within;
 use scenario::{Scenario, Span};
@@ -54,7 +54,7 @@ fn shorter_deadline(run: &RecordedRun) -> Option<Span> {
 impl Hunter<'_> {
     /// Does all that waits to be done about failed runs, unless another job is in the way. That one will do it then.
     pub(super) async fn follow_up(&self, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
-        while !*self.interrupt.borrow() {
+        while !*self.interrupt.borrow() && !self.is_exploring() {
             let more_runs_follow = !self.stops_at_first_find() && self.has_further_runs();
             let left = self.time_left();
             let next = self.ledger().next_follow_up(left, more_runs_follow);
@@ -103,6 +103,17 @@ impl Hunter<'_> {
             None => Err(format!("{} has no verdict", run.display())),
         });
         failed.inspect_err(|error| self.tell(Event::Unreadable(error))).ok()
+    }
+
+    /// The run of a find, with the failure that is its own.
+    pub(super) fn run_of_find(&self, find: usize, run: &Path) -> Option<(RecordedRun, Symptom)> {
+        let (recorded, mut symptom) = self.failed_run(run)?;
+        let ledger = self.ledger();
+        if ledger.shares_its_run(find) {
+            let Find { outcome, check, .. } = ledger.find(find);
+            symptom = Symptom { outcome: *outcome, checks: vec![check.clone()] };
+        }
+        Some((recorded, symptom))
     }
 
     /// A path as the record has it.
@@ -209,7 +220,7 @@ impl Hunter<'_> {
         budget: Duration,
         steering: &Steering,
     ) -> Result<(Reproduction, Option<Scenario>), Box<dyn Error>> {
-        let Some((mut recorded, symptom)) = self.failed_run(run) else {
+        let Some((mut recorded, symptom)) = self.run_of_find(find, run) else {
             return Ok((Reproduction::NotTried { why: NotShrunk::Error }, None));
         };
         // The find has missed the long deadline. A try that waited for it again would leave time for few others.

@@ -9,7 +9,7 @@ use hosts::place::Inventory;
 use record::{Check, CheckStatus, HuntEnd, HuntTimes, Outcome, RunFolder, Verdict};
 use runner::exploration::Exploration;
 use runner::{Engine, SCENARIO_FILE, as_drawn, sim};
-use scenario::{AskedBy, CrashStates, Scenario, Span, panics};
+use scenario::{AskedBy, CrashStates, Faults, Scenario, Span, panics};
 use tracer::Model;
 
 use super::processes::Ran;
@@ -29,10 +29,13 @@ const SIMULATED_LOAD_MAX: Duration = Duration::from_secs(600);
 /// With fast clocks, one of so many runs has the real one.
 const RUNS_PER_REAL_CLOCK: u64 = 5;
 
-/// One of so many runs has a single node, if the store allows that: only such a node is asked for its writes in each crash state.
-const RUNS_PER_SINGLE_NODE: u64 = 4;
+/// After the sweep, one of so many runs has a single node, if the store allows that: only such a node is asked for its writes in each crash
+/// state.
+const RUNS_PER_SINGLE_NODE: u64 = 6;
 /// Such a run is mostly for its crash states.
-const EPISODES_OF_SINGLE_NODE: usize = 9;
+const EPISODES_OF_SINGLE_NODE: usize = 8;
+/// The parts of a hunt's time for the crash states of a run with one node, and of one with several, which only has to start.
+const STATES_DIVISORS: [u32; 2] = [10, 30];
 
 /// A run that is to be made.
 pub(super) struct Planned {
@@ -134,7 +137,7 @@ impl Hunter<'_> {
                 scenario,
                 verdict: &verdict,
                 exploration: &exploration,
-                is_new_find: entry.new_find.is_some(),
+                is_new_find: !entry.new_finds.is_empty(),
             });
         }
         recorded?;
@@ -147,7 +150,7 @@ impl Hunter<'_> {
         } else if folder.exists() {
             remove(&folder)?;
         }
-        if let Some(find) = entry.new_find {
+        for find in entry.new_finds {
             self.ledger().offer_to_shrink(find);
         }
         Ok(())
@@ -156,19 +159,27 @@ impl Hunter<'_> {
     fn scenario_of_run(&self, number: u64, seed: u64, load: Duration) -> Scenario {
         let (place, executable, model) =
             (self.place.as_ref(), crate::program::executable(), self.options.crash_model);
-        // The other runs need a tracer only if they have drawn faults of disks or clocks.
+        let draw =
+            |selected: &Scenario| Scenario { duration: Span(load).into(), ..draw(selected, place, seed) };
+        let mut selected = self.scenario.clone();
+        // No other job plans a run meanwhile.
+        let mut ledger = self.ledger();
+        if let (Faults::Episodes(generator), Engine::Process) =
+            (&mut selected.faults, self.options.flags.engine)
+        {
+            // A slow store is left time for other episodes.
+            generator.after(ledger.progress(self.elapsed() < self.time * 2 / 5));
+        }
+        let mut scenario = draw(&selected);
         let aims =
-            |scenario: &Scenario| !number.is_multiple_of(2) && scenario.has_crash_points(place, &executable);
-        let has_states = place.is_none();
-        let single = self
-            .scenario
-            .with_one_node()
-            .filter(|single| has_states && number % RUNS_PER_SINGLE_NODE == 1 && aims(single));
-
-        let mut scenario = Scenario {
-            duration: Span(load).into(),
-            ..draw(single.as_ref().unwrap_or(&self.scenario), place, seed)
-        };
+            |scenario: &Scenario| !scenario.is_sweep() && scenario.has_crash_points(place, &executable);
+        let is_due = place.is_none() && aims(&scenario) && number.is_multiple_of(RUNS_PER_SINGLE_NODE);
+        let single = self.scenario.with_one_node().filter(|single| is_due && aims(single));
+        if let Some(single) = &single {
+            scenario = draw(single);
+            scenario.episodes.truncate(EPISODES_OF_SINGLE_NODE);
+        }
+        ledger.plan(number, &scenario);
         if model != Model::default() && scenario.has_crash_points(place, &executable) {
             set_model(&mut scenario, model);
         }
@@ -176,19 +187,16 @@ impl Hunter<'_> {
             scenario.speed_up_clocks(rate);
         }
         if self.options.flags.engine == Engine::Process {
-            scenario.failover_time = self.ledger().failover_times.of(&scenario).map(|time| Span(time).into());
+            scenario.failover_time = ledger.failover_times.of(&scenario).map(|time| Span(time).into());
         }
         if aims(&scenario) {
-            let (points, is_single) = (&self.ledger().crash_points, scenario.cluster.nodes.value == 1);
+            let (points, several) = (&ledger.crash_points, usize::from(scenario.cluster.nodes.value > 1));
             points.aim(&mut scenario, model);
-            if single.is_some() {
-                scenario.episodes.truncate(EPISODES_OF_SINGLE_NODE);
-            }
-            // One of several nodes only has to start, which says less.
-            let time =
-                Span(Duration::from_secs(self.share_of_run().as_secs() * if is_single { 3 } else { 1 } / 2));
+            let time = Span(Duration::from_secs((self.options.time.0 / STATES_DIVISORS[several]).as_secs()));
+            let has_time =
+                several == 0 || self.time_left() < self.share_of_run() + self.time_for_follow_ups();
             scenario.crash_states =
-                (has_states && !points.lacks_states[usize::from(!is_single)]).then(|| {
+                (place.is_none() && has_time && !points.lacks_states[several]).then(|| {
                     CrashStates { time, model, asked_by: AskedBy::Hunt(points.tried_states.clone()) }.into()
                 });
         }
@@ -240,6 +248,19 @@ impl Hunter<'_> {
     /// A run begins episodes for a quarter of the hunt, so that a slow store meets several settings.
     pub(super) fn share_of_run(&self) -> Duration {
         self.options.time.0 / 4
+    }
+
+    /// The last part of a hunt, in which it follows up on its finds.
+    pub(super) fn time_for_follow_ups(&self) -> Duration {
+        self.options.shrink_for.map_or(self.options.time.0 / 5, |time| time.0)
+    }
+
+    /// Whether new runs come before follow-ups. A simulated find is shrunk in seconds.
+    pub(super) fn is_exploring(&self) -> bool {
+        self.options.flags.engine == Engine::Process
+            && !self.stops_at_first_find()
+            && self.time_left() > self.time_for_follow_ups()
+            && self.has_further_runs()
     }
 
     /// Whether a job whose run ended now would begin another.

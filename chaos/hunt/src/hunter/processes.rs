@@ -87,7 +87,10 @@ impl Hunter<'_> {
         folder: &Path,
         slot: &Slot<'_>,
     ) -> Result<(Finished, HuntTimes), Box<dyn Error>> {
-        let (scenario, options) = (&planned.scenario, self.run_options(folder, planned.seed)?);
+        let (scenario, mut options) = (&planned.scenario, self.run_options(folder, planned.seed)?);
+        // The first violation leaves the nodes as they were. It must not end the later runs too.
+        options.keep_going |= self.ledger().has_violation();
+        let began_exploring = self.is_exploring();
         let phases = Phases { start: Instant::now(), load: OnceLock::new(), final_checks: OnceLock::new() };
         let on_event = |event| {
             let _ = match event {
@@ -100,7 +103,8 @@ impl Hunter<'_> {
             let is_late = || self.is_overdue() && phases.may_be_interrupted(planned.repeats);
             while !*self.stop.borrow() && !is_late() {
                 self.ledger().crash_points.share(&steering.cut_points);
-                let is_last = planned.repeats.is_none() && self.is_last_episode(&phases);
+                let gives_way = began_exploring && !self.is_exploring() && self.ledger().has_follow_ups();
+                let is_last = planned.repeats.is_none() && (gives_way || self.is_last_episode(&phases));
                 steering.last_episode.store(is_last, Ordering::Relaxed);
                 steering.few_crash_states.store(self.are_runs_to_end(), Ordering::Relaxed);
                 tokio::time::sleep(POLL_INTERVAL).await;

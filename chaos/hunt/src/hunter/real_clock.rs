@@ -69,7 +69,7 @@ impl Hunter<'_> {
         // `--fail-fast` stops a hunt at a violation, whose tries are still wanted.
         let is_accusing = accuses(self.ledger().find(find));
         let is_wanted = || is_accusing || !*self.stop.borrow();
-        let Some((recorded, symptom)) = self.failed_run(run).filter(|_| is_wanted()) else {
+        let Some((recorded, symptom)) = self.run_of_find(find, run).filter(|_| is_wanted()) else {
             return Ok((0, None));
         };
         let name = self.ledger().name_of(find);

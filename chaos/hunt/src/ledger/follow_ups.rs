@@ -40,6 +40,11 @@ fn waits_for(find: &Find, number: u64) -> bool {
     find.beside_others() == Some(&format!("{RUNS}/{number}"))
 }
 
+/// Takes a find off the list of those to shrink, which has its run once for each.
+fn strike(folders: &mut Vec<String>, find: &Find) {
+    folders.extract_if(.., |folder| *folder == find.folder).next();
+}
+
 impl Ledger {
     pub(crate) fn find(&self, index: usize) -> &Find {
         &self.hunt.finds[index]
@@ -190,7 +195,23 @@ impl Ledger {
     /// A name for a directory, which no other find has.
     pub(crate) fn name_of(&self, find: usize) -> String {
         let Find { check, folder, .. } = &self.hunt.finds[find];
-        format!("{}-{check}", folder.rsplit('/').next().unwrap_or_default())
+        let twins = self.hunt.finds[..find]
+            .iter()
+            .filter(|other| (&other.check, &other.folder) == (check, folder))
+            .count();
+        let number = if twins > 0 { format!("-{}", twins + 1) } else { String::new() };
+        format!("{}-{check}{number}", folder.rsplit('/').next().unwrap_or_default())
+    }
+
+    /// Whether the run of a find has another that accuses the store.
+    pub(crate) fn shares_its_run(&self, find: usize) -> bool {
+        let same = self.hunt.finds.iter().filter(|other| other.folder == self.find(find).folder);
+        same.filter(|other| other.outcome >= Outcome::Liveness).count() > 1
+    }
+
+    /// Whether a find or a run waits for a job.
+    pub(crate) fn has_follow_ups(&self) -> bool {
+        !self.left_to_shrink.is_empty() || !self.checkpoint.to_repeat.is_empty()
     }
 
     /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds,
@@ -221,7 +242,7 @@ impl Ledger {
                 find.reproduction = Reproduction::NotTried { why };
             }
             if why != NotShrunk::Error {
-                self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
+                strike(&mut self.checkpoint.to_shrink, find);
             }
             return None;
         }
@@ -239,7 +260,7 @@ impl Ledger {
         self.hunt.counts.times.shrinking += to_nanos(search.took);
         if !search.is_interrupted {
             self.checkpoint.shrinking += to_nanos(search.took.min(search.budget));
-            self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
+            strike(&mut self.checkpoint.to_shrink, find);
         }
     }
 

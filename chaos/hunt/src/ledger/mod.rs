@@ -1,5 +1,6 @@
 //! What a hunt has learnt so far, and what it has yet to do. It has no clock and no disk.
 
+mod finds;
 mod follow_ups;
 #[cfg(test)]
 mod tests;
@@ -11,12 +12,12 @@ use judge::symptom::Symptom;
 use record::format::{count, plural};
 use record::nanos::to_nanos;
 use record::{
-    Cells, CheckName, CheckStatus, Checkpoint, FastClockFind, Find, Hunt, HuntCounts, HuntEnd, HuntRun,
-    HuntTimes, Nanos, NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
+    Cells, CheckName, Checkpoint, Find, Hunt, HuntCounts, HuntEnd, HuntRun, HuntTimes, Nanos, NotShrunk,
+    Outcome, Reproduction, SituationCount, Verdict,
 };
 use reports::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 use runner::exploration::Exploration;
-use scenario::{Generator, Scenario};
+use scenario::{Generator, Progress, Scenario};
 
 use super::crash_points::CrashPoints;
 use super::failover_times::FailoverTimes;
@@ -39,6 +40,8 @@ pub(crate) struct Ledger {
     checkpoint: Checkpoint,
     /// The runs that this process has started and not counted, each with the time of its start.
     under_way: BTreeMap<u64, Duration>,
+    /// The names of their episodes.
+    planned: BTreeMap<u64, Vec<String>>,
     /// The finds that wait for a job to shrink them.
     left_to_shrink: Vec<usize>,
     pub(crate) crash_points: CrashPoints,
@@ -92,8 +95,8 @@ pub(crate) struct Entry {
     pub(crate) is_kept: bool,
     /// Whether the run is the first to violate its check. The data of nodes is large, so only such a run keeps it.
     pub(crate) keeps_data: bool,
-    /// The index of the find, if this run is the first to show it.
-    pub(crate) new_find: Option<usize>,
+    /// The indexes of the finds that this run is the first to show.
+    pub(crate) new_finds: Vec<usize>,
 }
 
 impl Ledger {
@@ -108,6 +111,7 @@ impl Ledger {
             left_to_shrink: finds.filter(|find| is_left(&hunt.finds[*find])).collect(),
             crash_points: CrashPoints::of(&hunt.counts.crash_points),
             under_way: BTreeMap::new(),
+            planned: BTreeMap::new(),
             failover_times: FailoverTimes::default(),
             paces: Vec::new(),
             errors_in_a_row: Vec::new(),
@@ -207,12 +211,40 @@ impl Ledger {
         self.finds_with(symptom).find_map(|(index, find)| accuses(find).then_some(index))
     }
 
-    fn find_of(&self, run: &Ended<'_>) -> Option<Find> {
-        match run.confirmation {
-            Confirmation::ByEarlierFind => {
-                Some(self.find(self.find_like(&Symptom::of(run.verdict))?).clone())
-            }
-            _ => run.find().or_else(|| run.find_in_doubt()),
+    fn finds_of(&self, run: &Ended<'_>) -> Vec<Find> {
+        let mut finds = run.finds();
+        if run.confirmation == Confirmation::ByEarlierFind {
+            let decisive = run.find();
+            finds.retain(|find| Some(find) != decisive.as_ref() || find.cause.is_some());
+            let earlier = self.find_like(&Symptom::of(run.verdict));
+            finds.extend(
+                earlier
+                    .filter(|_| decisive.is_none_or(|find| find.cause.is_none()))
+                    .map(|find| self.find(find).clone()),
+            );
+        }
+        finds
+    }
+
+    /// Notes the episodes of a run that begins, so that no other run takes them for never done.
+    pub(crate) fn plan(&mut self, number: u64, scenario: &Scenario) {
+        self.planned
+            .insert(number, scenario.episodes.iter().map(|episode| episode.name.value.clone()).collect());
+    }
+
+    /// What decides the next run.
+    pub(crate) fn progress(&self, may_sweep: bool) -> Progress {
+        let mut episodes = self.hunt.counts.patterns.clone();
+        for name in self.planned.values().flatten() {
+            *episodes.entry(name.clone()).or_default() += 1;
+        }
+        let repeated = self.hunt.finds.iter().filter(|find| accuses(find) && find.runs > 1);
+        Progress {
+            episodes,
+            known: repeated.filter_map(|find| find.pattern.clone()).collect(),
+            cells: self.hunt.counts.cells.clone(),
+            files: self.crash_points.written_files(),
+            may_sweep,
         }
     }
 
@@ -225,15 +257,14 @@ impl Ledger {
         let outcome = run.verdict.outcome;
         let is_example =
             !is_decided(outcome) && self.hunt.counts.runs_with(|other| other == outcome) < UNDECIDED_KEPT_MAX;
-        is_example
-            || run.confirmation == Confirmation::Missing
-            || self.find_of(run).into_iter().chain(run.finds_of_states()).any(is_new)
+        is_example || run.confirmation == Confirmation::Missing || self.finds_of(run).into_iter().any(is_new)
     }
 
     pub(crate) fn add(&mut self, run: &Ended<'_>) -> Entry {
         let (verdict, exploration) = (run.verdict, run.exploration);
         let is_kept = self.would_keep(run);
         let began = self.under_way.remove(&run.number);
+        self.planned.remove(&run.number);
         self.hunt.counts.add(&run.counts(&self.hunt));
         self.crash_points.learn(exploration);
         // A simulated run has no times, and neither has a try.
@@ -251,9 +282,7 @@ impl Ledger {
             }
         }
         self.count_error(run, began);
-        let new_find = self.find_of(run).and_then(|find| self.add_find(find));
-        let new_states = run.finds_of_states().into_iter().filter_map(|find| self.add_find(find));
-        let new_find = new_states.fold(new_find, |first, new| first.or(Some(new)));
+        let new_finds = Vec::from_iter(self.finds_of(run).into_iter().filter_map(|find| self.add_find(find)));
         match run.confirmation {
             Confirmation::Missing => {
                 self.checkpoint.to_repeat.push(run.number);
@@ -266,11 +295,11 @@ impl Ledger {
         if is_kept || self.hunt.runs.len() < RUNS_LISTED_MAX {
             self.hunt.runs.push(run.listed(is_kept));
         }
-        let keeps_data = new_find.is_some_and(|index| {
+        let keeps_data = new_finds.iter().any(|&index| {
             let (earlier, find) = (&self.hunt.finds[..index], &self.hunt.finds[index]);
             find.outcome != Outcome::Pass && !earlier.iter().any(|other| have_same_check(other, find))
         });
-        Entry { is_kept, keeps_data, new_find }
+        Entry { is_kept, keeps_data, new_finds }
     }
 
     /// Ends the hunt after too many errors in a row. Those of runs that overlap count as one, since one overload may have caused them.
@@ -365,6 +394,8 @@ impl Ended<'_> {
             },
             crash_states: exploration.crash_states.as_ref().map_or(0, |states| states.tried),
             episodes: exploration.episodes,
+            patterns: exploration.patterns.clone(),
+            chores: exploration.chores.clone(),
             acknowledged: exploration.acknowledged,
             failover_times: exploration.failover_time.map(|time| (to_nanos(time), to_nanos(time))),
             situations: reached.filter(|_| self.has_verdict()).collect(),
@@ -389,101 +420,6 @@ impl Ended<'_> {
             reason: headline(self.verdict),
             folder: is_kept.then(|| self.folder.to_owned()),
         }
-    }
-
-    /// The finds of the failed crash states that have not decided the verdict.
-    fn finds_of_states(&self) -> Vec<Find> {
-        let (Some(states), Some(first)) = (&self.exploration.crash_states, self.find()) else {
-            return Vec::new();
-        };
-        let undecisive =
-            states.worst().filter(|state| state.is_repeated && first.check != CheckName::CrashStates);
-        let finds = undecisive.into_iter().chain(states.further_failures()).map(|state| Find {
-            outcome: if state.is_loss() { Outcome::Violation } else { Outcome::Liveness },
-            check: CheckName::CrashStates.to_string(),
-            pattern: Some(state.origin.files.clone()),
-            reason: state.headline(),
-            reproduction: Reproduction::NotTried { why: NotShrunk::CrashState },
-            avoidable_wait: None,
-            fast_clock: None,
-            ..first.clone()
-        });
-        finds.collect()
-    }
-
-    /// The find of a run that other runs may not outvote, although it does not accuse the store.
-    fn find_in_doubt(&self) -> Option<Find> {
-        let is_in_doubt = self.verdict.best_summary() == Outcome::Inconclusive;
-        let check = self.verdict.worst_finding().filter(|_| is_in_doubt)?;
-        // The repetition decides such a deadline, and the hunt is inconclusive until then.
-        if self.confirmation == Confirmation::Missing && check.finding() == Some(CheckStatus::Liveness) {
-            return None;
-        }
-        Some(Find {
-            outcome: Outcome::Inconclusive,
-            check: check.name.clone(),
-            pattern: None,
-            reason: format!("{}: {}", check.name, check.detail.lines().next().unwrap_or_default()),
-            runs: 1,
-            after: to_nanos(self.after),
-            folder: self.folder.to_owned(),
-            reproduction: Reproduction::NotTried { why: NotShrunk::Inconclusive },
-            avoidable_wait: None,
-            fast_clock: None,
-            shards: Vec::new(),
-        })
-    }
-
-    /// The find that this run would be the first of, if it has a violation or an allowed anomaly.
-    fn find(&self) -> Option<Find> {
-        let verdict = self.verdict;
-        let symptom = Symptom::of(verdict);
-        let (check, pattern) = if symptom.is_violation() {
-            let episode = self.exploration.suspect.and_then(|index| self.scenario.episodes.get(index));
-            (
-                symptom.checks.first()?,
-                match self
-                    .exploration
-                    .crash_states
-                    .as_ref()
-                    .and_then(|states| states.worst())
-                    .filter(|_| symptom.is_of_crash_state())
-                {
-                    Some(state) => Some(state.origin.files.clone()),
-                    None => episode.map(|episode| episode.name.value.clone()),
-                },
-            )
-        } else {
-            let mut excused = verdict.checks.iter().filter(|check| check.status == CheckStatus::NotPromised);
-            let check = excused.find(|check| check.name != CheckName::Online);
-            (&check.filter(|_| verdict.is_allowed_anomaly())?.name, None)
-        };
-        let file = self.scenario.cluster.target.user_file();
-        let lacks_deadline = file.is_some_and(|file| file.recovers_within.is_none());
-        Some(Find {
-            outcome: verdict.outcome,
-            check: check.clone(),
-            pattern,
-            reason: headline(verdict),
-            runs: 1,
-            after: to_nanos(self.after),
-            folder: self.folder.to_owned(),
-            reproduction: Reproduction::NotTried {
-                why: if symptom.is_violation() && symptom.is_of_crash_state() {
-                    NotShrunk::CrashState
-                } else if symptom.is_violation() {
-                    NotShrunk::Pending
-                } else {
-                    NotShrunk::Allowed
-                },
-            },
-            avoidable_wait: self.exploration.long_wait.filter(|_| lacks_deadline),
-            // No timing decides a crash state.
-            fast_clock: self.scenario.fast_clock().filter(|_| !symptom.is_of_crash_state()).map(|rate| {
-                FastClockFind { rate, has_crash: self.exploration.has_crash, ..FastClockFind::default() }
-            }),
-            shards: Vec::new(),
-        })
     }
 }
 

@@ -25,6 +25,8 @@ pub enum FailureKind {
     OutOfMemory,
     /// The node ran, but was not ready in time.
     LateStart,
+    /// The node has reported that one of its own assertions has failed, and may have gone on.
+    Assertion,
 }
 
 impl FailedNode {

@@ -112,6 +112,9 @@ pub struct RunRecord {
     /// Set if the store has evicted keys during the run, or may have: "n1 has evicted 301 keys by its `maxmemory-policy`".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evictions: Option<String>,
+    /// The requests for `workload.chores`.
+    #[serde(default, skip_serializing_if = "record::Chores::is_empty")]
+    pub chores: record::Chores,
     /// For the page: the latencies of a load on real processes.
     #[serde(skip)]
     pub latencies: Option<IntervalLog>,

@@ -14,6 +14,7 @@
 //! both ends of the agent's connection follow from the declaration. The other nodes return `ClusterError::Unsupported`.
 
 mod address;
+pub mod assertions;
 mod child;
 mod cleanup_guard;
 mod config;

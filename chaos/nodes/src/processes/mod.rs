@@ -3,6 +3,7 @@
 mod admin;
 mod backup;
 mod bursts;
+mod chores;
 mod clocks;
 mod commands;
 mod damage;

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use engine::clock::RunClock;
+use judge::facts::{Cause, FailedNode, FailureKind, RunErrors};
 use nodes::cluster::{Cluster, ClusterConfig, Hosts};
 use nodes::node::LogWatch;
+use nodes::node::assertions;
 use nodes::processes::Processes;
 use nodes::proxy::FaultProxy;
 use record::Manifest;
@@ -162,6 +164,7 @@ async fn start_and_drive(
     let file_operations = testbed.take_file_operations().await.unwrap_or_default();
     let first_sights = testbed.first_sights().to_vec();
     let mut errors = testbed.shut_down().await;
+    add_failed_assertions(run, &service.names(), &mut errors);
     if !first_sights.is_empty() {
         let scenario = run.with_measured_time().scenario.with_crash_points(&first_sights);
         let stored = super::store_scenario(run.folder, &scenario, options);
@@ -182,6 +185,18 @@ async fn start_and_drive(
             let of_nodes = errors.failure_messages();
             Err(failure
                 .with_others([errors.outage_errors, of_nodes, errors.tool_errors, errors.notes].concat()))
+        }
+    }
+}
+
+/// A failed assertion counts as a crash, which it would be in a debug build.
+fn add_failed_assertions(run: &Run<'_>, names: &[String], errors: &mut RunErrors) {
+    for node in names {
+        for assertion in assertions::failed(&run.folder.path().join(NODES).join(node)) {
+            let message = format!("node {node} has reported a failed assertion: {assertion}");
+            let (at, node) = (errors.now(), Some(node.clone()));
+            let after = (errors.damage.sound(names).len() < names.len()).then_some(Cause::Damage);
+            errors.failed_nodes.push(FailedNode { node, at, kind: FailureKind::Assertion, after, message });
         }
     }
 }

@@ -354,7 +354,7 @@ fn begin_record(
 
 /// Writes the scenario into the run folder, and seals it.
 fn store_scenario(folder: &RunFolder, scenario: &Scenario, options: &RunOptions) -> Result<(), RecordError> {
-    scenario.write_to(folder)?;
+    scenario.with_crash_points(&[]).write_to(folder)?;
     origin::seal(folder, &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()))
 }
 

@@ -48,7 +48,12 @@ pub fn hazards(scenario: &Scenario, node_arguments: &[String], toxiproxy: Option
 
 /// The commands of a store file, and what else decides which programs they start.
 fn hazards_of_file(file: &'static StoreFile) -> Vec<String> {
-    let commands = file.version.iter().chain(file.node_commands()).chain(file.ready_commands());
+    let commands = file
+        .version
+        .iter()
+        .chain(file.node_commands())
+        .chain(file.ready_commands())
+        .chain(file.operator_commands());
     let commands = commands.map(|command| command.as_slice());
     let setup = file.setup.as_ref().and_then(|setup| setup.command());
     let others = [&file.leader, &file.client.command].into_iter().flatten();

@@ -80,7 +80,8 @@ impl Obligations {
         since: Nanos,
         faults: impl Iterator<Item = InjectedFault<'a>>,
     ) -> bool {
-        if testbed.now() >= self.patience_ends(since) {
+        // After a crash, a missed deadline adds nothing to the verdict.
+        if testbed.now() >= self.patience_ends(since) || !testbed.staying_down().is_empty() {
             return false;
         }
         let mut due = self.due.lock().unwrap_or_else(PoisonError::into_inner);

@@ -172,7 +172,7 @@ impl Pacer {
                 if serves && (has_leader || !state.elects) {
                     break;
                 }
-                if state.is_late(now) {
+                if state.is_late(now) || !testbed.staying_down().is_empty() {
                     (state.has_missed_deadline, state.elects) = (!serves, false);
                     state.delay += now - from;
                     return true;
@@ -209,6 +209,7 @@ impl Pacer {
                 (state.last_step, state.is_load_over || state.has_missed_deadline || state.is_late(now))
             };
             if is_decided
+                || !testbed.staying_down().is_empty()
                 || !obligations.owes(testbed, since, &BTreeSet::new())
                 || !testbed.wait_until(now + SAMPLE_INTERVAL.as_nanos() as Nanos).await
             {

@@ -66,6 +66,7 @@ impl Scenario {
     }
 
     /// The scenario in which steps wait for the crash points that they have reached. Each has the ID of its breakpoint, and its `skip`.
+    /// An armed step that has reached none is left out.
     pub fn with_crash_points(&self, reached: &[(usize, CrashPoint, u64)]) -> Scenario {
         let (mut scenario, first) = (self.clone(), self.faults.iter().count() + self.background.len());
         let steps = scenario.episodes.iter_mut().flat_map(|episode| &mut episode.steps);
@@ -74,6 +75,7 @@ impl Scenario {
                 step.value.wait_for(FileEvent::at(point, *skip));
             }
         }
+        scenario.episodes.iter_mut().for_each(|episode| episode.steps.retain(|step| !step.is_armed()));
         scenario
     }
 }

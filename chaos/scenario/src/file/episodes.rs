@@ -159,7 +159,8 @@ impl Scenario {
 
     /// Whether the scenario has multiples of `T`, and does not say how long that is.
     pub fn lacks_failover_time(&self) -> bool {
-        let mut timeouts = self.workload.groups.iter().filter_map(|group| group.timeout);
+        let mut timeouts =
+            self.workload.groups.iter().filter_map(|group| group.timeout).chain(self.workload.chores);
         let is_used = timeouts.any(|timeout| timeout.is_relative())
             || self.steps().any(|step| step.uses_failover_time())
             || self.loads().flat_map(Load::times).any(Time::is_relative);

@@ -109,6 +109,7 @@ impl Serialize for Workload {
         let single = 4 + usize::from(self.rate.is_some()) + usize::from(self.fresh_keys.is_some());
         let beside = self.beside();
         let optional = usize::from(self.arguments.is_some())
+            + usize::from(self.chores.is_some())
             + usize::from(self.operator.is_some())
             + usize::from(self.vary_nodes.is_some())
             + usize::from(self.key_size.is_some());
@@ -145,6 +146,9 @@ impl Serialize for Workload {
         }
         if let Some(arguments) = &self.arguments {
             fields.serialize_field("arguments", arguments)?;
+        }
+        if let Some(chores) = &self.chores {
+            fields.serialize_field("chores", chores)?;
         }
         beside.serialize_fields(&mut fields)?;
         fields.end()

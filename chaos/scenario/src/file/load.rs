@@ -22,7 +22,7 @@ impl Scenario {
         let is_busy = self.workload.operator.map_or(engine == Engine::Sim, |operator| operator.value);
         is_busy.then(|| Routine {
             shape: shape.clone(),
-            transfers: self.workload.arguments == Some(Arguments::Varied),
+            transfers: matches!(self.workload.arguments, Some(Arguments::Varied | Arguments::All)),
         })
     }
 

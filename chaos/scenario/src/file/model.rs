@@ -164,6 +164,9 @@ with_list!(with_fields_of_workloads! {
         pub vary_nodes: Option<bool>,
         /// How the auxiliary clients choose the arguments of their requests. The default is `fixed`.
         pub arguments: Option<Arguments>,
+        /// The mean time between two requests of each of the store file's `chores`, such as `2T`. Each goes to a random node, whatever
+        /// faults are in force. By default, none is sent.
+        pub chores: Option<Spanned<crate::syntax::Time>>,
     }
 
     default {
@@ -185,6 +188,7 @@ with_list!(with_fields_of_workloads! {
         operator: None,
         vary_nodes: None,
         arguments: None,
+        chores: None,
     }
 });
 
@@ -200,6 +204,8 @@ pub enum Arguments {
     Fixed,
     /// Prefixes, start indexes, ranges, limits, retries and timeouts are drawn up to the limits of the API.
     Varied,
+    /// Also the options that etcd has for a watch: requests for progress, previous values, and further watches on its stream.
+    All,
 }
 
 /// Weights of the operations, relative to their sum. An operation that a mix leaves out has the weight 0.
@@ -351,7 +357,9 @@ impl Workload {
             seed,
             arguments: match self.arguments.unwrap_or_default() {
                 Arguments::Fixed => auxiliary::Arguments::Fixed,
-                Arguments::Varied => auxiliary::Arguments::Varied { value_bytes_max: self.value_size.value },
+                Arguments::Varied | Arguments::All => {
+                    auxiliary::Arguments::Varied { value_bytes_max: self.value_size.value }
+                }
             },
         }
     }

@@ -94,6 +94,11 @@ impl FileEvent {
         }
     }
 
+    /// Whether only a new crash point will do. Its step is left out if none comes while the other steps last.
+    pub fn is_armed(&self) -> bool {
+        self.first_sight == Some(std::time::Duration::MAX)
+    }
+
     pub fn breakpoint(&self) -> Rule {
         use Operation::{Create, Remove, Rename, Resize, Sync, Write};
         let operations = if self.first_sight.is_some() {

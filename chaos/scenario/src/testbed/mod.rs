@@ -204,6 +204,11 @@ pub trait Testbed {
         Vec::new()
     }
 
+    /// Whether half of the nodes stay down. The verdict is then a crash, and no wait can change that.
+    fn has_crashed_for_good(&self) -> bool {
+        2 * self.staying_down().len() >= self.running().len()
+    }
+
     /// Sets whether operations return right after acting, where that is safe. Their slow part then ends later, with a [`Proof`].
     fn defer_proofs(&mut self, defers: bool);
 

@@ -1,4 +1,4 @@
-//! Validates the requests under `operators`.
+//! Validates the requests under `operators` and `chores`.
 
 use notation::template;
 use notation::yaml::Spanned;
@@ -12,6 +12,7 @@ impl Check<'_> {
         let file = self.file;
         let operators = &file.operators;
         self.missing_operators();
+        file.chores.values().for_each(|chore| self.operator(Some(chore)));
         self.operator(operators.snapshot.as_ref());
         self.operator(operators.members.as_ref());
         if let Some(pattern) = &operators.snapshot_file {
@@ -97,12 +98,16 @@ impl Check<'_> {
 
     fn operator(&mut self, request: Option<&Spanned<Request>>) {
         let Some(request) = request else { return };
-        match (&request.command, &request.http) {
-            (Some(command), None) => self.command(command, command.location(), Scope::Node),
-            (None, Some(exchange)) => self.exchange(exchange, Purpose::Start),
+        match (&request.command, &request.http, &request.tcp) {
+            (Some(command), None, None) => self.command(command, command.location(), Scope::Node),
+            (None, Some(exchange), None) => self.exchange(exchange, Purpose::Start),
+            (None, None, Some(tcp)) => {
+                self.text(&tcp.send, Scope::Node);
+                self.pattern(&tcp.expect);
+            }
             _ => self.refuse(
                 request.location(),
-                "a request has either `command` or `http`",
+                "a request has either `command`, `http` or `tcp`",
                 "as in `{ command: [my-ctl, remove, '{target.id}'] }` or `{ http: { request: 'POST /remove/{target.id}' } }`",
             ),
         }

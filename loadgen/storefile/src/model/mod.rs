@@ -36,7 +36,7 @@ pub use load::Load;
 pub use locks::Locks;
 pub use node::{List, Members, Network, Node, OnDiskError, Ready};
 pub use non_default::NonDefault;
-pub use operators::{Operators, Request};
+pub use operators::{Operators, Request, Tcp};
 pub use options::{Choice, Options};
 pub use pattern::Pattern;
 pub use refuse::{Refuse, RefusedFault};
@@ -117,6 +117,10 @@ pub struct Definition {
     /// What an operator can ask of the store: transfers of leadership, snapshots and changes of members.
     #[serde(default)]
     pub operators: Operators,
+    /// What operators do to a node of a live cluster, by name: compact, defragment, checkpoint, back up, and all that only reads. Hunts
+    /// and `workload.chores` send them as load, so none may change a key or take a node away.
+    #[serde(default)]
+    pub chores: BTreeMap<String, Spanned<Request>>,
     /// The built-in store whose observer samples the nodes, instead of `status` and `leader`.
     pub observer: Option<Spanned<String>>,
     /// The built-in store whose guarantees this one has, with the same names of settings. `guarantees` add to them.
@@ -155,6 +159,20 @@ pub struct Definition {
 }
 
 impl Definition {
+    /// The `chores` with their names. `operators.snapshot` is one of them.
+    pub fn all_chores(&self) -> impl Iterator<Item = (&str, &Spanned<Request>)> {
+        let snapshot = self.operators.snapshot.iter().filter(|_| !self.chores.contains_key("snapshot"));
+        let chores = self.chores.iter().map(|(name, request)| (name.as_str(), request));
+        chores.chain(snapshot.map(|request| ("snapshot", request)))
+    }
+
+    /// The commands under `operators` and `chores`.
+    pub fn operator_commands(&self) -> impl Iterator<Item = &Command> {
+        let Operators { transfer, snapshot, members, remove, add, rejoin, .. } = &self.operators;
+        let requests = [transfer, snapshot, members, remove, add].into_iter().flatten();
+        requests.chain(self.chores.values()).flat_map(|request| &request.command).chain(rejoin)
+    }
+
     /// Whether `assume` has this assumption.
     pub fn assumes(&self, assumption: Assumption) -> bool {
         self.assume.iter().any(|given| given.value == assumption)

@@ -21,7 +21,7 @@ pub struct Node {
     pub first: Option<Command>,
     /// The command for the very first start of each other node. With it, each node starts when the one before is ready.
     pub join: Option<Command>,
-    /// Environment variables of all commands of the node.
+    /// Environment variables of all commands of the node. One that is empty and under `withhold` is not set.
     #[serde(default)]
     pub env: BTreeMap<String, Text>,
     /// Whether the store creates `{data}` itself, as a file or a directory. It is then missing before the first start.

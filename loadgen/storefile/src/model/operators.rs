@@ -30,7 +30,7 @@ pub struct Operators {
     pub rejoin: Option<Command>,
 }
 
-/// A command or an HTTP request.
+/// A command, an HTTP request, or a text over TCP.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Request {
@@ -38,6 +38,18 @@ pub struct Request {
     pub command: Option<Command>,
     /// An HTTP request, which succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
     pub http: Option<Spanned<Exchange>>,
+    /// A text for a store that speaks lines, as Redis, NATS and ZooKeeper do.
+    pub tcp: Option<Tcp>,
+}
+
+/// A text that is sent to the first port, on a connection of its own.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Tcp {
+    /// The text, with its line ends, as in `"BGSAVE\r\n"`.
+    pub send: Text,
+    /// A regular expression. The request has succeeded once it matches what has arrived.
+    pub expect: Pattern,
 }
 
 impl Operators {

@@ -179,7 +179,8 @@ impl Launcher {
             process.env("LC_ALL", "C.UTF-8");
         }
         let variables = self.file.variables_of(node).into_iter();
-        process.envs(variables.map(|(name, value)| (name, values.fill(node, value))));
+        let variables = variables.map(|(name, value)| (name, values.fill(node, value)));
+        process.envs(variables.filter(|(name, value)| !(value.is_empty() && self.file.withholds(name))));
         process.envs(nodes.map(|nodes| (NODES_VARIABLE, nodes)));
         process.current_dir(directory(values, node));
     }

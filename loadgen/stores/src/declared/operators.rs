@@ -1,12 +1,14 @@
-//! The requests under `operators` in a store file.
+//! The requests under `operators` and `chores` in a store file.
 
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use notation::yaml::Spanned;
-use storefile::model::Request;
+use storefile::model::{Request, Tcp};
 use storefile::{Placeholders, StoreFile};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 
 use super::launcher::commands_with;
 use super::{Launcher, parts};
@@ -16,6 +18,8 @@ use crate::target::{Plan, Target};
 
 /// The time for one request or command.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most that is read of the response to a text.
+const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 
 /// What the client and the operators of a file make possible.
 pub(super) fn capabilities(file: &StoreFile) -> Vec<Capability> {
@@ -29,7 +33,21 @@ pub(super) fn capabilities(file: &StoreFile) -> Vec<Capability> {
     let builtin = file.client.builtin.as_ref();
     let has_ranges = builtin.is_some_and(|client| client.value == Etcd.scheme());
     let ranges = [Capability::Watches, Capability::Scans].into_iter().filter(|_| has_ranges);
-    offered.map(|(_, capability)| capability).chain(ranges).collect()
+    let chores = file.all_chores().next().map(|_| Capability::Chores);
+    offered.map(|(_, capability)| capability).chain(ranges).chain(chores).collect()
+}
+
+/// Sends a text, and reads into `received` until that is as expected.
+async fn converse(address: &str, text: &str, tcp: &Tcp, received: &mut Vec<u8>) -> std::io::Result<()> {
+    let mut stream = TcpStream::connect(address).await?;
+    stream.write_all(text.as_bytes()).await?;
+    let mut stream = stream.take(RESPONSE_BYTES_MAX);
+    while stream.read_buf(received).await? > 0 {
+        if tcp.expect.regex().is_match(&String::from_utf8_lossy(received)) {
+            return Ok(());
+        }
+    }
+    Err(std::io::ErrorKind::UnexpectedEof.into())
 }
 
 impl Launcher {
@@ -41,13 +59,30 @@ impl Launcher {
         node: usize,
         request: Option<&'static Spanned<Request>>,
     ) -> Result<String, String> {
-        match request.map(|request| (&request.value.command, &request.value.http)) {
-            Some((Some(command), _)) => {
+        match request.map(|request| &request.value) {
+            Some(Request { command: Some(command), .. }) => {
                 let step = self.step_with(None, plan, values, node, command);
                 Ok(step.succeed(REQUEST_TIMEOUT).await?.output)
             }
-            Some((_, Some(exchange))) => self.request(values, node, exchange, REQUEST_TIMEOUT).await,
-            _ => Err("the store file has no such request under `operators`".to_owned()),
+            Some(Request { http: Some(exchange), .. }) => {
+                self.request(values, node, exchange, REQUEST_TIMEOUT).await
+            }
+            Some(Request { tcp: Some(tcp), .. }) => {
+                let (address, text, mut received) =
+                    (&values.nodes[node].direct[0], values.fill(node, &tcp.send), Vec::new());
+                let ended =
+                    tokio::time::timeout(REQUEST_TIMEOUT, converse(address, &text, tcp, &mut received)).await;
+                let (received, place) =
+                    (String::from_utf8_lossy(&received), self.file.cite(tcp.send.location()));
+                match ended.unwrap_or_else(|late| Err(late.into())) {
+                    Ok(()) => Ok(received.into_owned()),
+                    Err(error) => {
+                        let last = received.lines().last().unwrap_or_default();
+                        Err(format!("`tcp` at {address} ({place}): {error}; its last line was `{last:.200}`"))
+                    }
+                }
+            }
+            _ => Err("the store file has no such request".to_owned()),
         }
     }
 
@@ -92,6 +127,15 @@ impl Operators for Launcher {
             let values = Placeholders { target: Some((target, member)), ..self.values(plan) };
             self.operate(plan, &values, via, request.as_ref()).await.map(drop)
         })
+    }
+
+    fn chores(&self) -> Vec<&'static str> {
+        self.file.all_chores().map(|(name, _)| name).collect()
+    }
+
+    fn do_chore<'a>(&'a self, plan: &'a Plan, name: &'a str, node: usize) -> Attempt<'a, ()> {
+        let request = self.file.all_chores().find_map(|(own, request)| (own == name).then_some(request));
+        Box::pin(async move { self.operate(plan, &self.values(plan), node, request).await.map(drop) })
     }
 
     fn absent<'a>(&'a self, plan: &'a Plan, via: usize) -> Attempt<'a, Vec<usize>> {

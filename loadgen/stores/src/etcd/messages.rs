@@ -108,6 +108,8 @@ pub(super) struct RangeResponse {
 pub(super) struct WatchRequest {
     #[prost(message, optional, tag = "1")]
     pub(super) create: Option<WatchCreateRequest>,
+    #[prost(message, optional, tag = "3")]
+    pub(super) progress: Option<()>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -118,12 +120,18 @@ pub(super) struct WatchCreateRequest {
     pub(super) range_end: Vec<u8>,
     #[prost(int64, tag = "3")]
     pub(super) start_revision: i64,
+    #[prost(bool, tag = "4")]
+    pub(super) progress_notify: bool,
+    #[prost(bool, tag = "6")]
+    pub(super) prev_kv: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WatchResponse {
     #[prost(message, optional, tag = "1")]
     pub(super) header: Option<ResponseHeader>,
+    #[prost(int64, tag = "2")]
+    pub(super) watch_id: i64,
     #[prost(bool, tag = "4")]
     pub(super) canceled: bool,
     #[prost(int64, tag = "5")]
@@ -133,6 +141,9 @@ pub(super) struct WatchResponse {
     #[prost(message, repeated, tag = "11")]
     pub(super) events: Vec<Event>,
 }
+
+/// The `watch_id` of a response about all watches of its stream.
+pub(super) const ALL_WATCHES: i64 = -1;
 
 /// `Event.EventType.DELETE`.
 pub(super) const DELETE_EVENT: i32 = 1;

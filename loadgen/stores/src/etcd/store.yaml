@@ -5,6 +5,8 @@ version: [etcd, --version]
 ports: [client, peer]
 peer_ports: [peer]
 
+# `all` turns on the checks that etcd 3.5 and later make of themselves.
+settings: { verify: '' }
 options:
   flags:
     arguments: ['--{name}={value}']
@@ -25,6 +27,7 @@ node:
     --logger, zap, --log-outputs, stderr, --log-level, warn, '{flags}']
   # Each flag has a variable. The exception only permits running on unsupported processors.
   withhold: ['ETCD_*', '!ETCD_UNSUPPORTED_ARCH']
+  env: { ETCD_VERIFY: '{with.verify}' }
   single_process: true
   directory: .
   starts_within: 20s
@@ -54,6 +57,21 @@ operators:
     --listen-peer-urls, 'http://{peer}', --initial-advertise-peer-urls, 'http://{peer.advertised}',
     --initial-cluster, '{members}', --initial-cluster-state, existing,
     --logger, zap, --log-outputs, stderr, --log-level, warn, '{flags}']
+
+chores:
+  compact:
+    http:
+      request: POST /v3/maintenance/status
+      body: '{}'
+      answers: [{ status: 200, is: next, keep: { revision: { json: /header/revision } } }]
+      next: { request: POST /v3/kv/compaction, json: { revision: '{kept.revision}' } }
+  defragment: { http: { request: POST /v3/maintenance/defragment, body: '{}' } }
+  backup: { http: { request: POST /v3/maintenance/snapshot, body: '{}' } }
+  hash: { http: { request: POST /v3/maintenance/hash, body: '{}' } }
+  alarms: { http: { request: POST /v3/maintenance/alarm, body: '{}' } }
+  leases: { http: { request: POST /v3/lease/leases, body: '{}' } }
+  health: { http: { request: GET /health } }
+  metrics: { http: { request: GET /metrics } }
 
 holds:
   says: operations are strictly serializable, and durable once they have completed
@@ -86,7 +104,8 @@ episodes:
       - {}
       - {}
     snapshots: [{ snapshot-count: 50 }, { snapshot-count: 1000 }, {}]
-    batches: [{ backend-batch-limit: 1 }, { backend-batch-interval: 10ms }, {}, {}]
+    batches: [{ backend-batch-interval: 10ms }, {}, {}]
+    checks: [{ verify: all }]
     elections: [{ pre-vote: true }, { pre-vote: false }]
 
 refuse:

@@ -107,6 +107,12 @@ episodes:
   # Its quorum is a majority of the last primary component, which a node that returns has to join first.
   settle_time: 2s
 
+chores:
+  flush-logs: { command: [mariadb, --no-defaults, -h, '{host}', -P, '{sql.port}', -u, root, -e, FLUSH LOCAL LOGS] }
+  flush-tables: { command: [mariadb, --no-defaults, -h, '{host}', -P, '{sql.port}', -u, root, -e, FLUSH LOCAL TABLES] }
+  engine-status: { command: [mariadb, --no-defaults, -h, '{host}', -P, '{sql.port}', -u, root, -e, SHOW ENGINE INNODB STATUS] }
+  status: { command: [mariadb, --no-defaults, -h, '{host}', -P, '{sql.port}', -u, root, -e, SHOW GLOBAL STATUS] }
+
 refuse:
   - faults: [backup-restore]
     reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.

@@ -57,6 +57,11 @@ assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exac
   own-heartbeats]
 guarantees_of: nats
 
+chores:
+  account: { tcp: { send: "CONNECT {}\r\nSUB chore 1\r\nPUB $JS.API.INFO chore 0\r\n\r\n", expect: '"storage":' } }
+  streams: { tcp: { send: "CONNECT {}\r\nSUB chore 1\r\nPUB $JS.API.STREAM.LIST chore 0\r\n\r\n", expect: '"streams":' } }
+  subjects: { tcp: { send: "CONNECT {}\r\nSUB chore 1\r\nPUB $JS.API.STREAM.INFO.KV_whitewater chore 46\r\n{\"subjects_filter\":\">\",\"deleted_details\":true}\r\n", expect: '"state":' } }
+
 refuse:
   - faults: [backup-restore]
     reason: Its protocol assumes that no node forgets what it has confirmed, so one node may not be restored from an old backup.

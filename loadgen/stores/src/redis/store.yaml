@@ -103,6 +103,13 @@ operators:
   snapshot: { command: [redis-cli, -h, '{host}', -p, '{server.port}', bgsave] }
   snapshot_file: '^dump\.rdb$'
 
+chores:
+  rewrite-log: { tcp: { send: "BGREWRITEAOF\r\n", expect: '^\+' } }
+  purge-memory: { tcp: { send: "MEMORY PURGE\r\n", expect: '^\+' } }
+  info: { tcp: { send: "INFO everything\r\n", expect: '# Keyspace' } }
+  clients: { tcp: { send: "CLIENT LIST\r\n", expect: ' addr=' } }
+  scan: { tcp: { send: "SCAN 0 COUNT 1000\r\n", expect: '^\*2' } }
+
 refuse:
   - faults: [bit-flip]
     reason: Its append-only file has no checksums, so it cannot notice a damaged value.

@@ -42,6 +42,8 @@ pub enum Capability {
     Transfers,
     /// Snapshots on request.
     Snapshots,
+    /// Maintenance beside the load.
+    Chores,
     /// Nodes that join and leave.
     Membership,
     /// The removal of an original member, and a new node in its place.
@@ -105,6 +107,7 @@ impl fmt::Display for Capability {
             Capability::PeerLinks => "disturb links between nodes",
             Capability::Transfers => "transfer leadership",
             Capability::Snapshots => "request snapshots",
+            Capability::Chores => "send chores",
             Capability::Membership => "add nodes",
             Capability::Removal => "remove and replace members",
             Capability::Leader => "aim at a leader or a follower",

@@ -24,6 +24,12 @@ pub trait Operators: Send + Sync {
     /// Sends one request about `target` to the node `via`. A success means only that the store has reported one.
     fn ask<'a>(&'a self, plan: &'a Plan, order: Order, via: usize, target: usize) -> Attempt<'a, ()>;
 
+    /// The names of the store's chores.
+    fn chores(&self) -> Vec<&'static str>;
+
+    /// Sends one of them to a node.
+    fn do_chore<'a>(&'a self, plan: &'a Plan, name: &'a str, node: usize) -> Attempt<'a, ()>;
+
     /// The nodes that are not members according to `via`, which has to be a member.
     fn absent<'a>(&'a self, plan: &'a Plan, via: usize) -> Attempt<'a, Vec<usize>>;
 

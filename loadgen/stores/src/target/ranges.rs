@@ -15,6 +15,8 @@ pub struct RangeOptions {
     pub timeout: Duration,
     /// TLS and the credential.
     pub security: Security,
+    /// Set if the client is to draw the options that its protocol has for a watch.
+    pub seed: Option<u64>,
 }
 
 /// Watches and scans at one node. The caller enforces the time limits.

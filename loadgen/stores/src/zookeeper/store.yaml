@@ -65,7 +65,7 @@ node:
   # Without PerfData, a killed node leaves no file in /tmp. With IPv4 only, the system can tell which process has a port.
   # The observer needs the command `hash`.
   command: [java, '-XX:-UsePerfData', '-Dlog4j.configuration=file:{folder}/log4j.properties', -cp, '{classes}',
-    '{jvm}', -Djava.net.preferIPv4Stack=true, '-Dzookeeper.4lw.commands.whitelist=srvr,hash',
+    '{jvm}', -Djava.net.preferIPv4Stack=true, '-Dzookeeper.4lw.commands.whitelist=srvr,hash,mntr,cons,dump,dirs',
     '{arguments}', org.apache.zookeeper.server.quorum.QuorumPeerMain, '{folder}/zoo.cfg']
   withhold: [CLASSPATH, JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS]
   single_process: true
@@ -97,6 +97,12 @@ episodes:
       - { preAllocSize: 1024, snapCount: 2000 }
       - { preAllocSize: 1024 }
     batches: [{ maxBatchSize: 1 }, {}, {}]
+
+chores:
+  metrics: { tcp: { send: mntr, expect: zk_server_state } }
+  connections: { tcp: { send: cons, expect: 'queued=' } }
+  sessions: { tcp: { send: dump, expect: ephemeral } }
+  sizes: { tcp: { send: dirs, expect: logdir_size } }
 
 refuse:
   - faults: [backup-restore]

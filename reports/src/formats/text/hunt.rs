@@ -41,7 +41,11 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
         let times = view::failover_times(hunt).map(|times| format!("; T = {times}"));
         fact("runs:", format!("{outcomes}; {episodes}{}", times.unwrap_or_default()));
     }
-    for (label, text) in [("faults:", view::faults(hunt)), ("time spent:", view::time_spent(hunt))] {
+    for (label, text) in [
+        ("faults:", view::faults(hunt)),
+        ("chores:", view::chores(hunt)),
+        ("time spent:", view::time_spent(hunt)),
+    ] {
         text.into_iter().for_each(|text| fact(label, text));
     }
     coverage(hunt, &mut fact);

@@ -68,7 +68,7 @@ fn with_finds_from_a_fast_clock() -> Ledger {
     let mut ledger = ledger();
     for (run, suspect) in [(VIOLATION, 0), (VIOLATION, 1), (LIVENESS, 0), (LIVENESS, 1)] {
         let entry = add_run(&mut ledger, run, suspect, true, Made::OnFastClock);
-        ledger.offer_to_shrink(entry.new_find.unwrap());
+        ledger.offer_to_shrink(entry.new_finds[0]);
     }
     ledger
 }

@@ -278,7 +278,7 @@ fn a_finding_in_doubt_is_kept_and_named_and_no_runs_outvote_it() {
         }
         add(&mut ledger, PASS, 0, true);
         let first = add_run(&mut ledger, run, 0, true, Made::InDoubt);
-        assert!(first.is_kept && !ledger.is_to_shrink(first.new_find.unwrap()));
+        assert!(first.is_kept && !ledger.is_to_shrink(first.new_finds[0]));
         assert_eq!(ledger.next_follow_up(SECOND, false), None);
         let mut ledger = resumed(&ledger, SECOND);
         assert!(!add_run(&mut ledger, run, 0, true, Made::InDoubt).is_kept);

@@ -30,7 +30,7 @@ use tracer::{Request, Watch};
 
 use super::files::{oom_kills, read_byte};
 use super::tracer::{LocalTracer, NodeTracer};
-use super::{FolderCopy, KeptCopy, Node, RawExit, Replacement, SharedPid, TimedAnswer};
+use super::{FolderCopy, KeptCopy, Node, RawExit, Replacement, SharedPid, TimedAnswer, assertions};
 use command::command;
 use control::Control;
 
@@ -337,6 +337,7 @@ impl Node for ChildNode {
         let mut traced =
             self.tracer.as_ref().map(|tracer| Command::from(tracer.enclose(self.command.as_std())));
         let command = traced.as_mut().unwrap_or(&mut self.command);
+        command.env(assertions::VARIABLE, assertions::next_file(&self.nodes.join(&self.node_spec.name)));
         command.stderr(log);
         if self.kind.is_reference_store() {
             // For fault commands and replies: see `control`.

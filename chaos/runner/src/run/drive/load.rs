@@ -1,8 +1,8 @@
 //! The load of a run, and the faults beside it.
 
 use std::ops::ControlFlow;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use engine::client::Client;
@@ -16,7 +16,7 @@ use nodes::processes::{Processes, wait_for_interrupt};
 use scenario::Reads;
 use scenario::fault::{FaultProgress, FaultRunner};
 use scenario::probes::Prober;
-use scenario::testbed::Engine;
+use scenario::testbed::{Engine, Testbed};
 use tokio::sync::Notify;
 
 use super::pacing::PROLONGATION_MAX;
@@ -173,6 +173,7 @@ impl Driver<'_> {
         let strong_reader = self.strong_reader(&config)?;
         let begin = self.clock.now();
         let (failed, faults_over, load_over) = (Notify::new(), Notify::new(), Notify::new());
+        let crashed = Notify::new();
         let (plan, mut interrupted_at) = (scenario.expand(), None);
         let planned_end = async {
             if scenario.has_steps() {
@@ -185,11 +186,12 @@ impl Driver<'_> {
         let end = async {
             let (mut interrupt, mut stop) = (self.run.interrupt.clone(), self.stop.clone());
             tokio::select! {
-                            biased;
-                            () = wait_for_interrupt(&mut interrupt) => interrupted_at = Some(self.clock.now()),
-                            () = wait_for_interrupt(&mut stop) => {}
-            () = planned_end => {}
-                        }
+                biased;
+                () = wait_for_interrupt(&mut interrupt) => interrupted_at = Some(self.clock.now()),
+                () = wait_for_interrupt(&mut stop) => {}
+                () = crashed.notified() => {}
+                () = planned_end => {}
+            }
         };
         let load = async {
             let load = self.generate_load(config, client, groups, strong_reader, outputs, end).await;
@@ -206,12 +208,16 @@ impl Driver<'_> {
             || Box::pin(std::future::pending()) as _,
             |routine| testbed.keep_operator_busy(routine),
         );
+        let (interval, chores) = (scenario.workload.chores, Mutex::default());
+        let interval = interval.map(|interval| interval.at(scenario.failover_time_or_nominal()));
+        let busy = Box::pin(testbed.do_chores(interval, seed, &chores));
         // Moved into the next future, it would be on the stack twice.
         let load = Box::pin(load);
         let load = async {
             tokio::select! {
                 load = load => load,
                 never = operator => match never {},
+                never = busy => match never {},
             }
         };
         let inject_faults = async {
@@ -225,6 +231,9 @@ impl Driver<'_> {
                 () = self.abort.requested() => {}
             }
             pacer.inspect(|pacer| pacer.end_faults());
+            if testbed.has_crashed_for_good() {
+                crashed.notify_one();
+            }
             faults_over.notify_one();
             let end = async {
                 tokio::select! {
@@ -250,6 +259,8 @@ impl Driver<'_> {
         faults.injector.collect_proofs(testbed);
         let (mut record, final_read_input) = self.record_of(load?, faults);
         record.interrupted_at = interrupted_at;
+        record.chores = chores.into_inner().unwrap_or_else(PoisonError::into_inner);
+        testbed.errors().notes.extend(record.chores.failures());
         self.record_changes_of_proxies(through_api, &mut record);
         Ok((record, final_read_input))
     }

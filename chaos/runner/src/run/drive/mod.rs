@@ -36,7 +36,7 @@ use scenario::fault::Pacer;
 use scenario::monitor::Monitor;
 use scenario::store::{Settings, has_terms};
 use scenario::testbed::{Service, StallMonitor, Testbed};
-use scenario::{AtEachNode, Reads, Scenario, workloads};
+use scenario::{Arguments, AtEachNode, Reads, Scenario, workloads};
 use storefile::guarantees::Guarantees;
 use stores::target::{RangeOptions, Target};
 use tokio::sync::watch;
@@ -304,7 +304,9 @@ impl Driver<'_> {
     }
 
     fn range_options(&self) -> RangeOptions {
+        let draws = self.run.scenario.workload.arguments == Some(Arguments::All);
         RangeOptions {
+            seed: draws.then_some(self.run.options.seed),
             timeout: self.run.scenario.workload.timeout.0,
             security: self.service.client_security(),
         }

@@ -63,6 +63,9 @@ impl Driver<'_> {
         clients: &mut Clients,
         record: &mut RunRecord,
     ) -> Result<(), Failure> {
+        if testbed.has_crashed_for_good() && !self.answers_a_read().await {
+            return Ok(());
+        }
         let mut sessions = clients.finish_writing(Instant::now() + FINAL_READS_TIMEOUT).await;
         // If the nodes never agree on a leader, the final reads and the check of convergence will show it.
         testbed.wait_until_settled(self.time_to_settle(testbed, record)).await;
@@ -114,6 +117,11 @@ impl Driver<'_> {
             record.node_reads.unread = unread.into_iter().map(|(node, why)| (node, recorded(why))).collect();
         }
         Ok(())
+    }
+
+    async fn answers_a_read(&self) -> bool {
+        let deadline = std::time::Instant::now() + self.client.timeout();
+        self.client.get(self.keys.probe(), deadline).await.answer().is_some()
     }
 
     /// A slow store gets fewer final reads at a time, and one with gRPC more, unless others use it too.

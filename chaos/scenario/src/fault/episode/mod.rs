@@ -113,7 +113,7 @@ impl Episode {
     /// The latest time at which the last step ends, from the binding of the roles.
     fn longest_steps(&self, failover_time: Duration) -> Duration {
         let mut periods: Vec<(Duration, Duration)> = Vec::new();
-        for step in &self.steps {
+        for step in self.steps.iter().take_while(|step| !step.is_armed()) {
             let offset = step.offset.map_or(Duration::ZERO, |offset| offset.at(failover_time));
             let members = step.sides().flat_map(|nodes| nodes.members(&self.roles));
             let may_wait =
@@ -159,6 +159,11 @@ impl Step {
             Trigger::File(event) => Some(event),
             Trigger::Event(..) | Trigger::Holds(_) => None,
         }
+    }
+
+    /// See [`FileEvent::is_armed`].
+    pub fn is_armed(&self) -> bool {
+        self.file_event().is_some_and(FileEvent::is_armed)
     }
 
     /// Makes the step wait for this operation on a file.

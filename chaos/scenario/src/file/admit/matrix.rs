@@ -30,6 +30,7 @@ fn rows() -> Vec<(String, BTreeSet<Vec<Capability>>)> {
         ("`watches`", Capability::Watches),
         ("`scans`", Capability::Scans),
         ("`sessions`", Capability::Sessions),
+        ("`chores`", Capability::Chores),
     ];
     let others = others.map(|(name, capability)| (name.to_owned(), capability));
     let workloads = KINDS.iter().map(|kind| (format!("`{}`", kind.name()), Capability::Workloads));

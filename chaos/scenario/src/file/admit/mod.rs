@@ -219,6 +219,9 @@ impl Scenario {
         if let Some(operator) = self.workload.operator.filter(|operator| operator.value) {
             add(&[Capability::Membership], "operator", None, operator.location());
         }
+        if let Some(chores) = self.workload.chores {
+            add(&[Capability::Chores], "chores", None, chores.location());
+        }
         if let Some(states) = &self.crash_states {
             add(&[Capability::FileOperations, Capability::Restart], "crash_states", None, states.location());
         }

@@ -242,6 +242,9 @@ fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
             format!("{store} has no request for `{}`", need.subject),
             "leave the fault out, or declare the request under `operators` in a store file",
         ),
+        (Capability::Chores, _) => {
+            (format!("{store} has no chores"), "leave them out, or list them under `chores` in a store file")
+        }
         (Capability::Watches | Capability::Scans, Some(feature)) => (
             format!("{feature} are for `raft` and for stores with the client of etcd, not for {store}"),
             "leave them out",

@@ -57,7 +57,7 @@ impl Site {
         match self {
             Site::ThisMachine => true,
             Site::OtherHosts => match capability {
-                Capability::Relocation | Capability::Removal => false,
+                Capability::Relocation | Capability::Removal | Capability::Chores => false,
                 // For other stores, these act on files and processes of this machine.
                 Capability::Corruption | Capability::Transfers | Capability::Snapshots => {
                     *store == Store::Raft

@@ -49,6 +49,8 @@ pub(super) enum Topic {
     FollowUp = 15,
     /// The node that one episode may damage.
     Damaged,
+    /// What a hunt adds to a run.
+    Extras,
 }
 
 impl Topic {

@@ -27,6 +27,9 @@ const EARLIER: &str = "earlier";
 /// The role of the node that an episode may damage.
 pub(super) const DAMAGED: &str = "d";
 
+/// As the `files` of a step: one episode for each kind of file.
+const EACH: &str = "each";
+
 /// See the module documentation.
 #[derive(Clone)]
 pub(super) struct Draft {
@@ -55,6 +58,37 @@ impl Draft {
             load: field("load"),
             damaged: 1,
             inherited: None,
+        }
+    }
+
+    /// Whether all episodes of this name are alike.
+    pub(super) fn is_pattern(name: &str) -> bool {
+        ![FREE, FOLLOW_UP].contains(&name)
+    }
+
+    /// A simple episode for the leader and for a follower as `a`, or for each of these kinds of `files`, each with a name of its own.
+    pub(super) fn variants(self, files: &[String]) -> Vec<Draft> {
+        let named = |suffix: &str| Draft {
+            name: format!("{}-{suffix}", self.name.as_str().unwrap_or_default()).into(),
+            ..self.clone()
+        };
+        let of_role = |role: &str| Draft {
+            roles: Mapping::from_iter([(FOLLOWED.into(), role.into())]),
+            ..named(&format!("of-{role}"))
+        };
+        let of_files = |files: &String| {
+            let words =
+                files.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+            let mut draft = named(&Vec::from_iter(["for"].into_iter().chain(words)).join("-").to_lowercase());
+            for fields in draft.steps.iter_mut().filter_map(fields_of) {
+                fields.insert("files".into(), files.as_str().into());
+            }
+            draft
+        };
+        match self.words() {
+            words if words.contains(EACH) => files.iter().map(of_files).collect(),
+            words if words.contains(FOLLOWED) => [LEADER, FOLLOWER].map(of_role).into(),
+            _ => vec![self.clone()],
         }
     }
 

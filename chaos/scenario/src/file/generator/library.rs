@@ -12,6 +12,7 @@ use storefile::model::Episodes;
 
 use super::choice::{Read, Topic, Weighted, decide};
 use super::draft::Draft;
+use super::sweep::Sweep;
 use crate::fault::episode::{Episode, Step};
 use crate::file::model::Arguments;
 use crate::file::{Group, Spanned};
@@ -28,6 +29,7 @@ pub(super) struct Library {
     pub(super) runs: Runs,
     pub(super) patterns: Vec<Weighted>,
     pub(super) steps: Steps,
+    pub(super) sweep: Sweep,
     /// The `episodes` section for the reference store, which has no store file.
     pub(super) reference_store: Episodes,
 }
@@ -201,6 +203,7 @@ impl Library {
             runs: file(folder, "runs.yaml", include_str!("../../../../generator/runs.yaml"))?,
             patterns: file(folder, "patterns.yaml", include_str!("../../../../generator/patterns.yaml"))?,
             steps: file(folder, "steps.yaml", include_str!("../../../../generator/steps.yaml"))?,
+            sweep: file(folder, "sweep.yaml", include_str!("../../../../generator/sweep.yaml"))?,
             reference_store: file(folder, "raft.yaml", include_str!("../../../../generator/raft.yaml"))?,
         })
     }

@@ -16,15 +16,17 @@ mod library;
 mod limits;
 mod setup;
 mod swarm;
+mod sweep;
 #[cfg(test)]
 mod tests;
 
 use storefile::model::Episodes;
 
 use self::choice::{Topic, deal};
-use self::library::Library;
+use self::library::{Library, Runs};
 use self::limits::Limits;
 use self::swarm::Swarm;
+pub use self::sweep::Progress;
 use super::admit::Site;
 use super::{Faults, Problem, Scenario, Services, Share, Spanned, Store};
 use crate::store::Capability;
@@ -46,6 +48,8 @@ pub struct Generator {
     site: Site,
     /// What the store and the site offer, but this machine does not.
     lacks: Vec<Capability>,
+    /// Set in a hunt on processes.
+    progress: Option<Progress>,
 }
 
 impl Generator {
@@ -55,7 +59,7 @@ impl Generator {
     }
 
     pub fn new(version: Spanned<u32>) -> Generator {
-        Generator { version, site: Site::ThisMachine, lacks: Vec::new() }
+        Generator { version, site: Site::ThisMachine, lacks: Vec::new(), progress: None }
     }
 
     /// Lets the generator draw only what this site offers.
@@ -116,7 +120,8 @@ impl Generator {
         let Ok(library) = self.library() else {
             return Vec::new();
         };
-        let store = &library.of(&scenario.cluster.target);
+        // A hunt damages the files of every store.
+        let store = &Episodes { survives_damage: true, ..library.of(&scenario.cluster.target) };
         let limits = Limits { scenario, generator: self, store, removes: false, restores: false };
         let sizes = (
             format!("values of more than {}", record::format::bytes(store.value_size_max.into())),
@@ -128,16 +133,29 @@ impl Generator {
 
     /// The scenario with everything drawn.
     pub(super) fn draw(&self, mut scenario: Scenario, seed: u64) -> Scenario {
-        (scenario.faults, scenario.drawn_by) = (Faults::default(), DrawnBy(Some(self.version())));
+        (scenario.faults, scenario.drawn_by) =
+            (Faults::default(), DrawnBy { version: Some(self.version()), is_sweep: false });
         // The linter has reported the error.
         let Ok(library) = self.library() else {
             return scenario;
         };
+        if let Some(progress) = &self.progress {
+            return self.draw_for_hunt(library, progress, &scenario, seed);
+        }
         let store = &library.of(&scenario.cluster.target);
+        self.set_up(&library.runs, store, &mut scenario, seed);
+        let swarm = Swarm::deal(library, self.limits(&scenario, store, seed), seed);
+        let episodes = swarm.episodes(1);
+        (scenario.background, scenario.episodes) = (swarm.background(&episodes), episodes);
+        scenario
+    }
+
+    /// Draws all but the faults.
+    fn set_up(&self, runs: &Runs, store: &Episodes, scenario: &mut Scenario, seed: u64) {
         scenario.checks.effective_faults.get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
         // Elsewhere, the hosts have been counted for the size that the scenario has.
         if self.site == Site::ThisMachine {
-            scenario.draw_size(&library.runs, store, seed);
+            scenario.draw_size(runs, store, seed);
         }
         if self.offers(Capability::Settings, &scenario.cluster.target) {
             scenario.draw_settings(store, seed);
@@ -147,7 +165,7 @@ impl Generator {
             scenario.workload.drop_default_clients();
         }
         let has_operator = self.offers(Capability::Membership, &scenario.cluster.target);
-        scenario.draw_load(&library.runs, store, has_operator, seed);
+        scenario.draw_load(runs, store, has_operator, seed);
         // With `checks.services`, the probes would ask for a service that the user has turned off.
         let may_draw_services = scenario.checks.services.is_none() && !scenario.workload.turns_clients_off();
         if self.version() > 1 && may_draw_services && scenario.services() == Services::All {
@@ -156,23 +174,21 @@ impl Generator {
         if self.offers(Capability::Workloads, &scenario.cluster.target) {
             scenario.draw_workloads(self.version(), seed);
         }
-        let limits = Limits {
-            scenario: &scenario,
+    }
+
+    fn limits<'a>(&'a self, scenario: &'a Scenario, store: &'a Episodes, seed: u64) -> Limits<'a> {
+        let target = &scenario.cluster.target;
+        Limits {
+            scenario,
             generator: self,
             store,
             removes: Topic::Removal.deal(&REMOVALS, 1, seed, 0)[0]
-                && self.offers(Capability::Removal, &scenario.cluster.target),
+                && self.offers(Capability::Removal, target),
             restores: self.version() > 1
-                && store.survives_damage
+                && target.file().map_or(store.survives_damage, |file| file.episodes.survives_damage)
                 && Topic::Restore.deal(&RESTORES, 1, seed, 0)[0]
-                && self.offers(Capability::Copies, &scenario.cluster.target),
-        };
-        let swarm = Swarm::deal(library, limits, seed);
-        let episodes = swarm.episodes();
-        let first = episodes.first().filter(|_| store.survives_delays);
-        let background = first.map(|first| swarm.background(first));
-        (scenario.episodes, scenario.background) = (episodes, background.unwrap_or_default());
-        scenario
+                && self.offers(Capability::Copies, target),
+        }
     }
 }
 
@@ -189,7 +205,10 @@ impl Library {
 
 /// The version of the generator that has drawn the episodes of a scenario, if one has. Scenarios that differ only in it run alike, and are equal.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct DrawnBy(Option<u32>);
+pub struct DrawnBy {
+    version: Option<u32>,
+    is_sweep: bool,
+}
 
 impl PartialEq for DrawnBy {
     fn eq(&self, _: &DrawnBy) -> bool {
@@ -202,8 +221,13 @@ impl Scenario {
     pub fn generator_version(&self) -> Option<u32> {
         match &self.faults {
             Faults::Episodes(generator) => Some(generator.version()),
-            _ => self.drawn_by.0,
+            _ => self.drawn_by.version,
         }
+    }
+
+    /// Whether a hunt has drawn only simple episodes that it had never done.
+    pub fn is_sweep(&self) -> bool {
+        self.drawn_by.is_sweep
     }
 
     /// Adds some of the workloads that the store file declares.

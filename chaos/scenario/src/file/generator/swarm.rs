@@ -57,11 +57,12 @@ impl<'a> Swarm<'a> {
         swarm
     }
 
-    pub(super) fn episodes(&self) -> Vec<Episode> {
+    /// Enough for so many `runs`.
+    pub(super) fn episodes(&self, runs: u32) -> Vec<Episode> {
         let scenario = self.limits.scenario;
         let failover_time = scenario.failover_time.map_or(FAILOVER_TIME_MIN, |time| time.0);
         let count = scenario.duration.0.div_duration_f64(failover_time * EPISODE_LENGTH).ceil() as u32;
-        (0..count.min(EPISODES_MAX)).filter_map(|number| self.episode(number)).collect()
+        (0..runs * count.min(EPISODES_MAX)).filter_map(|number| self.episode(number)).collect()
     }
 
     /// The episode of this number. It depends on no other.
@@ -186,13 +187,16 @@ impl<'a> Swarm<'a> {
         })
     }
 
-    fn accepted(&self, draft: Draft) -> Option<(Draft, Episode)> {
+    pub(super) fn accepted(&self, draft: Draft) -> Option<(Draft, Episode)> {
         let episode = draft.episode(self.limits.scenario.cluster.nodes.value).drawn();
         self.limits.allow(&episode, &[]).then_some((draft, episode))
     }
 
-    /// A background that is possible with this episode, and so with every other.
-    pub(super) fn background(&self, episode: &Episode) -> Vec<Spanned<Step>> {
+    /// A background that is possible with the first of these episodes, and so with every other.
+    pub(super) fn background(&self, episodes: &[Episode]) -> Vec<Spanned<Step>> {
+        let Some(episode) = episodes.first().filter(|_| self.limits.store.survives_delays) else {
+            return Vec::new();
+        };
         let (all, rng) = (&self.library.runs.backgrounds, &mut Topic::Background.rng(self.seed, 0));
         let dealt = Topic::Background.deal(&Weighted::copies(all), 1, self.seed, 0);
         let backgrounds = dealt.into_iter().map(|one| one.decide(rng).drawn());

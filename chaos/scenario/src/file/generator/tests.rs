@@ -258,7 +258,9 @@ fn the_exclusions_that_are_named_follow_from_the_store() {
     // A run may draw the setting.
     assert!(names("", "lease-reads") && !names("cluster: { target: etcd }", "lease-reads"));
     assert!(names("", "fewer than three nodes"));
-    assert!(names("cluster: { target: etcd }", "damaged files") && !names("", "damaged files"));
+    assert!(
+        names("cluster: { target: galera }", "the end of a process") && !names("", "the end of a process")
+    );
 }
 
 #[test]

@@ -1,9 +1,16 @@
 //! Watches and scans. An index is a revision, and a transaction may change several keys in one.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use proto::metadata;
 use proto::raft::{self, Consistency, ScanRequest, ScanResponse};
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use tokio::sync::mpsc;
+use tokio::time::{Interval, MissedTickBehavior};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
@@ -12,7 +19,8 @@ use tonic_prost::ProstCodec;
 
 use super::{Etcd, LOGIN, SCAN_KEYS_MAX};
 use crate::etcd::messages::{
-    DELETE_EVENT, KeyValue, RangeRequest, RangeResponse, WatchCreateRequest, WatchRequest, WatchResponse,
+    ALL_WATCHES, DELETE_EVENT, KeyValue, RangeRequest, RangeResponse, WatchCreateRequest, WatchRequest,
+    WatchResponse,
 };
 use crate::target::{BoxFuture, RangeClient, RangeOptions, Target, WatchStream};
 use crate::wire::{Options, Tokens, channel};
@@ -23,7 +31,13 @@ const WATCH: &str = "/etcdserverpb.Watch/Watch";
 /// The lowest key as the start of a range, and no limit as its end.
 const UNBOUNDED: [u8; 1] = [0];
 
+/// How many further watches of the same keys share a stream. Nobody reads their events.
+const SIBLINGS: [usize; 8] = [0, 0, 0, 0, 1, 1, 3, 15];
+/// The milliseconds between two requests for progress, if a stream has any.
+const PROGRESS_INTERVALS: [Option<u64>; 4] = [None, None, Some(20), Some(500)];
+
 pub(super) struct Ranges {
+    rng: Option<Mutex<ChaCha8Rng>>,
     address: String,
     options: RangeOptions,
     grpc: Grpc<Channel>,
@@ -39,6 +53,7 @@ impl Ranges {
             errors: Etcd.credential_errors(),
         });
         Ranges {
+            rng: options.seed.map(|seed| Mutex::new(ChaCha8Rng::seed_from_u64(seed))),
             address: address.to_owned(),
             options: options.clone(),
             // etcd does not limit the size of a response.
@@ -74,18 +89,33 @@ impl Ranges {
     }
 
     async fn open(&self, request: raft::WatchRequest) -> Result<Box<dyn WatchStream>, Status> {
-        let create = WatchCreateRequest {
+        let mut create = WatchCreateRequest {
             range_end: end_of_prefix(&request.prefix),
             key: bound(request.prefix),
             start_revision: request.start_index.cast_signed(),
+            ..WatchCreateRequest::default()
         };
-        let (mut grpc, request) = self.prepare(WatchRequest { create: Some(create) }).await?;
-        // The watch outlasts the end of the requests.
-        let opened = grpc.server_streaming(request, PathAndQuery::from_static(WATCH), ProstCodec::default());
-        let mut stream: Streaming<WatchResponse> = opened.await?.into_inner();
-        let first = stream.message().await?.ok_or_else(|| unavailable("the stream has ended"))?;
+        let (mut siblings, mut progress) = (0, None);
+        if let Some(rng) = &self.rng {
+            let rng = &mut *rng.lock().unwrap_or_else(PoisonError::into_inner);
+            (create.progress_notify, create.prev_kv) = rng.random();
+            siblings = SIBLINGS.choose(rng).copied().unwrap_or_default();
+            progress = PROGRESS_INTERVALS.choose(rng).copied().flatten();
+        }
+        let (requests, to_send) = mpsc::channel(1 + siblings);
+        for _ in 0..=siblings {
+            requests
+                .try_send(WatchRequest { create: Some(create.clone()), progress: None })
+                .map_err(unavailable)?;
+        }
+        let (mut grpc, request) = self.prepare(ReceiverStream::new(to_send)).await?;
+        let opened = grpc.streaming(request, PathAndQuery::from_static(WATCH), ProstCodec::default());
+        let mut responses: Streaming<WatchResponse> = opened.await?.into_inner();
+        let first = responses.message().await?.ok_or_else(|| unavailable("the stream has ended"))?;
         check_not_canceled(&first)?;
-        Ok(Box::new(Events(stream)))
+        let mut progress = progress.map(|millis| tokio::time::interval(Duration::from_millis(millis)));
+        progress.iter_mut().for_each(|ticks| ticks.set_missed_tick_behavior(MissedTickBehavior::Delay));
+        Ok(Box::new(Events { id: first.watch_id, responses, requests, progress }))
     }
 }
 
@@ -115,11 +145,31 @@ impl RangeClient for Ranges {
     }
 }
 
-struct Events(Streaming<WatchResponse>);
+/// The first watch of a stream.
+struct Events {
+    id: i64,
+    responses: Streaming<WatchResponse>,
+    requests: mpsc::Sender<WatchRequest>,
+    /// When to ask for progress.
+    progress: Option<Interval>,
+}
 
 impl WatchStream for Events {
     fn next(&mut self) -> BoxFuture<'_, Result<Option<raft::WatchResponse>, Status>> {
-        Box::pin(async move { self.0.message().await?.map(to_changes).transpose() })
+        Box::pin(async move {
+            loop {
+                let is_due = async { Some(self.progress.as_mut()?.tick().await) };
+                tokio::select! {
+                    biased;
+                    // A node that takes no requests gets no more.
+                    Some(_) = is_due => drop(self.requests.try_send(WatchRequest { create: None, progress: Some(()) })),
+                    response = self.responses.message() => match response? {
+                        Some(other) if ![self.id, ALL_WATCHES].contains(&other.watch_id) => {}
+                        own => return own.map(to_changes).transpose(),
+                    },
+                }
+            }
+        })
     }
 }
 

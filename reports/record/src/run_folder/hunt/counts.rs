@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Cells, Nanos, Outcome};
+use crate::{Cells, Chores, Nanos, Outcome};
 
 /// The counters of some runs. None of them grows in size with the number of runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,6 +13,12 @@ pub struct HuntCounts {
     pub outcomes: BTreeMap<Outcome, u64>,
     /// The number of episodes in the runs that `outcomes` counts.
     pub episodes: u64,
+    /// The same by their names. Earlier releases do not record them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub patterns: BTreeMap<String, u64>,
+    /// The requests of each chore of the store.
+    #[serde(default, skip_serializing_if = "Chores::is_empty")]
+    pub chores: Chores,
     /// The number of acknowledged operations in the runs that `outcomes` counts.
     pub acknowledged: u64,
     /// The number of faults with evidence of their effect, in the runs that reached a verdict about the store. Absent if a release before
@@ -120,6 +126,8 @@ impl HuntCounts {
         let HuntCounts {
             outcomes,
             episodes,
+            patterns,
+            chores,
             acknowledged,
             failover_times,
             resumed,
@@ -143,6 +151,10 @@ impl HuntCounts {
             raise(self.outcomes.entry(*outcome).or_default(), *runs);
         }
         raise(&mut self.episodes, *episodes);
+        for (name, count) in patterns {
+            raise(self.patterns.entry(name.clone()).or_default(), *count);
+        }
+        chores.0.iter().for_each(|(name, count)| self.chores.add(name, count));
         raise(&mut self.crash_states, *crash_states);
         raise(&mut self.acknowledged, *acknowledged);
         raise(&mut self.resumed, *resumed);

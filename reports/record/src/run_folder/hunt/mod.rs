@@ -118,7 +118,7 @@ pub enum HuntEnd {
     Error,
 }
 
-/// The runs in which the same check failed after an episode of the same pattern.
+/// The runs in which the same check failed for the same cause.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Find {
     /// A violation of safety or of liveness; inconclusive for one that is in doubt; a pass for an anomaly that the manual of the store
@@ -128,6 +128,9 @@ pub struct Find {
     pub check: String,
     /// The name of the episode. Absent unless the find is a violation, and if no episode had begun.
     pub pattern: Option<String>,
+    /// The words of its proof or its panic, without numbers and names. If it has none, the `pattern` stands for its cause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// The headline of the first run.
     pub reason: String,
     /// The number of runs.
@@ -360,7 +363,8 @@ impl HuntEnd {
 impl Find {
     /// Whether both stand for the same runs.
     pub fn is_same(&self, other: &Find) -> bool {
-        (self.outcome, &self.check, &self.pattern) == (other.outcome, &other.check, &other.pattern)
+        let causes = [self, other].map(|find| find.cause.as_ref().or(find.pattern.as_ref()));
+        (self.outcome, &self.check, causes[0]) == (other.outcome, &other.check, causes[1])
     }
 
     /// The directory of a run that has shown the find on the real clock, if the first run had a fast one.

@@ -223,10 +223,14 @@ impl Steps {
                 if let Some(intent) = self.advance(index, testbed, faults, wakeup) {
                     intents.push((index, intent));
                 }
-                are_done &= self.progress[index].is_done();
+                let progress = &self.progress[index];
+                are_done &= progress.is_done()
+                    || progress.state == State::Pending && self.episode.steps[index].is_armed();
             }
         }
         if !self.holds && are_done {
+            let armed = self.progress.iter_mut().filter(|progress| progress.state == State::Pending);
+            armed.for_each(|progress| progress.state = State::Over);
             // In reverse order, because faults can build on each other.
             let last = indexes.rev().find(|index| self.progress[*index].state == State::InForce(None));
             intents.extend(last.map(|index| (index, Intent::Heal)));
@@ -356,6 +360,7 @@ impl Steps {
                 self.progress[index].source = source;
                 Ok(Some(at + offset.unwrap_or(0)))
             }
+            _ if step.is_armed() => Ok(None),
             _ if now >= deadline => Err(format!("`{}` did not come in time", on.value)),
             _ => {
                 wakeup.by(deadline);

@@ -1,0 +1,178 @@
+//! What a run has found: one find for each cause that its record can tell from the others.
+
+use judge::facts::{FailedNode, FailureKind};
+use judge::symptom::Symptom;
+use record::nanos::to_nanos;
+use record::{Check, CheckName, CheckStatus, FastClockFind, Find, NotShrunk, Outcome, Reproduction};
+
+use super::{Confirmation, Ended, headline};
+
+/// So many words tell a cause.
+const WORDS_MAX: usize = 20;
+/// The checks of each workload beside the keys. One can fail while the others are sound.
+const WORKLOADS: [&[CheckName]; 4] = [
+    &[CheckName::Watches],
+    &[CheckName::Scans],
+    &[CheckName::MutualExclusion, CheckName::FencingTokens, CheckName::LockExpiry],
+    &[CheckName::Isolation, CheckName::LostAppends],
+];
+
+/// The first words of a text, without those that are numbers, names of nodes and keys, paths or addresses.
+fn words(text: &str) -> String {
+    let words =
+        text.split([' ', '=']).map(|word| word.trim_matches(|letter: char| !letter.is_alphanumeric()));
+    let words = words.filter(|word| word.len() > 1 && word.chars().all(char::is_alphabetic));
+    Vec::from_iter(words.take(WORDS_MAX)).join(" ")
+}
+
+/// What a node has said from its panic or its failed assertion on.
+fn panic_of(failed: &FailedNode) -> Option<&str> {
+    let lower = failed.message.to_ascii_lowercase();
+    // The path of its log comes first, and may have any word.
+    let from = lower.find(".log: ").unwrap_or(0);
+    let start = ["panic", "assert"].iter().filter_map(|word| lower[from..].find(word)).min()?;
+    Some(&failed.message[from + start..])
+}
+
+impl Ended<'_> {
+    /// All finds that this run would be the first of. The one that has decided its verdict comes first.
+    pub(super) fn finds(&self) -> Vec<Find> {
+        let mut finds = Vec::from_iter(self.find().or_else(|| self.find_in_doubt()));
+        for find in self.finds_of_workloads().chain(self.finds_of_panics()).chain(self.finds_of_states()) {
+            finds.extend((!finds.iter().any(|known| known.is_same(&find))).then_some(find));
+        }
+        finds
+    }
+
+    /// A find that is shrunk if it accuses the store.
+    fn new_find(&self, outcome: Outcome, check: &str, reason: String) -> Find {
+        let episode = self.exploration.suspect.and_then(|index| self.scenario.episodes.get(index));
+        let lacks_deadline =
+            self.scenario.cluster.target.user_file().is_some_and(|file| file.recovers_within.is_none());
+        let has_crash = self.exploration.has_crash;
+        Find {
+            outcome,
+            check: check.to_owned(),
+            pattern: episode
+                .filter(|_| outcome >= Outcome::Liveness)
+                .map(|episode| episode.name.value.clone()),
+            cause: None,
+            reason,
+            runs: 1,
+            after: to_nanos(self.after),
+            folder: self.folder.to_owned(),
+            reproduction: Reproduction::NotTried {
+                why: match outcome {
+                    Outcome::Pass => NotShrunk::Allowed,
+                    Outcome::Inconclusive => NotShrunk::Inconclusive,
+                    _ => NotShrunk::Pending,
+                },
+            },
+            avoidable_wait: self.exploration.long_wait.filter(|_| lacks_deadline),
+            fast_clock: (self.scenario.fast_clock().filter(|_| outcome != Outcome::Inconclusive))
+                .map(|rate| FastClockFind { rate, has_crash, ..FastClockFind::default() }),
+            shards: Vec::new(),
+        }
+    }
+
+    fn find_of_check(&self, outcome: Outcome, check: &Check) -> Find {
+        let reason = format!("{}: {}", check.name, check.detail.lines().next().unwrap_or_default());
+        let proof = check.witness.as_ref().filter(|_| outcome == Outcome::Violation);
+        let cause = proof.map(|proof| words(&proof.sentence)).filter(|cause| !cause.is_empty());
+        Find { cause, ..self.new_find(outcome, &check.name, reason) }
+    }
+
+    /// The find that has decided the verdict, if that is a violation or an allowed anomaly.
+    pub(super) fn find(&self) -> Option<Find> {
+        let (verdict, symptom) = (self.verdict, Symptom::of(self.verdict));
+        let is_meant = |check: &&Check| {
+            if symptom.is_violation() {
+                symptom.checks.first() == Some(&check.name)
+            } else {
+                verdict.is_allowed_anomaly()
+                    && check.status == CheckStatus::NotPromised
+                    && check.name != CheckName::Online
+            }
+        };
+        let find = self.find_of_check(verdict.outcome, verdict.checks.iter().find(is_meant)?);
+        let find = Find { reason: headline(verdict), ..find };
+        Some(match CheckName::parse(&find.check) {
+            Some(CheckName::CrashStates) => {
+                let state = self.exploration.crash_states.as_ref().and_then(|states| states.worst());
+                of_state(find, state.map(|state| state.origin.files.clone()))
+            }
+            Some(CheckName::NoCrashes) => {
+                let first = self.exploration.failed_nodes.iter().find(|failed| failed.after.is_none());
+                Find { cause: first.and_then(panic_of).map(words), ..find }
+            }
+            _ => find,
+        })
+    }
+
+    /// The find of a run that other runs may not outvote, although it does not accuse the store.
+    fn find_in_doubt(&self) -> Option<Find> {
+        let is_in_doubt = self.verdict.best_summary() == Outcome::Inconclusive;
+        let check = self.verdict.worst_finding().filter(|_| is_in_doubt)?;
+        // The repetition decides such a deadline, and the hunt is inconclusive until then.
+        let is_repeated =
+            self.confirmation == Confirmation::Missing && check.finding() == Some(CheckStatus::Liveness);
+        (!is_repeated).then(|| self.find_of_check(Outcome::Inconclusive, check))
+    }
+
+    /// The first violation of each workload, unless one of the keys may have caused it.
+    fn finds_of_workloads(&self) -> impl Iterator<Item = Find> {
+        let violated = || {
+            self.verdict
+                .checks
+                .iter()
+                .filter(|check| check.status == CheckStatus::Violation && check.name != CheckName::Online)
+        };
+        let is_among = |check: &Check, names: &[CheckName]| names.iter().any(|name| check.name == *name);
+        let are_keys_sound = violated().all(|check| WORKLOADS.iter().any(|names| is_among(check, names)));
+        let first = WORKLOADS
+            .iter()
+            .filter_map(move |names| violated().find(|check| are_keys_sound && is_among(check, names)));
+        first.map(|check| self.find_of_check(Outcome::Violation, check))
+    }
+
+    /// Each panic and failed assertion. With an excuse, it is an allowed anomaly.
+    fn finds_of_panics(&self) -> impl Iterator<Item = Find> {
+        let has_crashed =
+            self.verdict.checks.iter().any(|check| check.name == CheckName::NoCrashes && check.has_failed());
+        self.exploration.failed_nodes.iter().filter_map(move |failed| {
+            let panic = panic_of(failed).filter(|_| failed.kind != FailureKind::LateStart)?;
+            let (outcome, excuse) = match failed.after {
+                None if has_crashed => (Outcome::Liveness, ""),
+                None => return None,
+                Some(_) => (Outcome::Pass, ", which a fault of its disk or its removal allows"),
+            };
+            let node = failed.node.as_deref().unwrap_or("a node");
+            let reason = format!("{node} has failed{excuse}: {panic:.300}");
+            Some(Find {
+                cause: Some(words(panic)),
+                ..self.new_find(outcome, CheckName::NoCrashes.as_str(), reason)
+            })
+        })
+    }
+
+    /// The failed crash states, which are told apart by their kinds of files.
+    fn finds_of_states(&self) -> impl Iterator<Item = Find> {
+        let states = self.exploration.crash_states.iter().filter(|_| self.find().is_some());
+        let failed = states.flat_map(|states| {
+            states.worst().filter(|state| state.is_repeated).into_iter().chain(states.further_failures())
+        });
+        failed.map(|state| {
+            let outcome = if state.is_loss() { Outcome::Violation } else { Outcome::Liveness };
+            of_state(
+                self.new_find(outcome, CheckName::CrashStates.as_str(), state.headline()),
+                Some(state.origin.files.clone()),
+            )
+        })
+    }
+}
+
+/// The run has kept a crash state, and no timing decides it.
+fn of_state(find: Find, files: Option<String>) -> Find {
+    let reproduction = Reproduction::NotTried { why: NotShrunk::CrashState };
+    Find { pattern: files, cause: None, reproduction, avoidable_wait: None, fast_clock: None, ..find }
+}
