@@ -378,19 +378,22 @@ build_tests() {
     cargo test --locked --no-run --test cluster
 }
 
-# A current etcd, in a folder that is not in `PATH`. Static, for containers of an empty image.
+# install_etcd [VERSION]: the current etcd in `$tools/etcd`, or another in `$tools/etcd-VERSION`. Static, for containers of an empty image.
+# shellcheck disable=SC2120 # other scripts name a version
 install_etcd() {
-    [ ! -x "$tools/etcd/etcd" ] || return 0
-    mkdir -p "$scratch/etcd"
+    local name=etcd${1:+-$1}
+    [ ! -x "$tools/$name/etcd" ] || return 0
+    mkdir -p "$scratch/$name"
     # Its module replaces others, which `go install` does not accept.
-    private_go -C "$scratch/etcd" mod init tools
-    private_go -C "$scratch/etcd" get go.etcd.io/etcd/server/v3@v3.7.5
-    private_go -C "$scratch/etcd" build -o "$tools/etcd/etcd" go.etcd.io/etcd/server/v3
+    private_go -C "$scratch/$name" mod init tools
+    private_go -C "$scratch/$name" get "go.etcd.io/etcd/server/v3@v${1:-3.7.5}"
+    private_go -C "$scratch/$name" build -o "$tools/$name/etcd" go.etcd.io/etcd/server/v3
 }
 
-# A current NATS, first in `PATH`. That of Debian 12 cannot sync each write.
+# install_nats [VERSION]: puts that NATS, or the current one, first in `PATH`. That of Debian 12 cannot sync each write.
+# shellcheck disable=SC2120 # other scripts name a version
 install_nats() {
-    local version=2.15.3
+    local version=${1:-2.15.3}
     if [ ! -x "$tools/nats-$version/nats-server" ]; then
         private_go install "github.com/nats-io/nats-server/v2@v$version"
         mkdir -p "$tools/nats-$version"

@@ -32,6 +32,8 @@ const ARMED_CUTS: usize = 2;
 /// So many cuts in a row interrupt the recovery from the one before: if few points are left, and if many are.
 const CUTS_IN_RECOVERY: [usize; 2] = [2, 8];
 const MANY_POINTS: usize = 20;
+/// So many kinds of files get an episode in which they have no room.
+const FULL_FILES_MAX: usize = 8;
 
 #[derive(Default)]
 pub(crate) struct CrashPoints {
@@ -99,10 +101,13 @@ impl CrashPoints {
         }
     }
 
-    /// The kinds of files that the store writes.
+    /// The kinds of files that the store writes and syncs, as far as a hunt has time for them. Those that most runs have seen come first.
     pub(crate) fn written_files(&self) -> Vec<String> {
-        let written = self.points.keys().filter(|(operation, _)| *operation == Operation::Write);
-        written.map(|(_, files)| files.clone()).collect()
+        let is_synced = |files: &String| self.points.contains_key(&(Operation::Sync, files.clone()));
+        let written = self.points.iter().filter(|((what, files), _)| *what == Operation::Write && is_synced(files));
+        let mut written = Vec::from_iter(written.map(|(_, count)| count));
+        written.sort_by_key(|count| std::cmp::Reverse(count.sightings));
+        written.iter().take(FULL_FILES_MAX).map(|count| count.files.clone()).collect()
     }
 
     /// Arms the cut at first sight in each episode of a scenario, and puts aimed episodes between them.

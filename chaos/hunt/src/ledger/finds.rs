@@ -103,7 +103,10 @@ impl Ended<'_> {
             }
             Some(CheckName::NoCrashes) => {
                 let first = self.exploration.failed_nodes.iter().find(|failed| failed.after.is_none());
-                Find { cause: first.and_then(panic_of).map(words), ..find }
+                match first.and_then(|failed| Some((failed, panic_of(failed)?))) {
+                    Some((failed, panic)) => of_panic(find, failed, panic),
+                    None => find,
+                }
             }
             _ => find,
         })
@@ -141,17 +144,12 @@ impl Ended<'_> {
             self.verdict.checks.iter().any(|check| check.name == CheckName::NoCrashes && check.has_failed());
         self.exploration.failed_nodes.iter().filter_map(move |failed| {
             let panic = panic_of(failed).filter(|_| failed.kind != FailureKind::LateStart)?;
-            let (outcome, excuse) = match failed.after {
-                None if has_crashed => (Outcome::Liveness, ""),
+            let outcome = match failed.after {
+                None if has_crashed => Outcome::Liveness,
                 None => return None,
-                Some(_) => (Outcome::Pass, ", which a fault of its disk or its removal allows"),
+                Some(_) => Outcome::Pass,
             };
-            let node = failed.node.as_deref().unwrap_or("a node");
-            let reason = format!("{node} has failed{excuse}: {panic:.300}");
-            Some(Find {
-                cause: Some(words(panic)),
-                ..self.new_find(outcome, CheckName::NoCrashes.as_str(), reason)
-            })
+            Some(of_panic(self.new_find(outcome, CheckName::NoCrashes.as_str(), String::new()), failed, panic))
         })
     }
 
@@ -169,6 +167,12 @@ impl Ended<'_> {
             )
         })
     }
+}
+
+fn of_panic(find: Find, failed: &FailedNode, panic: &str) -> Find {
+    let excuse = failed.after.map_or("", |_| ", which a fault of its disk or its removal allows");
+    let reason = format!("{} has failed{excuse}: {panic:.300}", failed.node.as_deref().unwrap_or("a node"));
+    Find { cause: Some(words(panic)), reason, ..find }
 }
 
 /// The run has kept a crash state, and no timing decides it.

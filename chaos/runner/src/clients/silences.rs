@@ -1,22 +1,26 @@
 //! The streams that watch clients have given up on. An application would wait, so the run listens whether they ever speak.
 
+use engine::auxiliary::after_silence;
 use engine::clock::RunClock;
 use record::Nanos;
 use record::answers::{Answer, Cause, Refusal};
 use stores::target::WatchStream;
 use tokio::sync::watch::Sender;
 
+use super::AnswerSink;
+
 /// The silences so far. Clones share them.
 #[derive(Clone, Default)]
 pub(crate) struct Silences(Sender<Vec<Refusal>>);
 
 impl Silences {
-    /// Records a silence, which the future ends at the next message of the stream, or at its end.
+    /// Records a silence, which the future ends at the next message of the stream, or at its end. That message is recorded too.
     pub(super) fn listen(
         &self,
         silence: Refusal,
         mut stream: Box<dyn WatchStream>,
         clock: RunClock,
+        answers: AnswerSink,
     ) -> impl Future<Output = ()> + use<> {
         let (all, mut number) = (self.0.clone(), 0);
         all.send_modify(|all| {
@@ -24,8 +28,10 @@ impl Silences {
             all.push(silence);
         });
         async move {
-            let _ = stream.next().await;
+            let message = stream.next().await.ok().flatten();
             all.send_modify(|all| all[number].time = clock.now());
+            let late = message.and_then(|message| after_silence(&all.borrow()[number], number as u32, message));
+            late.into_iter().flatten().for_each(&*answers);
         }
     }
 

@@ -42,6 +42,7 @@ pub use self::session::report_opening;
 use self::short_watch::ShortWatches;
 use self::single::Single;
 use self::watch::Watch;
+pub use self::watch::after_silence;
 use crate::groups::ShapeControl;
 use crate::workload::Workload;
 

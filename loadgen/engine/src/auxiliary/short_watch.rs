@@ -176,7 +176,7 @@ impl ShortWatches {
             self.latest = self.latest.max(event.index);
             self.seen.add(&mut self.rng, &event.key, event.index);
         }
-        let message = to_message(message, self.watch, &current.prefix, from, &self.nodes, now);
+        let message = to_message(message, self.watch, &current.prefix, from, self.nodes.name(), now);
         reports.push(Report::Answer(Answer::Changes(message)));
     }
 

@@ -7,7 +7,7 @@ use proto::raft::{WatchRequest, WatchResponse};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use record::answers::{Cause, Refusal, Refused};
+use record::answers::{Answer, Cause, Refusal, Refused, WatchOpened};
 use record::{Change, Nanos, Observation, WatchMessage};
 use tonic::{Code, Status};
 
@@ -20,6 +20,8 @@ const STREAM_DURATION_MAX: Duration = Duration::from_secs(4);
 const SILENCE_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Pause between two streams.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
+/// Above the ids of all other watches.
+const FIRST_SILENT_WATCH: u32 = 1_000_000_000;
 
 pub(super) struct Watch {
     number: u32,
@@ -108,7 +110,7 @@ impl Watch {
         if message.index < self.next_index && message.events.is_empty() {
             return;
         }
-        let message = to_message(message, self.number, &self.prefix, self.next_index, &self.nodes, now);
+        let message = to_message(message, self.number, &self.prefix, self.next_index, self.nodes.name(), now);
         self.next_index = self.next_index.max(message.index.saturating_add(1));
         reports.push(Report::Observation(Observation::Watch(message)));
     }
@@ -145,13 +147,24 @@ impl Watch {
     }
 }
 
-/// The record of a message from the node in use, to a watch that has received everything before the index `from`.
+/// The message that has ended the silence with this number, as a short watch: an application that had waited would have got it.
+pub fn after_silence(silence: &Refusal, number: u32, message: WatchResponse) -> Option<[Answer; 2]> {
+    let (Refused::Watch { start_index }, Cause::SilentSince(time)) = (&silence.request, &silence.cause) else {
+        return None;
+    };
+    let (watch, start_index, time) = (FIRST_SILENT_WATCH + number, *start_index, *time);
+    let message = to_message(message, watch, &silence.key, start_index, &silence.node, silence.time);
+    (!message.changes.is_empty())
+        .then(|| [Answer::WatchOpened(WatchOpened { watch, start_index, time }), Answer::Changes(message)])
+}
+
+/// The record of a message from a node, to a watch that has received everything before the index `from`.
 pub(super) fn to_message(
     message: WatchResponse,
     watch: u32,
     prefix: &str,
     from: u64,
-    nodes: &Nodes,
+    node: &str,
     time: Nanos,
 ) -> WatchMessage {
     let changes = message.events.into_iter().map(|event| Change {
@@ -163,7 +176,7 @@ pub(super) fn to_message(
         watch,
         prefix: prefix.to_owned(),
         time,
-        node: message.header.map_or_else(|| nodes.name().to_owned(), |header| header.node_id),
+        node: message.header.map_or_else(|| node.to_owned(), |header| header.node_id),
         from,
         index: message.index,
         changes: changes.collect(),
