@@ -104,7 +104,8 @@ impl CrashPoints {
     /// The kinds of files that the store writes and syncs, as far as a hunt has time for them. Those that most runs have seen come first.
     pub(crate) fn written_files(&self) -> Vec<String> {
         let is_synced = |files: &String| self.points.contains_key(&(Operation::Sync, files.clone()));
-        let written = self.points.iter().filter(|((what, files), _)| *what == Operation::Write && is_synced(files));
+        let written =
+            self.points.iter().filter(|((what, files), _)| *what == Operation::Write && is_synced(files));
         let mut written = Vec::from_iter(written.map(|(_, count)| count));
         written.sort_by_key(|count| std::cmp::Reverse(count.sightings));
         written.iter().take(FULL_FILES_MAX).map(|count| count.files.clone()).collect()

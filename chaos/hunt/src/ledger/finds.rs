@@ -149,7 +149,11 @@ impl Ended<'_> {
                 None => return None,
                 Some(_) => Outcome::Pass,
             };
-            Some(of_panic(self.new_find(outcome, CheckName::NoCrashes.as_str(), String::new()), failed, panic))
+            Some(of_panic(
+                self.new_find(outcome, CheckName::NoCrashes.as_str(), String::new()),
+                failed,
+                panic,
+            ))
         })
     }
 

@@ -92,7 +92,12 @@ impl Connected {
                         stream = Some(open);
                     } else if let Some(silence) = self.client.silence() {
                         while listeners.try_join_next().is_some() {}
-                        listeners.spawn(self.silences.listen(silence, open, self.clock, self.answers.clone()));
+                        listeners.spawn(self.silences.listen(
+                            silence,
+                            open,
+                            self.clock,
+                            self.answers.clone(),
+                        ));
                     }
                 }
                 Step::Sleep(pause) | Step::Hold(pause) => sleep(pause).await,

@@ -30,7 +30,8 @@ impl Silences {
         async move {
             let message = stream.next().await.ok().flatten();
             all.send_modify(|all| all[number].time = clock.now());
-            let late = message.and_then(|message| after_silence(&all.borrow()[number], number as u32, message));
+            let late =
+                message.and_then(|message| after_silence(&all.borrow()[number], number as u32, message));
             late.into_iter().flatten().for_each(&*answers);
         }
     }

@@ -149,7 +149,8 @@ impl Watch {
 
 /// The message that has ended the silence with this number, as a short watch: an application that had waited would have got it.
 pub fn after_silence(silence: &Refusal, number: u32, message: WatchResponse) -> Option<[Answer; 2]> {
-    let (Refused::Watch { start_index }, Cause::SilentSince(time)) = (&silence.request, &silence.cause) else {
+    let (Refused::Watch { start_index }, Cause::SilentSince(time)) = (&silence.request, &silence.cause)
+    else {
         return None;
     };
     let (watch, start_index, time) = (FIRST_SILENT_WATCH + number, *start_index, *time);
