@@ -28,8 +28,8 @@ pub struct Exploration {
     /// The same by their names.
     pub patterns: BTreeMap<String, u64>,
     pub chores: record::Chores,
-    /// The nodes that have exited by themselves, also with an excuse.
-    pub failed_nodes: Vec<FailedNode>,
+    /// The nodes that have exited by themselves, also with an excuse, each with the index of the last episode before.
+    pub failed_nodes: Vec<(FailedNode, Option<usize>)>,
     /// The number of faults with evidence of their effect.
     pub proven_faults: u64,
     /// Whether the run has a verdict on safety, whatever became of its deadlines.
@@ -72,6 +72,10 @@ impl Exploration {
         };
         let reached = situations::reached(observed);
         let length = |run: &EpisodeRun| run.ended.unwrap_or(record.load.ended).saturating_sub(run.began);
+        let with_episode = |failed: &FailedNode| {
+            let last = record.episodes.runs.iter().rfind(|run| run.began <= failed.at);
+            (failed.clone(), last.map(|run| run.index))
+        };
         let mut patterns = BTreeMap::new();
         for run in &record.episodes.runs {
             *patterns.entry(run.name.clone()).or_default() += 1;
@@ -79,7 +83,7 @@ impl Exploration {
         Exploration {
             patterns,
             chores: record.chores.clone(),
-            failed_nodes: record.errors.failed_nodes.clone(),
+            failed_nodes: record.errors.failed_nodes.iter().map(with_episode).collect(),
             cells: cells(scenario, record, observed),
             failover_time: scenario.failover_time.map(|time| time.0),
             episodes: record.episodes.runs.len() as u64,

@@ -29,7 +29,7 @@ fn words(text: &str) -> String {
 fn panic_of(failed: &FailedNode) -> Option<&str> {
     let lower = failed.message.to_ascii_lowercase();
     // The path of its log comes first, and may have any word.
-    let from = lower.find(".log: ").unwrap_or(0);
+    let from = lower.find("log: ").unwrap_or(0);
     let start = ["panic", "assert"].iter().filter_map(|word| lower[from..].find(word)).min()?;
     Some(&failed.message[from + start..])
 }
@@ -44,18 +44,20 @@ impl Ended<'_> {
         finds
     }
 
+    fn pattern(&self, outcome: Outcome, episode: Option<usize>) -> Option<String> {
+        let episode = self.scenario.episodes.get(episode?).filter(|_| outcome >= Outcome::Liveness);
+        episode.map(|episode| episode.name.value.clone())
+    }
+
     /// A find that is shrunk if it accuses the store.
     fn new_find(&self, outcome: Outcome, check: &str, reason: String) -> Find {
-        let episode = self.exploration.suspect.and_then(|index| self.scenario.episodes.get(index));
         let lacks_deadline =
             self.scenario.cluster.target.user_file().is_some_and(|file| file.recovers_within.is_none());
         let has_crash = self.exploration.has_crash;
         Find {
             outcome,
             check: check.to_owned(),
-            pattern: episode
-                .filter(|_| outcome >= Outcome::Liveness)
-                .map(|episode| episode.name.value.clone()),
+            pattern: self.pattern(outcome, self.exploration.suspect),
             cause: None,
             reason,
             runs: 1,
@@ -102,11 +104,8 @@ impl Ended<'_> {
                 of_state(find, state.map(|state| state.origin.files.clone()))
             }
             Some(CheckName::NoCrashes) => {
-                let first = self.exploration.failed_nodes.iter().find(|failed| failed.after.is_none());
-                match first.and_then(|failed| Some((failed, panic_of(failed)?))) {
-                    Some((failed, panic)) => of_panic(find, failed, panic),
-                    None => find,
-                }
+                let first = self.exploration.failed_nodes.iter().find(|(failed, _)| failed.after.is_none());
+                first.and_then(|(failed, episode)| self.find_of_panic(failed, *episode)).unwrap_or(find)
             }
             _ => find,
         })
@@ -138,23 +137,24 @@ impl Ended<'_> {
         first.map(|check| self.find_of_check(Outcome::Violation, check))
     }
 
-    /// Each panic and failed assertion. With an excuse, it is an allowed anomaly.
     fn finds_of_panics(&self) -> impl Iterator<Item = Find> {
+        let failed = self.exploration.failed_nodes.iter();
+        failed.filter_map(|(failed, episode)| self.find_of_panic(failed, *episode))
+    }
+
+    /// A panic or a failed assertion. With an excuse, it is an allowed anomaly.
+    fn find_of_panic(&self, failed: &FailedNode, episode: Option<usize>) -> Option<Find> {
+        let panic = panic_of(failed).filter(|_| failed.kind != FailureKind::LateStart)?;
         let has_crashed =
             self.verdict.checks.iter().any(|check| check.name == CheckName::NoCrashes && check.has_failed());
-        self.exploration.failed_nodes.iter().filter_map(move |failed| {
-            let panic = panic_of(failed).filter(|_| failed.kind != FailureKind::LateStart)?;
-            let outcome = match failed.after {
-                None if has_crashed => Outcome::Liveness,
-                None => return None,
-                Some(_) => Outcome::Pass,
-            };
-            Some(of_panic(
-                self.new_find(outcome, CheckName::NoCrashes.as_str(), String::new()),
-                failed,
-                panic,
-            ))
-        })
+        let (outcome, excuse) = match failed.after {
+            None => (has_crashed.then_some(Outcome::Liveness)?, ""),
+            Some(_) => (Outcome::Pass, ", which a fault of its disk or its removal allows"),
+        };
+        let reason =
+            format!("{} has failed{excuse}: {panic:.300}", failed.node.as_deref().unwrap_or("a node"));
+        let find = self.new_find(outcome, CheckName::NoCrashes.as_str(), reason);
+        Some(Find { cause: Some(words(panic)), pattern: self.pattern(outcome, episode), ..find })
     }
 
     /// The failed crash states, which are told apart by their kinds of files.
@@ -171,12 +171,6 @@ impl Ended<'_> {
             )
         })
     }
-}
-
-fn of_panic(find: Find, failed: &FailedNode, panic: &str) -> Find {
-    let excuse = failed.after.map_or("", |_| ", which a fault of its disk or its removal allows");
-    let reason = format!("{} has failed{excuse}: {panic:.300}", failed.node.as_deref().unwrap_or("a node"));
-    Find { cause: Some(words(panic)), reason, ..find }
 }
 
 /// The run has kept a crash state, and no timing decides it.

@@ -1,6 +1,7 @@
 //! Runs on a store that only a store file describes: the small Raft store in `store.py`.
 
 mod bench;
+mod chores;
 mod commands;
 mod doctor;
 mod etcd_http;

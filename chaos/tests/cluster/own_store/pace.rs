@@ -59,6 +59,17 @@ fn slow_a_node_that_has_crashed_is_not_awaited() {
 }
 
 #[test]
+fn a_run_whose_only_node_has_crashed_ends_before_its_later_faults() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny().write(scratch.folder.path());
+    let scenario = "name: crash\nduration: 10m\ncluster: { nodes: 1 }\nworkload: { rate: 60/s, keys: 2, fresh_keys: 50% }\n\
+                    faults: [kill: { target: n1, at: 1s, for: 100ms }, pause: { target: n1, at: 9m, for: 1s }]";
+    let shown = scratch.ends(scenario, &["--target", &file, "--with", "bugs=aborts"], 3);
+    assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
+    assert!(!shown.contains("injected: pause"), "{shown}");
+}
+
+#[test]
 #[ignore = "needs time"]
 fn slow_a_sound_store_passes_on_a_fast_clock_and_the_verdict_names_that() {
     let scratch = Scratch::new();

@@ -88,3 +88,18 @@ fn a_session_resends_a_write_until_it_has_a_response_even_after_it_was_stopped()
     assert!(matches!(session.after(Some(Err(timed_out()))), Step::Call(2, Request::Get(_))));
     assert_eq!(session.after(Some(Ok(Response::Get(GetResponse::default())))), Step::Done);
 }
+
+#[test]
+fn the_message_after_a_silence_claims_all_from_where_the_stream_had_stopped() {
+    let mut watch = Script::new(1, 0);
+    watch.after(None);
+    watch.after(Some(Ok(Response::Changes(WatchResponse { index: 7, ..WatchResponse::default() }))));
+    let silence = Refusal { time: 90, ..watch.0.silence().unwrap() };
+    let late = |events| after_silence(&silence, 0, WatchResponse { index: 5, events, header: None });
+    assert!(late(Vec::new()).is_none());
+    let Some([Answer::WatchOpened(opened), Answer::Changes(message)]) = late(vec![Default::default()]) else {
+        panic!("it is no short watch");
+    };
+    assert_eq!((opened.watch, opened.start_index), (message.watch, 8));
+    assert_eq!((message.from, message.index, message.time, &*message.node), (8, 5, 90, "n1"));
+}

@@ -1,3 +1,4 @@
+mod causes;
 mod follow_ups;
 
 use super::*;

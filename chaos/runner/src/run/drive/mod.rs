@@ -234,8 +234,11 @@ impl Driver<'_> {
                 if record.final_write_acknowledged == Some(true) {
                     workloads.read_back(self.timeout_after_load()).await;
                 }
-                self.probe_services(&mut prober, testbed, &record).await;
-                self.await_silent_streams(&clients, &record).await;
+                // After a crash, a missed deadline adds nothing to the verdict.
+                if testbed.staying_down().is_empty() {
+                    self.probe_services(&mut prober, testbed, &record).await;
+                    self.await_silent_streams(&clients, &record).await;
+                }
                 Ok::<_, Failure>(true)
             };
             let settled = tokio::select! {

@@ -1,0 +1,78 @@
+use judge::facts::{Cause, FailedNode};
+use record::{CheckStatus, Witness};
+
+use super::*;
+
+/// Adds a run whose checks have these proofs, and whose nodes have failed with these last words.
+fn add_failures(ledger: &mut Ledger, proofs: &[(CheckName, &str)], exits: &[(&str, Option<Cause>)]) -> Entry {
+    let text = "name: a\nduration: 9s\nepisodes: [{ name: one, steps: [kill: { target: n1, for: 1s }] }]";
+    let violated = |&(name, sentence): &(CheckName, &str)| record::Check {
+        witness: Some(Witness { key: "k".into(), sentence: sentence.to_owned(), operations: Vec::new() }),
+        ..name.check(CheckStatus::Violation, sentence.to_owned())
+    };
+    let mut checks = Vec::from_iter(proofs.iter().map(violated));
+    let has_crashed = exits.iter().any(|(_, excuse)| excuse.is_none());
+    checks.extend(has_crashed.then(|| CheckName::NoCrashes.check(CheckStatus::Liveness, String::new())));
+    let outcome = match (proofs, has_crashed) {
+        ([], false) => Outcome::Pass,
+        ([], true) => Outcome::Liveness,
+        _ => Outcome::Violation,
+    };
+    let failed = |&(said, after): &(&str, Option<Cause>)| {
+        let message = format!("node n1 exited unexpectedly; from panic-hunt/runs/1/nodes/n1/log: {said}");
+        (FailedNode { after, ..FailedNode::exit(Some("n1".to_owned()), 0, message) }, Some(0))
+    };
+    let (number, seed) = ledger.next_run(ZERO).unwrap();
+    ledger.add(&Ended {
+        number,
+        seed,
+        scenario: &Scenario::parse("a.yaml", text).unwrap(),
+        verdict: &Verdict { outcome, reason: "headline".to_owned(), checks },
+        exploration: &Exploration {
+            suspect: Some(0),
+            failed_nodes: exits.iter().map(failed).collect(),
+            ..Exploration::default()
+        },
+        folder: &format!("runs/{number}"),
+        times: HuntTimes::default(),
+        confirmation: Confirmation::NotNeeded,
+        after: SECOND,
+    })
+}
+
+#[test]
+fn proofs_with_other_words_are_other_finds_and_those_with_other_numbers_are_not() {
+    let mut ledger = ledger();
+    let mut new_finds = |proofs: &[_]| add_failures(&mut ledger, proofs, &[]).new_finds;
+    let (watches, locks) = (CheckName::Watches, CheckName::MutualExclusion);
+    assert_eq!(new_finds(&[(watches, "n1 at 3.2 s sent k4 twice")]), [0]);
+    assert_eq!(new_finds(&[(watches, "n3 at 17.5 s sent k81 twice")]), [0; 0]);
+    assert_eq!(new_finds(&[(watches, "n1 at 3.2 s left out k4"), (locks, "two held l1")]), [1, 2]);
+    // A lost write explains what a watch has missed.
+    assert_eq!(new_finds(&[(CheckName::Linearizable, "k4 was lost"), (watches, "it ended early")]), [3]);
+    assert_eq!(ledger.progress(false).known, ["one".to_owned()].into());
+}
+
+#[test]
+fn each_distinct_panic_is_a_find_whose_run_is_kept_also_with_an_excuse() {
+    let mut ledger = ledger();
+    let full = Some(Cause::DiskError);
+    assert!(!add_failures(&mut ledger, &[], &[("no space left on device", full)]).is_kept);
+    assert!(add_failures(&mut ledger, &[], &[("panic: cannot save 0x12", full)]).is_kept);
+    assert!(!add_failures(&mut ledger, &[], &[("panic: cannot save 0x7f", full)]).is_kept);
+    assert!(!ledger.has_violation());
+    add_failures(&mut ledger, &[], &[("panic: nil map", None), ("assertion failed: term", None)]);
+    let finds = Vec::from_iter(ledger.hunt.finds.iter().map(|find| (find.outcome, find.runs, &*find.reason)));
+    assert_eq!(
+        finds,
+        [
+            (
+                Outcome::Pass,
+                2,
+                "n1 has failed, which a fault of its disk or its removal allows: panic: cannot save 0x12"
+            ),
+            (Outcome::Liveness, 1, "n1 has failed: panic: nil map"),
+            (Outcome::Liveness, 1, "n1 has failed: assertion failed: term"),
+        ]
+    );
+}
