@@ -28,7 +28,7 @@ pub enum Event<'a> {
         scenario: &'a Scenario,
         verdict: &'a Verdict,
         exploration: &'a Exploration,
-        is_new_find: bool,
+        new_finds: Vec<record::Find>,
     },
     /// The run is not counted, and its folder stays until it is repeated.
     RunInterrupted { number: u64, folder: &'a Path },

@@ -131,13 +131,14 @@ impl Hunter<'_> {
         let entry = self.count(&ended);
         // Simulated runs are too many to tell of all.
         if self.options.flags.engine == Engine::Process || entry.is_kept {
+            let new_finds = entry.new_finds.iter().map(|find| self.ledger().find(*find).clone()).collect();
             self.tell(Event::RunEnded {
                 number,
                 is_repetition: repeats.is_some(),
                 scenario,
                 verdict: &verdict,
                 exploration: &exploration,
-                is_new_find: !entry.new_finds.is_empty(),
+                new_finds,
             });
         }
         recorded?;

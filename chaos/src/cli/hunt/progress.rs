@@ -52,7 +52,7 @@ impl Observer for Progress<'_> {
         let line = match event {
             Event::Status { time, status } => return self.show(elapsed, time, status),
             Event::Note(note) => return self.bar.suspend(|| print_stderr(note)),
-            Event::RunEnded { number, is_repetition, scenario, verdict, exploration, is_new_find } => {
+            Event::RunEnded { number, is_repetition, scenario, verdict, exploration, new_finds } => {
                 let failover = exploration
                     .failover_time
                     .map(|time| format!(", T = {}", duration(time.as_nanos() as u64)));
@@ -64,7 +64,7 @@ impl Observer for Progress<'_> {
                     count(exploration.proven_faults, "fault"),
                     failover.unwrap_or_default(),
                     clocks.unwrap_or_default(),
-                    describe(verdict, is_new_find)
+                    describe(verdict, &new_finds)
                 )
             }
             Event::RunInterrupted { number, folder } => {
@@ -102,10 +102,15 @@ impl Drop for Progress<'_> {
     }
 }
 
-fn describe(verdict: &Verdict, is_new_find: bool) -> String {
+fn describe_find(find: &record::Find) -> String {
+    let word = if find.outcome == Outcome::Pass { "allowed anomaly" } else { find.outcome.name() };
+    format!("NEW {word}: {}", find.reason)
+}
+
+fn describe(verdict: &Verdict, new_finds: &[record::Find]) -> String {
     let word = if verdict.is_allowed_anomaly() { "allowed anomaly" } else { verdict.outcome.name() };
     match verdict.outcome {
-        _ if is_new_find => format!("NEW {word}: {}", headline(verdict)),
+        _ if !new_finds.is_empty() => Vec::from_iter(new_finds.iter().map(describe_find)).join("; "),
         Outcome::Pass | Outcome::Interrupted => word.to_owned(),
         _ => format!("{word}: {}", headline(verdict)),
     }

@@ -1,5 +1,5 @@
 use judge::facts::{Cause, FailedNode};
-use record::{CheckStatus, Witness};
+use record::Witness;
 
 use super::*;
 

@@ -1,6 +1,8 @@
 mod causes;
 mod follow_ups;
 
+use record::CheckStatus;
+
 use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
