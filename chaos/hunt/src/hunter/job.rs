@@ -175,7 +175,7 @@ impl Hunter<'_> {
         let aims =
             |scenario: &Scenario| !scenario.is_sweep() && scenario.has_crash_points(place, &executable);
         let is_due = place.is_none() && aims(&scenario) && number.is_multiple_of(RUNS_PER_SINGLE_NODE);
-        let single = self.scenario.with_one_node().filter(|single| is_due && aims(single));
+        let single = selected.with_one_node().filter(|single| is_due && aims(single));
         if let Some(single) = &single {
             scenario = draw(single);
             scenario.episodes.truncate(EPISODES_OF_SINGLE_NODE);

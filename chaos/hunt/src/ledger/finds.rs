@@ -4,34 +4,35 @@ use judge::facts::{FailedNode, FailureKind};
 use judge::symptom::Symptom;
 use record::nanos::to_nanos;
 use record::{Check, CheckName, CheckStatus, FastClockFind, Find, NotShrunk, Outcome, Reproduction};
+use scenario::workloads::KINDS;
 
 use super::{Confirmation, Ended, headline};
 
 /// So many words tell a cause.
-const WORDS_MAX: usize = 20;
-/// The checks of each workload beside the keys. One can fail while the others are sound.
-const WORKLOADS: [&[CheckName]; 4] = [
-    &[CheckName::Watches],
-    &[CheckName::Scans],
-    &[CheckName::MutualExclusion, CheckName::FencingTokens, CheckName::LockExpiry],
-    &[CheckName::Isolation, CheckName::LostAppends],
-];
+const WORDS_MAX: usize = 32;
 
-/// The first words of a text, without those that are numbers, names of nodes and keys, paths or addresses.
+/// The first check of the workload that a check is of, unless that is the load on the keys. One can fail while the others are sound.
+fn workload_of(check: &Check) -> Option<CheckName> {
+    let name = CheckName::parse(&check.name)?;
+    let mut kinds = KINDS.iter().map(|kind| kind.info().checks);
+    let own = kinds.find(|checks| checks.iter().any(|(other, _)| *other == name)).map(|checks| checks[0].0);
+    own.or(matches!(name, CheckName::Watches | CheckName::Scans).then_some(name))
+}
+
+/// The first words of a text, without those that have digits, as the names of nodes and keys, times and addresses do.
 fn words(text: &str) -> String {
-    let words =
-        text.split([' ', '=']).map(|word| word.trim_matches(|letter: char| !letter.is_alphanumeric()));
+    let words = text.split(|letter: char| !letter.is_alphanumeric());
     let words = words.filter(|word| word.len() > 1 && word.chars().all(char::is_alphabetic));
     Vec::from_iter(words.take(WORDS_MAX)).join(" ")
 }
 
-/// What a node has said from its panic or its failed assertion on.
+/// What a node has said from its panic or its failed assertion on, with the top of its stack.
 fn panic_of(failed: &FailedNode) -> Option<&str> {
     let lower = failed.message.to_ascii_lowercase();
     // The path of its log comes first, and may have any word.
     let from = lower.find("log: ").unwrap_or(0);
     let start = ["panic", "assert"].iter().filter_map(|word| lower[from..].find(word)).min()?;
-    Some(&failed.message[from + start..])
+    failed.message[from + start..].split(" | …").next()
 }
 
 impl Ended<'_> {
@@ -123,17 +124,12 @@ impl Ended<'_> {
 
     /// The first violation of each workload, unless one of the keys may have caused it.
     fn finds_of_workloads(&self) -> impl Iterator<Item = Find> {
-        let violated = || {
-            self.verdict
-                .checks
-                .iter()
-                .filter(|check| check.status == CheckStatus::Violation && check.name != CheckName::Online)
-        };
-        let is_among = |check: &Check, names: &[CheckName]| names.iter().any(|name| check.name == *name);
-        let are_keys_sound = violated().all(|check| WORKLOADS.iter().any(|names| is_among(check, names)));
-        let first = WORKLOADS
-            .iter()
-            .filter_map(move |names| violated().find(|check| are_keys_sound && is_among(check, names)));
+        let is_violated =
+            |check: &&Check| check.status == CheckStatus::Violation && check.name != CheckName::Online;
+        let mut violated = Vec::from_iter(self.verdict.checks.iter().filter(is_violated));
+        let are_keys_sound = violated.iter().all(|check| workload_of(check).is_some());
+        violated.dedup_by_key(|check| workload_of(check));
+        let first = violated.into_iter().filter(move |_| are_keys_sound);
         first.map(|check| self.find_of_check(Outcome::Violation, check))
     }
 

@@ -40,9 +40,13 @@ fn waits_for(find: &Find, number: u64) -> bool {
     find.beside_others() == Some(&format!("{RUNS}/{number}"))
 }
 
-/// Takes a find off the list of those to shrink, which has its run once for each.
-fn strike(folders: &mut Vec<String>, find: &Find) {
-    folders.extract_if(.., |folder| *folder == find.folder).next();
+/// How the checkpoint lists a find to shrink: by its run, and by its place among the further finds of that run.
+pub(super) fn entry_of(finds: &[Find], find: usize) -> String {
+    let folder = &finds[find].folder;
+    match finds[..find].iter().filter(|other| other.folder == *folder).count() {
+        0 => folder.clone(),
+        place => format!("{folder}#{place}"),
+    }
 }
 
 impl Ledger {
@@ -57,7 +61,7 @@ impl Ledger {
 
     /// Whether the shrinking of a find has not come to its end.
     pub(crate) fn is_to_shrink(&self, find: usize) -> bool {
-        self.checkpoint.to_shrink.contains(&self.find(find).folder)
+        self.checkpoint.to_shrink.contains(&entry_of(&self.hunt.finds, find))
     }
 
     /// Whether a find is the first that accuses the store. It is worth a run even after the end of the hunt.
@@ -236,13 +240,13 @@ impl Ledger {
             (left.max(first_run_max) < SHRINKING_MIN, NotShrunk::HuntOver),
             (share < SHRINKING_MIN, NotShrunk::BudgetSpent),
         ];
-        let find = &mut self.hunt.finds[find];
+        let (entry, find) = (entry_of(&self.hunt.finds, find), &mut self.hunt.finds[find]);
         if let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies) {
             if matches!(find.reproduction, Reproduction::NotTried { .. }) {
                 find.reproduction = Reproduction::NotTried { why };
             }
             if why != NotShrunk::Error {
-                strike(&mut self.checkpoint.to_shrink, find);
+                self.checkpoint.to_shrink.retain(|other| *other != entry);
             }
             return None;
         }
@@ -254,13 +258,13 @@ impl Ledger {
 
     /// Takes the result of a search. One that the user has interrupted is repeated if the hunt is resumed, with the same time.
     pub(crate) fn end_shrinking(&mut self, find: usize, search: Search) {
-        let find = &mut self.hunt.finds[find];
+        let (entry, find) = (entry_of(&self.hunt.finds, find), &mut self.hunt.finds[find]);
         find.reproduction = search.reproduction;
         self.time_for_shrinking += search.budget.saturating_sub(search.took);
         self.hunt.counts.times.shrinking += to_nanos(search.took);
         if !search.is_interrupted {
             self.checkpoint.shrinking += to_nanos(search.took.min(search.budget));
-            strike(&mut self.checkpoint.to_shrink, find);
+            self.checkpoint.to_shrink.retain(|other| *other != entry);
         }
     }
 

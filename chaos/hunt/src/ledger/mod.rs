@@ -5,7 +5,7 @@ mod follow_ups;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use judge::symptom::Symptom;
@@ -19,6 +19,7 @@ use reports::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 use runner::exploration::Exploration;
 use scenario::{Generator, Progress, Scenario};
 
+use self::follow_ups::entry_of;
 use super::crash_points::CrashPoints;
 use super::failover_times::FailoverTimes;
 
@@ -42,6 +43,8 @@ pub(crate) struct Ledger {
     under_way: BTreeMap<u64, Duration>,
     /// The names of their episodes.
     planned: BTreeMap<u64, Vec<String>>,
+    /// The patterns that have led to a violation which was known already.
+    known_patterns: BTreeSet<String>,
     /// The finds that wait for a job to shrink them.
     left_to_shrink: Vec<usize>,
     pub(crate) crash_points: CrashPoints,
@@ -104,11 +107,13 @@ impl Ledger {
     pub(crate) fn new(mut hunt: Hunt, time_for_shrinking: Duration) -> Ledger {
         let checkpoint = hunt.checkpoint.take().unwrap_or_default();
         let finds = 0..hunt.finds.len();
-        let is_left = |find: &Find| {
-            checkpoint.to_shrink.contains(&find.folder) || (!hunt.end.is_final() && is_untried(find))
+        let is_left = |find: &usize| {
+            checkpoint.to_shrink.contains(&entry_of(&hunt.finds, *find))
+                || (!hunt.end.is_final() && is_untried(&hunt.finds[*find]))
         };
         Ledger {
-            left_to_shrink: finds.filter(|find| is_left(&hunt.finds[*find])).collect(),
+            left_to_shrink: finds.filter(is_left).collect(),
+            known_patterns: BTreeSet::new(),
             crash_points: CrashPoints::of(&hunt.counts.crash_points),
             under_way: BTreeMap::new(),
             planned: BTreeMap::new(),
@@ -238,10 +243,9 @@ impl Ledger {
         for name in self.planned.values().flatten() {
             *episodes.entry(name.clone()).or_default() += 1;
         }
-        let repeated = self.hunt.finds.iter().filter(|find| accuses(find) && find.runs > 1);
         Progress {
             episodes,
-            known: repeated.filter_map(|find| find.pattern.clone()).collect(),
+            known: self.known_patterns.clone(),
             cells: self.hunt.counts.cells.clone(),
             files: self.crash_points.written_files(),
             may_sweep,
@@ -323,16 +327,17 @@ impl Ledger {
         let finds = &mut self.hunt.finds;
         if let Some(known) = finds.iter_mut().find(|known| known.is_same(&find)) {
             known.runs += 1;
+            self.known_patterns.extend(find.pattern.filter(|_| accuses(known)));
             if let Some(fast) = known.fast_clock.as_mut().filter(|_| find.fast_clock.is_none()) {
                 fast.on_real_clock.get_or_insert(find.folder);
             }
             return None;
         }
-        if find.outcome >= Outcome::Liveness && find.check != CheckName::CrashStates {
-            self.checkpoint.to_shrink.push(find.folder.clone());
-        }
+        let (index, is_to_shrink) =
+            (finds.len(), find.outcome >= Outcome::Liveness && find.check != CheckName::CrashStates);
         finds.push(find);
-        Some(finds.len() - 1)
+        self.checkpoint.to_shrink.extend(is_to_shrink.then(|| entry_of(finds, index)));
+        Some(index)
     }
 
     /// `12 runs, 9 of 11 situations, 1 find`.

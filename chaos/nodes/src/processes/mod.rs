@@ -211,7 +211,9 @@ impl Testbed for Processes {
             self.check_for_crashes();
             self.tend_removals();
             self.tend_damaged_nodes().await;
-            if self.cluster.is_external() && self.errors.first_outage().is_some() {
+            if self.has_crashed_for_good()
+                || self.cluster.is_external() && self.errors.first_outage().is_some()
+            {
                 return false;
             }
             if Instant::now() >= time || self.monitor.events().has_any(awaited) {

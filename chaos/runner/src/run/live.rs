@@ -189,13 +189,15 @@ async fn start_and_drive(
     }
 }
 
-/// A failed assertion counts as a crash, which it would be in a debug build.
+/// A failed assertion counts as a crash, which it would be in a debug build. It has no time, so it shares the excuse of any exit of its node.
 fn add_failed_assertions(run: &Run<'_>, names: &[String], errors: &mut RunErrors) {
+    let is_damaged = names.iter().any(|node| errors.damage.sound_periods(node).len() > 1);
     for node in names {
         for assertion in assertions::failed(&run.folder.path().join(NODES).join(node)) {
             let message = format!("node {node} has reported a failed assertion: {assertion}");
             let (at, node) = (errors.now(), Some(node.clone()));
-            let after = (errors.damage.sound(names).len() < names.len()).then_some(Cause::Damage);
+            let excuse = errors.failed_nodes.iter().find_map(|own| own.after.filter(|_| own.node == node));
+            let after = excuse.or(is_damaged.then_some(Cause::EarlierDamage));
             errors.failed_nodes.push(FailedNode { node, at, kind: FailureKind::Assertion, after, message });
         }
     }

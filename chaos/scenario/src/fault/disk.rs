@@ -62,7 +62,7 @@ impl super::Fault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Effect {
-    /// Syncs fail with EIO, and on `raft` reads too. As on Linux, the next sync succeeds without writing the data of the failed
+    /// Syncs fail with EIO, on `raft` reads too, and in the simulator any call may. As on Linux, the next sync succeeds without writing the data of the failed
     /// one. The node may exit, and is then restarted.
     IoError,
     /// Files cannot grow (ENOSPC). Writes to space that is already allocated succeed.

@@ -35,7 +35,7 @@ fn a_store_without_chores_refuses_a_scenario_that_sends_them() {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
     let shown = scratch.ends(SCENARIO, &["--target", &file], 2);
-    assert!(shown.contains("send chores"), "{shown}");
+    assert!(shown.contains("tiny has no chores"), "{shown}");
 }
 
 #[test]

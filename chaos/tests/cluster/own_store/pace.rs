@@ -62,11 +62,12 @@ fn slow_a_node_that_has_crashed_is_not_awaited() {
 fn a_run_whose_only_node_has_crashed_ends_before_its_later_faults() {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
-    let scenario = "name: crash\nduration: 10m\ncluster: { nodes: 1 }\nworkload: { rate: 60/s, keys: 2, fresh_keys: 50% }\n\
-                    faults: [kill: { target: n1, at: 1s, for: 100ms }, pause: { target: n1, at: 9m, for: 1s }]";
+    let scenario = "name: crash\nduration: 100s\ncluster: { nodes: 1 }\nworkload: { rate: 60/s, keys: 2, fresh_keys: 50% }\n\
+                    faults: [kill: { target: n1, at: 1s, for: 100ms }, pause: { target: n1, at: 90s, for: 1s }]";
     let shown = scratch.ends(scenario, &["--target", &file, "--with", "bugs=aborts"], 3);
     assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
-    assert!(!shown.contains("injected: pause"), "{shown}");
+    let last = scratch.history().last().unwrap().time;
+    assert!(Duration::from_nanos(last) < Duration::from_secs(90), "the load has gone on: {shown}");
 }
 
 #[test]

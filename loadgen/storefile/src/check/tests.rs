@@ -205,7 +205,7 @@ fn operators_need_what_proves_them_and_know_their_target() {
         (remove.to_owned(), "`remove` needs `add`, `members`"),
         ("transfer: { command: [ctl] }".to_owned(), "needs to know who leads"),
         ("snapshot: { command: [ctl] }".to_owned(), "needs `snapshot_file`"),
-        ("snapshot: {}, snapshot_file: a".to_owned(), "either `command` or `http`"),
+        ("snapshot: {}, snapshot_file: a".to_owned(), "either `command`, `http` or `tcp`"),
         ("members: { command: [ctl, '{target.id}'] }".to_owned(), "is not a placeholder"),
     ] {
         let error = with(&operators);

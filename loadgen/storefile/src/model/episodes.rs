@@ -20,7 +20,7 @@ pub struct Episodes {
     /// ends a process then disturbs only a minority.
     pub survives_total_outages: bool,
     /// `true` if the cluster gives no wrong answer and loses no write when the files of one node are damaged, or restored from a backup.
-    /// Only then is such an answer or loss a violation, and only then does `chaos run` draw damage. A hunt damages every store.
+    /// Only then is such an answer or loss a violation, and only then does `chaos run` draw damage. A hunt does unless the file refuses `bit-flip`.
     pub survives_damage: bool,
     /// `false` if the store has timeouts that are much shorter than its failover time `T`. No slow links or disks are then drawn as a
     /// background, and only delays of up to 50 ms have to be harmless, instead of `T`/4.

@@ -19,6 +19,13 @@ pub struct Refuse {
     pub reason: String,
 }
 
+impl Refuse {
+    /// Whether it says that the store cannot notice damage.
+    pub fn is_of_flipped_bits(&self) -> bool {
+        self.faults.contains(&RefusedFault::BitFlip)
+    }
+}
+
 /// A fault that a store file may refuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]

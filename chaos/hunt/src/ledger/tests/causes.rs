@@ -54,6 +54,18 @@ fn proofs_with_other_words_are_other_finds_and_those_with_other_numbers_are_not(
 }
 
 #[test]
+fn a_resumed_hunt_shrinks_the_finds_of_a_run_that_were_left() {
+    let mut ledger = ledger();
+    let top =
+        |function| format!("panic: nil pointer | goroutine 7 | db.(*Tx).{function}(0x1) | … | last line");
+    let exits = [(&*top("Get"), None), ("panic: full", Some(Cause::DiskError)), (&*top("Put"), None)];
+    assert_eq!(add_failures(&mut ledger, &[], &exits).new_finds, [0, 1, 2]);
+    let reproduction = Reproduction::NotReproduced { runs: 1 };
+    ledger.end_shrinking(0, Search { reproduction, budget: ZERO, took: ZERO, is_interrupted: false });
+    assert_eq!(Ledger::new(ledger.record(SECOND), SECOND).left_to_shrink, [2]);
+}
+
+#[test]
 fn each_distinct_panic_is_a_find_whose_run_is_kept_also_with_an_excuse() {
     let mut ledger = ledger();
     let full = Some(Cause::DiskError);

@@ -124,9 +124,6 @@ impl FaultRunner {
         let begin = || begin + pacer.as_ref().map_or(0, Pacer::delay);
         self.announce_deadline(testbed);
         while !self.must_abort(testbed) {
-            if testbed.has_crashed_for_good() {
-                return;
-            }
             let now = elapsed(testbed, begin());
             let monitor = testbed.monitor();
             match schedule.next(now, |condition| monitor.holds(condition)) {

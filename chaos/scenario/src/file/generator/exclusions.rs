@@ -57,10 +57,19 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
     Exclusion {
         versions: ALL,
         what: "damaged files, failed syncs, and a node that is restored from a backup",
-        why: "the store file does not say `survives_damage`",
+        why: "the store file does not say `survives_damage`, and refuses `bit-flip`",
         concerns: Capability::Kill,
         applies: |limits| !limits.store.survives_damage,
         refuses: |limits, episode| episode.steps.iter().any(|step| limits.alters_data(step)),
+    },
+    Exclusion {
+        versions: ALL,
+        what: "a node that is restored from a backup",
+        why: "the store file does not say `survives_damage`",
+        concerns: Capability::Copies,
+        applies: |limits| limits.store.survives_damage && !promises_to_survive_damage(limits),
+        // The run has no `restores`.
+        refuses: |_, _| false,
     },
     Exclusion {
         versions: FROM_3,
@@ -84,7 +93,7 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         what: "a restore from a backup without a restart since the copy, before the cluster is whole, or beside any fault but a transfer or a snapshot",
         why: "only a node that has met a later start can surely tell that a copy is old",
         concerns: Capability::Copies,
-        applies: |limits| limits.store.survives_damage,
+        applies: |limits| limits.store.survives_damage && promises_to_survive_damage(limits),
         refuses: |_, episode| {
             let lasting = Vec::from_iter(episode.steps.iter().filter(|step| step.kind.is_lasting()));
             let is_restarted = matches!(lasting[..], [restore, restart]
@@ -215,6 +224,11 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
 const OLD_RULE: &str = "only generator 3 and later draw that";
 
 /// Whether the store has the setting `lease-reads`.
+/// A hunt damages other stores too.
+fn promises_to_survive_damage(limits: &Limits<'_>) -> bool {
+    limits.scenario.cluster.target.file().is_none_or(|file| file.episodes.survives_damage)
+}
+
 fn has_leases(limits: &Limits<'_>) -> bool {
     limits.scenario.tolerance().is_reference
 }

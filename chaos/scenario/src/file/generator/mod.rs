@@ -120,8 +120,8 @@ impl Generator {
         let Ok(library) = self.library() else {
             return Vec::new();
         };
-        // A hunt damages the files of every store.
-        let store = &Episodes { survives_damage: true, ..library.of(&scenario.cluster.target) };
+        let store = &mut library.of(&scenario.cluster.target);
+        store.survives_damage |= sweep::may_damage(scenario);
         let limits = Limits { scenario, generator: self, store, removes: false, restores: false };
         let sizes = (
             format!("values of more than {}", record::format::bytes(store.value_size_max.into())),

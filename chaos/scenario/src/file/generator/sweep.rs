@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use record::Cells;
 use serde::Deserialize;
 use serde_yaml::Value;
+use storefile::model::Refuse;
 
 use super::Generator;
 use super::choice::{Read, Topic, Weighted};
@@ -79,7 +80,7 @@ impl Generator {
             let (mut scenario, mut store) = (given.clone(), library.of(&given.cluster.target));
             self.set_up(&library.runs, &store, &mut scenario, seed);
             self.add_extras(&library.sweep.later_extras, &mut scenario, seed);
-            store.survives_damage |= Topic::Damaged.deal(&DAMAGES, 1, seed, 1 << 30)[0];
+            store.survives_damage |= may_damage(given) && Topic::Damaged.deal(&DAMAGES, 1, seed, 1 << 30)[0];
             let swarm = Swarm::deal(library, self.limits(&scenario, &store, seed), seed);
             let mut episodes = progress.least_done(simple_episodes(&library.sweep, &swarm, progress, seed));
             episodes.truncate(library.sweep.per_later_run);
@@ -99,7 +100,7 @@ impl Generator {
         seed: u64,
     ) -> Option<Scenario> {
         let (sweep, mut store) = (&library.sweep, library.of(&scenario.cluster.target));
-        store.survives_damage |= damages;
+        store.survives_damage |= damages && may_damage(&scenario);
         if store.nodes.contains(&sweep.nodes) {
             store.nodes = vec![sweep.nodes];
         }
@@ -134,6 +135,12 @@ impl Generator {
             }
         }
     }
+}
+
+/// Whether a hunt damages the files of a store that does not promise to survive that.
+pub(super) fn may_damage(scenario: &Scenario) -> bool {
+    let mut refused = scenario.cluster.target.file().into_iter().flat_map(|file| &file.refuse);
+    !refused.any(Refuse::is_of_flipped_bits)
 }
 
 /// Those that the limits of a run allow, for each role and each kind of file.
@@ -223,6 +230,11 @@ mod tests {
             assert_eq!(sweeps[0].workload.chores.is_some(), store != "raft");
             assert!(!sweeps[0].has_fault(|effects| effects.data != Data::Kept), "{store}");
         }
+    }
+
+    #[test]
+    fn a_store_that_refuses_flipped_bits_is_never_damaged() {
+        assert!(!hunt("redis", 12).iter().any(|run| run.has_fault(|effects| effects.data != Data::Kept)));
     }
 
     #[test]

@@ -95,6 +95,7 @@ pub struct Checkpoint {
     #[serde(default)]
     pub to_repeat: Vec<u64>,
     /// The finds whose shrinking has not come to its end, by the directories of their runs.
+    /// `#1` after a folder stands for the second find of that run.
     pub to_shrink: Vec<String>,
     /// The time that the shrinking of the other finds took.
     pub shrinking: Nanos,
