@@ -143,7 +143,7 @@ chores:
   checkpoint: { command: [psql, -X, -h, '{host}', -p, '{server.port}', -U, postgres, -c, CHECKPOINT] }
   vacuum: { command: [psql, -X, -h, '{host}', -p, '{server.port}', -U, postgres, -c, VACUUM ANALYZE] }
   switch-log: { command: [psql, -X, -h, '{host}', -p, '{server.port}', -U, postgres, -c, 'SELECT pg_switch_wal()'] }
-  backup: { command: [pg_dumpall, -h, '{host}', -p, '{server.port}', -U, postgres, -f, /dev/null] }
+  backup: { command: [pg_dumpall, -h, '{host}', -p, '{server.port}', -U, postgres, --no-sync, -f, /dev/null] }
   reload: { http: { request: POST /reload, port: patroni } }
   members: { http: { request: GET /cluster, port: patroni } }
 
