@@ -156,7 +156,7 @@ pub fn after_silence(silence: &Refusal, number: u32, message: WatchResponse) -> 
     let (watch, start_index, time) = (FIRST_SILENT_WATCH + number, *start_index, *time);
     let message = to_message(message, watch, &silence.key, start_index, &silence.node, silence.time);
     (message.index >= start_index || !message.changes.is_empty())
-        .then(|| [Answer::WatchOpened(WatchOpened { watch, start_index, time }), Answer::Changes(message)])
+        .then_some([Answer::WatchOpened(WatchOpened { watch, start_index, time }), Answer::Changes(message)])
 }
 
 /// The record of a message from a node, to a watch that has received everything before the index `from`.
