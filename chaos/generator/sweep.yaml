@@ -20,15 +20,16 @@ extras:
 later_extras:
   - { chores: 0.25T..2T, deletes: 1, arguments: all }
   - { chores: 0.25T..10T, deletes: 1, arguments: varied }
-  - { deletes: 1, arguments: all }
+  - { chores: 0.25T..2T, arguments: all }
+  - { deletes: 1, arguments: varied }
   - {}
 
 # The most telling first. One with the role `a` is done to the leader and to a follower. Each outlasts the timeouts of clients and locks.
 episodes:
   - { name: kill, steps: [kill: { target: a, for: 5T }] }
-  - { name: partition, steps: [partition: { target: a, for: 5T }] }
-  - { name: stalled-disk, steps: [disk: { target: a, effect: stall, for: 5T }] }
-  - { name: pause, steps: [pause: { target: a, for: 5T }] }
+  - { name: partition, steps: [partition: { target: a, for: 8T }] }
+  - { name: stalled-disk, steps: [disk: { target: a, effect: stall, for: 8T }] }
+  - { name: pause, steps: [pause: { target: a, for: 8T }] }
   - { name: power-loss, steps: [power-loss: { target: a, torn: true, for: 5T }] }
   - { name: kill-of-all, steps: [kill: { target: all, for: 2T }] }
   - { name: power-loss-of-all, steps: [power-loss: { target: all, torn: true, for: 2T }] }
@@ -44,7 +45,7 @@ episodes:
     steps: [partition|kill: { target: follower, until: follower_lag > 1000, for: 15T }]
   - name: absence-of-10000-writes
     load: { writes: 10 }
-    steps: [partition|kill: { target: follower, until: follower_lag > 10000, for: 30T }]
+    steps: [partition: { target: follower, until: follower_lag > 10000, for: 30T }]
   - { name: removal, steps: [remove: { target: a, for: 5T }] }
   - { name: slow-disk, steps: [disk: { target: a, effect: slow, delay: 0.1T..1T, for: 5T }] }
   - { name: latency, steps: [latency: { target: a, delay: 0.2T..1.5T, for: 5T }] }

@@ -19,7 +19,7 @@ pub(super) struct StateObserver {
 
 impl StateObserver {
     pub(super) fn new(address: &str, security: &Security) -> StateObserver {
-        let channel = wire::channel(address, SAMPLE_TIMEOUT, security.without_token());
+        let channel = wire::channel(address, SAMPLE_TIMEOUT, security.without_token(), None);
         StateObserver { client: StateServiceClient::new(channel), security: security.clone() }
     }
 

@@ -13,13 +13,14 @@ use tonic::transport::{Channel, Endpoint, Uri};
 
 use super::Security;
 
-/// A channel to `address` that connects on first use. It sends no credential.
-pub(crate) fn channel(address: &str, timeout: Duration, security: &Security) -> Channel {
+/// A channel to `address` that connects on first use. It sends no credential. `window` limits the unread bytes of a stream.
+pub(crate) fn channel(address: &str, timeout: Duration, security: &Security, window: Option<u32>) -> Channel {
     // The connector knows the address.
     let endpoint = Endpoint::from_shared(format!("http://{address}"));
     let endpoint = endpoint.unwrap_or_else(|_| Endpoint::from_static("http://localhost"));
     endpoint
         .connect_timeout(timeout)
+        .initial_stream_window_size(window)
         .connect_with_connector_lazy(Connector { address: address.to_owned(), security: security.clone() })
 }
 

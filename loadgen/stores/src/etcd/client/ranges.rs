@@ -32,7 +32,10 @@ const WATCH: &str = "/etcdserverpb.Watch/Watch";
 const UNBOUNDED: [u8; 1] = [0];
 
 /// How many further watches of the same keys share a stream. Nobody reads their events.
-const SIBLINGS: [usize; 8] = [0, 0, 0, 0, 1, 1, 3, 15];
+const SIBLINGS: [usize; 6] = [0, 0, 0, 1, 1, 3];
+/// Every second watch from now on has so many, and the first window of HTTP/2. If its reader lags, the queues of the server then fill up.
+/// A watch that resumes at an index has to keep up.
+const CROWD: (usize, u32) = (63, 65_535);
 /// The milliseconds between two requests for progress, if a stream has any.
 const PROGRESS_INTERVALS: [Option<u64>; 4] = [None, None, Some(20), Some(500)];
 
@@ -41,6 +44,8 @@ pub(super) struct Ranges {
     address: String,
     options: RangeOptions,
     grpc: Grpc<Channel>,
+    /// For a [`CROWD`].
+    narrow: Grpc<Channel>,
     tokens: Option<Arc<Tokens>>,
 }
 
@@ -52,20 +57,28 @@ impl Ranges {
             field: Box::new(|token| Etcd.credential(token)),
             errors: Etcd.credential_errors(),
         });
+        // etcd does not limit the size of a response.
+        let connect = |window| {
+            Grpc::new(channel(address, options.timeout, &options.security, window))
+                .max_decoding_message_size(usize::MAX)
+        };
         Ranges {
             rng: options.seed.map(|seed| Mutex::new(ChaCha8Rng::seed_from_u64(seed))),
             address: address.to_owned(),
             options: options.clone(),
-            // etcd does not limit the size of a response.
-            grpc: Grpc::new(channel(address, options.timeout, &options.security))
-                .max_decoding_message_size(usize::MAX),
+            grpc: connect(None),
+            narrow: connect(Some(CROWD.1)),
             tokens: tokens.map(Arc::new),
         }
     }
 
     /// A client that is ready, and a request with the token.
-    async fn prepare<T>(&self, message: T) -> Result<(Grpc<Channel>, Request<T>), Status> {
-        let (mut grpc, mut request) = (self.grpc.clone(), Request::new(message));
+    async fn prepare<T>(
+        &self,
+        grpc: &Grpc<Channel>,
+        message: T,
+    ) -> Result<(Grpc<Channel>, Request<T>), Status> {
+        let (mut grpc, mut request) = (grpc.clone(), Request::new(message));
         if let Some(tokens) = &self.tokens {
             let options = Options {
                 connect_timeout: self.options.timeout,
@@ -95,12 +108,15 @@ impl Ranges {
             start_revision: request.start_index.cast_signed(),
             ..WatchCreateRequest::default()
         };
-        let (mut siblings, mut progress) = (0, None);
+        let (mut siblings, mut progress, mut grpc) = (0, None, &self.grpc);
         if let Some(rng) = &self.rng {
             let rng = &mut *rng.lock().unwrap_or_else(PoisonError::into_inner);
             (create.progress_notify, create.prev_kv) = rng.random();
             siblings = SIBLINGS.choose(rng).copied().unwrap_or_default();
             progress = PROGRESS_INTERVALS.choose(rng).copied().flatten();
+            if create.start_revision == 0 && rng.random() {
+                (siblings, grpc) = (CROWD.0, &self.narrow);
+            }
         }
         let (requests, to_send) = mpsc::channel(1 + siblings);
         for _ in 0..=siblings {
@@ -108,7 +124,7 @@ impl Ranges {
                 .try_send(WatchRequest { create: Some(create.clone()), progress: None })
                 .map_err(unavailable)?;
         }
-        let (mut grpc, request) = self.prepare(ReceiverStream::new(to_send)).await?;
+        let (mut grpc, request) = self.prepare(grpc, ReceiverStream::new(to_send)).await?;
         let opened = grpc.streaming(request, PathAndQuery::from_static(WATCH), ProstCodec::default());
         let mut responses: Streaming<WatchResponse> = opened.await?.into_inner();
         let first = responses.message().await?.ok_or_else(|| unavailable("the stream has ended"))?;
@@ -133,7 +149,7 @@ impl RangeClient for Ranges {
                 key,
                 range_end,
             };
-            let (mut grpc, request) = self.prepare(range).await?;
+            let (mut grpc, request) = self.prepare(&self.grpc, range).await?;
             let response = grpc.unary(request, PathAndQuery::from_static(RANGE), ProstCodec::default()).await;
             let response = response.inspect_err(|error| self.note(error))?;
             Ok(ScanResponse { consistency, ..to_page(response.into_inner()) })
