@@ -63,7 +63,7 @@ episodes:
   - { name: snapshot, steps: [snapshot: { target: a }] }
   - { name: transfer-to-follower, steps: [transfer: { target: follower }] }
   - { name: new-member, steps: [membership: { for: 5T }] }
-  # Unless the store has to survive these, they get a run of their own.
+  # Unless the store has to survive these, they come last.
   - { name: bit-flip, steps: [disk: { target: d, effect: bit-flip, for: 1T }] }
   - { name: misdirected-write, steps: [disk: { target: d, effect: misdirected-write, for: 1T }] }
   - { name: failed-sync, steps: [disk: { target: d, effect: io-error, for: 5T }] }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use judge::fault::Data;
 use record::Cells;
 use serde::Deserialize;
 use serde_yaml::Value;
@@ -90,7 +91,7 @@ impl Generator {
         })
     }
 
-    /// A run with every workload, of simple episodes that were never done; `None` if there are none.
+    /// A run with every workload, of simple episodes that were never done; `None` if they are not worth a run.
     fn sweep(
         &self,
         library: &Library,
@@ -118,8 +119,10 @@ impl Generator {
             progress.least_done(simple_episodes(sweep, &Swarm::deal(library, limits, seed), progress, seed));
         episodes.retain(|episode| progress.count(episode) == 0);
         episodes.truncate(sweep.per_run);
-        scenario.drawn_by.is_sweep = true;
-        (!episodes.is_empty()).then_some(Scenario { episodes, ..scenario })
+        (scenario.drawn_by.is_sweep, scenario.episodes) = (true, episodes);
+        // Later runs begin with the few that are left.
+        let has_damage = scenario.has_fault(|effects| effects.data != Data::Kept);
+        (has_damage || 2 * scenario.episodes.len() >= sweep.per_run).then_some(scenario)
     }
 
     fn add_extras(&self, all: &[Weighted], scenario: &mut Scenario, seed: u64) {
@@ -186,8 +189,6 @@ impl Progress {
 
 #[cfg(test)]
 mod tests {
-    use judge::fault::Data;
-
     use super::*;
     use crate::Faults;
 
@@ -226,6 +227,7 @@ mod tests {
             {
                 assert!(names.contains(&name), "{store}: {name}");
             }
+            assert!(sweeps.iter().rev().skip(1).all(|run| run.episodes.len() >= 8), "{store}");
             assert!(sweeps.iter().all(|run| run.cluster.nodes.value == 3), "{store}");
             assert_eq!(sweeps[0].workload.chores.is_some(), store != "raft");
             assert!(!sweeps[0].has_fault(|effects| effects.data != Data::Kept), "{store}");
