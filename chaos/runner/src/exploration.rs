@@ -176,6 +176,10 @@ pub fn suspect(
 ) -> Option<usize> {
     let mut violated = verdict.checks.iter().filter(|check| check.status == CheckStatus::Violation);
     let proof = violated.find_map(|check| check.witness.as_ref());
+    // Nothing tells when such a proof arose in a run that went on.
+    if halt.is_none() && proof.is_some_and(|proof| proof.operations.is_empty()) {
+        return None;
+    }
     let operations = proof.iter().flat_map(|proof| &proof.operations);
     let (during, afterwards): (Vec<_>, Vec<_>) =
         operations.partition(|(invoke, _)| invoke.time < final_reads_from.unwrap_or(Nanos::MAX));
@@ -255,6 +259,6 @@ mod tests {
         assert_eq!(suspect_of(&[(Write, 17, 18), (Read, 19, 23), (Read, 41, 42)]), Some(0));
         assert_eq!(suspect_of(&[(Write, 20, 21), (Read, 41, 42)]), Some(1));
         assert_eq!(suspect_of(&[(Write, 1, 2), (Read, 3, 4)]), None);
-        assert_eq!(suspect_of(&[]), Some(1));
+        assert_eq!(suspect_of(&[]), None);
     }
 }
