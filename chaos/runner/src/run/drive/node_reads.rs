@@ -76,8 +76,8 @@ async fn responds(client: &Client) -> bool {
 }
 
 impl Driver<'_> {
-    /// After the last write: the nodes that have exited, or have missed the deadline after an episode without a stall of the machine, and
-    /// still answer no read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
+    /// After the last write: the nodes that have exited, and those that have missed the deadline after an episode without a stall of the
+    /// machine, and still answer no read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
     pub(super) async fn overdue_nodes(&self, record: &RunRecord) -> Vec<String> {
         if self.run.scenario.is_drill() {
             // Only the user knows whether a command or an operator was meant to bring them back.
@@ -101,9 +101,10 @@ impl Driver<'_> {
         // In some stores, sound followers answer no reads.
         let is_out =
             |response| response == Response::Gone || (response == Response::Silent && self.serving == nodes);
-        let out = Vec::from_iter(
-            seen.responses.into_iter().filter_map(|(node, response)| is_out(response).then_some(node)),
-        );
+        let out = seen.responses.into_iter().filter_map(|(node, response)| {
+            (is_out(response) || record.exited_nodes.contains(&node)).then_some(node)
+        });
+        let out = Vec::from_iter(out);
         if 2 * out.len() < nodes { out } else { Vec::new() }
     }
 
