@@ -29,6 +29,10 @@ stores:
         scenarios: [leader-kill, three-sites]
         versions: 2.15.3
         explains: [forbidden(failed-writes-applied), index_order=violation, linearizable=violation, online=violation]
+      - finding: nats-monotonic-reads
+        scenarios: [episodes]
+        versions: 2.15.3
+        explains: [forbidden(non-monotonic-reads), index_order=violation, linearizable=violation, monotonic_reads=violation]
 
   - target: zookeeper
     with: { sync: quorum }
