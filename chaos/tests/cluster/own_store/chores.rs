@@ -47,7 +47,7 @@ fn a_failed_assertion_of_a_process_that_was_killed_since_fails_the_run() {
     for (node, condition) in [("n1", true), ("n2", false), ("n3", true)] {
         let assertion = serde_json::json!({ "hit": true, "condition": condition, "assert_type": "always", "message": "terms rise" });
         let line = serde_json::json!({ "antithesis_assert": assertion });
-        std::fs::write(scratch.path(&format!("store/{node}.json")), line.to_string()).unwrap();
+        std::fs::write(scratch.path(format!("store/{node}.json")), line.to_string()).unwrap();
     }
     let scenario = without_deadlines(&SCENARIO.replace(", chores: 0.2T", ""));
     let shown = scratch.ends(&scenario, &["--target", &file], 3);
