@@ -7,10 +7,11 @@
 //! it explicitly.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Shutdown, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
@@ -26,7 +27,7 @@ pub(super) enum ProxyListener {
     Open {
         /// Dropping this sender closes the listener and all connections.
         stop: oneshot::Sender<()>,
-        task: JoinHandle<()>,
+        task: JoinHandle<Option<TcpSocket>>,
     },
     /// Refuses connections. `reserved` is `None` if the port could not be kept; opening then binds it again.
     Closed { reserved: Option<TcpSocket> },
@@ -81,10 +82,10 @@ impl ProxyListener {
         match std::mem::replace(self, Self::Closed { reserved: None }) {
             Self::Open { stop, task } => {
                 drop(stop);
-                if let Err(error) = task.await {
-                    tracing::warn!(%addr, %error, "a proxy's accept loop failed");
-                }
-                *self = Self::Closed { reserved: bind(addr).ok() };
+                let reserved = task
+                    .await
+                    .inspect_err(|error| tracing::warn!(%addr, %error, "a proxy's accept loop failed"));
+                *self = Self::Closed { reserved: reserved.ok().flatten() };
             }
             closed => *self = closed,
         }
@@ -95,7 +96,12 @@ impl ProxyListener {
     }
 }
 
-async fn accept(listener: TcpListener, context: Arc<ProxyContext>, mut stopped: oneshot::Receiver<()>) {
+/// Returns the socket that keeps the port.
+async fn accept(
+    listener: TcpListener,
+    context: Arc<ProxyContext>,
+    mut stopped: oneshot::Receiver<()>,
+) -> Option<TcpSocket> {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
@@ -110,13 +116,18 @@ async fn accept(listener: TcpListener, context: Arc<ProxyContext>, mut stopped: 
             }
         }
     }
-    drop(listener);
+    // A child process that is just being started has the socket too, and would go on listening until its `exec`.
+    let _ = SockRef::from(&listener).shutdown(Shutdown::Both);
+    let reserved = listener.local_addr().and_then(bind).ok();
     connections.shutdown().await;
+    reserved
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::connection::ToxicSet;
+    use hosts::sockets::Callers;
 
     #[tokio::test]
     async fn a_closed_listener_keeps_its_port_when_it_is_closed_again() {
@@ -124,5 +135,25 @@ mod tests {
         let mut listener = ProxyListener::Closed { reserved: Some(socket) };
         listener.close(addr).await;
         assert!(matches!(listener, ProxyListener::Closed { reserved: Some(_) }));
+    }
+
+    #[tokio::test]
+    async fn a_listener_opens_again_while_a_child_process_has_its_old_socket() {
+        let (socket, addr) = reserve_port("127.0.0.1:0").await.unwrap();
+        let _inherited = SockRef::from(&socket).try_clone().unwrap();
+        let toxics = ToxicSet { toxics: Vec::new(), in_use: tokio::sync::mpsc::channel(1).0 };
+        let context = Arc::new(ProxyContext {
+            seed: 1,
+            proxy: 1,
+            upstream: String::new(),
+            callers: Callers::default(),
+            counters: Arc::default(),
+            toxics: tokio::sync::watch::channel(Arc::new(toxics)).1,
+        });
+        let mut listener = ProxyListener::Closed { reserved: Some(socket) };
+        listener.open(addr, Arc::clone(&context)).unwrap();
+        listener.close(addr).await;
+        assert!(std::net::TcpStream::connect(addr).is_err());
+        listener.open(addr, context).unwrap();
     }
 }
