@@ -58,9 +58,10 @@ fn counters_prove_every_link_fault_for_a_user() {
         ("latency: { target: n1, delay: 20ms, at: 1s, for: 600ms }", "delayed by"),
         ("bandwidth: { target: n1, rate: 20KB/s, at: 1700ms, for: 600ms }", "delayed by"),
         ("slice: { target: n1, size: 20, pause: 1ms, at: 2400ms, for: 600ms }", "delayed by"),
-        ("partition: { shape: isolate, target: n1, at: 3100ms, for: 700ms }", "dropped"),
-        ("partition: { shape: isolate, mode: refuse, target: n2, at: 3900ms, for: 500ms }", "was refused"),
-        ("partition: { shape: deaf, mode: jam, target: n3, at: 4500ms, for: 700ms }", "held"),
+        // It needs traffic between the nodes, which may not have connected again soon after the next two.
+        ("partition: { shape: deaf, mode: jam, target: n3, at: 3100ms, for: 700ms }", "held"),
+        ("partition: { shape: isolate, target: n1, at: 3900ms, for: 700ms }", "dropped"),
+        ("partition: { shape: isolate, mode: refuse, target: n2, at: 4700ms, for: 500ms }", "was refused"),
         ("reset: { target: n1, links: all, at: 5300ms, for: 600ms }", "closed"),
         ("limit-data: { target: all, links: all, bytes: 300, at: 6s, for: 600ms }", "closed"),
         ("slow-close: { target: n2, links: all, delay: 200ms, at: 6700ms, for: 1500ms }", "ended late"),
