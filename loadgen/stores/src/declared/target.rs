@@ -217,6 +217,10 @@ impl Target for Declared {
         self.client.probed(body)
     }
 
+    fn incarnation(&self, body: &[u8]) -> Option<String> {
+        self.client.incarnation(body)
+    }
+
     fn credential(&self, token: &str) -> (&'static str, String) {
         self.client.credential(token)
     }

@@ -91,7 +91,7 @@ impl ClientObserver {
         };
         Some(NodeSample {
             term,
-            incarnation: Some(node).filter(|node| !node.is_empty()),
+            incarnation: self.client.incarnation(status).or(Some(node)).filter(|node| !node.is_empty()),
             ..NodeSample::bare("", 0, if leads { Role::Leader } else { Role::Follower })
         })
     }

@@ -229,6 +229,11 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// Decodes the response to the probe.
     fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed>;
 
+    /// What names the node's process in such a response, if that is not its identifier.
+    fn incarnation(&self, _body: &[u8]) -> Option<String> {
+        None
+    }
+
     /// Name and value of the metadata field that carries an authentication token.
     fn credential(&self, token: &str) -> (&'static str, String) {
         ("authorization", format!("Bearer {token}"))

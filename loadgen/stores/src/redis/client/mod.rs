@@ -213,6 +213,10 @@ impl Target for Redis {
         status::node_status(body)
     }
 
+    fn incarnation(&self, body: &[u8]) -> Option<String> {
+        status::run_id(body)
+    }
+
     fn launch(&self) -> Option<Box<dyn Launch>> {
         Some(FileLaunch::of_client(self.file(), &self.settings, true))
     }
@@ -308,6 +312,16 @@ mod tests {
         let connected = info(replica).unwrap();
         assert_eq!((&*connected.node, &*connected.leader), ("bbbbbbbb", "cccccccc"));
         assert_eq!(info(&replica.replace(":up", ":down")).unwrap().leader, "");
+    }
+
+    #[test]
+    fn a_primary_that_becomes_a_replica_has_not_restarted() {
+        let incarnation = |run: &str, role: &str| {
+            let text = format!("run_id:{run}\r\nrole:{role}\r\nmaster_replid:cccccccccc");
+            Redis::REDIS.incarnation(format!("${}\r\n{text}\r\n", text.len()).as_bytes()).unwrap()
+        };
+        assert_eq!(incarnation("a", "master"), incarnation("a", "slave"));
+        assert_ne!(incarnation("a", "master"), incarnation("b", "master"));
     }
 
     #[test]

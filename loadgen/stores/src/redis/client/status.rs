@@ -118,6 +118,11 @@ pub(super) fn node_status(body: &[u8]) -> Result<NodeStatus, Malformed> {
     Ok(NodeStatus { node, leader, software })
 }
 
+/// The identifier of a node changes with its role, and this only with a restart.
+pub(super) fn run_id(body: &[u8]) -> Option<String> {
+    Some(short(field(&String::from_utf8_lossy(body), "run_id"))).filter(|id| !id.is_empty())
+}
+
 /// The shards in a node's status. Each has at least one node.
 pub(super) fn shards(body: &[u8]) -> Vec<Shard> {
     let shard = |line: &str| {
