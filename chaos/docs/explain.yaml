@@ -163,7 +163,7 @@
     meaning: >-
       A client gets no answer, and sends the same write again with the same number in its session. The store has to recognise it, and repeat
       its first response. The check also fails if a session vanishes although it was neither closed nor evicted.
-    example: { bug: M44, scenario: episodes, flags: --generator 3 --evidence service --rate 200 --duration 15s, seed: 4 }
+    example: { bug: M44, scenario: episodes, flags: --evidence service --rate 200 --duration 15s, seed: 4 }
     advice:
     - Look between the two attempts for a change of the leader, a restart or a snapshot. Sessions have to survive all three.
   - name: operator_answers
@@ -233,7 +233,7 @@
       Nodes are polled for their role and their term. Two leaders at once are normal while the older one is cut off, but their terms differ.
       With the same term, both may commit different entries at one index. The check also fails if a node leads the same term again after a
       restart.
-    example: { bug: H02, scenario: episodes, flags: --generator 3, seed: 8 }
+    example: { bug: H02, scenario: episodes, seed: 8 }
     advice:
     - Look whether a voter restarted during that election. Its vote has to be on disk before it is sent.
     - For your own store, make sure that `status` returns the role and the term of the same moment.
@@ -243,7 +243,7 @@
       Two nodes have an entry with the same index and term, but differ at an earlier index. A follower has then accepted entries without
       comparing the previous one, or has kept a part of its log that conflicts with its leader's. The check also fails if two nodes apply
       different entries at one index, as in the example.
-    example: { bug: M09, scenario: episodes, flags: --generator 3, seed: 4 }
+    example: { bug: M09, scenario: episodes, seed: 4 }
     advice:
     - Look at what the follower did with its log after the last change of the leader, or when it installed a snapshot.
   - name: leader_completeness
@@ -515,21 +515,21 @@
     meaning: >-
       A leader begins a change before the previous one is committed, or a node goes on using a configuration whose entry it has removed. Two
       majorities without a common node may then exist.
-    example: { bug: M17, scenario: episodes, flags: --generator 3, seed: 2 }
+    example: { bug: M17, scenario: episodes, seed: 2 }
     advice: [*replay]
   - name: log_kept
     summary: A leader keeps the entries that follow a snapshot which it sends.
     meaning: >-
       A follower receives a snapshot, and meanwhile the leader compacts the entries after it. The follower then needs another snapshot, and
       under load it may never catch up.
-    example: { bug: M58, scenario: episodes, flags: --generator 3, seed: 2 }
+    example: { bug: M58, scenario: episodes, seed: 2 }
     advice: [*replay]
   - name: snapshots_taken_in
     summary: A follower installs a snapshot of its leader, unless it has committed all entries in it.
     meaning: >-
       A follower refuses a snapshot because its own log is longer, although that log conflicts with the leader's. The leader sends it again
       and again, and the follower never catches up.
-    example: { bug: M22, scenario: episodes, flags: --generator 3, seed: 2 }
+    example: { bug: M22, scenario: episodes, seed: 2 }
     advice: [*replay]
   - name: message_storm
     summary: The nodes do not flood each other with messages.

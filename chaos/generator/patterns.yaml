@@ -1,7 +1,7 @@
 # The patterns of the generator: episodes as a scenario has them, with choices. docs/extending.md explains these.
 #
 # A pattern is a situation in which replicated stores have failed. It names roles and multiples of T, and nothing of one store. A run leaves
-# out the choices that its store, size or place does not offer. Follow-ups (steps.yaml) have taken the place of those with `through: 2`.
+# out the choices that its store, size or place does not offer.
 
 # A leader is deposed, and does not know it.
 
@@ -109,13 +109,6 @@
   steps:
     - partition: { id: cut, target: old, mode: drop|drop|refuse, until: election, for: 4T }
     - kill|power-loss|pause: { target: successor, after: cut, for: 1.5T, hold: true }
-
-- name: successor-fails-later
-  through: 2
-  roles: { old: leader }
-  steps:
-    - partition: { id: cut, target: old, mode: drop|refuse, for: 1.3T..2.2T }
-    - kill|partition: { target: leader, after: cut, within: 1T, for: 1.5T, hold: true }
 
 # Each leader is gone before it has committed what it found in its log: figure 8 of the Raft paper.
 - name: leader-storm
@@ -265,26 +258,7 @@
 
 # A node catches up.
 
-# The majority needs the node that has just returned.
-- name: needed
-  through: 2
-  weight: 2
-  roles: { old: leader, a: half, b: half }
-  steps:
-    - partition|kill|pause: { id: away, target: a, for: 1T..3T }
-    - one-of: [~, snapshot: { target: old, with: away, offset: 0.9T }]
-    - kill|partition: { target: b|b|old, after: away, for: 0.5T, hold: true }
-
-# The same after so long that windows are full, and retries rare.
-- name: long-absence
-  through: 2
-  weight: 2
-  roles: { old: leader, a: half, b: half }
-  steps:
-    - partition|pause|kill: { id: away, target: a|a|old, for: 6T..14T }
-    - partition|kill: { target: b|leader, after: away, offset: -|-|0.05T..1T, for: 0.5T, hold: true }
-
-# The same with a deposed leader, whose log has entries that nobody else has.
+# The majority needs a deposed leader that has just returned, and whose log has entries that nobody else has.
 - name: deposed-is-needed
   weight: 3
   roles: { old: leader }
@@ -318,16 +292,6 @@
         - kill|power-loss|reset: { target: a|a|old, after: away, on: snapshot, within: 2T, for: 0.05T..1.5T }
         - snapshot: { target: old, after: away, offset: 0.1T..1T }
 
-# A node that has caught up becomes the leader, so that clients see its state.
-- name: laggard-leads
-  through: 2
-  roles: { old: leader, a: follower }
-  steps:
-    - partition|kill: { id: away, target: a, for: 1T..3T }
-    - one-of: [~, snapshot: { target: old, with: away, offset: 0.9T }]
-    - one-of: [~, kill|power-loss: { target: a, after: away, offset: 0.4T..0.7T, for: 0.05T }]
-    - transfer: { target: a, after: away, offset: 0.05T..1.5T }
-
 # Each new leader depends on a follower that has to catch up.
 - name: in-turn
   weight: 5
@@ -337,13 +301,6 @@
     - kill: { id: second, target: old, with: first, offset: 2T..2.4T, until: acknowledgement, for: 5T }
     - kill: { target: b, after: second, offset: -|0.02T..0.3T, for: 1T..2T, hold: true }
 
-- name: majority-lost
-  through: 2
-  roles: { old: leader, a: half, b: half }
-  steps:
-    - kill|power-loss|pause: { id: lost, target: [a, b], for: 0.5T..3T }
-    - one-of: [~, kill|partition: { target: old, after: lost, for: 1T, hold: true }]
-
 # A node ends at a bad moment.
 
 - name: crash-at-snapshot
@@ -352,13 +309,6 @@
     - one-of: [~, disk: { target: all, effect: slow, delay: 0.02T..0.2T }]
     - snapshot: { id: take, target: all, offset: 0.1T }
     - power-loss|power-loss|kill: { target: all|old|a, with: take, offset: 0.002T..0.6T, for: 0.05T..1T }
-
-- name: crash-at-restart
-  through: 2
-  roles: { old: leader, a: half }
-  steps:
-    - kill|power-loss|stop: { id: first, target: old|a|all, for: 0.05T..1.5T }
-    - kill|power-loss: { target: source|source|all, after: first, on: restart, offset: -|0.01T..1T, for: 0.05T..1T }
 
 - name: rolling
   roles: { old: leader, a: half, b: half }

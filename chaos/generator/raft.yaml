@@ -14,4 +14,3 @@ settings:
   leases:
     - { lease-reads: 'true' }
     - {}
-    - {}

@@ -25,11 +25,11 @@ common:
   - weight: 3
     partition: { target: &one old|old|old|a|a|b|leader|successor, mode: drop|drop|jam|refuse, for: &long 0.4T..3T, until: -|-|-|-|election, hold: -|true }
   # Messages in flight widen every race.
-  - { since: 3, weight: 2, latency: { target: old|old|a|all, delay: 0.15T..1.2T, jitter: -|0.1T, for: 1.5T..4T } }
+  - { weight: 2, latency: { target: old|old|a|all, delay: 0.15T..1.2T, jitter: -|0.1T, for: 1.5T..4T } }
   - weight: 2
     kill: { target: &any old|old|old|a|a|b|b|leader|successor|source|majority|all, for: &short 0.03T..3T, hold: -|-|true }
 
-# A run has some of these. `since` is the first version of the generator that has an entry; a hunt takes the newest version.
+# A run has some of these.
 faults:
   - { weight: 3, power-loss: { target: *any, torn: true|false, for: *short } }
   - { weight: 2, stop: { target: *any, for: *short } }
@@ -68,17 +68,16 @@ faults:
       - bandwidth: { target: *one, rate: 10KB/s..500KB/s, for: *long }
       - slow-close: { target: *one, delay: 0.2T..2T, for: 2T..4T }
       - slice: { target: *one, size: 20..500, pause: 0.001T..0.01T, for: *long }
-  - since: 2
-    one-of:
+  - one-of:
       - disk: { target: *any, effect: short-write, count: -|1|5, for: *long }
       - disk: { target: *one, effect: io-error|full, operations: [write], count: -|1, for: *long }
       - disk: { target: d, effect: io-error, count: 1, evict: true|false, for: *long }
   # So long that windows are full, and retries rare.
-  - { since: 3, weight: 2, partition|pause|kill: { target: a|a|old, for: 4T..14T } }
+  - { weight: 2, partition|pause|kill: { target: a|a|old, for: 4T..14T } }
   # Each message has another delay, of about an election, so that answers to one election arrive during the next.
-  - { since: 3, weight: 2, latency: { target: all, delay: 1.3T..1.6T, jitter: 1.25T, for: 6T..8T } }
+  - { weight: 2, latency: { target: all, delay: 1.3T..1.6T, jitter: 1.25T, for: 6T..8T } }
   # Within what a lease allows.
-  - { since: 3, clock: { target: *any, drift: 5%..9%|-5%..-9%, for: 2T..5T } }
+  - { clock: { target: *any, drift: 5%..9%|-5%..-9%, for: 2T..5T } }
 
 # A follow-up inherits a node from the episode before, and begins at once, before that node has recovered.
 follow_up:

@@ -41,7 +41,7 @@ fn a_find_becomes_a_scenario_that_repeats_it_without_the_generator() {
     let scenario = find["reproduction"]["scenario"].as_str();
     let scenario = scenario.map_or_else(|| run.join("scenario.yaml"), |file| out.join(file));
     let text = fs::read_to_string(&scenario).unwrap();
-    assert!(text.contains("steps:") && !text.contains("episodes: 1"), "{text}");
+    assert!(text.contains("steps:") && !text.contains("episodes: 3"), "{text}");
     let mut again = scratch.command("run --engine sim --out again");
     let shown = printed(&again.arg(&scenario).env("WHITEWATER_MUTANT", "M37").output().unwrap(), 1);
     assert_has(&shown, &["env WHITEWATER_MUTANT=M37 "]);

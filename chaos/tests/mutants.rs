@@ -23,7 +23,7 @@ fn long_proof_planted_bugs_are_found_by_generic_and_aimed_scenarios() {
     let checks = trials_of_m45.scenarios.iter().flat_map(|trials| trials.checks.keys());
     assert!(checks.into_iter().any(|check| check == "committed_by_majority"));
     let table = std::fs::read_to_string(scratch.path("table.md")).unwrap();
-    assert_has(&table, &["Found by episodes (generator 1), evidence service: 2 of 2"]);
+    assert_has(&table, &["Found by episodes (generator 3), evidence service: 2 of 2"]);
     assert_has(
         &table,
         &["| M45 | A leader acknowledges writes before they are replicated | durability | 2 of 2"],

@@ -135,6 +135,7 @@ fn untrusted_text_is_escaped() {
         outcome: Outcome::Violation,
         reason: e(),
         checks: vec![Check {
+            further: Vec::new(),
             suspected: None,
             name: e(),
             status: CheckStatus::Violation,
@@ -300,6 +301,7 @@ fn violation(operations: Vec<(Event, Option<Event>)>) -> Verdict {
         outcome: Outcome::Violation,
         reason: "It broke.".into(),
         checks: vec![Check {
+            further: Vec::new(),
             suspected: None,
             name: "linearizable".into(),
             status: CheckStatus::Violation,

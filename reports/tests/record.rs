@@ -112,6 +112,7 @@ fn verdict() -> Verdict {
         outcome: Outcome::Violation,
         reason: "a write was lost".into(),
         checks: vec![Check {
+            further: Vec::new(),
             suspected: None,
             name: "lost_writes".into(),
             status: CheckStatus::Violation,

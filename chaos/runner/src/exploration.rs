@@ -28,6 +28,8 @@ pub struct Exploration {
     /// The same by their names.
     pub patterns: BTreeMap<String, u64>,
     pub chores: record::Chores,
+    /// Whether each assertion of the store that should hold at least once has.
+    pub assertions: BTreeMap<String, bool>,
     /// The nodes that have exited by themselves, also with an excuse, each with the index of the last episode before.
     pub failed_nodes: Vec<(FailedNode, Option<usize>)>,
     /// The number of faults with evidence of their effect.

@@ -77,9 +77,9 @@ pub(super) struct MutantArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     jobs: Option<u32>,
 
-    /// The version of the generator that draws the episodes [default: that of the scenario `episodes`].
-    #[arg(long, value_name = "VERSION")]
-    generator: Option<u32>,
+    /// Has no effect: there is one generator of episodes.
+    #[arg(long = "generator", hide = true)]
+    _generator: Option<u32>,
 
     /// The first seed.
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -118,7 +118,7 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
         (Ok(mutants), Ok(_)) => mutants,
         (Err(error), _) | (_, Err(error)) => return usage_error(format!("error: {error}")),
     };
-    let scenarios = match select_scenarios(arguments.scenarios.clone(), arguments.generator, &print_stderr) {
+    let scenarios = match select_scenarios(arguments.scenarios.clone(), &print_stderr) {
         Ok(scenarios) => scenarios,
         Err(errors) => {
             errors.iter().for_each(edges::streams::say);

@@ -22,9 +22,9 @@ pub(super) struct ScaleArgs {
     #[arg(short, long, value_name = "RATE", value_parser = rate)]
     rate: Option<Rate>,
 
-    /// The version of the generator for scenarios that draw their episodes, instead of their own.
-    #[arg(long, value_name = "VERSION")]
-    generator: Option<u32>,
+    /// Has no effect: there is one generator of episodes.
+    #[arg(long = "generator", hide = true)]
+    _generator: Option<u32>,
 
     /// Refuse a run that would need more memory than this, such as 4GiB.
     ///
@@ -36,8 +36,8 @@ pub(super) struct ScaleArgs {
 
 impl ScaleArgs {
     pub(super) fn scale(self) -> Scale {
-        let ScaleArgs { duration, nodes, rate, generator, max_memory } = self;
-        Scale { duration, nodes, rate, generator, max_memory }
+        let ScaleArgs { duration, nodes, rate, max_memory, .. } = self;
+        Scale { duration, nodes, rate, max_memory }
     }
 }
 

@@ -92,6 +92,9 @@ pub struct Check {
     pub detail: String,
     /// Proof of a violation.
     pub witness: Option<Witness>,
+    /// Proofs of violations of other kinds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further: Vec<Witness>,
     /// If the check is inconclusive about a finding, and not for lack of evidence: its status if that finding were certain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspected: Option<CheckStatus>,
@@ -100,7 +103,7 @@ pub struct Check {
 impl Check {
     /// A check without a witness.
     pub fn new(name: &str, status: CheckStatus, detail: String) -> Check {
-        Check { name: name.to_owned(), status, detail, witness: None, suspected: None }
+        Check { name: name.to_owned(), status, detail, witness: None, further: Vec::new(), suspected: None }
     }
 
     /// Whether the check accuses the store.

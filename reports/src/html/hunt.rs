@@ -136,6 +136,7 @@ fn key_numbers(hunt: &Hunt) -> Html {
                 h2 { "Pace" }
                 p { "Faults: " (faults) "." }
                 @if let Some(chores) = view::chores(hunt) { p { "Chores: " (chores) "." } }
+                @if let Some(assertions) = view::assertions(hunt) { p { "The store's assertions: " (assertions) "." } }
                 @if let Some(spent) = view::time_spent(hunt) { p { "Time spent: " (spent) "." } }
             }
         }

@@ -249,6 +249,15 @@ pub(crate) fn chores(hunt: &Hunt) -> Option<String> {
     Some(Vec::from_iter(parts).join("; "))
 }
 
+/// `2 of 3 reached; never: "a snapshot is sent"`.
+pub(crate) fn assertions(hunt: &Hunt) -> Option<String> {
+    let all = Some(&hunt.counts.assertions).filter(|all| !all.is_empty())?;
+    let missed =
+        Vec::from_iter(all.iter().filter(|(_, held)| !**held).map(|(message, _)| format!("{message:?}")));
+    let never = if missed.is_empty() { String::new() } else { format!("; never: {}", missed.join(", ")) };
+    Some(format!("{} of {} reached{never}", all.len() - missed.len(), all.len()))
+}
+
 /// `starting 20 %, episodes 61 %, …; 2.8 jobs at a time`. Simulated runs have no such times.
 pub(crate) fn time_spent(hunt: &Hunt) -> Option<String> {
     let times = hunt.counts.times;

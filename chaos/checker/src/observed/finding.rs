@@ -12,18 +12,26 @@ pub(super) enum Finding {
     Overdue(String),
 }
 
-/// The check with the first violation, or else with the first other finding, or else with the detail of a pass.
+/// The check with its violations, or else with the first other finding, or else with the detail of a pass.
 pub(super) fn conclude(
     name: CheckName,
     findings: impl IntoIterator<Item = Finding>,
     passed: impl FnOnce() -> String,
 ) -> Check {
-    match findings.into_iter().min_by_key(|finding| matches!(finding, Finding::Overdue(_))) {
-        None => name.check(CheckStatus::Pass, passed()),
-        Some(Finding::Overdue(detail)) => name.check(CheckStatus::Liveness, detail),
-        Some(Finding::Violation(witness)) => {
-            let detail = format!("{}: {}", witness.key, witness.sentence);
-            Check { witness: Some(*witness), ..name.check(CheckStatus::Violation, detail) }
+    let (mut witnesses, mut overdue) = (Vec::new(), None);
+    for finding in findings {
+        match finding {
+            Finding::Violation(witness) => witnesses.push(*witness),
+            Finding::Overdue(detail) => overdue = overdue.or(Some(detail)),
+        }
+    }
+    let mut witnesses = witnesses.into_iter();
+    match (witnesses.next(), overdue) {
+        (None, None) => name.check(CheckStatus::Pass, passed()),
+        (None, Some(detail)) => name.check(CheckStatus::Liveness, detail),
+        (Some(first), _) => {
+            let check = name.check(CheckStatus::Violation, format!("{}: {}", first.key, first.sentence));
+            Check { witness: Some(first), further: witnesses.collect(), ..check }
         }
     }
 }

@@ -124,7 +124,10 @@ fn check_clients(history: &History, sources: &Sources<'_>, basis: &Basis<'_>) ->
     };
     let mut checks = Vec::new();
     let error = untrue_error(CheckName::Watches).map(Finding::Violation);
-    let findings: Vec<Finding> = [by_indexes.watches, by_values, error].into_iter().flatten().collect();
+    // Values would show a violation again that indexes have.
+    let is_shown = matches!(by_indexes.watches.first(), Some(Finding::Violation(_)));
+    let findings =
+        Vec::from_iter(by_indexes.watches.into_iter().chain(by_values.filter(|_| !is_shown)).chain(error));
     // An order that is wrong would accuse the scans.
     let order = if findings.is_empty() { sequences } else { Sequences::default() };
     if !(findings.is_empty() && sources.watches.is_empty()) {

@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 use hosts::place::Inventory;
 use record::{Hunt, HuntEnd};
 use runner::is_external;
-use scenario::{Faults, Generator, Scenario, Store};
+use scenario::{Scenario, Store};
 use tokio::sync::watch;
 
 use crate::ledger::Ledger;
@@ -38,7 +38,7 @@ pub use self::event::{Event, Observer};
 pub use self::options::Options;
 pub use self::start::{ParseHunt, resumed};
 
-/// The built-in scenario that asks for the newest generator.
+/// The built-in scenario that asks for the generator.
 const SCENARIO: &str = "episodes";
 /// A run may wait for a store that does not recover. Its load is interrupted a tenth of the time after the end, or at least this much.
 const GRACE_MIN: Duration = Duration::from_secs(15);
@@ -96,14 +96,12 @@ impl Admitted {
     }
 
     /// The record to go on from: that in the directory, or else a new one. Returns an error message.
-    pub fn first_record(&mut self, folder: &Directory, parse: ParseHunt) -> Result<Hunt, String> {
+    pub fn first_record(&self, folder: &Directory, parse: ParseHunt) -> Result<Hunt, String> {
         let earlier =
             Hunt::read(folder.path()).map_err(|error| format!("error: {}", record::with_causes(&error)))?;
         let store = &self.scenario.cluster.target.value;
         let earlier =
             earlier.map(|hunt| resumed(hunt, folder.path(), &self.options, store, parse)).transpose()?;
-        let version = earlier.as_ref().map_or_else(Generator::newest_version, |hunt| hunt.generator);
-        self.scenario.faults = Faults::Episodes(Generator::new(version.into()));
         Ok(earlier.unwrap_or_else(|| start::new_record(&self.options, &self.scenario, self.place.as_ref())))
     }
 

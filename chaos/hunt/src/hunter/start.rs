@@ -34,7 +34,7 @@ pub(super) fn new_record(given: &Options, scenario: &Scenario, place: Option<&In
         store: name_of(store),
         engine: given.flags.engine.to_string(),
         evidence: scenario.demands.evidence().to_string(),
-        generator: Generator::newest_version(),
+        generator: Generator::VERSION,
         seed: given.shard.map_or(seed, |shard| shard.first_seed(seed)),
         planned: given.time.0.as_nanos() as u64,
         counts: HuntCounts { situations: reach::situations(scenario, place), ..HuntCounts::default() },
@@ -84,7 +84,7 @@ pub fn resumed(
     if hunt.is_merged() {
         return Err(refuse("it was merged from shards; resume those, and merge them again".to_owned()));
     }
-    if !(1..=Generator::newest_version()).contains(&hunt.generator) {
+    if !(1..=Generator::VERSION).contains(&hunt.generator) {
         return Err(refuse(format!("this version has no generator {}; update `chaos`", hunt.generator)));
     }
     if hunt.options.is_empty() {

@@ -122,7 +122,7 @@ impl Ended<'_> {
         (!is_repeated).then(|| self.find_of_check(Outcome::Inconclusive, check))
     }
 
-    /// The first violation of each workload, unless one of the keys may have caused it.
+    /// The violations of the first failed check of each workload, unless one of the keys may have caused it.
     fn finds_of_workloads(&self) -> impl Iterator<Item = Find> {
         let is_violated =
             |check: &&Check| check.status == CheckStatus::Violation && check.name != CheckName::Online;
@@ -130,7 +130,16 @@ impl Ended<'_> {
         let are_keys_sound = violated.iter().all(|check| workload_of(check).is_some());
         violated.dedup_by_key(|check| workload_of(check));
         let first = violated.into_iter().filter(move |_| are_keys_sound);
-        first.map(|check| self.find_of_check(Outcome::Violation, check))
+        first.flat_map(|check| {
+            let further = check.further.iter().map(|proof| {
+                let reason = format!("{}: {}: {}", check.name, proof.key, proof.sentence);
+                Find {
+                    cause: Some(words(&proof.sentence)),
+                    ..self.new_find(Outcome::Violation, &check.name, reason)
+                }
+            });
+            [self.find_of_check(Outcome::Violation, check)].into_iter().chain(further)
+        })
     }
 
     fn finds_of_panics(&self) -> impl Iterator<Item = Find> {

@@ -380,7 +380,7 @@ impl Ended<'_> {
     /// The counters of this one run. What it has reached only counts if it says something about the store.
     fn counts(&self, hunt: &Hunt) -> HuntCounts {
         let exploration = self.exploration;
-        let generator = Generator::new(hunt.generator.into());
+        let generator = Generator::default();
         let reached = hunt.counts.situations.iter().filter_map(|situation| {
             let count = *exploration.situations.get(situation.name.as_str())?;
             Some(SituationCount { count, runs: count.min(1), ..situation.clone() })
@@ -401,6 +401,7 @@ impl Ended<'_> {
             episodes: exploration.episodes,
             patterns: exploration.patterns.clone(),
             chores: exploration.chores.clone(),
+            assertions: exploration.assertions.clone(),
             acknowledged: exploration.acknowledged,
             failover_times: exploration.failover_time.map(|time| (to_nanos(time), to_nanos(time))),
             situations: reached.filter(|_| self.has_verdict()).collect(),

@@ -277,12 +277,7 @@ impl LevelScore {
 
     /// The arguments of `chaos` that repeat the run of a seed at a level.
     pub(super) fn arguments(&self, level: EvidenceLevel, seed: u64) -> String {
-        let generator = self.generator.map(|version| format!(" --generator {version}"));
-        format!(
-            "run --engine sim {}{} --evidence {level} --seed {seed}",
-            self.scenario,
-            generator.unwrap_or_default()
-        )
+        format!("run --engine sim {} --evidence {level} --seed {seed}", self.scenario)
     }
 
     /// The bugs that had fewer than `runs` runs, because the time ran out.

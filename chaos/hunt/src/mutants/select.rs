@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use runner::Engine;
-use scenario::{INCLUDED, Scale};
+use scenario::INCLUDED;
 
 use super::{Card, EPISODES_SCENARIO, GENERIC_SCENARIO, cards};
 use crate::OnNote;
@@ -42,18 +42,13 @@ pub fn select_mutants(only: &[String]) -> Result<Vec<Card>, String> {
 /// The scenarios in a directory, or else those of a checkout, or else the built-in ones. Returns error messages.
 pub fn select_scenarios(
     folder: Option<PathBuf>,
-    generator: Option<u32>,
     on_note: OnNote<'_>,
 ) -> Result<Vec<SelectedScenario>, Vec<String>> {
     let paths = match folder.or_else(checkout_folder) {
         Some(folder) => vec![folder],
         None => INCLUDED.iter().map(|one| PathBuf::from(one.name)).collect(),
     };
-    let conditions = Conditions {
-        engine: Engine::Sim,
-        scale: Scale { generator, ..Scale::default() },
-        ..Conditions::default()
-    };
+    let conditions = Conditions { engine: Engine::Sim, ..Conditions::default() };
     let (mut selected, mut errors) = selection::select_scenarios(&paths, &conditions, on_note);
     // The directory may come from an earlier release, which lacks this scenario.
     if selected.iter().all(|one| one.scenario.name.value != EPISODES_SCENARIO) {

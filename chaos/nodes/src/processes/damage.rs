@@ -14,7 +14,7 @@ use judge::facts::Cause;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use record::{Nanos, NodeSample, Role};
-use scenario::testbed::{ClusterError, Injection, Result};
+use scenario::testbed::{ClusterError, Injection, Result, Testbed};
 use server::faults::DamageKind;
 use tokio::time::timeout;
 
@@ -123,10 +123,11 @@ impl Processes {
         &self.errors.damage
     }
 
-    /// After the last fault: goes on repairing damaged nodes until `end`.
-    pub async fn tend_damaged_nodes_until(&mut self, end: impl Future<Output = ()>) {
+    /// After the last fault: goes on repairing damaged nodes until `end`, or until half of the nodes have crashed.
+    pub async fn tend_nodes_until(&mut self, end: impl Future<Output = ()>) {
         let mut end = pin!(end);
-        while (!self.damaged.is_empty() || !self.restored.is_empty() || self.awaits_late_exits())
+        while (!self.cluster.is_external() || self.awaits_late_exits())
+            && !self.has_crashed_for_good()
             && timeout(CRASH_CHECK_INTERVAL, &mut end).await.is_err()
         {
             self.check_for_crashes();

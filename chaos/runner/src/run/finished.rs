@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use judge::facts::RunErrors;
 use judge::{CheckOptions, Judgement, RunRecord};
+use nodes::node::assertions;
 use record::cost::FaultCost;
 use record::{
     Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict,
@@ -15,7 +16,7 @@ use scenario::fault::PlannedFault;
 use scenario::panics;
 
 use super::failure::Failure;
-use super::{Run, RunEvent};
+use super::{NODES, Run, RunEvent};
 use crate::exploration::Exploration;
 use crate::folder::{Observed, Unfinished, or_warn, write_record, write_timeline};
 
@@ -79,6 +80,8 @@ impl Finished {
             exploration = Exploration::of(run.scenario, &manifest.nodes, &record, &verdict);
             if !run.scenario.episodes.is_empty() {
                 (exploration.file_operations, exploration.crash_points) = (file_operations, crash_points);
+                let nodes = manifest.nodes.iter().map(|node| folder.path().join(NODES).join(&node.id));
+                exploration.assertions = assertions::reached(nodes);
             }
             record
         });

@@ -1,4 +1,4 @@
-//! The seeds of the newest generator use the whole API of the reference store, apart from what is listed here.
+//! The seeds of the generator use the whole API of the reference store, apart from what is listed here.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -208,7 +208,7 @@ const INNER: [(&str, &str); 7] = [
 #[test]
 #[ignore = "takes minutes"]
 fn long_proof_every_field_and_every_kind_of_response_occurs_in_200_seeds() {
-    let text = format!("name: a\nduration: 25s\nfaults: {{ episodes: {} }}", Generator::newest_version());
+    let text = format!("name: a\nduration: 25s\nfaults: {{ episodes: {} }}", Generator::VERSION);
     let scenario = Scenario::parse("a.yaml", &text).unwrap();
     let unseen = Rc::new(RefCell::new(Unseen::all()));
     for seed in 1..=SEEDS_MAX {

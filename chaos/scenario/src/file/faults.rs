@@ -54,7 +54,7 @@ impl Serialize for Faults {
                 map.serialize_entry(RANDOM, kinds)?;
                 map.end()
             }
-            Faults::Episodes(generator) => serializer.collect_map([(EPISODES, generator.version())]),
+            Faults::Episodes(_) => serializer.collect_map([(EPISODES, Generator::VERSION)]),
         }
     }
 }
@@ -67,7 +67,7 @@ impl<'de> Deserialize<'de> for Faults {
             type Value = Faults;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a list of faults, `random`, `random: [kill, …]`, or `episodes: 1`")
+                f.write_str("a list of faults, `random`, `random: [kill, …]`, or `episodes: 3`")
             }
 
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Faults, E> {
@@ -142,8 +142,8 @@ impl JsonSchema for Faults {
                     "properties": { EPISODES: {
                         "type": "integer",
                         "minimum": 1,
-                        "maximum": Generator::newest_version(),
-                        "description": "The version of the generator of episodes.",
+                        "maximum": Generator::VERSION,
+                        "description": "Write 3. An earlier version draws the same.",
                     } },
                     "required": [EPISODES],
                     "additionalProperties": false,

@@ -51,6 +51,14 @@ impl Scenario {
         resolved.collect()
     }
 
+    /// How long the most patient client waits for an answer.
+    pub fn longest_timeout(&self) -> Duration {
+        let of_groups = self.workload.groups.iter().filter_map(|group| group.timeout);
+        of_groups
+            .map(|time| time.at(self.failover_time_or_nominal()))
+            .fold(self.workload.timeout.0, Duration::max)
+    }
+
     /// The load of a run with this seed. With groups, it has their shared keys and all their operations, in a closed loop of all their
     /// clients.
     pub fn load_config(&self, seed: u64) -> LoadConfig {

@@ -145,7 +145,8 @@ with_list!(with_fields_of_workloads! {
         pub value_size: Spanned<u32>,
         /// Size of the keys of the load in bytes, from 32 to 4,096: their numbers get leading zeros. By default they are as short as possible.
         pub key_size: Option<Spanned<u32>>,
-        /// How long a client waits for a response before it records the outcome as unknown.
+        /// How long a client waits for a response before it records the outcome as unknown. Those of locks and transactions wait as
+        /// long as any of the `groups`.
         pub timeout: Spanned<Span>,
         /// Consistency of reads. The checks report stale ones, whatever is set here. The final read of every key is always
         /// linearizable.

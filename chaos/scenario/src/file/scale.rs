@@ -1,4 +1,4 @@
-//! `--duration`, `--nodes`, `--rate`, `--generator` and `--max-memory`: the same scenario at another scale.
+//! `--duration`, `--nodes`, `--rate` and `--max-memory`: the same scenario at another scale.
 
 use super::{Faults, Generator, Pace, Problem, Rate, Scenario, Span, Spanned, Workload, lint};
 
@@ -12,8 +12,6 @@ pub struct Scale {
     pub nodes: Option<u32>,
     /// The rate of all clients together.
     pub rate: Option<Rate>,
-    /// The version of the generator, for a scenario that draws its episodes.
-    pub generator: Option<u32>,
     /// In bytes.
     pub max_memory: Option<u64>,
 }
@@ -25,11 +23,6 @@ impl Scale {
             ("--duration", self.duration.map(|span| span.to_string()), Scale { duration: None, ..self }),
             ("--nodes", self.nodes.map(|nodes| nodes.to_string()), Scale { nodes: None, ..self }),
             ("--rate", self.rate.map(|rate| rate.to_string()), Scale { rate: None, ..self }),
-            (
-                "--generator",
-                self.generator.map(|version| version.to_string()),
-                Scale { generator: None, ..self },
-            ),
             (
                 "--max-memory",
                 self.max_memory.map(edges::units::bytes_text),
@@ -52,9 +45,6 @@ impl Scale {
         }
         if let Some(nodes) = self.nodes {
             scenario.cluster.nodes = Spanned::from_command_line(nodes);
-        }
-        if let (Some(version), Faults::Episodes(_)) = (self.generator, &scenario.faults) {
-            scenario.faults = Faults::Episodes(Generator::new(Spanned::from_command_line(version)));
         }
         if let Some(bytes) = self.max_memory {
             scenario.max_memory = Some(bytes);
@@ -153,7 +143,7 @@ mod tests {
 
     fn scale(duration: &str, nodes: Option<u32>, rate: &str) -> Scale {
         let (duration, rate) = (duration.parse().ok(), rate.parse().ok());
-        Scale { duration, nodes, rate, generator: None, max_memory: None }
+        Scale { duration, nodes, rate, max_memory: None }
     }
 
     fn parse(text: &str, scale: Scale) -> Result<Scenario, ScenarioError> {
@@ -202,7 +192,7 @@ mod tests {
 
     #[test]
     fn the_generator_keeps_a_usual_size_and_rate_and_still_draws_groups() {
-        let text = "name: a\nduration: 3s\nfaults: { episodes: 1 }";
+        let text = "name: a\nduration: 3s\nfaults: { episodes: 3 }";
         let (usual, only_rate) = (scale("", Some(3), "400/s"), scale("", None, "400/s"));
         let mut sizes = BTreeSet::new();
         for seed in 0..20 {

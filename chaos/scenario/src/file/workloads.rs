@@ -76,7 +76,7 @@ impl Scenario {
             store: &self.cluster.target,
             nodes: self.cluster.nodes.value,
             duration: self.duration,
-            timeout: self.workload.timeout.0,
+            timeout: self.longest_timeout(),
             switches: switches.collect(),
             isolation,
         }

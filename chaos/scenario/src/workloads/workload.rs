@@ -35,8 +35,6 @@ pub struct Info {
     pub if_errors: &'static str,
     /// Why it cannot run with `clock_rate`.
     pub(crate) needs_real_clock: Option<&'static str>,
-    /// The first version of the generator that draws it. A new workload begins a new one.
-    pub since: u32,
     /// Which of so many runs of a hunt have it.
     pub(crate) drawn_in: &'static [bool],
     /// The stream of the generator that decides that. A new workload takes one of its own, from 100 on.

@@ -22,7 +22,7 @@ pub(super) use self::arguments::HuntArgs;
 
 pub(super) fn main(mut arguments: HuntArgs) -> ExitCode {
     super::start_logging();
-    let (mut admitted, named) = match admit(&mut arguments) {
+    let (admitted, named) = match admit(&mut arguments) {
         Ok(admitted) => admitted,
         Err(error) => return usage_error(error),
     };

@@ -59,15 +59,19 @@ fn slow_a_node_that_has_crashed_is_not_awaited() {
 }
 
 #[test]
-fn a_run_whose_only_node_has_crashed_ends_before_its_later_faults() {
-    let scratch = Scratch::new();
-    let file = Variant::tiny().write(scratch.folder.path());
-    let scenario = "name: crash\nduration: 100s\ncluster: { nodes: 1 }\nworkload: { rate: 60/s, keys: 2, fresh_keys: 50% }\n\
-                    faults: [kill: { target: n1, at: 1s, for: 100ms }, pause: { target: n1, at: 90s, for: 1s }]";
-    let shown = scratch.ends(scenario, &["--target", &file, "--with", "bugs=aborts"], 3);
-    assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
-    let last = scratch.history().last().unwrap().time;
-    assert!(Duration::from_nanos(last) < Duration::from_secs(90), "the load has gone on: {shown}");
+fn a_run_whose_only_node_has_crashed_ends_at_once_with_or_without_later_faults() {
+    for later in ["", ", pause: { target: n1, at: 90s, for: 1s }"] {
+        let scratch = Scratch::new();
+        let file = Variant::tiny().write(scratch.folder.path());
+        let scenario = format!(
+            "name: crash\nduration: 100s\ncluster: {{ nodes: 1 }}\nworkload: {{ rate: 60/s, keys: 2, fresh_keys: 50% }}\n\
+             faults: [kill: {{ target: n1, at: 1s, for: 100ms }}{later}]"
+        );
+        let shown = scratch.ends(&scenario, &["--target", &file, "--with", "bugs=aborts"], 3);
+        assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
+        let last = scratch.history().last().unwrap().time;
+        assert!(Duration::from_nanos(last) < Duration::from_secs(90), "the load has gone on: {shown}");
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::runs::Scratch;
 
 fn pass_drawn_episodes(lab: &Lab, place: &str, more: &[&str]) {
     let scratch = Scratch::new();
-    let file = scenario(&scratch, "duration: 40s\nfaults: { episodes: 1 }\n");
+    let file = scenario(&scratch, "duration: 40s\nfaults: { episodes: 3 }\n");
     let arguments = [&[file.as_str(), "--seed", "2"], more].concat();
     let output = lab.run(place, &scratch, &arguments).output().unwrap();
     expect_pass(&scratch.out(), &output);

@@ -26,7 +26,7 @@ pub struct Episodes {
     /// background, and only delays of up to 50 ms have to be harmless, instead of `T`/4.
     pub survives_delays: bool,
     /// `false` if a node syncs each write by itself (no group commit), so that it cannot keep up with a slow disk. Such a node then has
-    /// neither to serve nor to catch up, and no slow disks are drawn as a background, from `episodes: 2` on.
+    /// neither to serve nor to catch up, and no slow disks are drawn as a background.
     pub survives_slow_disks: bool,
     /// For a store that cannot serve with just any majority, such as one that promotes only its synchronous standby: how long all nodes
     /// have to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no

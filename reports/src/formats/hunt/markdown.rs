@@ -47,6 +47,7 @@ fn numbers(hunt: &Hunt, folder: &Path) -> Vec<(&'static str, String)> {
     rows.push(("episodes", format::grouped(counts.episodes)));
     rows.extend(view::faults(hunt).map(|text| ("faults", text)));
     rows.extend(view::chores(hunt).map(|text| ("chores", text)));
+    rows.extend(view::assertions(hunt).map(|text| ("assertions", text)));
     rows.extend(view::time_spent(hunt).map(|text| ("time spent", text)));
     rows.push(("situations", format!("{} reached", view::situations(hunt))));
     rows.extend(counts.missed().map(|one| ("never reached", one.about.clone())));

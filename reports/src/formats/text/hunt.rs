@@ -44,6 +44,7 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
     for (label, text) in [
         ("faults:", view::faults(hunt)),
         ("chores:", view::chores(hunt)),
+        ("assertions:", view::assertions(hunt)),
         ("time spent:", view::time_spent(hunt)),
     ] {
         text.into_iter().for_each(|text| fact(label, text));

@@ -13,10 +13,10 @@ use super::sources::Sources;
 use super::{Basis, Indexes};
 use crate::history::History;
 
-/// The first finding of each check.
+/// The first finding of each check; for watches, of each kind.
 #[derive(Default)]
 pub(super) struct Findings {
-    pub(super) watches: Option<Finding>,
+    pub(super) watches: Vec<Finding>,
     pub(super) scans: Option<Box<Witness>>,
     pub(super) exactly_once: Option<Box<Witness>>,
 }
@@ -30,13 +30,10 @@ pub(super) fn check(history: &History, sources: &Sources<'_>, basis: &Basis<'_>)
         return compare(known, sources);
     }
     // All changes are collected first, since each check compares with all of them.
-    let followed = watches::read(&mut known, &sources.watches);
+    let (followed, found) = watches::read(&mut known, &sources.watches);
     let contradicted = scans::read(&mut known, &sources.scans);
     Findings {
-        watches: match followed {
-            Ok(followed) => watches::check(&followed, &known, basis.settled_at),
-            Err(witness) => Some(Finding::Violation(witness)),
-        },
+        watches: watches::check(&followed, found, &known, basis.settled_at),
         scans: contradicted.or_else(|| scans::check(&known, &sources.scans)),
         exactly_once: known.applied_twice(),
     }
@@ -53,5 +50,9 @@ fn compare<'a>(mut known: KnownChanges<'a>, sources: &Sources<'a>) -> Findings {
     let watches = messages.find_map(|message| contradiction(&message.changes, &message.node, message.time));
     let mut answers = sources.scans.iter().map(|scan| scan.answer);
     let scans = answers.find_map(|scan| contradiction(&scan.entries, &scan.node, scan.time));
-    Findings { watches: watches.map(Finding::Violation), scans, exactly_once: known.applied_twice() }
+    Findings {
+        watches: Vec::from_iter(watches.map(Finding::Violation)),
+        scans,
+        exactly_once: known.applied_twice(),
+    }
 }

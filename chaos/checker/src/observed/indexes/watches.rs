@@ -16,31 +16,56 @@ pub(super) struct Watch<'a> {
     changes: BTreeSet<u64>,
 }
 
-/// Adds the changes of all watches to the known ones. Fails with the first violation that shows in that.
+/// What a watch can get wrong. One bug may cause thousands of violations, and must not hide another.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Repeated,
+    Late,
+    Early,
+    Contradicted,
+    MissingValue,
+    MissingDelete,
+}
+
+/// The first violation of each kind.
+#[derive(Default)]
+pub(super) struct Violations(Vec<(Kind, Box<Witness>)>);
+
+impl Violations {
+    fn add(&mut self, kind: Kind, witness: impl FnOnce() -> Box<Witness>) {
+        if self.0.iter().all(|(known, _)| *known != kind) {
+            self.0.push((kind, witness()));
+        }
+    }
+}
+
+/// Adds the changes of all watches to the known ones. Returns the violations that show in that too.
 pub(super) fn read<'a>(
     known: &mut KnownChanges<'a>,
     watches: &[sources::Watch<'a>],
-) -> Result<Vec<Watch<'a>>, Box<Witness>> {
-    let watches = watches.iter().map(|watch| follow(known, watch));
-    let watches: Vec<Watch<'_>> = watches.collect::<Result<_, _>>()?;
-    known.complete_to = watches.iter().map(Watch::complete_to).max().unwrap_or(0);
-    Ok(watches)
+) -> (Vec<Watch<'a>>, Violations) {
+    let mut found = Violations::default();
+    let watches = Vec::from_iter(watches.iter().map(|watch| follow(known, watch, &mut found)));
+    if found.0.is_empty() {
+        known.complete_to = watches.iter().map(Watch::complete_to).max().unwrap_or(0);
+    }
+    (watches, found)
 }
 
-/// The first watch that lacks a change.
+/// The violations that were `found`, and those of the watches that lack a change.
 pub(super) fn check(
     watches: &[Watch<'_>],
+    mut found: Violations,
     known: &KnownChanges<'_>,
     settled_at: Option<Nanos>,
-) -> Option<Finding> {
-    let missing = watches.iter().find_map(|watch| watch.missing(known));
-    missing
-        .map(Finding::Violation)
-        .or_else(|| lagging_watch(watches, known, settled_at?).map(Finding::Overdue))
+) -> Vec<Finding> {
+    watches.iter().for_each(|watch| watch.find_missing(known, &mut found));
+    let overdue = settled_at.and_then(|at| lagging_watch(watches, known, at)).map(Finding::Overdue);
+    found.0.into_iter().map(|(_, witness)| Finding::Violation(witness)).chain(overdue).collect()
 }
 
 /// Checks the messages of one watch, and adds their changes to the known ones.
-fn follow<'a>(known: &mut KnownChanges<'a>, watch: &sources::Watch<'a>) -> Result<Watch<'a>, Box<Witness>> {
+fn follow<'a>(known: &mut KnownChanges<'a>, watch: &sources::Watch<'a>, found: &mut Violations) -> Watch<'a> {
     let mut changes = BTreeSet::new();
     for &message in &watch.messages {
         let mut latest = message.from.saturating_sub(1);
@@ -48,24 +73,28 @@ fn follow<'a>(known: &mut KnownChanges<'a>, watch: &sources::Watch<'a>) -> Resul
             if !known.has_key(&change.key) {
                 continue;
             }
-            let wrong = if changes.contains(&change.index) {
-                Some("twice".to_owned())
+            let wrong = if !changes.insert(change.index) {
+                Some((Kind::Repeated, "twice".to_owned()))
             } else if change.index <= latest {
-                Some(format!("after everything up to index {latest}"))
+                Some((Kind::Late, format!("after everything up to index {latest}")))
             } else if change.index > message.index {
-                Some(format!("in a message that only covers up to index {}", message.index))
+                Some((Kind::Early, format!("in a message that only covers up to index {}", message.index)))
             } else {
                 None
             };
-            if let Some(wrong) = wrong {
-                return Err(known.witness(&change.key, describe_violation(message, change, &wrong), &[]));
+            if let Some((kind, wrong)) = wrong {
+                found.add(kind, || {
+                    known.witness(&change.key, describe_violation(message, change, &wrong), &[])
+                });
+                continue;
             }
             latest = change.index;
-            changes.insert(change.index);
-            known.add(change, &message.node, message.time)?;
+            if let Err(witness) = known.add(change, &message.node, message.time) {
+                found.add(Kind::Contradicted, || witness);
+            }
         }
     }
-    Ok(Watch { messages: watch.messages.clone(), is_short: watch.opened.is_some(), changes })
+    Watch { messages: watch.messages.clone(), is_short: watch.opened.is_some(), changes }
 }
 
 fn describe_violation(message: &WatchMessage, change: &Change, wrong: &str) -> String {
@@ -85,9 +114,9 @@ impl Watch<'_> {
         to
     }
 
-    /// Finds a change that is missing, although the watch covers its index.
-    fn missing(&self, known: &KnownChanges<'_>) -> Option<Box<Witness>> {
-        self.messages.iter().find_map(|message| {
+    /// Finds the changes that are missing, although the watch covers their indexes.
+    fn find_missing(&self, known: &KnownChanges<'_>, found: &mut Violations) {
+        for message in &self.messages {
             let covered =
                 known.changes.range(message.from..message.index.saturating_add(1).max(message.from));
             let mut missing = covered.filter(|(index, known_change)| {
@@ -95,8 +124,16 @@ impl Watch<'_> {
                     && known_change.key.starts_with(&message.prefix)
                     && !self.changes.contains(index)
             });
-            missing.next().map(|(index, known_change)| missing_change(message, *index, known_change, known))
-        })
+            // A gap that begins with a delete may be of any changes.
+            let Some(first) = missing.next() else { continue };
+            let (index, change) = [first]
+                .into_iter()
+                .chain(missing)
+                .find(|(_, change)| change.value.is_some())
+                .unwrap_or(first);
+            let kind = if change.value.is_some() { Kind::MissingValue } else { Kind::MissingDelete };
+            found.add(kind, || missing_change(message, *index, change, known));
+        }
     }
 }
 

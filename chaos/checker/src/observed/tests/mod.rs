@@ -411,3 +411,17 @@ fn compacted_changes_may_be_skipped() {
     assert_eq!(check.status, CheckStatus::Pass, "{check:#?}");
     assert!(check.detail.contains("they had been compacted"), "{}", check.detail);
 }
+
+#[test]
+fn a_violation_of_a_watch_hides_none_of_another_kind() {
+    let mut run = SimulatedRun::new(3, 200);
+    let mut full =
+        run.watch_messages().filter(|message| message.changes.iter().any(|change| change.value.is_some()));
+    for repeating in full.by_ref().take(2) {
+        repeating.changes.push(repeating.changes[0].clone());
+    }
+    full.last().unwrap().changes.clear();
+    let check = run.check().into_iter().find(|check| check.name == "watches").unwrap();
+    assert!(check.detail.ends_with("twice"), "{check:#?}");
+    assert!(matches!(&check.further[..], [one] if one.sentence.contains("but not k")), "{check:#?}");
+}

@@ -6,9 +6,17 @@ use super::*;
 /// Adds a run whose checks have these proofs, and whose nodes have failed with these last words.
 fn add_failures(ledger: &mut Ledger, proofs: &[(CheckName, &str)], exits: &[(&str, Option<Cause>)]) -> Entry {
     let text = "name: a\nduration: 9s\nepisodes: [{ name: one, steps: [kill: { target: n1, for: 1s }] }]";
-    let violated = |&(name, sentence): &(CheckName, &str)| record::Check {
-        witness: Some(Witness { key: "k".into(), sentence: sentence.to_owned(), operations: Vec::new() }),
-        ..name.check(CheckStatus::Violation, sentence.to_owned())
+    let violated = |&(name, sentences): &(CheckName, &str)| {
+        let mut proofs = sentences.lines().map(|line| Witness {
+            key: "k".into(),
+            sentence: line.to_owned(),
+            operations: Vec::new(),
+        });
+        record::Check {
+            witness: proofs.next(),
+            further: proofs.collect(),
+            ..name.check(CheckStatus::Violation, sentences.to_owned())
+        }
     };
     let mut checks = Vec::from_iter(proofs.iter().map(violated));
     let has_crashed = exits.iter().any(|(_, excuse)| excuse.is_none());
@@ -87,4 +95,13 @@ fn each_distinct_panic_is_a_find_whose_run_is_kept_also_with_an_excuse() {
             (Outcome::Liveness, 1, "n1 has failed: assertion failed: term"),
         ]
     );
+}
+
+#[test]
+fn each_kind_of_violation_in_one_check_is_a_find() {
+    let mut ledger = ledger();
+    let mut new_finds =
+        |proofs| add_failures(&mut ledger, &[(CheckName::Watches, proofs)], &[]).new_finds.len();
+    assert_eq!(new_finds("sent it twice\nleft out the delete"), 2);
+    assert_eq!(new_finds("left out the delete\nsent it late\nsent it twice"), 1);
 }

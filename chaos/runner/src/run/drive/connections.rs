@@ -23,15 +23,15 @@ impl Driver<'_> {
     pub(super) async fn load_clients(&self) -> Result<(Client, Option<GroupLoad>), Failure> {
         let (scenario, groups) = (self.run.scenario, self.run.scenario.client_groups());
         let reads = scenario.workload.reads;
-        let Some(longest) = groups.iter().map(|group| group.timeout).max() else {
+        if groups.is_empty() {
             return match reads {
                 Reads::Linearizable => Ok((self.client.clone(), None)),
                 reads => Ok((connect(scenario, &self.service, reads)?, None)),
             };
-        };
+        }
         let options = ClientOptions {
             // A silent connection is closed after twice this time.
-            timeout: longest.max(scenario.workload.timeout.0),
+            timeout: scenario.longest_timeout(),
             ..client_options(scenario, &self.service, reads)
         };
         let client = connect_with(self.service.target.clone(), &self.service, options)?;

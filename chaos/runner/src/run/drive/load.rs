@@ -231,9 +231,6 @@ impl Driver<'_> {
                 () = self.abort.requested() => {}
             }
             pacer.inspect(|pacer| pacer.end_faults());
-            if testbed.has_crashed_for_good() {
-                crashed.notify_one();
-            }
             faults_over.notify_one();
             let end = async {
                 tokio::select! {
@@ -241,7 +238,10 @@ impl Driver<'_> {
                     () = self.online.halted() => {}
                 }
             };
-            testbed.tend_damaged_nodes_until(end).await;
+            testbed.tend_nodes_until(end).await;
+            if testbed.has_crashed_for_good() {
+                crashed.notify_one();
+            }
         };
         // A digest costs the reference store nothing.
         let compares_slowly = !scenario.episodes.is_empty() && scenario.cluster.target.file().is_some();

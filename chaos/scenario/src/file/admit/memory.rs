@@ -164,6 +164,6 @@ mod tests {
         };
         assert!(!refused(episodes));
         assert!(refused(&format!("{episodes}\nfaults: random")));
-        assert!(refused("faults: { episodes: 1 }") && refused("workload: { closed: true }"));
+        assert!(refused("faults: { episodes: 3 }") && refused("workload: { closed: true }"));
     }
 }

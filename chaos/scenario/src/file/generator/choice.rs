@@ -92,11 +92,6 @@ pub(super) fn deal<T: Clone>(topic: u64, items: &[T], hand: usize, seed: u64, nu
 pub(super) struct Weighted {
     #[serde(default = "one")]
     pub(super) weight: u32,
-    /// The first version of the generator that draws this entry.
-    #[serde(default = "one")]
-    pub(super) since: u32,
-    /// The last one, if a later rule has taken its place.
-    pub(super) through: Option<u32>,
     #[serde(flatten)]
     fields: Value,
 }

@@ -1,9 +1,6 @@
 //! What a run does not draw although its store and its place offer it. This is the only such list, and a hunt prints it.
 //!
-//! From version 3 on, a rule is there because a correct store need not survive what it refuses, or because the store file says so.
-//! The rules that end with version 2 were wider than that, and stay for the seeds of these versions.
-
-use std::ops::RangeInclusive;
+//! A rule is there because a correct store need not survive what it refuses, or because the store file says so.
 
 use judge::fault::{Data, NodeEffects, Process};
 
@@ -15,13 +12,7 @@ use crate::store::Capability;
 /// A lease of the reference store holds while no clock runs 10 % faster than another.
 const LEASE_DRIFT_PERCENT_MAX: f64 = 9.0;
 
-const ALL: RangeInclusive<u32> = 1..=u32::MAX;
-const RELEASED: RangeInclusive<u32> = 1..=2;
-const FROM_3: RangeInclusive<u32> = 3..=u32::MAX;
-
 pub(super) struct Exclusion {
-    /// The versions of the generator that have the rule.
-    pub(super) versions: RangeInclusive<u32>,
     /// What is never drawn.
     pub(super) what: &'static str,
     /// Why, or what would allow it.
@@ -35,7 +26,6 @@ pub(super) struct Exclusion {
 
 pub(super) const EXCLUSIONS: &[Exclusion] = &[
     Exclusion {
-        versions: FROM_3,
         what: "with `lease-reads`: a drift of more than 9 %, or a fault of a clock beside another or beside a pause",
         why: "a lease needs clocks that run within 10 % of each other, and a paused leader cannot notice that its clock was set back",
         concerns: Capability::Clocks,
@@ -55,7 +45,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         },
     },
     Exclusion {
-        versions: ALL,
         what: "damaged files, failed syncs, and a node that is restored from a backup",
         why: "the store file does not say `survives_damage`, and refuses `bit-flip`",
         concerns: Capability::Kill,
@@ -63,7 +52,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |limits, episode| episode.steps.iter().any(|step| limits.alters_data(step)),
     },
     Exclusion {
-        versions: ALL,
         what: "a node that is restored from a backup",
         why: "the store file does not say `survives_damage`",
         concerns: Capability::Copies,
@@ -72,7 +60,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |_, _| false,
     },
     Exclusion {
-        versions: FROM_3,
         what: "damage to more than a minority of the nodes of a run, or to more than one if it removes members",
         why: "a majority has to keep all its data",
         concerns: Capability::Kill,
@@ -80,7 +67,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: damages_another_than_d,
     },
     Exclusion {
-        versions: FROM_3,
         what: "in the simulator, a torn write during the start of a node whose log is damaged",
         why: "the node could not tell how far its log went, and would refuse to start",
         concerns: Capability::Membership,
@@ -89,7 +75,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |_, _| false,
     },
     Exclusion {
-        versions: ALL,
         what: "a restore from a backup without a restart since the copy, before the cluster is whole, or beside any fault but a transfer or a snapshot",
         why: "only a node that has met a later start can surely tell that a copy is old",
         concerns: Capability::Copies,
@@ -102,7 +87,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         },
     },
     Exclusion {
-        versions: FROM_3,
         what: "damage in one episode with removals that leave fewer than three voters",
         why: "without the damaged node, the others would be no majority",
         concerns: Capability::Removal,
@@ -115,7 +99,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         },
     },
     Exclusion {
-        versions: FROM_3,
         what: "the removal or the move of all nodes at once",
         why: "no node would be left at an address that another knows",
         concerns: Capability::Removal,
@@ -127,7 +110,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         },
     },
     Exclusion {
-        versions: ALL,
         what: "the end of a process while more than a minority is disturbed, and an episode that does not wait for the cluster",
         why: "the store file says `survives_total_outages: false`",
         concerns: Capability::Kill,
@@ -136,7 +118,6 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |limits, episode| !episode.wait || !limits.leaves_a_majority(episode),
     },
     Exclusion {
-        versions: ALL,
         what: "slow links or disks throughout a run",
         why: "the store file says `survives_delays: false`",
         concerns: Capability::PeerLinks,
@@ -145,16 +126,14 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |_, _| false,
     },
     Exclusion {
-        versions: ALL,
         what: "slow disks throughout a run",
         why: "the store file says `survives_slow_disks: false`",
         concerns: Capability::SlowSyncs,
-        applies: |limits| limits.store.survives_delays && limits.spares_disks(),
+        applies: |limits| limits.store.survives_delays && !limits.store.survives_slow_disks,
         // They are left out of the background.
         refuses: |_, _| false,
     },
     Exclusion {
-        versions: ALL,
         what: "the restart of a single node while another joins it",
         why: "its process would refuse to start with --single-node",
         concerns: Capability::Membership,
@@ -162,68 +141,8 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         // The linter refuses it.
         refuses: |_, _| false,
     },
-    Exclusion {
-        versions: RELEASED,
-        what: "damage to any node but n1",
-        why: OLD_RULE,
-        concerns: Capability::Kill,
-        applies: |limits| limits.store.survives_damage,
-        refuses: damages_another_than_d,
-    },
-    Exclusion {
-        versions: RELEASED,
-        what: "a fault of a clock with `lease-reads`",
-        why: OLD_RULE,
-        concerns: Capability::Clocks,
-        applies: has_leases,
-        refuses: |limits, episode| uses_leases(limits) && has(episode, |effects| effects.skews_clocks),
-    },
-    Exclusion {
-        versions: RELEASED,
-        what: "with fewer than three nodes: a removal, a move, and a step at the next leader or at the nodes without a role",
-        why: OLD_RULE,
-        concerns: Capability::Kill,
-        applies: |_| true,
-        refuses: |limits, episode| {
-            let mut named = episode.steps.iter().flat_map(|step| step.sides()).flat_map(|nodes| &nodes.0);
-            limits.nodes() < 3
-                && (has(episode, |effects| effects.removes_member || effects.changes_address)
-                    || named.any(|who| matches!(who, NodeSelector::Successor | NodeSelector::Rest)))
-        },
-    },
-    Exclusion {
-        versions: 1..=1,
-        what: "damage or a move in a run that removes members",
-        why: OLD_RULE,
-        concerns: Capability::Removal,
-        applies: |_| true,
-        refuses: |limits, episode| limits.removes && limits.endangers_removal(episode),
-    },
-    Exclusion {
-        versions: 2..=2,
-        what: "a removal in one episode with damage or a move; and in a run that removes members, any of them without a wait before",
-        why: OLD_RULE,
-        concerns: Capability::Removal,
-        applies: |_| true,
-        refuses: |limits, episode| {
-            let (removes, endangers) =
-                (has(episode, |effects| effects.removes_member), limits.endangers_removal(episode));
-            (removes && endangers) || (limits.removes && !episode.wait && (removes || endangers))
-        },
-    },
-    Exclusion {
-        versions: 2..=2,
-        what: "an episode that does not wait for the cluster, in a run that restores a node",
-        why: OLD_RULE,
-        concerns: Capability::Copies,
-        applies: |limits| limits.store.survives_damage,
-        refuses: |limits, episode| limits.restores && !episode.wait,
-    },
 ];
 
-const OLD_RULE: &str = "only generator 3 and later draw that";
-
-/// Whether the store has the setting `lease-reads`.
 /// A hunt damages other stores too.
 fn promises_to_survive_damage(limits: &Limits<'_>) -> bool {
     limits.scenario.cluster.target.file().is_none_or(|file| file.episodes.survives_damage)
@@ -255,6 +174,6 @@ fn count(episode: &Episode, is_meant: impl Fn(NodeEffects) -> bool) -> usize {
 }
 
 /// Whether any has.
-pub(super) fn has(episode: &Episode, is_meant: impl Fn(NodeEffects) -> bool) -> bool {
+fn has(episode: &Episode, is_meant: impl Fn(NodeEffects) -> bool) -> bool {
     count(episode, is_meant) > 0
 }

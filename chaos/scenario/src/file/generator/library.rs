@@ -1,6 +1,5 @@
 //! The files that the generator draws from.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -16,7 +15,6 @@ use super::sweep::Sweep;
 use crate::fault::episode::{Episode, Step};
 use crate::file::model::Arguments;
 use crate::file::{Group, Spanned};
-use crate::store::Settings;
 
 /// In a build with planted bugs: a directory whose files replace those of the same name.
 const REPLACEMENTS: &str = "WHITEWATER_GENERATOR";
@@ -24,7 +22,6 @@ const REPLACEMENTS: &str = "WHITEWATER_GENERATOR";
 const SAMPLES: u64 = 16;
 
 /// All that can be drawn.
-#[derive(Debug, Clone)]
 pub(super) struct Library {
     pub(super) runs: Runs,
     pub(super) patterns: Vec<Weighted>,
@@ -49,50 +46,10 @@ pub(super) struct Runs {
     pub(super) loads: Vec<Weighted>,
     pub(super) auxiliary: Value,
     pub(super) backgrounds: Vec<Weighted>,
-    #[serde(default)]
     pub(super) permuted: u32,
-    #[serde(default)]
     pub(super) shaped: u32,
-    #[serde(default)]
     pub(super) shapes: Vec<Weighted>,
-    #[serde(default)]
     pub(super) followed: u32,
-    #[serde(default)]
-    versions: BTreeMap<u32, Changes>,
-}
-
-/// The fields of [`Runs`] that have other values from some version on.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Changes {
-    sizes: Option<Vec<u32>>,
-    auxiliary: Option<Value>,
-    permuted: Option<u32>,
-    shaped: Option<u32>,
-    followed: Option<u32>,
-    faults: Option<usize>,
-    every: Option<usize>,
-    free: Option<u32>,
-    /// Replaces lists of `settings` in `raft.yaml`.
-    #[serde(default)]
-    settings: BTreeMap<String, Vec<Settings>>,
-}
-
-impl Runs {
-    fn apply_changes_up_to(&mut self, version: u32, reference_store: &mut Episodes) {
-        let versions = std::mem::take(&mut self.versions).into_iter();
-        for (_, changes) in versions.take_while(|(since, _)| *since <= version) {
-            self.sizes = changes.sizes.unwrap_or_else(|| self.sizes.clone());
-            self.auxiliary = changes.auxiliary.unwrap_or_else(|| self.auxiliary.clone());
-            self.permuted = changes.permuted.unwrap_or(self.permuted);
-            self.shaped = changes.shaped.unwrap_or(self.shaped);
-            self.followed = changes.followed.unwrap_or(self.followed);
-            self.faults = changes.faults.unwrap_or(self.faults);
-            self.every = changes.every.unwrap_or(self.every);
-            self.free = changes.free.unwrap_or(self.free);
-            reference_store.settings.extend(changes.settings);
-        }
-    }
 }
 
 /// `steps.yaml`, which explains the fields.
@@ -151,48 +108,16 @@ pub(super) struct Background {
 }
 
 impl Library {
-    /// The library of each version of the generator, from 1 on; or what is wrong with the files that replace the built-in ones.
-    pub(super) fn versions() -> Result<&'static [Library], &'static str> {
-        static VERSIONS: LazyLock<Result<Vec<Library>, String>> = LazyLock::new(|| {
-            let library = match std::env::var_os(REPLACEMENTS).filter(|_| !Mutant::all().is_empty()) {
+    /// The library, or what is wrong with the files that replace the built-in ones.
+    pub(super) fn get() -> Result<&'static Library, &'static str> {
+        static LIBRARY: LazyLock<Result<Library, String>> =
+            LazyLock::new(|| match std::env::var_os(REPLACEMENTS).filter(|_| !Mutant::all().is_empty()) {
                 None => Library::read(None),
                 Some(folder) => Library::read(Some(folder.as_ref()))
                     .and_then(|library| library.check().map(|()| library))
                     .map_err(|error| format!("{REPLACEMENTS}: {error}")),
-            };
-            library.map(Library::by_version)
-        });
-        VERSIONS.as_deref().map_err(String::as_str)
-    }
-
-    /// For each version up to the highest `since`, the library without the entries of other versions.
-    pub(super) fn by_version(mut self) -> Vec<Library> {
-        let of_workloads = crate::workloads::KINDS.iter().map(|kind| kind.info().since);
-        let changed = self.runs.versions.keys().copied().chain(of_workloads).fold(1, u32::max);
-        let newest = self.lists().into_iter().flatten().map(|entry| entry.since).fold(changed, u32::max);
-        let of_version = |version| {
-            let mut library = self.clone();
-            for list in library.lists() {
-                list.retain(|entry| (entry.since..=entry.through.unwrap_or(version)).contains(&version));
-            }
-            library.runs.apply_changes_up_to(version, &mut library.reference_store);
-            library
-        };
-        (1..=newest).map(of_version).collect()
-    }
-
-    fn lists(&mut self) -> [&mut Vec<Weighted>; 8] {
-        let Library { runs, patterns, steps, .. } = self;
-        [
-            patterns,
-            &mut runs.regular,
-            &mut runs.loads,
-            &mut runs.backgrounds,
-            &mut runs.shapes,
-            &mut steps.starts,
-            &mut steps.common,
-            &mut steps.faults,
-        ]
+            });
+        LIBRARY.as_ref().map_err(String::as_str)
     }
 
     fn read(folder: Option<&Path>) -> Result<Library, String> {

@@ -4,7 +4,7 @@ use judge::fault::{Data, Impact, Process};
 use storefile::model::Episodes;
 
 use super::Generator;
-use super::exclusions::{EXCLUSIONS, Exclusion, has};
+use super::exclusions::{EXCLUSIONS, Exclusion};
 use crate::fault::episode::{Episode, NodeSelector, Nodes, Step};
 use crate::file::{Scenario, Spanned, Target, lint};
 use crate::store::Capability;
@@ -41,11 +41,6 @@ impl Limits<'_> {
         self.scenario.cluster.nodes.value as usize
     }
 
-    /// Whether no disk is slow throughout the run. Version 1 keeps its draws.
-    pub(super) fn spares_disks(&self) -> bool {
-        !self.store.survives_slow_disks && self.generator.version() > 1
-    }
-
     fn offers(&self, capability: Capability) -> bool {
         let is_possible = match capability {
             Capability::Transfers => self.nodes() > 1,
@@ -58,10 +53,7 @@ impl Limits<'_> {
 
     /// The exclusions that hold for this store.
     pub(super) fn exclusions(&self) -> impl Iterator<Item = &'static Exclusion> {
-        let holds = |exclusion: &&Exclusion| {
-            exclusion.versions.contains(&self.generator.version()) && (exclusion.applies)(self)
-        };
-        EXCLUSIONS.iter().filter(holds)
+        EXCLUSIONS.iter().filter(|exclusion| (exclusion.applies)(self))
     }
 
     /// Whether a node may come back from this step with other data than it has synced.
@@ -72,12 +64,6 @@ impl Limits<'_> {
             || (effects.fails_syncs && !self.scenario.cluster.target.injects_own_faults())
     }
 
-    /// Whether the episode puts the data or the address of a node at stake.
-    pub(super) fn endangers_removal(&self, episode: &Episode) -> bool {
-        has(episode, |effects| effects.changes_address)
-            || episode.steps.iter().any(|step| self.alters_data(step))
-    }
-
     /// Whether an episode that is allowed may also hit the recovery from the one before.
     pub(super) fn may_hurry(&self, episode: &Episode) -> bool {
         !self.excludes(&Episode { wait: false, ..episode.clone() })
@@ -85,11 +71,7 @@ impl Limits<'_> {
 
     /// How many nodes the run may damage, from `n1` on.
     pub(super) fn damaged_max(&self) -> u32 {
-        if self.generator.version() < 3 || self.removes {
-            1
-        } else {
-            Target::Minority.count(self.nodes()).max(1) as u32
-        }
+        if self.removes { 1 } else { Target::Minority.count(self.nodes()).max(1) as u32 }
     }
 
     /// Whether each role gets nodes of its own, whichever node leads.

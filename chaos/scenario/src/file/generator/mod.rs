@@ -1,4 +1,4 @@
-//! `faults: { episodes: 1 }`: draws the size, the settings, the load, the background and the episodes of a run from its seed.
+//! `faults: { episodes: 3 }`: draws the size, the settings, the load, the background and the episodes of a run from its seed.
 //!
 //! What can be drawn is data, in `chaos/generator`: patterns, the steps of free episodes, loads and backgrounds, all in the syntax of
 //! scenarios, with [choices](choice). The generator makes the choices, and draws again if the linter or the [`Limits`] of the run refuse
@@ -6,8 +6,6 @@
 //!
 //! This is swarm testing (Groce et al., ISSTA 2012): a run has only some of the patterns and faults. They are [dealt](Topic::deal), not
 //! drawn, so that a few consecutive seeds have them all.
-//!
-//! A new entry in the data names a later version in `since`, and one that is replaced names its last in `through`.
 
 mod choice;
 mod draft;
@@ -41,9 +39,10 @@ const RESTORES: [bool; 5] = [true, false, false, false, false];
 /// One of three probes the services of a node before it is restarted. The others leave a node as it is from one episode to the next.
 const SERVICES: [Services; 3] = [Services::BeforeRestarts, Services::All, Services::All];
 
-/// The generator of episodes, in one of its versions.
+/// The generator of episodes.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Generator {
+    /// As the scenario has it.
     version: Spanned<u32>,
     site: Site,
     /// What the store and the site offer, but this machine does not.
@@ -53,12 +52,10 @@ pub struct Generator {
 }
 
 impl Generator {
-    /// The number of the newest version.
-    pub fn newest_version() -> u32 {
-        Library::versions().map_or(1, |versions| versions.len() as u32)
-    }
+    /// Results name it. A scenario that names an earlier one draws the same.
+    pub const VERSION: u32 = 3;
 
-    pub fn new(version: Spanned<u32>) -> Generator {
+    pub(super) fn new(version: Spanned<u32>) -> Generator {
         Generator { version, site: Site::ThisMachine, lacks: Vec::new(), progress: None }
     }
 
@@ -71,35 +68,7 @@ impl Generator {
         store.offers(capability)
             && self.site.offers(capability, store)
             && !self.lacks.contains(&capability)
-            && self.draws(capability, store)
-    }
-
-    /// Version 1 draws for other stores what it did before they had the tracer, so that its seeds keep their runs.
-    fn draws(&self, capability: Capability, store: &Store) -> bool {
-        let is_here = self.site == Site::ThisMachine;
-        match capability {
-            _ if store.injects_own_faults() => capability != Capability::FileOperations,
-            _ if self.version() > 1 => true,
-            Capability::TornWrites | Capability::Disks | Capability::Clocks => false,
-            Capability::SlowSyncs => is_here,
-            Capability::PowerLoss => is_here && hosts::process::own_uid() == 0,
-            _ => true,
-        }
-    }
-
-    pub(super) fn version(&self) -> u32 {
-        self.version.value
-    }
-
-    fn library(&self) -> Result<&'static Library, Problem> {
-        let (place, version) = (self.version.location(), self.version());
-        let versions = Library::versions().map_err(|error| Problem::error(place, error.to_owned()))?;
-        let library = (version as usize).checked_sub(1).and_then(|index| versions.get(index));
-        library.ok_or_else(|| {
-            let allowed: Vec<String> = (1..=versions.len()).map(|known| known.to_string()).collect();
-            let message = format!("there is no version {version} of the generator of episodes");
-            Problem::error(place, message).note(format!("allowed: {}", allowed.join(", ")))
-        })
+            && !(store.injects_own_faults() && capability == Capability::FileOperations)
     }
 
     /// Reports why nothing can be drawn for a scenario.
@@ -109,15 +78,19 @@ impl Generator {
             let message = "the generator draws `episodes` and `background`, and the scenario has its own";
             problems.push(Problem::error(place, message).note("leave out these, or `faults`"));
         }
-        match self.library() {
+        if !(1..=Generator::VERSION).contains(&self.version.value) {
+            let message = format!("there is no version {} of the generator of episodes", self.version.value);
+            problems.push(Problem::error(place, message).note(format!("write {}", Generator::VERSION)));
+        }
+        match Library::get() {
             Ok(library) => scenario.check_drawn_settings(&library.of(&scenario.cluster.target), problems),
-            Err(problem) => problems.push(problem),
+            Err(error) => problems.push(Problem::error(place, error.to_owned())),
         }
     }
 
     /// What the generator never draws with the store and the settings of this scenario, and why.
     pub fn exclusions(&self, scenario: &Scenario) -> Vec<(String, String)> {
-        let Ok(library) = self.library() else {
+        let Ok(library) = Library::get() else {
             return Vec::new();
         };
         let store = &mut library.of(&scenario.cluster.target);
@@ -133,10 +106,9 @@ impl Generator {
 
     /// The scenario with everything drawn.
     pub(super) fn draw(&self, mut scenario: Scenario, seed: u64) -> Scenario {
-        (scenario.faults, scenario.drawn_by) =
-            (Faults::default(), DrawnBy { version: Some(self.version()), is_sweep: false });
+        (scenario.faults, scenario.drawn_by) = (Faults::default(), DrawnBy::Swarm);
         // The linter has reported the error.
-        let Ok(library) = self.library() else {
+        let Ok(library) = Library::get() else {
             return scenario;
         };
         if let Some(progress) = &self.progress {
@@ -160,19 +132,15 @@ impl Generator {
         if self.offers(Capability::Settings, &scenario.cluster.target) {
             scenario.draw_settings(store, seed);
         }
-        // Version 1 is older than the watches and scans of other stores.
-        if self.version() == 1 && scenario.cluster.target.value != Store::Raft {
-            scenario.workload.drop_default_clients();
-        }
         let has_operator = self.offers(Capability::Membership, &scenario.cluster.target);
         scenario.draw_load(runs, store, has_operator, seed);
         // With `checks.services`, the probes would ask for a service that the user has turned off.
         let may_draw_services = scenario.checks.services.is_none() && !scenario.workload.turns_clients_off();
-        if self.version() > 1 && may_draw_services && scenario.services() == Services::All {
+        if may_draw_services && scenario.services() == Services::All {
             scenario.checks.services = Some(Topic::Services.deal(&SERVICES, 1, seed, 0)[0]);
         }
         if self.offers(Capability::Workloads, &scenario.cluster.target) {
-            scenario.draw_workloads(self.version(), seed);
+            scenario.draw_workloads(seed);
         }
     }
 
@@ -184,11 +152,16 @@ impl Generator {
             store,
             removes: Topic::Removal.deal(&REMOVALS, 1, seed, 0)[0]
                 && self.offers(Capability::Removal, target),
-            restores: self.version() > 1
-                && target.file().map_or(store.survives_damage, |file| file.episodes.survives_damage)
+            restores: target.file().map_or(store.survives_damage, |file| file.episodes.survives_damage)
                 && Topic::Restore.deal(&RESTORES, 1, seed, 0)[0]
                 && self.offers(Capability::Copies, target),
         }
+    }
+}
+
+impl Default for Generator {
+    fn default() -> Generator {
+        Generator::new(Generator::VERSION.into())
     }
 }
 
@@ -203,11 +176,13 @@ impl Library {
     }
 }
 
-/// The version of the generator that has drawn the episodes of a scenario, if one has. Scenarios that differ only in it run alike, and are equal.
+/// What has drawn the episodes of a scenario. Scenarios that differ only in it run alike, and are equal.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct DrawnBy {
-    version: Option<u32>,
-    is_sweep: bool,
+pub enum DrawnBy {
+    #[default]
+    Nothing,
+    Swarm,
+    Sweep,
 }
 
 impl PartialEq for DrawnBy {
@@ -219,26 +194,25 @@ impl PartialEq for DrawnBy {
 impl Scenario {
     /// The version of the generator that draws the scenario's episodes, or has drawn them.
     pub fn generator_version(&self) -> Option<u32> {
-        match &self.faults {
-            Faults::Episodes(generator) => Some(generator.version()),
-            _ => self.drawn_by.version,
-        }
+        let is_drawn =
+            matches!(self.faults, Faults::Episodes(_)) || !matches!(self.drawn_by, DrawnBy::Nothing);
+        is_drawn.then_some(Generator::VERSION)
     }
 
     /// Whether a hunt has drawn only simple episodes that it had never done.
     pub fn is_sweep(&self) -> bool {
-        self.drawn_by.is_sweep
+        matches!(self.drawn_by, DrawnBy::Sweep)
     }
 
     /// Adds some of the workloads that the store file declares.
-    fn draw_workloads(&mut self, version: u32, seed: u64) {
+    fn draw_workloads(&mut self, seed: u64) {
         let (file, is_fast) = (self.cluster.target.file(), self.fast_clock().is_some());
         self.choose_workloads(|chosen| {
             for kind in KINDS {
                 let info = kind.info();
                 let fits =
                     file.is_some_and(info.is_declared) && !(is_fast && info.needs_real_clock.is_some());
-                if fits && info.since <= version && kind.place(chosen).is_none() {
+                if fits && kind.place(chosen).is_none() {
                     kind.set(chosen, deal(info.topic, info.drawn_in, 1, seed, 0)[0]);
                 }
             }

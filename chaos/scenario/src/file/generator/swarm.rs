@@ -201,7 +201,7 @@ impl<'a> Swarm<'a> {
         let dealt = Topic::Background.deal(&Weighted::copies(all), 1, self.seed, 0);
         let backgrounds = dealt.into_iter().map(|one| one.decide(rng).drawn());
         let mut steps = backgrounds.map(|Background { mut steps }| {
-            if self.limits.spares_disks() {
+            if !self.limits.store.survives_slow_disks {
                 steps.retain(|step| !step.kind.capabilities().contains(&Capability::SlowSyncs));
             }
             steps

@@ -8,11 +8,11 @@ use serde::Deserialize;
 use serde_yaml::Value;
 use storefile::model::Refuse;
 
-use super::Generator;
 use super::choice::{Read, Topic, Weighted};
 use super::draft::Draft;
 use super::library::Library;
 use super::swarm::Swarm;
+use super::{DrawnBy, Generator};
 use crate::fault::episode::{Episode, Relation};
 use crate::file::{Arguments, Scenario};
 use crate::store::Capability;
@@ -119,7 +119,7 @@ impl Generator {
             progress.least_done(simple_episodes(sweep, &Swarm::deal(library, limits, seed), progress, seed));
         episodes.retain(|episode| progress.count(episode) == 0);
         episodes.truncate(sweep.per_run);
-        (scenario.drawn_by.is_sweep, scenario.episodes) = (true, episodes);
+        (scenario.drawn_by, scenario.episodes) = (DrawnBy::Sweep, episodes);
         // Later runs begin with the few that are left.
         let has_damage = scenario.has_fault(|effects| effects.data != Data::Kept);
         (has_damage || 2 * scenario.episodes.len() >= sweep.per_run).then_some(scenario)

@@ -1,7 +1,6 @@
 use std::collections::BTreeSet;
 
 use judge::fault::Data;
-use sha2::{Digest, Sha256};
 
 use super::choice::Topic;
 use super::*;
@@ -9,13 +8,13 @@ use crate::fault::episode::Episode;
 use crate::file::admit::Site;
 
 fn parse(rest: &str) -> Result<Scenario, String> {
-    let text = format!("name: a\nduration: 4s\nfaults: {{ episodes: 1 }}\n{rest}\n");
+    let text = format!("name: a\nduration: 4s\nfaults: {{ episodes: 3 }}\n{rest}\n");
     Scenario::parse("a.yaml", &text).map_err(|error| error.to_string())
 }
 
 #[test]
 fn every_choice_in_the_library_is_valid_syntax() {
-    assert_eq!(Library::versions().unwrap().last().unwrap().check(), Ok(()));
+    assert_eq!(Library::get().unwrap().check(), Ok(()));
 }
 
 #[test]
@@ -33,46 +32,37 @@ fn a_drawn_scenario_is_valid_for_every_store_and_needs_no_generator() {
     }
 }
 
-/// A recorded seed must keep drawing the same run. A new entry in the data needs `since` with a later version.
 #[test]
-fn a_hundred_seeds_keep_drawing_the_same_runs() {
-    let scenario = Scenario::parse("a.yaml", "name: a\nduration: 2s\nfaults: { episodes: 1 }").unwrap();
-    let mut hash = Sha256::new();
+fn a_hundred_seeds_draw_every_size_and_many_patterns() {
+    let scenario = parse("").unwrap();
     let (mut sizes, mut names) = (BTreeSet::new(), BTreeSet::new());
-    for seed in 1..=100 {
-        let drawn = scenario.drawn(seed);
-        let parts = (&drawn.cluster, &drawn.workload.groups, &drawn.background, &drawn.episodes);
-        hash.update(serde_json::to_string(&parts).unwrap());
+    for drawn in (1..=100).map(|seed| scenario.drawn(seed)) {
         sizes.insert(drawn.cluster.nodes.value);
         names.extend(drawn.episodes.into_iter().map(|episode| episode.name.value));
     }
     assert_eq!(Vec::from_iter(sizes), [1, 2, 3, 4, 5, 7]);
     assert!(names.contains("free") && names.len() > 20, "{names:?}");
-    let hash: String = hash.finalize()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
-    assert_eq!(hash, "69e5e89bdb4fafcb", "give a new entry in chaos/generator a `since`");
 }
 
 #[test]
-fn an_entry_is_drawn_from_its_version_on() {
-    let first = &Library::versions().unwrap()[0];
-    let mut library = first.clone();
-    let entry = serde_yaml::from_str("{ since: 2, kill: { target: old, for: 1T } }");
-    library.steps.faults.push(entry.unwrap());
-    let [one, two] = &library.by_version()[..] else { panic!("there are two versions") };
-    assert_eq!(format!("{one:?}"), format!("{first:?}"));
-    assert_eq!((two.steps.faults.len(), two.check()), (first.steps.faults.len() + 1, Ok(())));
+fn a_scenario_that_names_an_earlier_version_draws_the_same() {
+    let drawn = |version| {
+        let text = format!("name: a\nduration: 4s\nfaults: {{ episodes: {version} }}");
+        Scenario::parse("a.yaml", &text).unwrap().drawn(1).to_yaml()
+    };
+    assert_eq!([drawn(1), drawn(2)], [drawn(3), drawn(3)]);
 }
 
 #[test]
 fn every_pattern_is_possible_in_a_cluster_of_three() {
-    let (library, scenario) = (&Library::versions().unwrap()[0], parse("").unwrap());
+    let (library, scenario) = (Library::get().unwrap(), parse("").unwrap());
     let swarm = |removes| {
         let limits = Limits {
             scenario: &scenario,
-            generator: &Generator::new(1.into()),
+            generator: &Generator::default(),
             store: &library.reference_store,
             removes,
-            restores: false,
+            restores: true,
         };
         let swarm = Swarm::deal(library, limits, 1);
         let rng = &mut Topic::Episode.rng(1, 0);
@@ -113,13 +103,11 @@ fn nothing_is_drawn_that_the_place_lacks_or_that_a_correct_store_need_not_surviv
         generator.limit_to(Site::OtherHosts);
     }
     let scenario = scenario.drawing_if(Capability::PeerLinks, || false);
-    let with_leases = parse("cluster: { with: { lease-reads: true } }").unwrap();
     for seed in 1..=2 {
         let drawn = scenario.drawn(seed);
         assert_eq!(drawn.cluster.nodes.value, 3);
         assert!(!drawn.needed_by_steps().any(|need| need == Capability::PeerLinks));
-        assert!(!drawn.has_fault(|effects| effects.cuts_power || effects.data == Data::Restored));
-        assert!(!with_leases.drawn(seed).has_fault(|effects| effects.skews_clocks));
+        assert!(!drawn.has_fault(|effects| effects.data == Data::Restored));
     }
 }
 
@@ -144,7 +132,7 @@ fn a_store_that_needs_an_operator_after_an_outage_loses_no_process_beside_anothe
         let scenario = Scenario::parse("a.yaml", &text).unwrap();
         let limits = Limits {
             scenario: &scenario,
-            generator: &Generator::new(1.into()),
+            generator: &Generator::default(),
             store: &Episodes { survives_total_outages: false, ..Episodes::default() },
             removes: false,
             restores: false,
@@ -171,16 +159,16 @@ fn settings_that_weaken_a_guarantee_are_refused() {
     assert!(drawn.cluster.with.is_empty());
 }
 
-/// The runs that version 2 draws for the reference store with these seeds.
-fn second_version(rest: &str, seeds: std::ops::RangeInclusive<u64>) -> Vec<Scenario> {
-    let text = format!("name: a\nduration: 20s\nfailover_time: 250ms\nfaults: {{ episodes: 2 }}\n{rest}\n");
+/// The runs that are drawn for the reference store with these seeds.
+fn runs(rest: &str, seeds: std::ops::RangeInclusive<u64>) -> Vec<Scenario> {
+    let text = format!("name: a\nduration: 20s\nfailover_time: 250ms\nfaults: {{ episodes: 3 }}\n{rest}\n");
     let scenario = Scenario::parse("a.yaml", &text).unwrap();
     seeds.map(|seed| scenario.drawn(seed)).collect()
 }
 
 #[test]
-fn version_2_draws_what_version_1_never_does() {
-    let runs = second_version("", 0..=10);
+fn a_few_seeds_vary_the_load_the_roles_and_the_data() {
+    let runs = runs("", 0..=10);
     for run in &runs {
         Scenario::parse("drawn.yaml", &run.to_yaml()).unwrap_or_else(|error| panic!("{error}"));
     }
@@ -193,16 +181,13 @@ fn version_2_draws_what_version_1_never_does() {
     assert!(shapes.iter().any(|shape| shape.large_size == 1 << 20));
     let mut old = runs.iter().flat_map(|run| &run.episodes).filter_map(|episode| episode.roles.get("old"));
     assert!(old.any(|old| old.to_string() != "leader"), "no roles are permuted");
-    let restoring: Vec<_> =
-        runs.iter().filter(|run| run.has_fault(|effects| effects.data == Data::Restored)).collect();
-    assert!(!restoring.is_empty());
-    assert!(restoring.iter().flat_map(|run| &run.episodes).all(|episode| episode.wait));
+    assert!(runs.iter().any(|run| run.has_fault(|effects| effects.data == Data::Restored)));
 }
 
 #[test]
 fn only_a_store_with_group_commit_gets_slow_disks_as_a_background() {
     for (store, has_group_commit) in [("raft", true), ("etcd", true), ("nats", false)] {
-        let runs = second_version(&format!("cluster: {{ target: {store} }}"), 0..=5);
+        let runs = runs(&format!("cluster: {{ target: {store} }}"), 0..=5);
         let mut steps = runs.iter().flat_map(|run| &run.background);
         let has_slow_disks = steps.any(|step| step.kind.name() == "disk");
         assert_eq!(has_slow_disks, has_group_commit, "{store}");
@@ -210,61 +195,26 @@ fn only_a_store_with_group_commit_gets_slow_disks_as_a_background() {
 }
 
 #[test]
-fn version_2_excludes_combinations_where_version_1_excludes_kinds() {
-    let allows = |steps: &str| {
-        let text = format!(
-            "name: a\nduration: 60s\ncluster: {{ with: {{ lease-reads: true }} }}\n\
-             episodes: [{{ name: e, roles: {{ d: n1, a: follower }}, steps: [{steps}] }}]"
-        );
-        let scenario = Scenario::parse("a.yaml", &text).unwrap();
-        [1, 2].map(|version| {
-            let limits = Limits {
-                scenario: &scenario,
-                generator: &Generator::new(version.into()),
-                store: &Library::versions().unwrap()[0].reference_store,
-                removes: true,
-                restores: version > 1,
-            };
-            limits.allow(&scenario.episodes[0], &[])
-        })
-    };
-    let damage = "disk: { target: d, effect: bit-flip, for: 1T }";
-    let (restore, removal) = ("backup-restore: { target: d, for: 6T }", "remove: { target: a, for: 1T }");
-    for steps in [damage, &format!("{restore}, kill: {{ target: d, offset: 1T, for: 0.5T }}")] {
-        assert_eq!(allows(steps), [false, true], "{steps}");
-    }
-    for steps in [
-        "clock: { target: a, jump: 1s, for: 1T }".to_owned(),
-        format!("{damage}, {removal}"),
-        restore.to_owned(),
-        format!("{restore}, kill: {{ target: a, for: 1T }}"),
-    ] {
-        assert_eq!(allows(&steps), [false, false], "{steps}");
-    }
-}
-
-#[test]
 fn a_service_that_the_user_has_turned_off_is_not_probed() {
-    let runs = second_version("workload: { watches: 0 }", 1..=3);
+    let runs = runs("workload: { watches: 0 }", 1..=3);
     assert!(runs.iter().all(|run| run.checks.services.is_none()));
 }
 
 #[test]
 fn the_exclusions_that_are_named_follow_from_the_store() {
     let names = |rest: &str, what: &str| {
-        let exclusions = Generator::new(2.into()).exclusions(&parse(rest).unwrap());
+        let exclusions = Generator::default().exclusions(&parse(rest).unwrap());
         exclusions.iter().any(|(named, _)| named.contains(what))
     };
     // A run may draw the setting.
     assert!(names("", "lease-reads") && !names("cluster: { target: etcd }", "lease-reads"));
-    assert!(names("", "fewer than three nodes"));
     assert!(
         names("cluster: { target: galera }", "the end of a process") && !names("", "the end of a process")
     );
 }
 
 #[test]
-fn version_3_follows_up_at_once_for_every_store_that_survives_it() {
+fn episodes_follow_up_at_once_for_every_store_that_survives_it() {
     for (store, is_at_once) in [("raft", true), ("etcd", true), ("galera", false)] {
         let text = format!(
             "name: a\nduration: 20s\nfailover_time: 250ms\ncluster: {{ target: {store}, nodes: 3 }}\nfaults: {{ episodes: 3 }}"
@@ -281,7 +231,7 @@ fn version_3_follows_up_at_once_for_every_store_that_survives_it() {
 }
 
 #[test]
-fn version_3_excludes_values_and_combinations_where_version_2_excludes_kinds() {
+fn values_and_combinations_are_excluded_and_no_kinds() {
     let allows = |nodes: u32, steps: &str| {
         let roles = if steps.contains("target: d,") { "d: n1" } else { "" };
         let text = format!(
@@ -289,17 +239,16 @@ fn version_3_excludes_values_and_combinations_where_version_2_excludes_kinds() {
              episodes: [{{ name: e, roles: {{ {roles} }}, steps: [{steps}] }}]"
         );
         let scenario = Scenario::parse("a.yaml", &text).unwrap();
-        [2, 3].map(|version| {
-            let limits = Limits {
-                scenario: &scenario,
-                generator: &Generator::new(version.into()),
-                store: &Library::versions().unwrap()[0].reference_store,
-                removes: true,
-                restores: false,
-            };
-            limits.allow(&scenario.episodes[0], &[])
-        })
+        let limits = Limits {
+            scenario: &scenario,
+            generator: &Generator::default(),
+            store: &Library::get().unwrap().reference_store,
+            removes: true,
+            restores: true,
+        };
+        limits.allow(&scenario.episodes[0], &[])
     };
+    let restore = "backup-restore: { target: d, for: 6T }";
     let (jump, removal) = ("clock: { target: n2, jump: -1s, for: 1T }", "remove: { target: n2, for: 1T }");
     let (moved, damage) = ("move: { target: n1, for: 1T }", "disk: { target: d, effect: bit-flip, for: 1T }");
     for (nodes, steps, is_allowed) in [
@@ -314,8 +263,11 @@ fn version_3_excludes_values_and_combinations_where_version_2_excludes_kinds() {
         (3, format!("{removal}, {moved}"), true),
         (3, format!("{removal}, {damage}"), false),
         (4, format!("{removal}, {damage}"), true),
+        (3, format!("{restore}, kill: {{ target: d, offset: 1T, for: 0.5T }}"), true),
+        (3, format!("{restore}, kill: {{ target: n2, for: 1T }}"), false),
+        (3, restore.to_owned(), false),
     ] {
-        assert_eq!(allows(nodes, &steps), [false, is_allowed], "{nodes}: {steps}");
+        assert_eq!(allows(nodes, &steps), is_allowed, "{nodes}: {steps}");
     }
 }
 
@@ -331,4 +283,12 @@ fn mistakes_are_named() {
         let error = error.unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
+}
+
+#[test]
+fn locks_and_transactions_wait_for_a_slow_store_as_long_as_the_drawn_clients() {
+    let text =
+        "name: a\nduration: 200s\nfailover_time: 10s\ncluster: { target: postgres }\nfaults: { episodes: 3 }";
+    let drawn = Scenario::parse("a.yaml", text).unwrap().drawn(testkit::seed());
+    assert!(drawn.workloads().timeout.as_secs() >= 20);
 }

@@ -141,7 +141,6 @@ impl Workload for Locks {
         trial: |trial| Box::pin(trial::run(trial)),
         if_errors: "the client needs `acquire` and `release`, and `renew` with `renewals: true`; if the store refuses short TTLs, set `min_ttl`",
         needs_real_clock: Some("locks expire before their clients expect it"),
-        since: 2,
         // These clients never pause, so the store is only idle in the other runs.
         drawn_in: &[true, true, false],
         topic: 14,

@@ -84,7 +84,6 @@ impl Workload for Transactions {
         trial: |trial| Box::pin(trial::run(trial)),
         if_errors: "the client needs `txn`; if the store has no transactions, list the `operations` without it",
         needs_real_clock: None,
-        since: 2,
         drawn_in: &[true, false],
         topic: 9,
     };

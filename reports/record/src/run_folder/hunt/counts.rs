@@ -19,6 +19,9 @@ pub struct HuntCounts {
     /// The requests of each chore of the store.
     #[serde(default, skip_serializing_if = "Chores::is_empty")]
     pub chores: Chores,
+    /// The store's own assertions that should hold at least once, and whether they have.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub assertions: BTreeMap<String, bool>,
     /// The number of acknowledged operations in the runs that `outcomes` counts.
     pub acknowledged: u64,
     /// The number of faults with evidence of their effect, in the runs that reached a verdict about the store. Absent if a release before
@@ -128,6 +131,7 @@ impl HuntCounts {
             episodes,
             patterns,
             chores,
+            assertions,
             acknowledged,
             failover_times,
             resumed,
@@ -155,6 +159,9 @@ impl HuntCounts {
             raise(self.patterns.entry(name.clone()).or_default(), *count);
         }
         chores.0.iter().for_each(|(name, count)| self.chores.add(name, count));
+        for (message, has_held) in assertions {
+            *self.assertions.entry(message.clone()).or_default() |= has_held;
+        }
         raise(&mut self.crash_states, *crash_states);
         raise(&mut self.acknowledged, *acknowledged);
         raise(&mut self.resumed, *resumed);

@@ -53,7 +53,7 @@ pub struct Hunt {
     pub engine: String,
     /// The evidence level of the runs: `history`, `service` or `all`.
     pub evidence: String,
-    /// The number of the generator, as in `faults: { episodes: 1 }`.
+    /// The number of the generator, as in `faults: { episodes: 3 }`.
     pub generator: u32,
     /// The seed of the first run. Each further run has the next one.
     pub seed: u64,
