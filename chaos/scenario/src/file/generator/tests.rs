@@ -168,7 +168,7 @@ fn runs(rest: &str, seeds: std::ops::RangeInclusive<u64>) -> Vec<Scenario> {
 
 #[test]
 fn a_few_seeds_vary_the_load_the_roles_and_the_data() {
-    let runs = runs("", 0..=10);
+    let runs = runs("", 5..=15);
     for run in &runs {
         Scenario::parse("drawn.yaml", &run.to_yaml()).unwrap_or_else(|error| panic!("{error}"));
     }
