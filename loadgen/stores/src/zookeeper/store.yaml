@@ -15,6 +15,7 @@ non_defaults:
     maxSessionTimeout: { is: 3600000, default: 40000 }
     maxClientCnxns: { is: 0, default: 60 }
     admin.enableServer: { is: 'false', default: 'true' }
+    reconfigEnabled: { is: 'true', default: 'false' }
   jvm: { is: quick-start, default: default, restore: true }
 options:
   properties: { each: '{name}={value}' }
@@ -46,6 +47,7 @@ node:
       initLimit=20
       syncLimit=10
       maxSessionTimeout=3600000
+      reconfigEnabled=true
       {servers}
       {properties}
     # Warnings go to standard error, each with one line of its exception: the first one names the cause. What ends a node comes
@@ -62,10 +64,18 @@ node:
       log4j.appender.whole.target=System.err
       log4j.appender.whole.layout=org.apache.log4j.PatternLayout
       log4j.appender.whole.layout.ConversionPattern=%d %p %c{1}: %m%n
+    # Only the superuser may change the members, and the client takes a login only from its input.
+    reconfig.sh: |
+      classes=$1 server=$2
+      shift 2
+      printf '%s\n' 'addauth digest super:whitewater' "reconfig $*" quit |
+        java -XX:-UsePerfData -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dlog4j.configuration="file:${0%/*}/log4j.properties" \
+          -cp "$classes" org.apache.zookeeper.ZooKeeperMain -server "$server" >/dev/null
   # Without PerfData, a killed node leaves no file in /tmp. With IPv4 only, the system can tell which process has a port.
-  # The observer needs the command `hash`.
+  # The observer needs the command `hash`, and `members` needs `conf`. The digest is that of `super:whitewater`.
   command: [java, '-XX:-UsePerfData', '-Dlog4j.configuration=file:{folder}/log4j.properties', -cp, '{classes}',
-    '{jvm}', -Djava.net.preferIPv4Stack=true, '-Dzookeeper.4lw.commands.whitelist=srvr,hash,mntr,cons,dump,dirs',
+    '{jvm}', -Djava.net.preferIPv4Stack=true, '-Dzookeeper.4lw.commands.whitelist=srvr,hash,mntr,cons,dump,dirs,conf',
+    '-Dzookeeper.DigestAuthenticationProvider.superDigest=super:KMyOaO94xT7ywBNgMrx9s9ifMGo=',
     '{arguments}', org.apache.zookeeper.server.quorum.QuorumPeerMain, '{folder}/zoo.cfg']
   withhold: [CLASSPATH, JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS]
   single_process: true
@@ -97,6 +107,16 @@ episodes:
       - { preAllocSize: 1024, snapCount: 2000 }
       - { preAllocSize: 1024 }
     batches: [{ maxBatchSize: 1 }, {}, {}]
+
+# No `transfer`: an operator cannot choose the leader.
+# No `snapshot`: only the AdminServer of version 3.9 and later takes that request.
+operators:
+  members: { tcp: { send: conf, expect: '\nversion=' } }
+  member: '\nserver\.{target.number}='
+  # ZooKeeper refuses to keep fewer than two members.
+  remove: { command: [sh, '{folder}/reconfig.sh', '{classes}', '{client}', -remove, '{target.number}'] }
+  add: { command: [sh, '{folder}/reconfig.sh', '{classes}', '{client}', -add,
+    'server.{target.number}={target.quorum}:{target.election.port}:participant;{target.client}'] }
 
 chores:
   metrics: { tcp: { send: mntr, expect: zk_server_state } }
