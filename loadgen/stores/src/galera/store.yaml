@@ -107,6 +107,10 @@ episodes:
   # Its quorum is a majority of the last primary component, which a node that returns has to join first.
   settle_time: 2s
 
+# No `transfer`: all nodes take writes, and none leads.
+# No `snapshot`: a node has no log to compact, and copies its data only for a node that joins.
+# No `remove`: no request changes the members; a node leaves when it stops, and joins when it starts.
+
 chores:
   flush-logs: { command: [mariadb, --no-defaults, -h, '{host}', -P, '{sql.port}', -u, root, -e, FLUSH LOCAL LOGS] }
   flush-tables: { command: [mariadb, --no-defaults, -h, '{host}', -P, '{sql.port}', -u, root, -e, FLUSH LOCAL TABLES] }

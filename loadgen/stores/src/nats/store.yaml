@@ -57,6 +57,10 @@ assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exac
   own-heartbeats]
 guarantees_of: nats
 
+# No `transfer`: a run would also ask the servers without a replica of the bucket to lead, which they cannot.
+# No `snapshot`: that of a stream is a backup for the client, and no request makes a server write one of its own.
+# No `remove`: no request adds a server, and a removed one cannot rejoin under its name for five minutes.
+
 chores:
   account: { tcp: { send: "CONNECT {}\r\nSUB chore 1\r\nPUB $JS.API.INFO chore 0\r\n\r\n", expect: '"storage":' } }
   streams: { tcp: { send: "CONNECT {}\r\nSUB chore 1\r\nPUB $JS.API.STREAM.LIST chore 0\r\n\r\n", expect: '"streams":' } }
