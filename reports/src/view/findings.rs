@@ -12,7 +12,7 @@ use record::{
 use super::Tone;
 use super::logs::{Excerpt, excerpts};
 
-/// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
+/// The length that a headline aims at, in characters. With the longest word of a verdict before it, it is a line of 100.
 const HEADLINE_MAX: usize = 80;
 /// Longer values are truncated. `verdict.json` has them in full.
 const VALUE_CHARS_MAX: usize = 40;
@@ -208,7 +208,7 @@ impl<'a> Finding<'a> {
     }
 }
 
-/// A sentence within [`HEADLINE_MAX`].
+/// A sentence within [`HEADLINE_MAX`], or else its first clause, however long.
 pub(crate) struct Shortened<'a> {
     pub(crate) headline: String,
     /// If the sentence was cut, what has to follow the headline: the part after a colon, or else all of it.
@@ -216,21 +216,21 @@ pub(crate) struct Shortened<'a> {
 }
 
 impl<'a> Shortened<'a> {
-    /// Truncates a text that is too long, at the end of a clause or a word.
+    /// Ends a text that is too long with one of its clauses.
     fn new(text: &'a str) -> Shortened<'a> {
-        let (headline, rest) = if fits(text) {
-            (text.to_owned(), None)
-        } else {
-            let (beginning, rest) = cut(text);
-            (beginning, Some(rest))
-        };
-        Shortened { headline, rest }
+        let end = if fits(text) { None } else { end_of_clause(text) };
+        Shortened {
+            headline: text[..end.unwrap_or(text.len())].to_owned(),
+            rest: end.map(|at| text[at..].strip_prefix(": ").unwrap_or(text)),
+        }
     }
 
-    /// The detail of a check, after its name if there is room for both.
+    /// The detail of a check, after its name unless leaving that out makes it fit.
     fn of_check(check: &'a Check) -> Shortened<'a> {
         let headline = format!("{}: {}", check.name, check.detail);
-        if fits(&headline) { Shortened { headline, rest: None } } else { Shortened::new(&check.detail) }
+        let alone = Shortened::new(&check.detail);
+        let is_better = alone.rest.is_some() || fits(&alone.headline);
+        if is_better && !fits(&headline) { alone } else { Shortened { headline, rest: None } }
     }
 
     /// The first line of a [`record::Verdict::reason`].
@@ -243,8 +243,8 @@ fn fits(text: &str) -> bool {
     text.chars().count() <= HEADLINE_MAX
 }
 
-/// The beginning of a long text, and its [`Shortened::rest`].
-fn cut(text: &str) -> (String, &str) {
+/// Where the headline of a long text ends; `None` if the text is a single clause.
+fn end_of_clause(text: &str) -> Option<usize> {
     let end = text.char_indices().nth(HEADLINE_MAX - 2).map_or(0, |(at, _)| at);
     let ends = [text[..end].find("; "), text[..end].rfind(": "), text[..end].rfind(" (")];
     // One word, such as the name of a check or a node, is no clause.
@@ -253,10 +253,9 @@ fn cut(text: &str) -> (String, &str) {
         let count = |mark| text[..*at].matches(mark).count();
         clauses.any(|clause| clause.contains(' ')) && count('`').is_multiple_of(2) && count('(') == count(')')
     };
-    match ends.into_iter().flatten().find(ends_clause) {
-        Some(at) => (text[..at].to_owned(), text[at..].strip_prefix(": ").unwrap_or(text)),
-        None => (format!("{} …", &text[..text[..end].rfind(' ').unwrap_or(end)]), text),
-    }
+    let is_mark = |at: &usize| ["; ", ": ", ". "].iter().any(|mark| text[*at..].starts_with(mark));
+    let anywhere = text.char_indices().map(|(at, _)| at).filter(is_mark);
+    ends.into_iter().flatten().chain(anywhere).find(ends_clause)
 }
 
 /// The columns of [`proof_rows`].
@@ -347,15 +346,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_headline_ends_with_a_clause_or_a_word() {
+    fn a_headline_ends_with_a_clause() {
         let long = "ä".repeat(75);
         for (name, detail, expected) in [
             ("converges", "n1 is down".to_owned(), "converges: n1 is down".to_owned()),
             ("converges", long.clone(), long.clone()),
             ("lost_writes", format!("3 of 9 lost: {long}"), "3 of 9 lost".to_owned()),
             ("scans", format!("one thing; another: {long}"), "one thing".to_owned()),
-            ("traffic", format!("too few {long}"), "too few …".to_owned()),
-            ("scans", long.repeat(2), format!("{} …", "ä".repeat(78))),
+            ("traffic", format!("too few {long}; another"), format!("too few {long}")),
+            ("scans", long.repeat(2), format!("scans: {long}{long}")),
         ] {
             let check = Check::new(name, CheckStatus::Violation, detail);
             assert_eq!(Shortened::of_check(&check).headline, expected);
@@ -371,7 +370,7 @@ mod tests {
         for beginning in ["converges:", "n1: no room", "converges: n1: no room"] {
             let reason = format!("{beginning} {long}");
             let Shortened { headline, rest } = Shortened::of_reason(&reason);
-            assert_eq!((headline, rest), (format!("{beginning} …"), Some(&*reason)));
+            assert_eq!((headline, rest), (reason.clone(), None));
         }
     }
 }

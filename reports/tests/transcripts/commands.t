@@ -20,8 +20,7 @@ The commands for one run.
 `show` prints a short summary that ends with the command, or a document, or Markdown with the checks that have failed.
 
   $ reports show chaos-pass
-  PASS  Every check passed, all 4 faults had a measured effect, and 16 keys saw …
-    Every check passed, all 4 faults had a measured effect, and 16 keys saw enough traffic to tell.
+  PASS  Every check passed, all 4 faults had a measured effect, and 16 keys saw enough traffic to tell.
     chaos run leader-kill, 30.0 s, 3 nodes, seed 42, 2026-01-02T03:04:05Z
     pass         linearizable: 11,999 operations on 16 keys, 241 of them unknown; all 16 keys are linearizable.
     pass         lost_writes: 5,871 acknowledged writes, each read back or overwritten by a later one.
