@@ -111,6 +111,26 @@ fn a_pass_counts_its_skipped_checks_and_shows_the_faults_before_them() {
 }
 
 #[test]
+fn a_failure_begins_with_its_command_and_a_pass_with_its_limit() {
+    let top = |run: &Run| page(run).split_once("id=\"charts\"").unwrap().0.to_owned();
+    let mut failed =
+        run_with(Outcome::Violation, Check::new("scans", CheckStatus::Violation, "wrong".into()));
+    failed.manifest.as_mut().unwrap().command = vec!["chaos".into(), "again".into()];
+    assert!(top(&failed).contains("chaos again") && !top(&failed).contains("Not tried"));
+    assert!(top(&passed_run()).contains("Not tried: any kind of fault but "));
+}
+
+#[test]
+fn a_store_without_roles_and_terms_is_drawn_with_neither() {
+    let mut run = passed_run();
+    for sample in &mut run.timeline.as_mut().unwrap().samples {
+        (sample.role, sample.term) = (Role::Follower, 0);
+    }
+    let page = page(&run);
+    assert!(page.contains("<title>up, ") && !page.contains("follower t0") && !page.contains("term 0"));
+}
+
+#[test]
 fn the_version_of_a_built_in_store_is_shown_and_prevents_no_comparison() {
     let run = |cluster| {
         let mut run = passed_run();

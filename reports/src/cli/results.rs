@@ -35,7 +35,7 @@ impl Results<'_> {
 
     fn markdown_within(self, bytes_max: usize) -> String {
         match self {
-            Results::Suite(suite, _) => suite::markdown_within(suite, bytes_max),
+            Results::Suite(suite, stores) => suite::markdown_within(suite, stores, bytes_max),
             Results::Hunt(hunt, folder) => hunt::markdown_within(hunt, folder, bytes_max),
         }
     }

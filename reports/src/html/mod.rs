@@ -42,6 +42,8 @@ mod transactions;
 mod verdict;
 mod witness;
 
+use std::collections::BTreeSet;
+
 use maud::{Html, html};
 use record::{Anomaly, Check, CheckName, Label, Outcome, Run, RunKind, Timeline, Verdict, format};
 
@@ -102,7 +104,7 @@ pub fn render_check(name: &str, verdict: &Verdict, anomalies: Vec<Anomaly>) -> S
     let files = RecordFiles::Unpublished;
     let content = html! {
         header { p.kind { "History" } h1 { (name) } }
-        (verdict::section(&verdict_view))
+        (verdict::section(&verdict_view, &[]))
         (proofs(&judged, verdict_view.leading.as_ref(), &Detail::default(), files, &Timeline::default()).joined())
         @if !verdict.checks.is_empty() { (tables::checks(verdict)) }
     };
@@ -130,9 +132,12 @@ fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, verdict_vie
     let numbers = key_numbers(judged, traffic.as_ref());
     // Without a finding, the numbers are the result.
     let numbers_lead = !has_failed && verdict_view.leading.is_none();
+    let command =
+        run.manifest.as_ref().filter(|_| has_failed).map_or(&[][..], |manifest| &manifest.command[..]);
     html! {
         (title(run))
-        (verdict::section(verdict_view))
+        (verdict::section(verdict_view, command))
+        @if let Some(limit) = limit_of_pass(run) { p.muted { (limit) } }
         (proofs.leading)
         div.evidence {
             @if let Some(course) = course { (verdict::events(course)) }
@@ -160,6 +165,18 @@ fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, verdict_vie
         @if let Some(resources) = &run.resources { (machine::section(resources)) }
         @if let Some(manifest) = &run.manifest { (tables::environment(manifest)) }
     }
+}
+
+/// The kinds of faults to which a pass is limited.
+fn limit_of_pass(run: &Run) -> Option<String> {
+    run.verdict.as_ref().filter(|verdict| verdict.outcome == Outcome::Pass)?;
+    let faults = &run.timeline.as_ref()?.faults;
+    let kinds = Vec::from_iter(BTreeSet::from_iter(faults.iter().map(|fault| fault.kind.as_str())));
+    Some(if kinds.is_empty() {
+        "Not tried: any fault.".to_owned()
+    } else {
+        format!("Not tried: any kind of fault but {}.", kinds.join(", "))
+    })
 }
 
 fn title(run: &Run) -> Html {

@@ -3,7 +3,7 @@
 //! Only times with a sample are coloured.
 
 use maud::{Html, html};
-use record::{NodeInfo, NodeSample, Role, Timeline, format};
+use record::{CheckName, CheckStatus, NodeInfo, NodeSample, Role, Timeline, Verdict, format};
 
 use super::axis::{TimeAxis, px};
 use super::chart::{self, Column, Figure, Spanned, Table};
@@ -14,13 +14,42 @@ use crate::view::conflicting_leaders;
 /// Maximum number of rows in the data table.
 const TABLE_ROWS_MAX: usize = 2000;
 
+/// What a store reports of its nodes. The samples have a role and a term even if it reports neither.
+#[derive(Clone, Copy)]
+struct Reported {
+    has_roles: bool,
+    has_terms: bool,
+}
+
+impl Reported {
+    fn of(samples: &[NodeSample], verdict: Option<&Verdict>) -> Reported {
+        let mut checks = verdict.iter().flat_map(|verdict| &verdict.checks);
+        let lacks_terms = checks
+            .any(|check| check.name == CheckName::OneLeaderPerTerm && check.status == CheckStatus::Skipped);
+        let has_terms = !lacks_terms && samples.iter().any(|sample| sample.term > 0);
+        let has_role =
+            |sample: &NodeSample| matches!(sample.role, Role::Leader | Role::Candidate | Role::PreCandidate);
+        Reported { has_roles: has_terms || samples.iter().any(has_role), has_terms }
+    }
+
+    fn role(self, role: Role) -> &'static str {
+        if role == Role::Follower && !self.has_roles { "up" } else { format::role(role) }
+    }
+}
+
 /// One row per node; `None` without samples.
-pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -> Option<Figure> {
+pub(super) fn figure(
+    timeline: &Timeline,
+    known: &[NodeInfo],
+    verdict: Option<&Verdict>,
+    time: &TimeAxis,
+) -> Option<Figure> {
     let role_segments = role_segments(&timeline.samples, known);
     if role_segments.is_empty() {
         return None;
     }
     let rivals: Vec<u64> = conflicting_leaders(&timeline.samples).into_iter().map(|(term, _)| term).collect();
+    let reported = Reported::of(&timeline.samples, verdict);
     let height = role_segments.len() as f64 * ROW;
     let top_of = |row: usize| TOP + row as f64 * ROW + (ROW - BAR) / 2.0;
     let frame =
@@ -29,7 +58,7 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
         (chart::fault_bands(&timeline.faults, time, TOP, height))
         @for (n, (_, segments)) in role_segments.iter().enumerate() {
             @for (place, segment) in segments.iter().enumerate() {
-                (role_bar(segment, &segments[..place], &rivals, time, top_of(n)))
+                (role_bar(segment, &segments[..place], &rivals, reported, time, top_of(n)))
             }
         }
     };
@@ -39,11 +68,11 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
     Some(Figure {
         id: "nodes-lane",
         heading: "Nodes",
-        summary: nodes_summary(&timeline.samples),
+        summary: nodes_summary(&timeline.samples, reported),
         legend: html! {
             div.legend {
                 @for role in roles.into_iter().filter(|role| seen(*role)) {
-                    (chart::key(role_class(role), format::role(role)))
+                    (chart::key(role_class(role), reported.role(role)))
                 }
                 @if !rivals.is_empty() { (chart::key("rival", "two leaders in one term")) }
             }
@@ -52,22 +81,34 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
         frame,
         content,
         how_to_read: html! {
-            "The role that each node reported, until its next report. The term is shown where it changes; a dark line is a \
-             restart. Blank: no data. Roles that were held only between two polls are missing."
+            @if reported.has_roles { "The role that each node reported, until its next report. " } @else { "Whether each node answered. " }
+            @if reported.has_terms { "The term is shown where it changes. " }
+            "A dark line is a restart. Blank: no data. What lasted only between two polls is missing."
         },
-        table: table(&role_segments),
+        table: table(&role_segments, reported),
     })
 }
 
-fn role_bar(segment: &Segment, earlier: &[Segment], rivals: &[u64], time: &TimeAxis, top: f64) -> Html {
+fn role_bar(
+    segment: &Segment,
+    earlier: &[Segment],
+    rivals: &[u64],
+    reported: Reported,
+    time: &TimeAxis,
+    top: f64,
+) -> Html {
     let before = earlier.last();
     let span = Spanned::new(time, segment.from, segment.to);
     let responded = !matches!(segment.role, Role::Down | Role::Unreachable);
     let term_changed = responded && before.is_none_or(|b| b.term != segment.term || is_unresponsive(b));
     let is_change =
         term_changed || (segment.role == Role::Leader && before.is_none_or(|b| b.role != Role::Leader));
-    let long = format!("{} t{}", format::role(segment.role), segment.term);
-    let short = format!("t{}", segment.term);
+    let role = reported.role(segment.role);
+    let (long, short) = if reported.has_terms {
+        (format!("{role} t{}", segment.term), format!("t{}", segment.term))
+    } else {
+        (role.to_owned(), role.to_owned())
+    };
     let label = [&long, &short].into_iter().find(|text| is_change && text_width(text) + 8.0 < span.width);
     // A node that does not answer has no incarnation, and may only be paused.
     let restarted = segment.incarnation.as_ref().is_some_and(|new| {
@@ -79,7 +120,7 @@ fn role_bar(segment: &Segment, earlier: &[Segment], rivals: &[u64], time: &TimeA
         g data-long=[is_change.then_some(&long)] data-short=[is_change.then_some(&short)]
             data-on=[is_change.then(|| format!("on-{}", role_class(segment.role)))] {
             title {
-                (format::role(segment.role)) @if responded { ", term " (segment.term) }
+                (role) @if responded && reported.has_terms { ", term " (segment.term) }
                 ", " (format::timestamp(segment.from)) " to " (format::timestamp(segment.to))
             }
             (span.bar(role_class(segment.role), top, BAR, html! {}))
@@ -96,31 +137,33 @@ fn is_unresponsive(segment: &Segment) -> bool {
     matches!(segment.role, Role::Down | Role::Unreachable)
 }
 
-fn table(role_segments: &[(String, Vec<Segment>)]) -> Table {
+fn table(role_segments: &[(String, Vec<Segment>)], reported: Reported) -> Table {
     let mut all: Vec<(&String, &Segment)> =
         role_segments.iter().flat_map(|(n, s)| s.iter().map(move |s| (n, s))).collect();
     all.sort_by_key(|(node, s)| (s.from, node.as_str()));
     let hidden = all.len().saturating_sub(TABLE_ROWS_MAX);
+    let columns = if reported.has_terms { 5 } else { 4 };
     let rows = all.into_iter().take(TABLE_ROWS_MAX).map(|(node, s)| {
         let term = if is_unresponsive(s) { "–".into() } else { s.term.to_string() };
         let times = [format::timestamp(s.from), format::timestamp(s.to)];
-        let rest = [node.clone(), format::role(s.role).to_owned(), term];
-        ((s.from, s.to), times.into_iter().chain(rest).collect())
+        let rest = [node.clone(), reported.role(s.role).to_owned(), term];
+        ((s.from, s.to), times.into_iter().chain(rest).take(columns).collect())
     });
+    let head = [
+        Column::Number("from"),
+        Column::Number("to"),
+        Column::Text("node"),
+        Column::Text(if reported.has_roles { "role" } else { "state" }),
+        Column::Number("term"),
+    ];
     Table {
-        head: vec![
-            Column::Number("from"),
-            Column::Number("to"),
-            Column::Text("node"),
-            Column::Text("role"),
-            Column::Number("term"),
-        ],
+        head: head.into_iter().take(columns).collect(),
         rows: rows.collect(),
         left_out: (hidden > 0).then(|| format::plural(hidden as u64, "more row") + "."),
     }
 }
 
-fn nodes_summary(samples: &[NodeSample]) -> String {
+fn nodes_summary(samples: &[NodeSample], reported: Reported) -> String {
     let mut leaders: Vec<(&str, u64)> = Vec::new();
     let mut in_order: Vec<&NodeSample> = samples.iter().filter(|s| s.role == Role::Leader).collect();
     in_order.sort_by_key(|s| s.time);
@@ -131,10 +174,13 @@ fn nodes_summary(samples: &[NodeSample]) -> String {
     }
     match leaders.as_slice() {
         [] => "No leader was observed.".into(),
+        [(node, _)] if !reported.has_terms => format!("{node} was the only leader."),
         [(node, term)] => format!("{node} was the only leader, in term {term}."),
         all => {
-            let named: Vec<String> =
-                all.iter().take(8).map(|(node, term)| format!("{node} (term {term})")).collect();
+            let name = |&(node, term): &(&str, u64)| {
+                if reported.has_terms { format!("{node} (term {term})") } else { node.to_owned() }
+            };
+            let named: Vec<String> = all.iter().take(8).map(name).collect();
             let more = all.len().saturating_sub(8);
             let tail = if more > 0 { format!(" and {more} more") } else { String::new() };
             format!("Leaders in order: {}{tail}.", named.join(", "))

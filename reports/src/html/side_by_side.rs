@@ -1,5 +1,6 @@
 //! The page of a benchmark, a sweep or a suite: a column for each store.
 
+use std::cmp::Reverse;
 use std::path::Path;
 
 use maud::{Html, html};
@@ -9,7 +10,7 @@ use super::chart::{
     self,
     Column::{Number, Text},
 };
-use super::{fold, notes, shell, tables, throughput_curves, tone_class};
+use super::{banner_of, fold, notes, shell, tables, throughput_curves, tone_class, verdict};
 use crate::side_by_side::{
     Column, Estimate, FaultRow, Figures, INTERVALS, Measured, SideBySide, answers, offered,
 };
@@ -19,6 +20,8 @@ use crate::view::logs::way_from;
 
 /// More faults are only in CSV.
 const FAULT_ROWS_MAX: usize = 200;
+/// More runs that did not pass are only counted.
+const FAILED_RUNS_MAX: usize = 10;
 /// With more columns, a cell is narrow.
 const WIDE_COLUMNS_MAX: usize = 3;
 /// Longer settings are folded, so that the chart stays on the first screen.
@@ -68,6 +71,8 @@ fn page(all: &SideBySide, path: Option<&Path>) -> String {
                 " " a href="#method" { "Method and machine" }
             }
         }
+        // A benchmark, which has a method, begins with its answers.
+        @if all.method.is_empty() { (failed_runs(all, links).unwrap_or_default()) }
         @if !answers.is_empty() {
             section.answers aria-label="Answers" {
                 @for (question, lines) in &answers { div { h2 { (question) } ul { @for line in lines { li { (line) } } } } }
@@ -84,6 +89,42 @@ fn page(all: &SideBySide, path: Option<&Path>) -> String {
         (method(all))
     };
     shell::page(&all.title(), &body, "")
+}
+
+/// The gravest ending, and each run that did not pass, with its findings and its command. `None` if all have passed.
+fn failed_runs(all: &SideBySide, links: RunLinks<'_>) -> Option<Html> {
+    let runs = all.columns.iter().flat_map(|column| column.runs.iter().map(move |run| (column, run)));
+    let mut failed = Vec::from_iter(runs.filter_map(|(column, run)| {
+        let (outcome, headline) = run.verdict.as_ref()?;
+        (*outcome != Outcome::Pass).then_some((*outcome, headline, column, run))
+    }));
+    failed.sort_by_key(|(outcome, ..)| Reverse(*outcome));
+    let (_, gravest, ..) = *failed.first()?;
+    let counts = all.columns.iter().filter_map(|column| {
+        let same = column.verdicts().into_iter().find(|same| same.headline.word == gravest.word)?;
+        Some(format!("{}: {same}", column.name))
+    });
+    let reason = Vec::from_iter(counts).join("; ");
+    Some(html! {
+        (banner_of(tone_class(gravest.tone), verdict::icon(gravest.tone), gravest.word, &reason))
+        section #finding aria-label="Findings" {
+            @for (_, headline, column, run) in failed.iter().take(FAILED_RUNS_MAX) {
+                div.statement {
+                    (tables::badge(tone_class(headline.tone), verdict::icon(headline.tone), headline.word))
+                    " " strong { (verdict::with_code(&headline.reason)) }
+                }
+                @for other in &run.other_findings { div.statement { "Also: " (verdict::with_code(other)) } }
+                @if let Some(manifest) = &run.conditions.manifest {
+                    @let name = format!("{} on {}, seed {}", manifest.name, column.name, manifest.seed);
+                    (verdict::repeat(&manifest.command))
+                    p { (links.around(run, "The page of this run", &html! { (name) })) }
+                }
+            }
+            @if failed.len() > FAILED_RUNS_MAX {
+                p.muted { (format::count(failed.len() - FAILED_RUNS_MAX, "more run")) " did not pass." }
+            }
+        }
+    })
 }
 
 /// What each store promises, whether that held, and the two numbers of each fault.
@@ -171,7 +212,7 @@ fn verdicts(column: &Column, links: RunLinks<'_>) -> Html {
                 Tone::Allowed => ("!", "with an exception"),
                 // The promises are about safety, which a missed deadline does not break.
                 Tone::Bad if same.outcome == Outcome::Liveness => ("✗", "did not recover"),
-                Tone::Bad => ("✗", "no"),
+                Tone::Bad => ("✗", "did not hold"),
                 Tone::Warning | Tone::Neutral => ("?", "unknown"),
             };
             @let text = if tone == Tone::Good { format::count(same.count, "run") } else { same.to_string() };

@@ -41,7 +41,7 @@ pub(super) fn section(
         }
     }
     figures.extend(detail.latencies.as_ref().and_then(|slices| heat::figure(slices, faults, &time)));
-    figures.extend(node_lane::figure(timeline, known, &time));
+    figures.extend(node_lane::figure(timeline, known, run.verdict.as_ref(), &time));
     figures.extend(run.resources.as_ref().and_then(|resources| machine::figure(resources, faults, &time)));
     for figure in &mut figures {
         finding_lane::overlay(figure, &marks, &time);

@@ -12,14 +12,16 @@ use crate::view::{self, Course, ExplainCommand, Finding, PROOF_COLUMNS, Tone, Ve
 /// Maximum number of folded findings; the table of checks has all.
 const OTHERS_MAX: usize = 20;
 
-pub(super) fn section(verdict_view: &VerdictView<'_>) -> Html {
+/// `command` repeats the run; it is empty if there is no need for that.
+pub(super) fn section(verdict_view: &VerdictView<'_>, command: &[String]) -> Html {
     let headline = &verdict_view.headline;
     let leading = verdict_view.leading.as_ref();
     let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some());
     html! {
         (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
-        @if verdict_view.explain.is_some() || leading.is_some() || !verdict_view.statements.is_empty() || !verdict_view.others.is_empty() {
+        @if !command.is_empty() || verdict_view.explain.is_some() || leading.is_some() || !verdict_view.statements.is_empty() || !verdict_view.others.is_empty() {
             section #finding.(tone_class(headline.tone)) aria-label="Finding" {
+                (repeat(command))
                 @if let Some(leading) = leading { (finding(leading)) }
                 @for statement in notes::merged(&notes::unnamed(&verdict_view.statements)) { div.statement { (statement) } }
                 @for other in verdict_view.others.iter().take(OTHERS_MAX) {
@@ -38,6 +40,11 @@ pub(super) fn section(verdict_view: &VerdictView<'_>) -> Html {
             }
         }
     }
+}
+
+/// The command that repeats a run, if it is known.
+pub(super) fn repeat(command: &[String]) -> Html {
+    html! { @if !command.is_empty() { div.statement { span.muted { "Repeat: " } code { (format::command(command)) } } } }
 }
 
 pub(super) fn explain(command: &ExplainCommand) -> Html {

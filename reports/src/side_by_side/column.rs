@@ -11,7 +11,7 @@ use record::{
 
 use super::{Bench, BenchColumn};
 use crate::compare::trial::{FAILED_SHARE_MAX, all_operations};
-use crate::view::{Headline, JudgedRun, Tone, repeats};
+use crate::view::{Headline, JudgedRun, Tone, VerdictView, repeats};
 
 /// How deep below a directory its runs may be: a benchmark's sweep has them in `sweep/ROUND/PROBE`.
 const DEPTH_MAX: usize = 3;
@@ -38,7 +38,9 @@ pub(crate) struct Measured {
     /// The manifest, and the kind and rate of the load.
     pub(crate) conditions: Run,
     /// Set for a run of `chaos`.
-    pub(super) verdict: Option<(Outcome, Headline)>,
+    pub(crate) verdict: Option<(Outcome, Headline)>,
+    /// The headlines of the findings besides that in the verdict.
+    pub(crate) other_findings: Vec<String>,
     /// Set for a run of `loadgen` that has measured its store.
     pub(super) probe: Option<Probe>,
     /// Without the numbers that the run disowns.
@@ -239,12 +241,13 @@ impl Measured {
     }
 
     pub(super) fn new(folder: &Path, judged: &JudgedRun<'_>) -> Measured {
-        let (run, headline) = (judged.run, judged.verdict_view().headline);
+        let (run, VerdictView { headline, others, .. }) = (judged.run, judged.verdict_view());
         let load = run.load.as_ref().map(|load| Load { kind: load.kind, rate: load.rate, ..Load::default() });
         let mut measured = Measured {
             folder: folder.to_owned(),
             conditions: Run { manifest: run.manifest.clone(), load, ..Run::default() },
             verdict: run.verdict.as_ref().map(|verdict| (verdict.outcome, headline)),
+            other_findings: others.into_iter().map(|finding| finding.headline).collect(),
             probe: None,
             costs: Vec::new(),
             doubts: Vec::new(),

@@ -61,10 +61,13 @@ impl<'a> Figures<'a> {
             let is_repeated = same.len() * 2 > of_scenario.count();
             is_repeated.then(|| FaultRow::new(columns, scenario, fault))
         });
-        let faults = Vec::from_iter(rows);
+        let mut faults = Vec::from_iter(rows);
+        let rowless = planned.len() - faults.len();
+        // The notes say why a fault has no figure.
+        faults.retain(|row| row.cells.iter().flatten().any(Option::is_some));
         Figures {
             columns,
-            rowless: planned.len() - faults.len(),
+            rowless,
             speeds: columns.iter().map(Speed::of).collect(),
             faults,
             forced: &all.forced,

@@ -271,3 +271,19 @@ fn a_benchmark_is_no_better_than_an_unfinished_run_that_has_seen_an_anomaly() {
         assert_eq!(serde_json::from_value::<Bench>(bench).unwrap().outcome(root.path()), expected);
     }
 }
+
+#[test]
+fn a_failed_suite_begins_with_its_finding_and_has_no_empty_row() {
+    let failed = faulted("a", &[(500, 0)], |run| {
+        run.verdict =
+            Some(Verdict { outcome: Outcome::Violation, reason: "3 stale reads".into(), checks: Vec::new() });
+        run.manifest.as_mut().unwrap().command = vec!["chaos".into(), "again".into()];
+        run.timeline.as_mut().unwrap().faults[0].evidence.clear();
+    });
+    let all = side_by_side([vec![faulted("a", &[], |_| {}), failed]]);
+    let page = all.page(None);
+    let order =
+        ["a: violation in 1 of 2 runs", "3 stale reads", "chaos again", "trial on a, seed 1", "did not hold"];
+    assert!(order.map(|part| page.find(part).expect(part)).is_sorted(), "{page}");
+    assert!(Figures::of(&all).faults.is_empty());
+}

@@ -1,6 +1,6 @@
 //! Results of a suite as Markdown, for a GitHub job summary.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use record::{Suite, SuiteRun, format};
 
@@ -16,31 +16,32 @@ const REST_BYTES: usize = 100;
 /// Maximum length of an entry in the list below a run, in characters.
 const DETAIL_MAX: usize = 2000;
 
-/// A table of all scenarios, and the findings of the runs that did not pass. Ends with an empty line, so that more text
+/// The findings of the runs that did not pass, and a table of all scenarios. Ends with an empty line, so that more text
 /// can follow.
 pub fn markdown(suite: &Suite) -> String {
-    markdown_within(suite, SUMMARY_BYTES_MAX)
+    markdown_within(suite, &BTreeMap::new(), SUMMARY_BYTES_MAX)
 }
 
-/// Like [`markdown()`], within this number of bytes. The table is always complete; runs that do not fit are counted.
-pub fn markdown_within(suite: &Suite, bytes_max: usize) -> String {
+/// Like [`markdown()`], with the label of the store of some scenarios, and within this number of bytes. The table is always complete;
+/// runs that do not fit are counted.
+pub fn markdown_within(suite: &Suite, stores: &BTreeMap<String, String>, bytes_max: usize) -> String {
     let mut text = format!("### {}: {}\n\n", escaped(&suite.name), headline(suite));
-    text += "| scenario | passed | not passed |\n|---|--:|---|\n";
+    let mut table = "| scenario | passed | not passed |\n|---|--:|---|\n".to_owned();
     for scenario in &suite.scenarios {
         let results: Vec<String> = not_passed(suite, scenario).into_iter().map(|(_, text)| text).collect();
-        text += &format!(
+        table += &format!(
             "| {} | {} | {} |\n",
             escaped(&scenario.scenario),
             passed(suite, scenario),
             results.join(", "),
         );
     }
-    text.push('\n');
+    table.push('\n');
     let not_passed = listed(suite);
     let mut shown = 0;
     for run in not_passed.iter().take(RUNS_MAX) {
-        let details = details(run);
-        if text.len() + details.len() + REST_BYTES > bytes_max {
+        let details = details(run, stores.get(&run.scenario).map(String::as_str));
+        if text.len() + details.len() + table.len() + REST_BYTES > bytes_max {
             break;
         }
         text += &details;
@@ -49,15 +50,16 @@ pub fn markdown_within(suite: &Suite, bytes_max: usize) -> String {
     if not_passed.len() > shown {
         text += &format!("… and {} more.\n\n", not_passed.len() - shown);
     }
-    text
+    text + &table
 }
 
-fn details(run: &SuiteRun) -> String {
+fn details(run: &SuiteRun, store: Option<&str>) -> String {
     let mut text = format!(
-        "**{}**: {} run {}, seed {}: {}\n\n",
+        "**{}**: {} run {}{}, seed {}: {}\n\n",
         word(run),
         escaped(&run.scenario),
         run.number,
+        store.map(|store| format!(" on {}", escaped(store))).unwrap_or_default(),
         run.seed,
         escaped(&reason(run))
     );
@@ -68,6 +70,9 @@ fn details(run: &SuiteRun) -> String {
     for entry in entries.filter(|entry| written.insert(entry.clone())) {
         let entry: String = entry.chars().take(DETAIL_MAX).collect();
         text += &format!("- {}\n", escaped(&entry));
+    }
+    if run.folder.file_name().is_some() {
+        text += &format!("- **folder:** {}\n", escaped(&run.folder.to_string_lossy()));
     }
     text.extend(explain(run).as_ref().map(explain_item));
     // An indented code block cannot be closed by its content.

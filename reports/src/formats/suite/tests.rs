@@ -99,19 +99,30 @@ fn markdown_is_escaped() {
 }
 
 #[test]
+fn markdown_begins_with_the_store_the_finding_and_the_command() {
+    let stores = std::collections::BTreeMap::from([("leader-kill".to_owned(), "etcd 3.4".to_owned())]);
+    let text = markdown_within(&suite(), &stores, SUMMARY_BYTES_MAX);
+    let order =
+        ["run 7 on etcd 3.4, seed 13", "3 writes are gone", "leader-kill/7", "    chaos run", "| scenario |"];
+    assert!(order.map(|part| text.find(part).expect(part)).is_sorted(), "{text}");
+}
+
+#[test]
 fn markdown_has_each_statement_about_a_run_once() {
     let entries = |outcome, reason: &str, detail: &str| {
         let mut run = run("leader-kill", 1, outcome, reason);
         run.findings = vec![Finding { check: "converges".into(), detail: detail.into() }];
         let text = markdown(&Suite { runs: vec![run], ..Suite::default() });
         let entries = text.lines().filter_map(|line| line.strip_prefix("- "));
-        let entries = entries.filter(|entry| !entry.starts_with("**help:**"));
+        let entries = entries.filter(|entry| !entry.starts_with("**"));
         entries.map(str::to_owned).collect::<Vec<_>>()
     };
     assert!(entries(Outcome::Liveness, "converges: n1 lags", "n1 lags").is_empty());
     let long = "n1 lags ".repeat(20);
     let reason = format!("converges: {long}");
-    assert_eq!(entries(Outcome::Liveness, &reason, &long), [reason]);
+    assert!(entries(Outcome::Liveness, &reason, &long).is_empty());
+    let reason = format!("converges: n2 is down; {long}");
+    assert_eq!(entries(Outcome::Liveness, &reason, &format!("n2 is down; {long}")), [reason]);
     // A line is no duplicate just because it ends like a finding.
     assert_eq!(
         entries(Outcome::Error, "no ports\nnote: n1 lags", "n1 lags"),
@@ -167,7 +178,7 @@ fn a_summary_is_no_longer_than_github_allows() {
     suite.runs = (1..=50).map(violation).collect();
     let text = markdown(&suite);
     assert!(text.len() <= SUMMARY_BYTES_MAX, "{} bytes", text.len());
-    assert!(text.ends_with(" more.\n\n"));
+    assert!(text.contains(" more.\n\n| scenario |"));
 }
 
 #[test]
