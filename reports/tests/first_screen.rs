@@ -142,6 +142,7 @@ fn the_version_of_a_built_in_store_is_shown_and_prevents_no_comparison() {
     let own = |version| run(json!({ "store": { "name": "mine", "version": version, "lacks": [] } }));
     let older = run(json!({ "target": "etcd" }));
     assert!(page(&built_in("3.4")).contains(">on etcd 3.4<") && page(&older).contains(">on etcd<"));
+    assert!(page(&own("mine build 7")).contains(">on mine build 7<"));
     let blocks = |base: &Run, new: &Run| {
         Vec::from_iter(reports::compare::differences(base, new).iter().map(|one| one.blocks))
     };

@@ -60,6 +60,11 @@ impl Manifest {
         let store = &self.configuration["cluster"]["store"];
         let name = store["name"].as_str()?;
         Some(match store["version"].as_str() {
+            Some(version)
+                if version.split(' ').next().is_some_and(|word| word.eq_ignore_ascii_case(name)) =>
+            {
+                version.to_owned()
+            }
             Some(version) => format!("{name} {version}"),
             None => name.to_owned(),
         })
