@@ -33,3 +33,60 @@ fn a_comparison_shows_each_fault_and_no_median_over_unlike_ones() {
     assert!(page.contains("the first fault") && page.contains("the second fault"));
     assert!(!page.contains(">time to first write</th>") && page.contains(">longest write gap</th>"));
 }
+
+#[test]
+fn an_index_keeps_stores_apart_and_has_the_outage_of_the_page() {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, store) in [("a", "etcd"), ("b", "etcd"), ("c", "redis"), ("d", "redis")] {
+        let run = folder.path().join(name);
+        copied(&run, "chaos-pass");
+        changed(&run, "manifest.json", |manifest| {
+            manifest["configuration"]["cluster"]["target"] = store.into()
+        });
+        changed(&run, "timeline.json", |timeline| {
+            let recovery = &mut timeline["faults"][0]["recovery"];
+            recovery["planned_fault"] = "kill".into();
+            recovery["time_without_write"] = 4_660_000_000_u64.into();
+        });
+    }
+    output_of(folder.path(), "index .");
+    let page = fs::read_to_string(folder.path().join("index.html")).unwrap();
+    for store in ["etcd", "redis"] {
+        assert!(page.contains(&format!("<td>{store}</td><td class=\"number\">2</td>")), "a trend of {store}");
+        assert!(page.contains(&format!("data-words=\"leader-kill {store} 42 ")), "a filter for {store}");
+    }
+    assert!(page.contains(">4.66 s<") && output_of(folder.path(), "render a --out -").contains(">4.66 s<"));
+    assert!(page.contains(&format!("<h1>{}</h1>", folder.path().file_name().unwrap().display())));
+}
+
+#[test]
+fn an_index_links_to_the_pages_that_it_finds() {
+    let folder = tempfile::tempdir().unwrap();
+    copied(&folder.path().join("runs/rates/1"), "load");
+    for file in ["sweep.json", "results.html", "1/comparison.html"] {
+        fs::write(folder.path().join("runs/rates").join(file), "").unwrap();
+    }
+    output_of(folder.path(), "index runs");
+    let page = fs::read_to_string(folder.path().join("runs/index.html")).unwrap();
+    for (path, kind) in [("rates/results.html", "sweep"), ("rates/1/comparison.html", "comparison")] {
+        assert!(page.contains(&format!("href=\"./{path}\">{path}</a></th><td>{kind}</td>")), "{path}");
+    }
+}
+
+#[test]
+fn benchmarks_have_an_index_before_the_first_run() {
+    let folder = tempfile::tempdir().unwrap();
+    let estimates =
+        r#"{"mean":{"confidence_interval":{"lower_bound":4.8,"upper_bound":4.9},"point_estimate":4.86}}"#;
+    for (file, text) in [("decode/new/estimates.json", estimates), ("report/index.html", "")] {
+        let path = folder.path().join("target/criterion").join(file);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    output_of(folder.path(), "index");
+    let page = fs::read_to_string(folder.path().join("target/runs/index.html")).unwrap();
+    for part in [">4.86 ns<", ">4.80 ns to 4.90 ns<", "href=\"./../criterion/report/index.html\""] {
+        assert!(page.contains(part), "{part}");
+    }
+    assert_eq!(reports_in(folder.path(), &["index", "mistyped"]).status.code(), Some(2));
+}

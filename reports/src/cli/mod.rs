@@ -181,18 +181,28 @@ fn render_hunt(hunt: &Hunt, folder: &Path, page: &Path) -> Result<(), CommandErr
 }
 
 fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), CommandError> {
+    let benchmarks = benchmarks(criterion);
+    // Before the first run, the default folder does not exist. Any other that is missing is a mistake.
+    if !benchmarks.is_empty() && runs == Path::new(DEFAULT_RUNS_ROOT) {
+        std::fs::create_dir_all(runs).map_err(io_error("create", runs))?;
+    }
     let (mut index, hunts) = Index::with_hunts(runs);
-    if index.runs.is_empty() && hunts.is_empty() && index.mutants.is_none() {
+    let is_empty = index.runs.is_empty() && hunts.is_empty() && index.mutants.is_none();
+    if is_empty && (benchmarks.is_empty() || !runs.is_dir()) {
         let none = format!("{} contains no runs", runs.display());
         return Err(CommandError::Usage(index.notes.into_iter().next().unwrap_or(none)));
     }
-    index.benchmarks = benchmarks(criterion);
+    index.benchmarks = benchmarks;
     if let Some(site) = site {
         return print_path(&site::write(site, runs, index, hunts)?);
     }
     // The page links to the runs' pages by relative paths.
     let out = runs.join("index.html");
-    write_page(&out, &index_page(&index, &hunts, &runs.display().to_string()))?;
+    index.criterion_report = way_from(&out, &criterion.join("report/index.html"));
+    // `.` and `..` are no names.
+    let whole = runs.canonicalize().ok().filter(|_| runs.file_name().is_none());
+    let name = whole.as_deref().and_then(Path::file_name).map_or(runs, Path::new);
+    write_page(&out, &index_page(&index, &hunts, &name.display().to_string()))?;
     print_path(&out)
 }
 

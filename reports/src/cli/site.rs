@@ -58,6 +58,8 @@ pub(super) fn write(
             hunt_page(hunt, Some(&runs.join(folder)), &Links::Site { index, page }).as_bytes(),
         )?;
     }
+    // The site has none of these pages: they name directories of this machine.
+    index.pages.clear();
     hide_paths(&mut index.notes);
     let path = site.join(PAGE_FILE);
     write_file(&path, index_page(&index, &hunts, "Whitewater").as_bytes())?;

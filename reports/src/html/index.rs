@@ -1,9 +1,10 @@
-//! The index page: all runs, trends by scenario, and benchmarks.
+//! The index page: all runs, trends by scenario and store, and benchmarks.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use maud::{Html, html};
-use record::{RunKind, format};
+use record::{Label, RunKind, format};
 
 use super::axis::px;
 use super::chart::{
@@ -20,6 +21,8 @@ const SCRIPT: &str = include_str!("script/index.js");
 const TREND_MAX: usize = 40;
 /// Width and height of a trend chart.
 const CELL: (f64, f64) = (240.0, 30.0);
+/// The height of a trend chart stands for at least this share of its highest value, so that noise does not fill it.
+const SPAN_MIN: f64 = 0.2;
 
 /// Renders the index page, with relative links to the pages of the runs.
 pub(crate) fn index_page(index: &Index, all_hunts: &[IndexedHunt], name: &str) -> String {
@@ -38,10 +41,11 @@ pub(crate) fn index_page(index: &Index, all_hunts: &[IndexedHunt], name: &str) -
         }
         (caveats(&index.notes))
         @if !all_hunts.is_empty() { (hunts(all_hunts)) }
+        @if !index.pages.is_empty() { (pages(&index.pages)) }
         (trends(&index.runs))
-        (runs(&index.runs))
+        @if !index.runs.is_empty() { (runs(&index.runs)) }
         @if let Some(score) = &index.mutants { (mutants::section(score)) }
-        (benchmarks(&index.benchmarks))
+        (benchmarks(&index.benchmarks, index.criterion_report.as_deref()))
     };
     shell::page(&format!("Runs: {name}"), &body, SCRIPT)
 }
@@ -80,17 +84,45 @@ fn hunts(hunts: &[IndexedHunt]) -> Html {
     }
 }
 
+fn pages(pages: &[(PathBuf, &str)]) -> Html {
+    html! {
+        section id="pages" {
+            h2 { "Pages about several runs" }
+            (chart::table("data", &[Text("page"), Text("kind")], &html! {
+                @for (page, kind) in pages {
+                    tr {
+                        th scope="row" { a href=(format::relative_url(page)) { (page.display().to_string()) } }
+                        td { (kind) }
+                    }
+                }
+            }))
+        }
+    }
+}
+
+/// The name of a store, with its settings below.
+fn store(label: Option<&Label>) -> Html {
+    html! {
+        @if let Some(label) = label {
+            (label.store)
+            @if !label.settings.is_empty() { " " div.muted { (label.settings.join(", ")) } }
+        } @else { "–" }
+    }
+}
+
 fn runs(runs: &[IndexedRun]) -> Html {
     html! {
         section id="runs" {
             h2 { "All runs, newest first" }
-            p hidden { label { "Filter " input #filter type="search" placeholder="name, commit, verdict …"; } " " span #found.muted {} }
+            p hidden { label { "Filter " input #filter type="search" placeholder="name, store, seed, commit …"; } " " span #found.muted {} }
             (chart::table("data", &[
-                Text("run"), Text("result"), Text("started"), Text("commit"), Number("seed"), Number("ok/s"), Number("p99"),
-                Number("longest time to first write"),
+                Text("run"), Text("store"), Text("result"), Text("started"), Text("commit"), Number("seed"), Number("ok/s"),
+                Number("p99"), Number("without a write"),
             ], &html! {
                 @for run in runs { (row(run)) }
             }))
+            p.muted { "Without a write: for the costliest fault of the run, the time without a write that lasted. ≥: it may be \
+                longer. –: not measured." }
         }
     }
 }
@@ -104,8 +136,10 @@ fn row(run: &IndexedRun) -> Html {
         RunKind::Chaos => "chaos",
     };
     let words = format!(
-        "{} {} {kind} {commit} {} {}",
+        "{} {} {} {} {kind} {commit} {} {}",
         manifest.name,
+        run.label.as_ref().map(Label::to_string).unwrap_or_default(),
+        manifest.seed,
         run.word,
         manifest.started_at,
         run.folder.display()
@@ -115,22 +149,23 @@ fn row(run: &IndexedRun) -> Html {
             th scope="row" {
                 @if let Some(page) = &run.page { a href=(format::relative_url(page)) { (manifest.name) } } @else { (manifest.name) }
             }
+            td { (store(run.label.as_ref())) }
             td { span.badge.(tone_class(run.tone)) { (run.word) } }
             td.nowrap { (manifest.started_at) }
             td { code { (short) } }
             td.number { (manifest.seed) }
             td.number { (chart::or_dash(run.ok_rate, format::rate)) }
             td.number { (chart::or_dash(run.p99, format::duration)) }
-            td.number { (chart::or_dash(run.first_write, format::duration)) }
+            td.number { (run.without_write.as_deref().unwrap_or("–")) }
         }
     }
 }
 
-/// Trends of each scenario, from the oldest run to the newest.
+/// Trends of each scenario on each store, from the oldest run to the newest.
 fn trends(runs: &[IndexedRun]) -> Html {
-    let mut by_name: BTreeMap<&str, Vec<&IndexedRun>> = BTreeMap::new();
+    let mut by_name: BTreeMap<(&str, Option<&Label>), Vec<&IndexedRun>> = BTreeMap::new();
     for run in runs {
-        let of_name = by_name.entry(&run.manifest.name).or_default();
+        let of_name = by_name.entry((run.manifest.name.as_str(), run.label.as_ref())).or_default();
         if of_name.len() < TREND_MAX {
             of_name.push(run);
         }
@@ -144,11 +179,12 @@ fn trends(runs: &[IndexedRun]) -> Html {
             section id="trends" {
                 h2 { "Trends" }
                 (chart::table("data", &[
-                    Text("name"), Number("runs"), Text("results"), Text("ok/s"), Text("p99"),
+                    Text("name"), Text("store"), Number("runs"), Text("results"), Text("ok/s"), Text("p99"),
                 ], &html! {
-                    @for (name, of_name) in &by_name {
+                    @for ((name, label), of_name) in &by_name {
                         tr {
                             th scope="row" { (name) }
+                            td { (store(*label)) }
                             td.number { (of_name.len()) }
                             td { (results(of_name)) }
                             td { (trend(of_name, |run| run.ok_rate, format::rate)) }
@@ -208,7 +244,8 @@ fn trend(
         return html! { "–" };
     };
     let step = CELL.0 / (runs.len() - 1).max(1) as f64;
-    let y = |value: f64| 26.0 - 22.0 * if high > low { (value - low) / (high - low) } else { 0.5 };
+    let scale = if text(low) == text(high) { 0.0 } else { 22.0 / (high - low).max(high * SPAN_MIN) };
+    let y = |value: f64| CELL.1 / 2.0 - scale * (value - low.midpoint(high));
     let mut path = String::new();
     let mut before: Option<&IndexedRun> = None;
     for (place, (run, value)) in runs.iter().zip(&values).enumerate() {
@@ -241,12 +278,24 @@ fn trend(
     }
 }
 
-fn benchmarks(all: &[Benchmark]) -> Html {
+/// A time in nanoseconds, with three digits even if it is only a few.
+fn time(nanos: f64) -> String {
+    if nanos < 999.5 {
+        format!("{} ns", format::three_digits(nanos))
+    } else {
+        format::duration(nanos.round() as u64)
+    }
+}
+
+fn benchmarks(all: &[Benchmark], report: Option<&Path>) -> Html {
     let percent = |part: f64| format!("{:+.1} %", part * 100.0);
     html! {
         @if !all.is_empty() {
             section id="benchmarks" {
                 h2 { "Benchmarks" }
+                @if let Some(report) = report {
+                    p { a href=(format::relative_url(report)) { "Criterion’s report" } " has the charts and the throughput." }
+                }
                 (chart::table("data", &[
                     Text("benchmark"), Number("mean"), Text("95 % interval"), Number("change"), Text("95 % interval of change"),
                 ], &html! {
@@ -254,8 +303,8 @@ fn benchmarks(all: &[Benchmark]) -> Html {
                         @let (mean, (low, high)) = benchmark.mean;
                         tr {
                             th scope="row" { (benchmark.name) }
-                            td.number { (format::duration(mean as u64)) }
-                            td.text { (format::duration(low as u64)) " to " (format::duration(high as u64)) }
+                            td.number { (time(mean)) }
+                            td.text { (time(low)) " to " (time(high)) }
                             td.number { (chart::or_dash(benchmark.change, |(change, _)| percent(change))) }
                             td.text { @if let Some((_, (low, high))) = benchmark.change { (percent(low)) " to " (percent(high)) } }
                         }

@@ -10,24 +10,33 @@ use std::path::{Path, PathBuf};
 pub use criterion::{Benchmark, benchmarks};
 
 use record::{
-    HUNT_PAGE, Hunt, MANIFEST_FILE, Manifest, MutantScore, Nanos, REPORT_FILE, Run, RunFolder, with_causes,
+    HUNT_PAGE, Hunt, Label, MANIFEST_FILE, Manifest, MutantScore, Nanos, REPORT_FILE, Run, RunFolder,
+    SUITE_FILE, with_causes,
 };
 
 use crate::compare::{differing_options, options};
-use crate::view::{self, Tone, Traffic};
+use crate::side_by_side::{BENCH_FILE, RESULTS_PAGE};
+use crate::view::{self, JudgedRun, Tone, Traffic, cost};
 
 /// Maximum depth of run folders: suite, scenario, run.
 const DEPTH_MAX: usize = 4;
 /// Depth of the runs in a hunt, whose page links to them: `shrunk`, the find, `example`.
 const HUNT_DEPTH: usize = 3;
+/// The files that tell what the [`RESULTS_PAGE`] beside them is about.
+const KINDS: [(&str, &str); 4] =
+    [(BENCH_FILE, "benchmark"), (SUITE_FILE, "suite"), ("sweep.json", "sweep"), ("search.json", "search")];
 
 /// The content of an index.
 #[derive(Debug, Default)]
 pub struct Index {
     /// The runs, newest first.
     pub runs: Vec<IndexedRun>,
+    /// The pages about several runs, relative to the index and sorted, each with its kind.
+    pub(crate) pages: Vec<(PathBuf, &'static str)>,
     /// Benchmarks, by name.
     pub benchmarks: Vec<Benchmark>,
+    /// Criterion's own report, relative to the index.
+    pub(crate) criterion_report: Option<PathBuf>,
     /// The newest mutation score.
     pub mutants: Option<MutantScore>,
     /// What could not be read and was skipped, one sentence each.
@@ -44,6 +53,8 @@ pub struct IndexedRun {
     /// The run's report, relative to the index; absent if it has none.
     pub page: Option<PathBuf>,
     pub manifest: Manifest,
+    /// The store and its settings, if the manifest names one.
+    pub(crate) label: Option<Label>,
     /// The verdict in a word.
     pub word: String,
     pub(crate) tone: Tone,
@@ -51,8 +62,8 @@ pub struct IndexedRun {
     pub ok_rate: Option<f64>,
     /// p99 of all operations; in older records, of the operation with the most traffic.
     pub p99: Option<Nanos>,
-    /// Longest time to the first write after a fault.
-    pub first_write: Option<Nanos>,
+    /// The time without a write of the costliest fault, as the run's page shows it.
+    pub(crate) without_write: Option<String>,
 }
 
 /// A hunt. The runs that it has kept are among the others.
@@ -69,6 +80,7 @@ impl Index {
     pub(crate) fn with_hunts(folder: &Path) -> (Index, Vec<IndexedHunt>) {
         let (mut index, mut hunts) = (Index::default(), Vec::new());
         index.collect(folder, folder, DEPTH_MAX, &mut hunts);
+        index.pages.sort();
         hunts.sort_by(|a, b| (&b.hunt.started_at, &b.folder).cmp(&(&a.hunt.started_at, &a.folder)));
         index.runs.sort_by(|a, b| {
             let when = |run: &IndexedRun| (run.manifest.started_at.clone(), run.folder.clone());
@@ -78,7 +90,13 @@ impl Index {
     }
 
     fn collect(&mut self, root: &Path, folder: &Path, mut depth: usize, hunts: &mut Vec<IndexedHunt>) {
-        if folder.join(MANIFEST_FILE).is_file() {
+        let relative = folder.strip_prefix(root).unwrap_or(folder);
+        let has = |file: &str| folder.join(file).is_file();
+        let kind = KINDS.into_iter().find(|(file, _)| has(file)).map_or("results", |(_, kind)| kind);
+        for (page, kind) in [(RESULTS_PAGE, kind), ("comparison.html", "comparison")] {
+            self.pages.extend(has(page).then(|| (relative.join(page), kind)));
+        }
+        if has(MANIFEST_FILE) {
             match IndexedRun::read(root, folder) {
                 Ok(run) => self.runs.push(run),
                 Err(why) => self.notes.push(format!("{} was skipped: {why}", folder.display())),
@@ -87,10 +105,9 @@ impl Index {
         }
         match Hunt::read(folder) {
             Ok(Some(hunt)) => {
-                let relative = folder.strip_prefix(root).unwrap_or(folder);
                 hunts.push(IndexedHunt {
                     folder: relative.to_owned(),
-                    page: folder.join(HUNT_PAGE).is_file().then(|| relative.join(HUNT_PAGE)),
+                    page: has(HUNT_PAGE).then(|| relative.join(HUNT_PAGE)),
                     hunt,
                 });
                 depth = depth.max(HUNT_DEPTH);
@@ -129,6 +146,10 @@ impl IndexedRun {
         let run = Run::read(&record).map_err(|error| with_causes(&error))?;
         let headline = view::headline(&run);
         let traffic = Traffic::of(&run);
+        let without_write = JudgedRun::of(&run)
+            .with_costs(record.read_costs().unwrap_or_default())
+            .costliest_fault()
+            .map(|(_, costliest)| cost::cells(costliest)[cost::WITHOUT_WRITE].clone());
         let folder = folder.strip_prefix(root).unwrap_or(folder);
         let has_page = record.file(REPORT_FILE).is_file();
         Ok(IndexedRun {
@@ -139,7 +160,8 @@ impl IndexedRun {
             tone: headline.tone,
             ok_rate: traffic.as_ref().and_then(Traffic::ok_rate),
             p99: traffic.as_ref().and_then(|traffic| traffic.main_latency()?.1.p99),
-            first_write: view::slowest(&run, |fault| fault.recovery.first_write).map(|(time, _)| time),
+            without_write,
+            label: run.manifest.as_ref().and_then(Label::of),
             manifest: run.manifest.ok_or("its manifest is damaged")?,
         })
     }

@@ -2,6 +2,7 @@ A site has the reports of all runs, and nothing else. The absolute path of the r
 
   $ mkdir -p 'recorded/suite/kill it' recorded/newer; echo '{"schema": 99}' >recorded/newer/manifest.json
   $ cp -r $PACKAGE/tests/fixtures/load recorded/one; cp -r $PACKAGE/tests/fixtures/chaos-violation 'recorded/suite/kill it/1'
+  $ touch recorded/suite/results.html recorded/one/comparison.html
   $ reports index $PWD/recorded --site site --criterion none 2>notes
   site/index.html
   $ find site -type f | sort

@@ -13,13 +13,18 @@
       if (!row.hidden) found += 1;
     }
     count.textContent = found === rows.length ? "" : `${found} of ${rows.length}`;
-    window.history.replaceState(null, "", words.length ? "#" + encodeURIComponent(words.join(" ")) : "#");
+    return words.join(" ");
   };
   try {
-    field.value = decodeURIComponent(window.location.hash.slice(1));
+    const hash = decodeURIComponent(window.location.hash.slice(1));
+    if (!document.getElementById(hash)) field.value = hash;
   } catch {
     // The hash was not written by this page.
   }
-  field.addEventListener("input", applyFilter);
+  field.addEventListener("input", () => {
+    const text = applyFilter();
+    // A space tells a filter from the section of the same name.
+    window.history.replaceState(null, "", "#" + encodeURIComponent(document.getElementById(text) ? text + " " : text));
+  });
   applyFilter();
 })();
