@@ -100,10 +100,10 @@ fn says(format: &str, text: &str, ending: &Ending, in_junit: &str) -> bool {
         "hlog" => has_comment() && IntervalLog::read(text.as_bytes()).is_ok(),
         "csv" | "csv-intervals" => {
             let (header, rows) = text.split_once('\n').unwrap();
-            let end = format!(",{name},{}", code.unwrap_or_default());
-            header.ends_with(",ending,exit_code")
+            let end = format!(",{name},{},", code.unwrap_or_default());
+            header.contains(",ending,exit_code,store,run_started_at,run_length_s,run_ok_per_s")
                 && !rows.is_empty()
-                && rows.lines().all(|row| row.ends_with(&end))
+                && rows.lines().all(|row| row.contains(&end))
         }
         "prometheus" => {
             text.contains(&format!(",ending=\"{name}\"}} 1\n"))

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 
 use super::CommandError;
 use super::args::RunArgs;
-use crate::export::prometheus::{Labels, render_progress, serve};
+use crate::export::prometheus::{Labels, LiveLatencies, render_progress, serve};
 use crate::threshold::{LiveEvidence, Threshold, TimeWindow};
 
 pub(super) struct Monitor {
@@ -27,6 +27,8 @@ pub(super) struct Monitor {
 struct Shared {
     /// Measurements so far, for thresholds that may abort the run.
     live_evidence: Mutex<LiveEvidence>,
+    /// Latencies so far, for the metrics page.
+    latencies: Mutex<LiveLatencies>,
     reason: Mutex<Option<String>>,
     stop: Notify,
 }
@@ -48,6 +50,7 @@ impl Monitor {
                     config.arrivals.phases(config.warmup + config.duration),
                     nanos(config.warmup),
                 )),
+                latencies: Mutex::default(),
                 reason: Mutex::default(),
                 stop: Notify::new(),
             }),
@@ -57,19 +60,28 @@ impl Monitor {
         })
     }
 
-    /// Receives interval histograms, if a threshold may abort the run.
+    /// Receives interval histograms, if a threshold may abort the run or metrics are served.
     pub(super) fn sink(&self) -> Option<IntervalSink> {
-        if !self.may_abort {
+        let (may_abort, has_page) = (self.may_abort, self.page.is_some());
+        if !may_abort && !has_page {
             return None;
         }
         let shared = Arc::clone(&self.shared);
-        Some(Box::new(move |interval| shared.add_histograms(interval)))
+        Some(Box::new(move |interval| {
+            if may_abort {
+                shared.add_histograms(interval);
+            }
+            if has_page {
+                lock(&shared.latencies).add_interval(&interval.tagged);
+            }
+        }))
     }
 
     /// Updates the metrics page and checks the aborting thresholds.
     pub(super) fn update(&self, progress: &Progress) {
         if let Some((page, labels, _)) = &self.page {
-            *lock(page) = render_progress(progress, labels);
+            let text = render_progress(progress, &lock(&self.shared.latencies), labels);
+            *lock(page) = text;
         }
         if !self.may_abort {
             return;

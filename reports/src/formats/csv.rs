@@ -5,11 +5,14 @@
 //! a spreadsheet in a country with decimal commas has to import the file.
 
 use std::io::Write;
+use std::iter::once;
+use std::time::{Duration, UNIX_EPOCH};
 
 use record::statistic::{self, Output, Point};
 use record::{Interval, Load, LoopKind, Measure, Nanos, OperationLoad, Percentiles};
 
-use super::{FinishedRun, Format, FormatError};
+use super::header::Header;
+use super::{FinishedRun, Format, FormatError, Selection};
 
 /// Totals as CSV.
 pub(super) struct Csv;
@@ -24,7 +27,10 @@ impl Format for Csv {
     }
 
     fn write(&self, run: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        write_with_ending(&totals(run.load()?), run, out)
+        for row in with_header(&totals(run.load()?), run) {
+            writeln!(out, "{row}")?;
+        }
+        Ok(())
     }
 }
 
@@ -41,17 +47,43 @@ impl Format for CsvIntervals {
     }
 
     fn write(&self, run: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        write_with_ending(&intervals(&run.load()?.intervals), run, out)
+        let load = run.load()?;
+        // Only the log of histograms says when the run's clock was at zero: the manifest's start is seconds earlier.
+        let log = Selection::default().read(&run.folder).ok();
+        let zero = log.and_then(|log| log.start.duration_since(UNIX_EPOCH).ok());
+        let times = load.intervals.iter().map(|interval| {
+            let since_epoch = zero.map(|zero| zero.saturating_add(Duration::from_nanos(interval.start)));
+            since_epoch.map(time_of_day).unwrap_or_default()
+        });
+        let rows = with_header(&intervals(&load.intervals), run);
+        for (row, time) in rows.iter().zip(once("start_utc".to_owned()).chain(times)) {
+            writeln!(out, "{row},{time}")?;
+        }
+        Ok(())
     }
 }
 
-/// Adds the ending to each row of a table, so that it survives filtering, and joining with the rows of other runs.
-fn write_with_ending(table: &str, run: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-    let ending = run.run.ending();
-    let code = ending.exit_code.map(|code| code.to_string()).unwrap_or_default();
-    let mut rows = table.lines();
-    writeln!(out, "{},ending,exit_code", rows.next().unwrap_or_default())?;
-    Ok(rows.try_for_each(|row| writeln!(out, "{row},{},{code}", ending.kind.name()))?)
+/// The rows of a table, each with the ending and the [`Header`], so that these survive filtering, and joining with the rows of other runs.
+fn with_header(table: &str, run: &FinishedRun) -> Vec<String> {
+    let (ending, header) = (run.run.ending(), Header::of(&run.run));
+    let cells = [
+        ("ending", Some(ending.kind.name().to_owned())),
+        ("exit_code", ending.exit_code.map(|code| code.to_string())),
+        ("store", header.store),
+        ("run_started_at", header.started_at),
+        ("run_length_s", header.length_s.map(|length| format!("{length:.3}"))),
+        ("run_ok_per_s", header.ok_per_s.map(|rate| format!("{rate:.3}"))),
+    ];
+    let names = cells.each_ref().map(|(name, _)| *name).join(",");
+    let values = cells.map(|(_, value)| field(&value.unwrap_or_default())).join(",");
+    let rows = table.lines().enumerate();
+    rows.map(|(number, row)| format!("{row},{}", if number == 0 { &names } else { &values })).collect()
+}
+
+/// RFC 3339 in UTC, to the millisecond.
+fn time_of_day(since_epoch: Duration) -> String {
+    let second = record::rfc3339(since_epoch.as_secs().saturating_mul(1000));
+    format!("{}.{:03}Z", second.trim_end_matches('Z'), since_epoch.subsec_millis())
 }
 
 /// One row per interval: its time, outcomes of operations that ended in it, and latency of those planned in it.

@@ -4,6 +4,7 @@ use std::io::Write;
 
 use serde_json::json;
 
+use super::header::Header;
 use super::{FinishedRun, Format, FormatError};
 use crate::JudgedRun;
 
@@ -26,6 +27,7 @@ impl Format for Json {
             // Lossy, because JSON strings are Unicode, but file names may not be.
             "folder": finished.folder.origin().to_string_lossy(),
             "ending": run.ending(),
+            "measured": Header::of(run),
             "manifest": run.manifest,
             "load": run.load,
             "resources": run.resources,

@@ -13,6 +13,7 @@
 pub mod bmf;
 pub(crate) mod comparison;
 pub mod csv;
+mod header;
 pub mod hgrm;
 mod hlog;
 pub(crate) mod hunt;

@@ -13,6 +13,7 @@ use record::statistic::{self, Output};
 use record::{Event, EventKind, HistoryReader, Nanos, RecordError, Run, Timeline, format};
 use serde_json::{Value, json};
 
+use super::header::Header;
 use super::{FinishedRun, Format, FormatError};
 use crate::lanes::{all_fault_rows, role_segments};
 use crate::view::Traffic;
@@ -69,7 +70,8 @@ pub fn write(run: &Run, history: Option<HistoryReader>, out: impl Write) -> Resu
     if let Some(history) = history {
         trace.clients(history)?;
     }
-    writeln!(trace.out, "\n],\"otherData\":{}}}", json!({ "ending": run.ending() }))?;
+    let other = json!({ "ending": run.ending(), "measured": Header::of(run) });
+    writeln!(trace.out, "\n],\"otherData\":{other}}}")?;
     Ok(trace.out.flush()?)
 }
 

@@ -3,10 +3,20 @@
   $ cp -r $PACKAGE/tests/fixtures/{by-hand,chaos-violation} .
   $ reports export by-hand -f csv | grep ^put,timeout_client
   note: failures: [..]
-  put,timeout_client,response,3,,,,,,,,2000000000,failures,0
+  put,timeout_client,response,3,,,,,,,,2000000000,failures,0,whitewater,2026-01-02T03:04:05Z,2.000,99.500
   $ reports export by-hand -f csv-intervals 2>notes | wc -l
   3
   $ reports export by-hand -f prometheus 2>notes | has 'outcome="timeout_client"' 'run="by-hand"'
+  $ reports export by-hand -f csv-intervals 2>notes | sed 's/.*,//'
+  start_utc
+  2026-01-02T03:04:05.002Z
+  2026-01-02T03:04:06.002Z
+  $ reports export by-hand -f prometheus 2>notes | grep -E '^whitewater_(start_time|length|throughput_operations)_'
+  whitewater_start_time_seconds{run="by-hand",store="whitewater"} 1767323045
+  whitewater_length_seconds{run="by-hand",store="whitewater"} 2
+  whitewater_throughput_operations_per_second{run="by-hand",store="whitewater"} 99.5
+  $ reports export by-hand -f json 2>notes | fields measured.ok_per_s
+  measured.ok_per_s: 99.5
   $ reports export by-hand -f json 2>notes | fields manifest.name 'load.(planned|counts.*)'
   load.counts.failed: 0
   load.counts.ok: 200

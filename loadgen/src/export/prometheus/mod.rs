@@ -4,6 +4,6 @@
 mod progress;
 mod server;
 
-pub(crate) use progress::render_progress;
+pub(crate) use progress::{LiveLatencies, render_progress};
 pub(crate) use reports::formats::prometheus::{Labels, Page};
 pub(crate) use server::{listen_address, serve};

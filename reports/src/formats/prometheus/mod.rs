@@ -9,6 +9,7 @@
 mod labels;
 
 use std::io::Write;
+use std::time::UNIX_EPOCH;
 
 use hdrhistogram::Histogram;
 use record::hlog::IntervalLog;
@@ -18,6 +19,7 @@ use record::{AnomalyKind, CheckName, CheckStatus, Counts, Ending, Load, Nanos, T
 
 pub use labels::{LabelError, Labels, RESERVED};
 
+use super::header::Header;
 use super::{FinishedRun, Format, FormatError};
 
 /// Prometheus text format.
@@ -37,10 +39,13 @@ impl Format for Prometheus {
     }
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        let labels = Labels::new([("run", finished.run.name())]).expect("`run` is valid and not reserved");
+        let header = Header::of(&finished.run);
+        let labels = [("run", finished.run.name()), ("store", header.store.as_deref().unwrap_or_default())];
+        let labels = Labels::new(labels).expect("the names are valid and not reserved");
         let series = finished.histograms.as_ref().map(Series::of).unwrap_or_default();
         let (mut page, ending) = (Page::new(&labels), finished.run.ending());
         page.ending(&ending, lost_writes(finished));
+        page.header(&header);
         match &finished.run.load {
             Some(load) => page.load(load, &series, ending.has_failed()),
             None => page.valid(ending.is_good()),
@@ -111,18 +116,28 @@ impl Series {
         tags.into_iter()
             .flatten()
             .filter_map(|tag| {
-                let (operation, outcome, measure) = match Tag::parse(tag) {
-                    Some(tag) => (tag.operation.as_str(), tag.outcome.as_str(), tag.measure.as_str()),
-                    None => (tag, "", ""),
-                };
-                Some(Series {
-                    operation: operation.to_owned(),
-                    outcome: outcome.to_owned(),
-                    measure: measure.to_owned(),
-                    histogram: log.total(Some(tag))?,
+                let histogram = log.total(Some(tag))?;
+                Some(match Tag::parse(tag) {
+                    Some(tag) => Series::tagged(tag, histogram),
+                    None => Series {
+                        operation: tag.to_owned(),
+                        outcome: String::new(),
+                        measure: String::new(),
+                        histogram,
+                    },
                 })
             })
             .collect()
+    }
+
+    /// The series with the labels of a tag.
+    pub fn tagged(tag: Tag, histogram: Histogram<u64>) -> Series {
+        Series {
+            operation: tag.operation.as_str().to_owned(),
+            outcome: tag.outcome.as_str().to_owned(),
+            measure: tag.measure.as_str().to_owned(),
+            histogram,
+        }
     }
 }
 
@@ -162,6 +177,28 @@ impl<'a> Page<'a> {
         }
     }
 
+    fn header(&mut self, header: &Header) {
+        let start = header.started_at.as_deref().and_then(|text| humantime::parse_rfc3339(text).ok());
+        let start = start.and_then(|start| start.duration_since(UNIX_EPOCH).ok());
+        for (name, help, value) in [
+            (
+                "whitewater_start_time_seconds",
+                "Start of the run, since 1970.",
+                start.map(|start| start.as_secs_f64()),
+            ),
+            ("whitewater_length_seconds", "Length of the load, without warm-up and drain.", header.length_s),
+            (
+                "whitewater_throughput_operations_per_second",
+                "Successful operations per second of the whole load.",
+                header.ok_per_s,
+            ),
+        ] {
+            if let Some(value) = value {
+                self.single(name, "gauge", help, value);
+            }
+        }
+    }
+
     fn valid(&mut self, is_valid: bool) {
         let help = "1 if nothing speaks against these numbers, else 0.";
         self.single("whitewater_valid", "gauge", help, u8::from(is_valid).into());
@@ -173,7 +210,7 @@ impl<'a> Page<'a> {
         self.valid(!has_failed && Ending::of_validity(load).is_good());
         endpoints(load, self);
         percentiles(load, self);
-        buckets(histograms, self);
+        buckets(histograms.iter(), self);
     }
 
     /// Starts a family; its samples must follow.
@@ -308,8 +345,9 @@ fn percentiles(load: &Load, page: &mut Page<'_>) {
     }
 }
 
-fn buckets(histograms: &[Series], page: &mut Page<'_>) {
-    if histograms.is_empty() {
+/// Adds the family of latency histograms, unless there are none.
+pub fn buckets<'a>(histograms: impl ExactSizeIterator<Item = &'a Series>, page: &mut Page<'_>) {
+    if histograms.len() == 0 {
         return;
     }
     page.family(
