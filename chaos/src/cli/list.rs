@@ -13,10 +13,15 @@ use super::{print_stdout, usage_error};
 /// The scenarios to begin with, one for each of the usual kinds of faults.
 const FIRST: [&str; 5] = ["leader-kill", "leader-isolated", "leader-pauses", "slow-links", "power-loss-torn"];
 
-/// Lists the scenarios in a directory, or else all that `chaos run` knows by name. The JSON leaves out the gallery: programs may run all
+/// Lists the scenarios in a directory, or else those that `chaos run` knows by name. The JSON leaves out the gallery: programs may run all
 /// that is in it, and the gallery needs other stores.
-pub(super) fn main(folder: Option<PathBuf>, filter: Option<&str>, json: bool) -> ExitCode {
-    let lists_gallery = folder.is_none();
+pub(super) fn main(
+    folder: Option<PathBuf>,
+    with_gallery: bool,
+    filter: Option<&str>,
+    json: bool,
+) -> ExitCode {
+    let has_headings = folder.is_none();
     let sources: Vec<ScenarioSource> = match folder.or_else(checkout_folder) {
         None => INCLUDED.iter().map(ScenarioSource::BuiltIn).collect(),
         Some(folder) => match scenario_files(&folder) {
@@ -42,8 +47,11 @@ pub(super) fn main(folder: Option<PathBuf>, filter: Option<&str>, json: bool) ->
         print_stdout(format!("{}\n", serde_json::Value::Array(rows)));
         return code;
     }
-    let text =
-        if lists_gallery { format_all(rows, filter) } else { rows.iter().map(format_scenario).collect() };
+    let text = if has_headings {
+        format_all(rows, with_gallery || filter.is_some(), filter)
+    } else {
+        rows.iter().map(format_scenario).collect()
+    };
     if let Some(filter) = filter.filter(|_| text.is_empty()) {
         edges::say!("no scenario has `{filter}` in its name or description");
     }
@@ -75,13 +83,14 @@ fn describe(source: &ScenarioSource) -> Result<serde_json::Value, ScenarioError>
     }))
 }
 
-/// The scenarios to begin with, the other `rows`, and the gallery, each under a heading.
-fn format_all(rows: Vec<serde_json::Value>, filter: Option<&str>) -> String {
+/// The scenarios to begin with, the other `rows`, and the gallery or the way to it, each under a heading.
+fn format_all(rows: Vec<serde_json::Value>, with_gallery: bool, filter: Option<&str>) -> String {
     let rank = |row: &serde_json::Value| FIRST.iter().position(|name| row["name"] == *name);
     let (mut first, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| rank(row).is_some());
     first.sort_by_key(rank);
-    let gallery =
-        gallery::scenarios().filter_map(|included| describe(&ScenarioSource::BuiltIn(included)).ok());
+    let gallery = gallery::scenarios()
+        .filter(|_| with_gallery)
+        .filter_map(|included| describe(&ScenarioSource::BuiltIn(included)).ok());
     let parts = [
         ("Begin with these", first),
         ("More scenarios", others),
@@ -91,7 +100,9 @@ fn format_all(rows: Vec<serde_json::Value>, filter: Option<&str>) -> String {
     let parts = parts.map(|(heading, rows)| {
         format!("{heading}:\n\n{}", String::from_iter(rows.iter().map(format_scenario)))
     });
-    Vec::from_iter(parts).join("\n")
+    let hint = (!with_gallery)
+        .then(|| "`chaos list --gallery` adds the known problems of other stores.\n".to_owned());
+    Vec::from_iter(parts.chain(hint)).join("\n")
 }
 
 fn format_scenario(row: &serde_json::Value) -> String {

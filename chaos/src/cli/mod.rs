@@ -88,8 +88,11 @@ enum Command {
     Bench(bench::BenchArgs),
     /// List the built-in scenarios, or those in a directory.
     List {
-        /// Directory to list [default: chaos/scenarios if it exists, or else the built-in scenarios; and the gallery].
+        /// Directory to list [default: chaos/scenarios if it exists, or else the built-in scenarios].
         folder: Option<PathBuf>,
+        /// Also list the gallery: known problems of other stores. `--filter` searches it anyway.
+        #[arg(long, conflicts_with_all = ["folder", "json"])]
+        gallery: bool,
         /// Only the scenarios that have this text in their name or description, such as `partition` or `etcd`.
         #[arg(long, value_name = "TEXT")]
         filter: Option<String>,
@@ -154,11 +157,13 @@ enum Command {
     ///
     /// Runs the built-in scenarios on stores in their safest settings, and holds each whole verdict to a table. Exit code 1 if one does
     /// not match, 4 if one was not run.
+    #[command(hide = !is_called("controls"))]
     Controls(controls::ControlArgs),
     /// Test this suite: does it find planted bugs?
     ///
     /// Plants bugs in the reference store, one at a time. Exit code 1 after a false alarm, or if the random mix or a designed scenario
     /// missed a bug; 4 if time ran out.
+    #[command(hide = !is_called("mutants"))]
     Mutants(mutants::MutantArgs),
     #[command(flatten)]
     Manual(reports::Manual),
@@ -202,6 +207,12 @@ enum Command {
     /// Replace this process with a program in a network namespace.
     #[command(hide = true)]
     EnterNamespace(proxy::netns::EnterArgs),
+}
+
+/// Whether this is the command on the command line. One that people type must not be hidden then, because hidden commands count as
+/// internal: their passwords are not masked, and their paths are not checked.
+fn is_called(command: &str) -> bool {
+    std::env::args_os().nth(1).is_some_and(|word| word == command)
 }
 
 #[derive(Debug, clap::Args)]
@@ -278,7 +289,9 @@ fn dispatch(command: Command) -> ExitCode {
         Command::Up(arguments) => up::main(arguments),
         Command::Check(arguments) => check::main(arguments),
         Command::Pack(arguments) => pack::main(&arguments),
-        Command::List { folder, filter, json } => list::main(folder, filter.as_deref(), json),
+        Command::List { folder, gallery, filter, json } => {
+            list::main(folder, gallery, filter.as_deref(), json)
+        }
         Command::Explain { names } => explain::main(&names),
         Command::Doctor(arguments) => doctor::main(&arguments),
         Command::New(arguments) => new::main(&arguments),

@@ -36,8 +36,8 @@ Examples:
   chaos run failover.yaml --target rediss://cache:6379 --allow-faults
   # the same scenario, larger and longer
   chaos run random-mix --nodes 5 --duration 10m
-  # a hundred simulated runs, each with other faults
-  chaos run --engine sim random-mix --repeat 100 --count-only";
+  # ten simulated runs, each with other faults
+  chaos run --engine sim random-mix --repeat 10";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -72,12 +72,12 @@ pub(super) struct RunArgs {
     /// With `--engine sim`: count the verdicts of --repeat, and record only a run that fails.
     ///
     /// The runs use all processors. With random faults, up to half of them may be inconclusive.
-    #[arg(long, group = "counting", help_heading = "Runs")]
+    #[arg(long, group = "counting", hide = true)]
     pub(super) count_only: bool,
 
     /// The earlier spelling of `--repeat N --count-only`.
     #[arg(long, value_name = "N", conflicts_with = "repeat", value_parser = clap::value_parser!(u64).range(1..))]
-    #[arg(group = "counting", help_heading = "Runs", hide_short_help = true)]
+    #[arg(group = "counting", hide = true)]
     pub(super) seeds: Option<u64>,
 
     /// Number of runs at a time, or `auto`: as many as processors and memory allow.
@@ -90,7 +90,7 @@ pub(super) struct RunArgs {
     /// Reproduce the known problems of the installed stores, each on a cluster of its own.
     ///
     /// The gallery also shows the settings that prevent a problem. `--target` selects one of the stores, and names select scenarios.
-    #[arg(long, conflicts_with_all = ["engine", "toxiproxy", "with", "evidence"], help_heading = "Runs")]
+    #[arg(long, conflicts_with_all = ["engine", "toxiproxy", "with", "evidence"], hide = true)]
     #[arg(conflicts_with_all = ["duration", "nodes", "rate", "max_memory"])]
     pub(super) gallery: bool,
 

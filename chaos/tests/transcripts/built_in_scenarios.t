@@ -13,9 +13,15 @@ A name selects a built-in scenario, and its run goes by `latest`. The recorded c
   PASS[..]
   ...
 
-The list begins with five to start with, and the gallery follows the others.
+The list begins with five to start with, and has the gallery only on request. What tests the suite itself is not in the help.
 
-  $ chaos list >list; grep '^[a-z]' list | cut -d ' ' -f 1 | tee names | sed -n '1p;5p'; test $(wc -l <names) -gt 90
+  $ chaos list | grep -E '^postgres-lock |--gallery'
+  `chaos list --gallery` adds the known problems of other stores.
+  $ chaos list --filter postgres-lock | grep -c '^postgres-lock '
+  1
+  $ { chaos --help; chaos run --help; } | grep -E '^ +(controls|mutants|--gallery|--count-only|--seeds)( |$)' | wc -l
+  0
+  $ chaos list --gallery >list; grep '^[a-z]' list | cut -d ' ' -f 1 | tee names | sed -n '1p;5p'; test $(wc -l <names) -gt 90
   leader-kill
   power-loss-torn
   $ grep -oE '^(leader-kill |postgres-lock |Gallery,)' list

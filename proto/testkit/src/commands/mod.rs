@@ -54,7 +54,15 @@ pub struct Commands<'a> {
 impl Commands<'_> {
     /// Runs all checks, and panics with a list of the failures.
     pub fn check(&self) {
-        let nodes = tree::walk(self.program, Vec::new());
+        let mut nodes = tree::walk(self.program, Vec::new());
+        // A command that the help leaves out is known by its example.
+        for example in self.examples.iter().chain(self.slow_examples) {
+            let words = Vec::from_iter(example.split(' ').take(1).map(str::to_owned));
+            let is_command = !nodes[0].is_leaf && example.starts_with(char::is_alphabetic);
+            if is_command && nodes.iter().all(|node| node.words != words) {
+                nodes.extend(tree::walk(self.program, words));
+            }
+        }
         let check = Check {
             commands: self,
             nodes: &nodes,
