@@ -37,6 +37,8 @@ pub struct RunData {
     pub latency: Percentiles,
     /// Arrivals after the warm-up that had to wait because `max_in_flight` was reached.
     pub queued: u64,
+    /// Start and length of the notable periods between acknowledged writes, pauses included. The gaps of several agents lie within them.
+    pub write_silences: Vec<(Nanos, Nanos)>,
     /// When the first operation was planned.
     pub plan_start: Nanos,
     /// When the last operation ended.
@@ -144,6 +146,7 @@ impl RunData {
             history: Vec::new(),
             warmup: Counts::default(),
             queued: 0,
+            write_silences: Vec::new(),
             stopped: false,
             aborted: None,
             next_process: 0,

@@ -73,6 +73,7 @@ fn finished(data: &RunData) -> Finished {
         warmup_unknown: data.warmup.unknown,
         warmup_unsent: data.warmup.unsent,
         queued: data.queued,
+        write_silences: data.write_silences.iter().flat_map(|&(start, length)| [start, length]).collect(),
         ended: data.last_operation_end,
         stopped: data.stopped,
         aborted: data.aborted.clone().unwrap_or_default(),
@@ -146,6 +147,7 @@ impl PartialResult {
         };
         let latency_totals = LatencyTotals::rebuild(&load, ess_ratio, &self.series)
             .map_err(|name| format!("it sent an unknown series of latencies (`{name}`)"))?;
+        let (silences, _) = finished.write_silences.as_chunks::<2>();
         Ok(RunData {
             lateness: load.lag.as_ref().map(|lag| lag.pacer.clone()),
             load,
@@ -163,6 +165,7 @@ impl PartialResult {
             },
             latency: latency_totals.headline(),
             queued: finished.queued,
+            write_silences: silences.iter().map(|&[start, length]| (start, length)).collect(),
             plan_start: begins,
             last_operation_end: finished.ended,
             stopped: finished.stopped,

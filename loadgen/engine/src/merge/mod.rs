@@ -57,6 +57,7 @@ impl RunData {
             latency: latency_totals.headline(),
             warmup,
             queued: parts.iter().map(|(_, part)| part.queued).sum(),
+            write_silences: common_silences(&parts),
             plan_start: begins,
             last_operation_end: ended,
             stopped: parts.iter().any(|(_, part)| part.stopped),
@@ -115,7 +116,7 @@ fn sums(parts: &[(String, RunData)]) -> Load {
         client_cpu: loads.iter().map(|load| load.client_cpu).sum(),
         endpoints: endpoints(&loads),
         terms: terms(&loads),
-        write_gaps: write_gaps(&loads),
+        write_gaps: write_gaps(parts),
         ..Load::default()
     };
     for load in loads {
@@ -131,9 +132,10 @@ fn sums(parts: &[(String, RunData)]) -> Load {
         }
     }
     if let [(_, only)] = parts {
+        sum.write_gaps.clone_from(&only.load.write_gaps);
         sum.longest_write_gap = only.load.longest_write_gap;
         sum.own_backoff_in_gap = only.load.own_backoff_in_gap;
-    } else if parts.iter().all(|(_, part)| part.load.write_gaps.len() < GAPS_MAX) {
+    } else if has_all_gaps(parts) {
         let longest = sum.write_gaps.iter().max_by_key(|(_, length)| *length);
         sum.longest_write_gap = longest.map(|(begin, length)| (*length, *begin));
     }
@@ -178,25 +180,41 @@ fn terms(loads: &[&Load]) -> Vec<TermLoad> {
     sum.into_values().collect()
 }
 
-/// Gaps that all agents have in common.
-fn write_gaps(loads: &[&Load]) -> Vec<(Nanos, Nanos)> {
-    let mut common = loads[0].write_gaps.clone();
-    for load in &loads[1..] {
-        common = common_gaps(&common, &load.write_gaps);
-    }
-    common
+/// The periods in which no agent had a write acknowledged.
+fn common_silences(parts: &[(String, RunData)]) -> Vec<(Nanos, Nanos)> {
+    let silences = parts.iter().map(|(_, part)| part.write_silences.clone());
+    silences.reduce(|common, more| common_gaps(&common, &more)).unwrap_or_default()
 }
 
-/// Upper bound of the gaps that all agents have in common, if none is long enough to be listed. Unknown if an agent
-/// wrote nothing.
+/// The periods in which a write of any agent was due, and no agent had one acknowledged.
+fn write_gaps(parts: &[(String, RunData)]) -> Vec<(Nanos, Nanos)> {
+    let silences = common_silences(parts);
+    let gaps = parts.iter().flat_map(|(_, part)| common_gaps(&silences, &part.load.write_gaps));
+    let mut gaps: Vec<(Nanos, Nanos)> = gaps.collect();
+    gaps.sort_unstable();
+    gaps.dedup_by(|next, last| {
+        let overlaps = next.0 < last.0 + last.1;
+        if overlaps {
+            last.1 = last.1.max(next.0 + next.1 - last.0);
+        }
+        overlaps
+    });
+    gaps
+}
+
+/// Whether no agent had more gaps than it keeps.
+fn has_all_gaps(parts: &[(String, RunData)]) -> bool {
+    parts.iter().all(|(_, part)| part.load.write_gaps.len().max(part.write_silences.len()) < GAPS_MAX)
+}
+
+/// Upper bound of the gaps of all agents together, if the longest is not listed. Unknown if an agent wrote nothing.
 fn gap_at_most(parts: &[(String, RunData)]) -> Option<Nanos> {
-    let mut at_most = Nanos::MAX;
+    let mut at_most: Nanos = 0;
     for (_, part) in parts {
         let (longest, _) = part.load.longest_write_gap?;
-        at_most = at_most.min(longest);
+        at_most = at_most.max(longest);
     }
-    let complete = |(_, part): &(String, RunData)| part.load.write_gaps.len() < GAPS_MAX;
-    Some(if parts.iter().all(complete) { at_most.min(GAP_MIN - 1) } else { at_most })
+    Some(if has_all_gaps(parts) { at_most.min(GAP_MIN - 1) } else { at_most })
 }
 
 /// The overlaps of two sorted lists of gaps, if they are long enough to be listed.

@@ -93,7 +93,7 @@ fn part(operations: &[TestOperation]) -> RunData {
         })
         .collect();
     let latency_totals = LatencyTotals::rebuild(&load, 1.0.into(), &series).unwrap();
-    RunData::bare(load, log, latency_totals)
+    RunData { write_silences: totals.write_silences, ..RunData::bare(load, log, latency_totals) }
 }
 
 /// Removes the confidence intervals, which merged results cannot reproduce.
@@ -150,7 +150,7 @@ proptest! {
         prop_assert_eq!(parts_of(&merged.latencies), parts_of(&whole.latencies));
     }
 
-    /// The gaps of all agents together are the overlaps of their gaps.
+    /// The silences of all agents together are the overlaps of their silences.
     #[test]
     fn common_gaps_are_the_gaps_of_the_whole(
         writes in proptest::collection::vec((0..5000_u64, any::<bool>()), 1..60),
@@ -229,9 +229,14 @@ fn short_gaps_have_an_upper_bound() {
     let often = merged([&writes(0), &writes(30 * MS)]);
     assert_eq!((often.longest_write_gap, often.write_gaps.len()), (None, 0));
     assert!(often.write_gap_at_most.is_some_and(|at_most| at_most < GAP_MIN));
-    // A common gap has a known length.
-    let rarely = merged([&writes(0)[..40], &writes(30 * MS)[..40]]);
-    assert!(rarely.longest_write_gap.is_some() && rarely.write_gap_at_most.is_none());
+    // A pause is no gap.
+    let paused = merged([&writes(0)[..40], &writes(30 * MS)[..40]]);
+    assert_eq!((paused.longest_write_gap, paused.write_gaps.len()), (None, 0));
+    // A gap lasts from the first write of any agent that fails to the next one of any agent that succeeds.
+    let put = |at: Nanos, how: usize| -> TestOperation { (at, 0, MS, Operation::Put as usize, how) };
+    let outage = merged([&[put(S, 1), put(4 * S, 0)], &[put(2 * S, 1), put(3 * S, 0)]]);
+    assert_eq!(outage.write_gaps, [(BEGINS + S, 2 * S + MS), (BEGINS + 3 * S + MS, S)]);
+    assert_eq!((outage.longest_write_gap, outage.write_gap_at_most), (Some((2 * S + MS, BEGINS + S)), None));
     // If the writes of one agent are unknown, so is the bound.
     let mut parts = vec![("a".into(), part(&writes(0))), ("b".into(), part(&writes(0)))];
     parts[1].1.load.longest_write_gap = None;

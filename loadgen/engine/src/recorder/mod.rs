@@ -144,12 +144,14 @@ pub struct Totals {
     pub retries: u64,
     /// Number of corrupt values.
     pub integrity_errors: u64,
-    /// Length and start of the longest period without an acknowledged write.
+    /// Length and start of the longest period in which a write was due and none was acknowledged.
     pub longest_write_gap: (Nanos, Nanos),
     /// The histograms behind the latencies.
     pub latency_totals: LatencyTotals,
-    /// Start and length of every notable period without an acknowledged write.
+    /// Start and length of every notable period of that kind.
     pub write_gaps: Vec<(Nanos, Nanos)>,
+    /// See [`crate::run_data::RunData::write_silences`].
+    pub write_silences: Vec<(Nanos, Nanos)>,
 }
 
 impl Recorder {
@@ -169,7 +171,7 @@ impl Recorder {
             redirects: 0,
             retries: 0,
             integrity_errors: 0,
-            gap: WriteGapTracker::since(begins),
+            gap: WriteGapTracker::since(open_loop, begins),
             load_ends: Nanos::MAX,
             stall: StallTracker::since(open_loop, begins),
             terms: TermCounter::default(),
@@ -208,6 +210,11 @@ impl Recorder {
         }
     }
 
+    /// Notes that a write, also one of the warm-up, is sent.
+    pub(crate) fn write_sent(&mut self, planned: Nanos) {
+        self.gap.sent(planned);
+    }
+
     /// Records how long an operation waited for a free slot after it was noticed.
     pub fn queued(&mut self, wait: Nanos) {
         self.queue.record(wait);
@@ -223,9 +230,7 @@ impl Recorder {
         self.redirects += u64::from(ended.redirects);
         self.retries += u64::from(ended.retries);
         self.integrity_errors += u64::from(ended.outcome == OutcomeKind::Integrity);
-        if ended.acknowledged_write {
-            self.gap.until(ended.done);
-        }
+        self.gap.ended(ended);
         if ended.class == Class::Ok
             && let Some(term) = ended.term
         {
@@ -249,9 +254,7 @@ impl Recorder {
     /// Notes an operation of the warm-up that has ended. Its outcome and latency are not recorded. An answer during the load is
     /// throughput all the same, and ends a gap or a stall.
     pub(crate) fn ended_from_warmup(&mut self, ended: &Ended) {
-        if ended.acknowledged_write {
-            self.gap.until(ended.done);
-        }
+        self.gap.ended(ended);
         if ended.class == Class::Ok && (self.begins..=self.load_ends).contains(&ended.done) {
             self.aggregates.answered_from_warmup(ended.operation);
             self.stall.answered_from_warmup(ended.done);
@@ -308,7 +311,7 @@ impl Recorder {
 
     /// Computes the results. The load ended at `load_end`, the last operation at `now`.
     pub fn finish(mut self, load_end: Nanos, now: Nanos) -> Totals {
-        self.gap.until(load_end.max(self.gap.last()));
+        self.gap.until(load_end);
         // Include trailing intervals without any operation.
         let _ = self.open_at(now.saturating_sub(1).max(self.begins));
         let mut histograms = Vec::new();
@@ -340,8 +343,9 @@ impl Recorder {
             redirects: self.redirects,
             retries: self.retries,
             integrity_errors: self.integrity_errors,
-            longest_write_gap: self.gap.longest(),
-            write_gaps: self.gap.all().to_vec(),
+            longest_write_gap: self.gap.longest,
+            write_gaps: self.gap.gaps,
+            write_silences: self.gap.silences,
         }
     }
 

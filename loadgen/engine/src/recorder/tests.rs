@@ -89,8 +89,7 @@ fn a_stall_shows_in_the_response_time_and_not_in_the_service_time() {
     assert!(service.p99.unwrap() <= MS, "{service:?}");
     assert!(response.p99.unwrap() >= 1_300 * MS, "{response:?}");
     assert_eq!(write.scheduled.as_ref().unwrap().p99, response.p99);
-    let gap = (1_500 * MS + MS - MS / 5, 5 * S - MS + MS / 5);
-    assert_eq!(totals.longest_write_gap, gap);
+    assert_eq!(totals.longest_write_gap, (1_500 * MS, 5 * S));
     assert!(totals.lag.total.p99.unwrap() >= 1_300 * MS);
 }
 

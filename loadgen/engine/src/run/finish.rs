@@ -50,6 +50,7 @@ impl Driver {
         let unwritten = std::mem::take(&mut self.unwritten).into_iter();
         let unwritten = unwritten.chain(std::mem::take(&mut totals.histograms));
         let latency = totals.all.clone();
+        let write_silences = std::mem::take(&mut totals.write_silences);
         let (load, latency_totals) = self.load(totals, &cpu, baseline, load_end);
         let events_sent = self.writer.events(self.history.take());
         let written = Writer::finish(self.writer, unwritten).await;
@@ -68,6 +69,7 @@ impl Driver {
             warmup: self.warmup,
             latency,
             queued: self.queued,
+            write_silences,
             plan_start: self.begins,
             last_operation_end: ended,
             stopped: self.stopped,

@@ -34,6 +34,9 @@ impl Driver {
     /// Starts operation `number`, which was planned for `planned` and noticed at `noticed_at`.
     pub(super) fn begin(&mut self, number: u64, planned: Nanos, noticed_at: Nanos, measured: bool) {
         let (operation, key) = self.keys.operation(&self.workload, number);
+        if operation.is_write() {
+            self.recorder.write_sent(planned);
+        }
         let (part, first) = match operation {
             Operation::Rmw => (Part::Read, Operation::Get),
             _ => (Part::Whole, operation),

@@ -379,7 +379,7 @@ fn outages(evidence: &mut Measurements, load: &Load) {
         (None, Some(at_most)) => at_most,
         (None, None) => return,
     };
-    let complete = load.write_gaps.len() < GAPS_MAX;
+    let complete = load.longest_write_gap.is_some() && load.write_gaps.len() < GAPS_MAX;
     evidence.outages_untold = if complete { at_most.min(GAP_MIN - 1) } else { at_most };
     let windows = gaps.into_iter().map(|(start, length)| TimeWindow { start, end: start + length });
     evidence.outages = BTreeMap::from([(None, windows.collect())]);

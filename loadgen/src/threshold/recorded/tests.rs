@@ -320,8 +320,8 @@ fn short_gaps_are_no_outages_and_the_longest_is_always_listed() {
         &known,
         &[
             ("unavailable:count<1", Pass, "was 0"),
-            ("unavailable:longest<9ms", Fail, "10.0 ms"),
-            ("unavailable:longest<50ms", Pass, "10.0 ms"),
+            ("unavailable:longest<900us", Fail, "1.00 ms"),
+            ("unavailable:longest<50ms", Pass, "1.00 ms"),
             ("unavailable{phase=stage-3}:count<1", Pass, ""),
             ("unavailable{phase=stage-3}:longest<50ms", Pass, ""),
             ("unavailable:longest>1s", Fail, ""),
