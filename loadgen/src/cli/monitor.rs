@@ -45,7 +45,7 @@ impl Monitor {
                 live_evidence: Mutex::new(LiveEvidence::new(
                     &aborting,
                     config.arrivals.is_open(),
-                    config.arrivals.phases(config.warmup + config.duration),
+                    config.phases(),
                     nanos(config.warmup),
                 )),
                 reason: Mutex::default(),

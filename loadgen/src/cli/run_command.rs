@@ -73,11 +73,9 @@ pub(super) fn check_thresholds(
     config: &LoadConfig,
     operations: Option<NonZeroU64>,
 ) -> Result<(), CommandError> {
-    let phases = config.arrivals.phases(config.warmup + config.duration).into_iter();
-    let measured = phases.filter(|(_, _, end)| *end > nanos(config.warmup));
     let plan_check = PlanCheck {
         open_loop: config.arrivals.is_open(),
-        phases: measured.map(|(name, _, _)| name).collect(),
+        phases: config.phases().into_iter().map(|(name, _, _)| name).collect(),
         interval: config.interval,
         mix: config.workload.mix.clone(),
         planned: None,
@@ -95,10 +93,10 @@ pub(super) fn check_thresholds(
 fn planned_operations(config: &LoadConfig, threshold: Option<&Threshold>) -> Option<f64> {
     let (warmup, end) = (nanos(config.warmup), config.warmup + config.duration);
     let phase = threshold.and_then(|threshold| threshold.selector.phase.as_ref());
-    let mut phases = config.arrivals.phases(end).into_iter();
+    let mut phases = config.phases().into_iter();
     let phase = phases.find(|(name, ..)| Some(name) == phase);
-    let (start, end) = phase.map_or((warmup, nanos(end)), |(_, start, end)| (start.max(warmup), end));
-    let planned = config.arrivals.operations_between(start, end)?;
+    let (start, end) = phase.map_or((warmup, nanos(end)), |(_, start, end)| (start, end));
+    let planned = config.plan().operations_between(start, end)?;
     let window = threshold.and_then(|threshold| threshold.over);
     // A short remainder at the end is not a window, so the full windows may have all operations.
     let windows = window.map_or(1, |window| end.saturating_sub(start) / nanos(window).max(1));
@@ -431,6 +429,22 @@ mod tests {
     use engine::schedule::{Arrivals, Spacing, parse_stages};
 
     use super::*;
+
+    #[test]
+    fn a_warm_up_comes_before_the_stages() {
+        const S: u64 = 1_000_000_000;
+        let warmup = Duration::from_secs(3);
+        let stages = parse_stages("2s@100,2s@400").unwrap();
+        let arrivals = Arrivals::Stages { stages, spacing: Spacing::Constant };
+        let duration = arrivals.measured_length(warmup).unwrap();
+        let config = LoadConfig { arrivals, duration, warmup, ..LoadConfig::default() };
+        assert_eq!(
+            config.phases(),
+            [("stage-1".to_owned(), 3 * S, 5 * S), ("stage-2".to_owned(), 5 * S, 7 * S)]
+        );
+        assert_eq!(config.plan().operations_between(0, 3 * S), Some(300.0));
+        assert_eq!(planned_operations(&config, None), Some(1000.0));
+    }
 
     #[test]
     fn a_window_may_have_all_operations_although_it_is_shorter_than_the_run() {

@@ -56,7 +56,7 @@ Its pace and its work.
   $ refusal loadgen run --endpoints $DOWN --rate 5 --timeout 0s
   error: the timeout must be above zero
   [2]
-  $ refusal loadgen run --endpoints $DOWN --stages '1s@100,1s->200' --warmup 3s
+  $ refusal loadgen run --endpoints $DOWN --rate 5 --duration 0s --warmup 3s
   error: the warm-up leaves no time to measure: shorten it, or make the run longer
   [2]
   $ refusal loadgen run --endpoints $DOWN --arrival replay:absent

@@ -20,8 +20,8 @@ pub fn duration_for(
     warmup: Duration,
     interval: Duration,
 ) -> Option<Duration> {
-    if let Some(length) = arrivals.length() {
-        return Some(length.saturating_sub(warmup));
+    if let Some(length) = arrivals.measured_length(warmup) {
+        return Some(length);
     }
     let operations = operations.get() as f64;
     let seconds = match arrivals {

@@ -155,13 +155,11 @@ impl Driver {
 
     /// The phases of the plan that were executed, on the run's clock, without the warm-up.
     fn phases(&self, load_end: Nanos) -> Vec<LoadPhase> {
-        let whole = self.config.warmup + self.config.duration;
-        let phases = self.config.arrivals.phases(whole).into_iter();
-        let from = self.measured_from();
+        let phases = self.config.phases().into_iter();
         phases
             .map(|(name, start, end)| LoadPhase {
                 name,
-                start: (self.begins + start).max(from),
+                start: self.begins + start,
                 end: (self.begins + end).min(load_end),
             })
             .filter(|phase| phase.start < phase.end)

@@ -99,6 +99,25 @@ pub struct LoadConfig {
     pub begin_at: Option<Nanos>,
 }
 
+impl LoadConfig {
+    /// The arrivals from the start of the warm-up.
+    pub fn plan(&self) -> Arrivals {
+        match &self.arrivals {
+            Arrivals::Stages { stages, spacing } => {
+                Arrivals::Stages { stages: stages.after_warmup(self.warmup), spacing: *spacing }
+            }
+            other => other.clone(),
+        }
+    }
+
+    /// Name, start and end of each measured phase, in nanoseconds since the start of the warm-up.
+    pub fn phases(&self) -> Vec<(String, Nanos, Nanos)> {
+        let warmup = crate::clock::nanos(self.warmup);
+        let phases = self.arrivals.phases(self.duration).into_iter();
+        phases.map(|(name, start, end)| (name, warmup + start, warmup + end)).collect()
+    }
+}
+
 /// JSON has no infinity: it is written as `null`.
 fn infinite_if_absent<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or(f64::INFINITY))

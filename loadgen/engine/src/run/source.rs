@@ -68,7 +68,7 @@ impl Source {
     pub(super) fn from_config(config: &LoadConfig) -> Source {
         let length = config.warmup + config.duration;
         let share = config.share.unwrap_or_default();
-        let plan = config.arrivals.schedule(length, config.seed);
+        let plan = config.plan().schedule(length, config.seed);
         match plan.map(|plan| plan.split(share.index, share.of)) {
             Some(plan) => Source::Planned(Box::new(Plan {
                 noticed: plan.clone(),

@@ -95,6 +95,14 @@ impl Arrivals {
         }
     }
 
+    /// The part of [`Arrivals::length`] that is measured. A warm-up comes before stages, but takes the beginning of a file.
+    pub fn measured_length(&self, warmup: Duration) -> Option<Duration> {
+        match self {
+            Arrivals::Stages { .. } => self.length(),
+            _ => self.length().map(|length| length.saturating_sub(warmup)),
+        }
+    }
+
     /// Phases of the first `duration` of the plan: `stage-1`, `stage-2` and so on for stages, otherwise one called
     /// `steady`. Each has its start and end in nanoseconds since the start of the plan.
     pub fn phases(&self, duration: Duration) -> Vec<(String, Nanos, Nanos)> {

@@ -125,6 +125,13 @@ impl Stages {
         u64::try_from(self.curve().area().div_ceil(AREA_OF_ONE)).unwrap_or(u64::MAX)
     }
 
+    /// These stages, after one of `length` at the rate with which they begin.
+    pub(crate) fn after_warmup(&self, length: Duration) -> Stages {
+        let first = self.stages.first().filter(|_| !length.is_zero());
+        let warmup = first.map(|first| Stage { length, from: first.from, to: first.from });
+        Stages { stages: warmup.into_iter().chain(self.stages.iter().copied()).collect() }
+    }
+
     /// Name, start and end of each stage that starts before `end`.
     pub(super) fn phases(&self, end: Nanos) -> Vec<(String, Nanos, Nanos)> {
         let mut starts = 0;

@@ -41,6 +41,8 @@ pub(in super::super) struct LoadArgs {
     #[arg(long, conflicts_with_all = ["duration", "operations", "stages"])]
     pub(in super::super) until_stopped: bool,
     /// Time before the measurement, in which operations are not counted.
+    ///
+    /// It comes before --stages, at the rate with which they begin. Of a replayed file, it takes the beginning.
     #[arg(long, value_parser = units::duration, default_value = "0s", value_name = "DURATION")]
     pub(in super::super) warmup: Duration,
     /// How long to wait for open operations at the end.
@@ -73,7 +75,7 @@ const IN_FLIGHT_DEFAULT: u64 = 4096;
 impl LoadArgs {
     /// The measured time; with `--operations`, its upper limit.
     pub(in super::super) fn duration(&self, arrivals: &Arrivals) -> Result<Duration, String> {
-        let own_length = arrivals.length().map(|length| length.saturating_sub(self.warmup));
+        let own_length = arrivals.measured_length(self.warmup);
         match (self.duration, self.operations) {
             (Some(duration), _) => Ok(duration),
             (None, None) if self.until_stopped => Ok(own_length.unwrap_or(LENGTH_MAX)),
