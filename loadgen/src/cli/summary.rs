@@ -24,7 +24,7 @@ pub(super) struct RunSummary<'a> {
 
 /// A brief summary, or all details if `verbose`.
 pub(super) fn text(finished: &RunSummary<'_>, verbose: bool, color: ColorMode) -> String {
-    let judged = JudgedRun::new(finished.run, Vec::new());
+    let judged = JudgedRun::new(finished.run, Vec::new()).with_stages(Some(&finished.data.latencies));
     let mut text = if verbose {
         let details = details(finished.run, Some(finished.data));
         judged.full_summary_in(color) + &details.join("\n") + "\n"

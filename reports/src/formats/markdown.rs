@@ -7,6 +7,7 @@ use record::{Suite, format};
 use super::suite::{escaped, explain_item, markdown, one_line};
 use super::text::rerun_command;
 use super::{FinishedRun, Format, FormatError};
+use crate::view::stages::StageTable;
 use crate::view::{self, Finding, JudgedRun, PROOF_COLUMNS, Traffic, cost, transactions};
 
 /// Markdown summary.
@@ -30,7 +31,7 @@ impl Format for Markdown {
     }
 }
 
-/// Maximum number of listed faults, and of checks: a comment is limited to 64 KiB.
+/// Maximum number of listed faults, of stages, and of checks: a comment is limited to 64 KiB.
 const ROWS_MAX: usize = 100;
 
 /// Verdict, key numbers, failed checks, faults, and the command to repeat the run.
@@ -51,6 +52,7 @@ pub(crate) fn document(judged: &JudgedRun<'_>) -> String {
         text += &format!("- {}\n", escaped(&note));
     }
     text.extend(verdict_view.explain.as_ref().map(explain_item));
+    text.extend(judged.stages.as_ref().map(stages));
     let numbers = view::key_numbers(judged, Traffic::of(run).as_ref());
     if !numbers.is_empty() {
         text += "\n| | | |\n|---|--:|---|\n";
@@ -69,11 +71,11 @@ fn finding(finding: &Finding<'_>) -> String {
     let mut text = String::new();
     if let Some(proof) = finding.proofs.first() {
         text += &format!("**proof:** {}\n\n", escaped(&proof.sentence()));
-        text += &proof_table(&transactions::COLUMNS, &transactions::rows(proof));
+        text += &table(&transactions::COLUMNS, &transactions::rows(proof));
         text.extend(transactions::models(proof).map(|models| format!("- **models:** {models}\n")));
     } else if let Some(witness) = finding.witness {
         text += &format!("**proof:** key {}: {}\n\n", escaped(&witness.key), escaped(&witness.sentence));
-        text += &proof_table(&PROOF_COLUMNS, &view::proof_rows(witness));
+        text += &table(&PROOF_COLUMNS, &view::proof_rows(witness));
     }
     for (label, fact) in finding.facts() {
         text += &format!("- **{label}:** {}\n", escaped(fact));
@@ -90,7 +92,7 @@ fn finding(finding: &Finding<'_>) -> String {
 }
 
 /// A table with as many of the columns as its rows have; empty without rows.
-fn proof_table(columns: &[&str], rows: &[Vec<String>]) -> String {
+fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
     let Some(count) = rows.first().map(Vec::len) else {
         return String::new();
     };
@@ -100,6 +102,16 @@ fn proof_table(columns: &[&str], rows: &[Vec<String>]) -> String {
         text += &format!("| {} |\n", cells.join(" | "));
     }
     text + "\n"
+}
+
+fn stages(stages: &StageTable) -> String {
+    let (shown, more) = stages.rows.split_at(stages.rows.len().min(ROWS_MAX));
+    let mut text = format!("\n{}", table(&StageTable::COLUMNS, shown));
+    if !more.is_empty() {
+        text += &format!("… and {} more.\n", more.len());
+    }
+    text.extend(stages.caveat.map(|caveat| escaped(caveat) + "\n"));
+    text
 }
 
 fn others(findings: &[Finding<'_>]) -> String {

@@ -142,6 +142,7 @@ fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, verdict_vie
             (last_messages(run).unwrap_or_default())
         }
         @if !has_failed { (caveats(&notes)) }
+        @if let Some(stages) = &judged.stages { (phases::stages(stages)) }
         @if numbers_lead { (numbers) }
         (timeline::section(judged, detail, files, traffic.as_ref(), timeline))
         (explanation::section(run, traffic.as_ref(), course).unwrap_or_default())

@@ -1,8 +1,7 @@
-//! Latencies before, during and after the faults.
+//! Figures for the parts of a run: the stages of a load, and the time before, during and after the faults.
 
 use maud::{Html, html};
 use record::statistic::{self, Output, Point};
-use record::statistics::supported_rank;
 use record::{Phase, format};
 
 use super::chart::{
@@ -10,6 +9,7 @@ use super::chart::{
     Column::{Number, Text},
 };
 use crate::detail::{Buckets, Slices};
+use crate::view::stages::{StageTable, percentile};
 
 /// One row per phase; `None` if there is only one.
 pub(super) fn section(phases: &[Phase], slices: &Slices) -> Option<Html> {
@@ -44,8 +44,25 @@ pub(super) fn section(phases: &[Phase], slices: &Slices) -> Option<Html> {
     })
 }
 
-fn percentile(values: &Buckets, millionths: u32) -> String {
-    let rank = supported_rank(millionths, values.count());
-    let latency = rank.and_then(|rank| values.at_rank(rank));
-    chart::or_dash(latency, format::duration)
+/// One row per stage.
+pub(super) fn stages(table: &StageTable) -> Html {
+    let mut head = StageTable::COLUMNS.map(Number);
+    head[0] = Text(StageTable::COLUMNS[0]);
+    html! {
+        section id="stages" {
+            h2 { "Each stage" }
+            (chart::table("data", &head, &html! {
+                @for row in &table.rows {
+                    tr {
+                        th scope="row" { (row[0]) }
+                        @for cell in row.iter().skip(1) { td.number { (cell) } }
+                    }
+                }
+            }))
+            p.muted {
+                "Response times of successful operations. Failures count in the stage in which they end. –: too few samples."
+                @if let Some(caveat) = table.caveat { " " (caveat) }
+            }
+        }
+    }
 }

@@ -2,6 +2,7 @@
 
 use record::cost::FaultCost;
 use record::format::grouped;
+use record::hlog::IntervalLog;
 use record::periods::FindingPeriods;
 use record::transaction::Proof;
 use record::{
@@ -11,6 +12,7 @@ use record::{
 
 use super::Tone;
 use super::logs::{Excerpt, excerpts};
+use super::stages::{StageTable, staged};
 
 /// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
 const HEADLINE_MAX: usize = 80;
@@ -27,6 +29,7 @@ pub struct JudgedRun<'a> {
     pub(crate) costs: Vec<FaultCost>,
     pub(crate) logs: Vec<Excerpt>,
     pub(crate) periods: FindingPeriods,
+    pub(crate) stages: Option<StageTable>,
 }
 
 /// Adds what only the page of a run needs from its `folder`: the periods of its findings, and excerpts of its logs.
@@ -75,12 +78,18 @@ impl<'a> JudgedRun<'a> {
             costs: Vec::new(),
             logs: Vec::new(),
             periods: FindingPeriods::default(),
+            stages: None,
         }
     }
 
     /// Adds the episodes that ran.
     pub fn with_episodes(self, episodes: Episodes) -> JudgedRun<'a> {
         JudgedRun { episodes, ..self }
+    }
+
+    /// Adds the figures of each stage, if the load has several, with the latencies of its `log`.
+    pub fn with_stages(self, log: Option<&IntervalLog>) -> JudgedRun<'a> {
+        JudgedRun { stages: staged(self.run).and_then(|load| StageTable::of(load, log)), ..self }
     }
 
     /// Adds what each fault has cost.
@@ -90,7 +99,9 @@ impl<'a> JudgedRun<'a> {
 
     /// A run with the anomalies in its directory. If they cannot be read, the checks of the verdict stand for them.
     pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
+        let log = staged(run).and_then(|_| IntervalLog::open(&folder.file(record::LATENCY_FILE)).ok());
         let judged = JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
+            .with_stages(log.as_ref())
             .with_episodes(folder.read_episodes().unwrap_or_default())
             .with_costs(folder.read_costs().unwrap_or_default());
         with_evidence(judged, folder)

@@ -13,6 +13,7 @@ pub(crate) mod logs;
 pub(crate) mod marks;
 mod notes;
 pub(crate) mod repeats;
+pub(crate) mod stages;
 pub(crate) mod transactions;
 
 use std::collections::BTreeMap;

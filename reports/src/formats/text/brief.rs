@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use record::statistic::{self, Output, Point};
 use record::{FaultWindow, Manifest, Nanos, Percentiles, Run, RunKind, format};
 
-use super::{add_notes, effective_size_without_interval, p99_with_failures, rates, rerun_command, verdict};
+use super::{
+    add_notes, effective_size_without_interval, p99_with_failures, rates, rerun_command, stage_lines, verdict,
+};
 use crate::colour::{ColorMode, Line};
 use crate::view::{self, JudgedRun, Traffic};
 
@@ -60,7 +62,7 @@ fn summary(judged: &JudgedRun<'_>, more: &[String]) -> Vec<Line> {
     let manifest = run.manifest.as_ref();
     lines.extend(match manifest.map(|manifest| manifest.kind) {
         Some(RunKind::Chaos) => chaos_lines(judged),
-        Some(RunKind::Load) | None => load_lines(run),
+        Some(RunKind::Load) | None => load_lines(judged),
     });
     lines.extend(Traffic::of(run).iter().flat_map(Traffic::error_lines).map(Line::from));
     lines.extend(more.iter().cloned().map(Line::from));
@@ -68,8 +70,12 @@ fn summary(judged: &JudgedRun<'_>, more: &[String]) -> Vec<Line> {
     lines
 }
 
-fn load_lines(run: &Run) -> Vec<Line> {
-    let mut lines = Vec::new();
+fn load_lines(judged: &JudgedRun<'_>) -> Vec<Line> {
+    let run = judged.run;
+    let mut lines = stage_lines(judged);
+    if !lines.is_empty() {
+        lines.insert(0, String::new());
+    }
     let notes = view::notes(run);
     if let Some(traffic) = Traffic::of(run).filter(|traffic| !traffic.operations.is_empty()) {
         let rates = rates(&traffic).map_or_else(String::new, |rates| format!("{rates}; "));

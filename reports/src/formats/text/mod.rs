@@ -22,6 +22,7 @@ use serde_json::{Value, json};
 use super::suite::{faults, table};
 use super::{FinishedRun, Format, FormatError};
 use crate::colour::{ColorMode, Line, NO_EFFECT};
+use crate::view::stages::StageTable;
 use crate::view::{self, JudgedRun, Tone, Traffic, VerdictView};
 
 pub use brief::brief_summary;
@@ -186,6 +187,11 @@ fn limited_summary(judged: &JudgedRun<'_>, mut lines: Vec<Line>, limits: &Limits
         }
     }
     let rerun = rerun_command(run).map(|command| Line::faint("rerun:", &format!(" {command}")));
+    let room = limits.lines.saturating_sub(lines.len() + usize::from(rerun.is_some()));
+    // A caveat, the titles, a stage, and the number of the others.
+    if room >= 4 {
+        limited(&mut lines, stage_lines(judged), room, "stage", Line::from);
+    }
     let mut faults: Vec<_> = run.timeline.iter().flat_map(|t| &t.faults).enumerate().collect();
     // Ineffective faults first, because not all may fit and they affect the verdict.
     faults.sort_by_key(|(_, fault)| view::effective(fault));
@@ -193,6 +199,18 @@ fn limited_summary(judged: &JudgedRun<'_>, mut lines: Vec<Line>, limits: &Limits
     limited(&mut lines, faults, room, "fault", |(n, fault)| fault_line(n + 1, fault, judged.costs.get(n)));
     lines.extend(rerun);
     lines
+}
+
+/// The table of the stages, below its caveat; empty if the load has none.
+fn stage_lines(judged: &JudgedRun<'_>) -> Vec<String> {
+    let Some(stages) = &judged.stages else {
+        return Vec::new();
+    };
+    let mut rows = vec![StageTable::COLUMNS.map(str::to_owned).to_vec()];
+    rows.extend_from_slice(&stages.rows);
+    let lines =
+        stages.caveat.map(str::to_owned).into_iter().chain(format::aligned(&rows, |column| column > 0));
+    lines.map(|line| format!("  {line}")).collect()
 }
 
 fn add_notes(lines: &mut Vec<Line>, notes: Vec<String>, max: usize) {
