@@ -79,7 +79,7 @@ fn row(stage: &LoadPhase, sum: &Sum) -> Vec<String> {
     // Without an interval this is not finite, and shown as a dash.
     let rate = |count: u64| format::rate(count as f64 / seconds(sum.length));
     vec![
-        format::printable(&stage.name).to_string(),
+        format::printable(&stage.name),
         format::duration(stage.end.saturating_sub(stage.start)),
         rate(sum.planned),
         rate(sum.ok),
