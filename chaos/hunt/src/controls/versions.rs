@@ -11,8 +11,12 @@ pub struct Versions {
 }
 
 impl Versions {
-    /// No range contains a version that does not begin with a number.
+    /// No range contains a version that does not begin with a number. What follows its numbers, such as `-rc1`, does not count.
     pub(crate) fn contains(&self, version: &str) -> bool {
+        let version = version
+            .split(|letter: char| !letter.is_ascii_digit() && letter != '.')
+            .next()
+            .unwrap_or_default();
         let mut numbers: Vec<u32> = version.split('.').map_while(|number| number.parse().ok()).collect();
         if numbers.is_empty() {
             return false;
@@ -65,7 +69,7 @@ mod tests {
             ("3.4", "3.4 3.4.0 3.4.23", "3.40.1 3.5.0 3.3.9"),
             ("2.10.0..", "2.10 2.15.3 3.0.0", "2.9.10"),
             ("..2.9", "1.0 2.9.10", "2.10.0 unknown"),
-            ("3.4.20..3.4.41", "3.4.20 3.4.41", "3.4.19 3.4.42"),
+            ("3.4.20..3.4.41", "3.4.20 3.4.41 3.4.20-rc.1", "3.4.19 3.4.42 3.4.42+dirty"),
         ] {
             let range: Versions = range.parse().unwrap();
             assert!(inside.split(' ').all(|version| range.contains(version)), "{range}");

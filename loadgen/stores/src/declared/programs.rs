@@ -130,10 +130,15 @@ pub fn version(installed: &Installed, file: &'static StoreFile, settings: &Setti
     printed_version(installed, &words)
 }
 
-/// The first version number in what a program prints.
+/// The first version number in what a program prints, with what names its build, as in `0.3.0-rc1-14-gabc1234`.
 pub fn version_number(printed: &str) -> Option<&str> {
     let mut words = printed.split(|character: char| !character.is_ascii_digit() && character != '.');
-    words.find(|word| word.contains('.') && word.starts_with(|first: char| first.is_ascii_digit()))
+    let number =
+        words.find(|word| word.contains('.') && word.starts_with(|first: char| first.is_ascii_digit()))?;
+    let rest = &printed[printed.find(number)?..];
+    let whole =
+        rest.split(|letter: char| !letter.is_ascii_alphanumeric() && !".-+_~".contains(letter)).next()?;
+    Some(whole.trim_end_matches(|letter: char| !letter.is_ascii_alphanumeric()))
 }
 
 /// What a program prints as its version, for a title: the version number, or else the first line.
@@ -141,4 +146,22 @@ pub fn short_version(printed: &str) -> String {
     const CHARACTERS_MAX: usize = 60;
     let version = version_number(printed).or(printed.lines().next());
     version.unwrap_or_default().chars().take(CHARACTERS_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_keeps_what_names_its_build() {
+        for (printed, version) in [
+            ("tiny 0.3.0-rc1-14-gabc1234", "0.3.0-rc1-14-gabc1234"),
+            ("s3store v1.2.0rc1+dirty.", "1.2.0rc1+dirty"),
+            ("Redis server v=7.0.15 sha=00000000:0", "7.0.15"),
+            ("Apache ZooKeeper, version 3.8.0-${mvngit.commit.id}, built on", "3.8.0"),
+            ("nightly\nof today", "nightly"),
+        ] {
+            assert_eq!(short_version(printed), version);
+        }
+    }
 }
