@@ -195,6 +195,32 @@ fn a_restored_node_counts_until_the_restore_and_again_after_it_caught_up() {
 }
 
 #[test]
+fn an_outage_is_not_blamed_on_a_delay_that_came_with_its_cause() {
+    let (at, healed) = (5 * SECOND, 6 * SECOND);
+    let delay = |at| {
+        let (mut window, mut fault) = kill(&["n2"], at, healed);
+        window.label = "latency n2".to_owned();
+        fault.kind = Conduct { delay: Some(Duration::from_millis(1)), ..Conduct::default() };
+        (window, fault)
+    };
+    let all = |at| kill(&["n1", "n2", "n3"], at, healed);
+    for (faults, blamed) in [
+        ([delay(at), all(at + SECOND / 10)], "after kill n1 n2 n3 at 5.10 s (limit"),
+        ([all(at), delay(at + SECOND / 10)], "after kill n1 n2 n3 at 5.00 s (limit"),
+        (
+            [kill(&["n1"], at, healed), all(at + SECOND / 10)],
+            "after kill n1 at 5.00 s, followed by kill n1 n2 n3 at 5.10 s (limit",
+        ),
+    ] {
+        let mut record = busy(&faults, |_, _, second| fails_if(second >= 5));
+        let detail = with_timeline(&brief(), &mut record, |run| {
+            writes::check(&Facts::new(run).expect("it has a deadline")).check.detail
+        });
+        assert!(detail.contains(blamed), "{detail}");
+    }
+}
+
+#[test]
 fn a_single_write_is_no_recovery() {
     let fault = [kill(&["n1"], 5 * SECOND, 9 * SECOND)];
     let once = writes(&[4.9, 5.5]);

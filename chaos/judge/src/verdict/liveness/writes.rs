@@ -1,7 +1,7 @@
 //! The check `recovers_within`: writes must make progress while the same majority is available and a client waits for one.
 
 use analysis::recovery::Leaders;
-use analysis::timeline::Needs;
+use analysis::timeline::{Needs, named};
 use analysis::{Period, seconds};
 use record::format::count;
 use record::{CheckName, CheckStatus, Nanos};
@@ -28,7 +28,9 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
         }
     }
     if let Some((took, fault)) = slowest.as_ref().filter(|(took, _)| took.length() > limit) {
-        let what = format!("no new write was acknowledged for {} after {fault}", seconds(took.length()));
+        let (length, fault) =
+            cause(facts, &stretches, *took).unwrap_or_else(|| (took.length(), fault.clone()));
+        let what = format!("no new write was acknowledged for {} after {fault}", seconds(length));
         return facts.missed(name, *took, limit, &what);
     }
     if let Some(outage) = first_outage(facts, &stretches) {
@@ -51,6 +53,25 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
     let idle = seconds(facts.timeline.availability.time_without_quorum(facts.end));
     let detail = format!("{recovered}; no progress was required for {idle} in total");
     name.check(CheckStatus::Pass, detail).into()
+}
+
+/// The first fault of an `outage` that does more than slow the nodes down, and for how long the outage lasted after it. If more of them
+/// came before the deadline, the record does not tell which is to blame, so the last one is named too.
+fn cause(facts: &Facts<'_>, stretches: &[Period], outage: Period) -> Option<(Nanos, String)> {
+    let faults = facts.record.windows.iter().zip(&facts.record.plan);
+    let harmful = faults.filter(|(_, fault)| fault.kind.delay.is_none() && fault.kind.throughput.is_none());
+    let mut causes = harmful.filter_map(|(window, _)| {
+        let injected = window.injected.filter(|at| *at <= outage.from + facts.limit)?;
+        match recovery(facts, stretches, injected) {
+            Recovered::After(took) if took.length() > facts.limit && took.overlaps(outage) => {
+                Some((took.length(), named(window)))
+            }
+            _ => None,
+        }
+    });
+    let (length, first) = causes.next()?;
+    let then = causes.next_back().map_or_else(String::new, |(_, last)| format!(", followed by {last}"));
+    Some((length, first + &then))
 }
 
 /// The time from a fault to the next acknowledged write.
