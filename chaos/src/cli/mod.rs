@@ -126,7 +126,7 @@ enum Command {
     /// Pack a run into one small file, for a bug report.
     ///
     /// `chaos check` and `reports` read the file as it is. It has the record and the logs, with paths, user names, host names and secrets
-    /// masked, and no data of the nodes.
+    /// masked, and of the data of the nodes only the failed crash states.
     Pack(pack::PackArgs),
     /// Start a cluster, print its endpoints, and keep it running.
     Up(up::UpArgs),

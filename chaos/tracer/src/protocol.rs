@@ -344,6 +344,8 @@ pub struct CrashState {
     pub class: String,
     /// How long ago the node went on from there. Until then, it has made no further call on a file.
     pub age: Duration,
+    /// The file of the last [`Operation::Sync`] before that moment, and how long ago it began.
+    pub last_sync: Option<(String, Duration)>,
     /// Whether that was before the first [`Request::SyncAll`].
     pub is_first_start: bool,
     /// `posix` only if none of the states of `ext4` is the same.

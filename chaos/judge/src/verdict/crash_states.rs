@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use analysis::seconds;
 use record::format::{count, plural};
-use record::{Check, CheckName, CheckStatus};
+use record::{Check, CheckName, CheckStatus, Nanos};
 use serde::{Deserialize, Serialize};
 use storefile::guarantees::{Allowance, Allows, Ending};
 
@@ -24,7 +25,7 @@ pub struct TriedStates {
     /// The number of new crash points without states, for lack of space.
     pub left_out: u64,
     /// How long all that has taken.
-    pub time: record::Nanos,
+    pub time: Nanos,
     pub demand: Demand,
     pub purpose: Purpose,
     /// Whether the store did not serve after the run, so that no state was tried.
@@ -107,6 +108,10 @@ pub struct FailedState {
     pub is_repeated: bool,
     /// The directory in which the state is kept.
     pub directory: Option<String>,
+    /// The moment of the state, if it is of this run.
+    pub cut_at: Option<Nanos>,
+    /// The file of the last sync that the tracer has seen before that moment, and its time.
+    pub last_sync: Option<(String, Nanos)>,
 }
 
 /// Where a state comes from.
@@ -136,6 +141,8 @@ pub enum StateSymptom {
 pub struct LostKey {
     pub key: String,
     pub acknowledged: Option<String>,
+    /// When that value was acknowledged, if that was in this run.
+    pub acknowledged_at: Option<Nanos>,
     pub found: Option<String>,
 }
 
@@ -158,13 +165,26 @@ impl FailedState {
             StateSymptom::Lost { read, keys } => {
                 let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "no value".to_owned());
                 let first = keys.first().map(|one| {
-                    format!("{} has {} instead of {}", one.key, shown(&one.found), shown(&one.acknowledged))
+                    let when = one.acknowledged_at.map_or_else(String::new, |at| {
+                        format!(", which was acknowledged at {}", seconds(at))
+                    });
+                    format!(
+                        "{} has {} instead of {}{when}",
+                        one.key,
+                        shown(&one.found),
+                        shown(&one.acknowledged)
+                    )
                 });
                 let lost =
                     format!("{node} loses {} of {}; {cut}", keys.len(), plural(*read, "acknowledged write"));
                 [lost].into_iter().chain(first).collect()
             }
         };
+        let sync = self.last_sync.as_ref().map_or_else(
+            || "no sync was seen before it".to_owned(),
+            |(file, at)| format!("the last sync seen before it was of {file}, at {}", seconds(*at)),
+        );
+        lines.extend(self.cut_at.map(|at| format!("the cut was at {}; {sync}", seconds(at))));
         lines.push(if undone.is_empty() {
             "nothing was undone, so a kill there is enough".to_owned()
         } else {
@@ -313,6 +333,27 @@ mod tests {
             let unread = TriedStates { demand, tried: 10, ..TriedStates::default() };
             assert_eq!(unread.check().status == CheckStatus::Inconclusive, in_kill, "{after:?}");
         }
+    }
+
+    #[test]
+    fn a_lost_write_has_the_times_that_its_record_has() {
+        let mut written = serde_json::json!({
+            "origin": { "node": "n1", "point": "", "files": "", "is_first_start": false, "model": "ext4", "undone": [] },
+            "symptom": { "lost": { "read": 1, "keys": [{ "key": "k1", "acknowledged": "v2" }] } },
+            "is_repeated": true,
+        });
+        let lines = |written: &serde_json::Value| FailedState::deserialize(written).unwrap().lines();
+        assert_eq!(lines(&written)[1], "k1 has no value instead of v2");
+        written["symptom"]["lost"]["keys"][0]["acknowledged_at"] = 1_250_000_000.into();
+        written["cut_at"] = 1_500_000_000.into();
+        written["last_sync"] = serde_json::json!(["log", 1_000_000_000]);
+        assert_eq!(
+            lines(&written)[1..3],
+            [
+                "k1 has no value instead of v2, which was acknowledged at 1.25 s",
+                "the cut was at 1.50 s; the last sync seen before it was of log, at 1.00 s"
+            ]
+        );
     }
 
     #[test]

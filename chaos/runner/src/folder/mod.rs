@@ -1,6 +1,7 @@
 //! A record in its run folder. `facts.json` has all that the checks need beside the scenario, the histories and the timeline.
 
 mod read;
+pub(crate) mod states;
 
 use std::collections::BTreeMap;
 use std::path::Path;

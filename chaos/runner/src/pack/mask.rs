@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use edges::secrets::{mask_line, mask_yaml_line, secrets_of_setting};
+use edges::secrets::{MASK, mask_line, mask_yaml_line, secrets_of_setting};
 use nix::unistd::{Uid, User};
 use record::{Manifest, NodeInfo, RunFolder};
 use scenario::{SCENARIO_FILE, STORE_FILE, Scenario};
@@ -14,6 +14,7 @@ use serde_yaml::Value;
 use storefile::StoreFile;
 
 use super::commands::Commands;
+use super::states;
 use crate::folder::FolderError;
 use crate::run::PLACE_FILE;
 
@@ -38,6 +39,10 @@ pub(super) struct Mask {
     names: Vec<(String, String)>,
     /// See [`masked_lines`].
     store_lines: BTreeMap<String, String>,
+    /// See [`states::named`].
+    pub(super) states: Vec<(String, String)>,
+    /// Whether the run had a secret that its record lacks, so that nothing can be searched for it.
+    pub(super) lacks_secrets: bool,
     /// Whether a name stays if it is a whole value.
     pub(super) keeps_single_words: bool,
 }
@@ -68,8 +73,11 @@ impl Mask {
         let of_run = Vec::from_iter(nodes.map(|node| node.id.clone()).chain([store.to_string()]));
         let mut names = users_and_hosts(folder, manifest.as_ref());
         let store_lines = store.user_file().map(|file| masked_lines(file, &mut names)).unwrap_or_default();
+        let mut lacks_secrets =
+            manifest.iter().flat_map(|manifest| &manifest.command).any(|word| word.contains(MASK));
         for file in [SCENARIO_FILE, STORE_FILE] {
             let text = record::text_file::read(&folder.file(file)).unwrap_or_default();
+            lacks_secrets |= file == SCENARIO_FILE && text.contains(MASK);
             add_secrets(&serde_yaml::from_str(&text).unwrap_or_default(), "", &mut names);
         }
         names.retain(|name| {
@@ -82,7 +90,38 @@ impl Mask {
         });
         let mut names = Vec::from_iter(names.into_iter().zip((1..).map(|number| format!("masked{number}"))));
         names.sort_by_key(|(name, _)| Reverse(name.len()));
-        Ok(Mask { commands, roots, directories, names, store_lines, keeps_single_words: false })
+        let states = states::named(folder)?;
+        Ok(Mask {
+            commands,
+            roots,
+            directories,
+            names,
+            store_lines,
+            states,
+            lacks_secrets,
+            keeps_single_words: false,
+        })
+    }
+
+    /// Whether a file of any format has a name, a known directory below the top, or what looks like a secret.
+    pub(super) fn finds(&self, content: &[u8]) -> bool {
+        let pieces = content.split(u8::is_ascii_control).filter(|piece| !piece.is_empty());
+        pieces.map(String::from_utf8_lossy).any(|text| {
+            // The bytes around a name may happen to be letters, but a short name may be part of any word.
+            let has_name = |name: &str| {
+                if name.len() >= SECRET_BYTES_MIN {
+                    text.contains(name)
+                } else {
+                    !places_of_word(&text, name).is_empty()
+                }
+            };
+            self.names.iter().any(|(name, _)| has_name(name))
+                || self
+                    .directories
+                    .iter()
+                    .any(|path| path.rfind('/') > Some(0) && text.contains(path.as_str()))
+                || (text.len() >= SECRET_BYTES_MIN && mask_line(&text) != *text)
+        })
     }
 
     /// A line of the file with this name, without its line ending.
@@ -139,13 +178,14 @@ impl Mask {
     }
 
     fn text(&self, text: &str) -> String {
-        let mut text = self.without_directories(&self.commands.text(text));
+        let mut text = self.commands.text(text);
+        // That is where a state is once the archive is unpacked.
+        for (directory, name) in &self.states {
+            text = text.replace(directory, &format!("run/{name}"));
+        }
+        text = self.without_directories(&text);
         for (name, replacement) in &self.names {
-            let is_word = |at: &usize| {
-                !text[..*at].ends_with(is_in_word) && !text[at + name.len()..].starts_with(is_in_word)
-            };
-            let places = Vec::from_iter(text.match_indices(name).map(|(at, _)| at).filter(is_word));
-            for at in places.into_iter().rev() {
+            for at in places_of_word(&text, name).into_iter().rev() {
                 text.replace_range(at..at + name.len(), replacement);
             }
         }
@@ -183,6 +223,12 @@ impl Mask {
         // The place of a file within the run stays.
         Some(path.rfind("/nodes/").or(path.rfind('/'))?.max(known))
     }
+}
+
+fn places_of_word(text: &str, word: &str) -> Vec<usize> {
+    let is_whole =
+        |at: &usize| !text[..*at].ends_with(is_in_word) && !text[at + word.len()..].starts_with(is_in_word);
+    text.match_indices(word).map(|(at, _)| at).filter(is_whole).collect()
 }
 
 fn is_in_word(letter: char) -> bool {

@@ -2,6 +2,7 @@
 
 mod commands;
 mod mask;
+mod states;
 
 use std::error::Error;
 use std::fs::{self, File};
@@ -26,7 +27,7 @@ const RESULT_FILES: [&str; 5] = [VERDICT_FILE, PERIODS_FILE, LOAD_FILE, LATENCY_
 /// A larger log is left out.
 const LOG_BYTES_MAX: u64 = 16 << 20;
 
-/// The files that an archive has beside the logs, as far as the run has them.
+/// The files that an archive has beside the logs and the crash states, as far as the run has them.
 pub fn packed_files() -> impl Iterator<Item = &'static str> {
     record_files().chain(RESULT_FILES)
 }
@@ -40,12 +41,18 @@ pub fn pack(
     on_note: &dyn Fn(&str),
 ) -> Result<(), Box<dyn Error>> {
     let (mut mask, logs) = (Mask::of(folder)?, nodes_with_logs(folder, on_note));
+    let states = states::admitted(folder, &mask, on_note);
     // A user or a host may be called like a word of the format, such as `leader`.
     for keeps_single_words in [false, true] {
         mask.keeps_single_words = keeps_single_words;
         let temporary = private_directory()?;
         let copy = RunFolder::create(temporary.path())?;
-        let names = copy_run(folder, &copy, &logs, &mask)?;
+        let mut names = copy_run(folder, &copy, &logs, &mask)?;
+        for state in &states {
+            names.extend(
+                state.copy(folder, &copy, &mask).map_err(io_error("copy a crash state of", folder.path()))?,
+            );
+        }
         if !judge_folder(copy.path()).is_ok_and(|again| is_alike(judgement, &again)) {
             continue;
         }

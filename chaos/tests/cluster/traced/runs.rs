@@ -143,11 +143,33 @@ fn slow_a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() 
     let said = printed(&try_states(&scratch, "removes-first", "{ for: 10m }"), 1);
     let state = scratch.out().join("crash-states/1");
     assert!(said.contains("n1 loses") && said.contains(state.to_str().unwrap()), "{said}");
+    assert!(said.contains("was acknowledged at") && said.contains("the cut was at"), "{said}");
     assert_judged_alike(&scratch.out());
     let again = scratch.path("again");
     let replay =
         chaos(&["replay", state.to_str().unwrap(), "--out", again.to_str().unwrap()]).output().unwrap();
     assert!(printed(&replay, 1).contains("; reproduced"), "{replay:?}");
+
+    // Whoever gets the packed run has the programs of the store elsewhere.
+    let (run, archive) = (scratch.out(), scratch.path("find.tar.gz"));
+    let pack =
+        || chaos(&["pack", run.to_str().unwrap(), "--out", archive.to_str().unwrap()]).output().unwrap();
+    printed(&pack(), 0);
+    let (sent, files) = (scratch.path("sent"), std::fs::File::open(&archive).unwrap());
+    tar::Archive::new(flate2::read::GzDecoder::new(files)).unpack(&sent).unwrap();
+    let read = |name: &str| std::fs::read_to_string(sent.join("run").join(name)).unwrap();
+    assert!(read("verdict.json").contains("chaos replay run/crash-states/1"));
+    std::fs::write(sent.join("run/scenario.yaml"), read("scenario.yaml").replace("/masked/log.yaml", STORE))
+        .unwrap();
+    let replay = chaos(&["replay", "run/crash-states/1", "--trust", "--out", "again"])
+        .current_dir(&sent)
+        .output()
+        .unwrap();
+    assert!(printed(&replay, 1).contains("; reproduced"), "{replay:?}");
+
+    std::fs::write(state.join("data/conf"), "password=SeCrEt99\n").unwrap();
+    let packed = pack();
+    assert!(String::from_utf8_lossy(&packed.stderr).contains("crash-states/1 is left out"), "{packed:?}");
     scratch.wait_until_gone();
 }
 

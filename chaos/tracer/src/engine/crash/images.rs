@@ -31,6 +31,7 @@ pub(in crate::engine) struct Images {
     model: Option<Model>,
     is_first_start: bool,
     last_step: Option<Step>,
+    last_sync: Option<(String, Instant)>,
     /// How often each step has followed each other one.
     counts: HashMap<(Option<Step>, Step), u64>,
     images: Vec<Image>,
@@ -58,6 +59,7 @@ pub(in crate::engine) struct Point {
     shown: String,
     key: (Option<Step>, Step),
     is_first_start: bool,
+    last_sync: Option<(String, Instant)>,
     pub(in crate::engine) since: Instant,
 }
 
@@ -69,6 +71,7 @@ impl Images {
             model: None,
             is_first_start: true,
             last_step: None,
+            last_sync: None,
             counts: HashMap::new(),
             images: Vec::new(),
             stamps: HashMap::new(),
@@ -102,7 +105,11 @@ impl Images {
         let step = (operation, kind.to_owned());
         let key = (self.last_step.replace(step.clone()), step);
         let name = if name == Path::new(".") { Path::new("the data directory") } else { name };
-        self.point_of(key, || format!("before `{operation}` of {}", name.display()))
+        let point = self.point_of(key, || format!("before `{operation}` of {}", name.display()));
+        if operation == Operation::Sync {
+            self.last_sync = Some((name.display().to_string(), Instant::now()));
+        }
+        point
     }
 
     /// Counts a second in which the node has had a file mapped: it makes no call for a store into that.
@@ -128,7 +135,13 @@ impl Images {
             self.left_out += u64::from(!is_repeated);
             return None;
         }
-        Some(Point { shown: shown(), key, is_first_start: self.is_first_start, since: Instant::now() })
+        Some(Point {
+            shown: shown(),
+            key,
+            is_first_start: self.is_first_start,
+            last_sync: self.last_sync.clone(),
+            since: Instant::now(),
+        })
     }
 
     /// No call on a file may begin meanwhile.
@@ -169,8 +182,15 @@ impl Images {
             _ => &[Model::Ext4],
         };
         let key = (None, (Operation::Sync, ".".to_owned()));
+        let last_sync = self.last_sync.clone();
         self.try_capture(
-            Point { shown: "at the end of the run".to_owned(), key, is_first_start: false, since: now },
+            Point {
+                shown: "at the end of the run".to_owned(),
+                key,
+                is_first_start: false,
+                last_sync,
+                since: now,
+            },
             journal,
         )?;
         let last = self.images.len() - 1;
@@ -219,6 +239,11 @@ impl Images {
                 files: files.clone(),
                 class,
                 age: now.saturating_duration_since(image.ended),
+                last_sync: image
+                    .point
+                    .last_sync
+                    .clone()
+                    .map(|(file, at)| (file, now.saturating_duration_since(at))),
                 is_first_start: image.point.is_first_start,
                 model,
                 undone: image.state(model, strategy).loss.undone,

@@ -26,6 +26,9 @@ pub(super) struct Expected {
     pub(super) number: u64,
     /// The value of the write that was acknowledged last.
     pub(super) acknowledged: Option<String>,
+    /// When that was. A replay has another clock.
+    #[serde(skip)]
+    pub(super) acknowledged_at: Option<Nanos>,
     /// The values of all writes that no acknowledged one has followed.
     pub(super) allowed: Vec<Option<String>>,
 }
@@ -70,7 +73,12 @@ impl Writes {
                 write.invoked < time + SLACK && write.acknowledged.is_none_or(|at| at >= last.invoked)
             };
             let allowed = writes.iter().filter(is_allowed).map(|write| write.value.clone()).collect();
-            Some(Expected { number, acknowledged: last.value.clone(), allowed })
+            Some(Expected {
+                number,
+                acknowledged: last.value.clone(),
+                acknowledged_at: last.acknowledged,
+                allowed,
+            })
         });
         expected.collect()
     }

@@ -26,11 +26,8 @@ use tracer::{CrashState, Request};
 use self::acknowledged::{Expected, Writes};
 use super::settle::FinalReadInput;
 use super::{Driver, Failure, RunEvent, client_options, connect_with};
+use crate::folder::states::{CRASH_STATE_FILE, KEPT, restore_modes};
 
-/// The file beside the `data` of a kept state.
-const CRASH_STATE_FILE: &str = "crash-state.json";
-/// The directory of a run with its failed states.
-const KEPT: &str = "crash-states";
 /// The least time that a node gets to start and to answer. It is also several times what the cluster has taken at first.
 const START_LIMIT_MIN: Duration = Duration::from_secs(20);
 /// A node that is not asked for its writes has to run for this long after it is ready.
@@ -165,7 +162,15 @@ impl Driver<'_> {
                 .map(|read| (read.key, if let Value::One(value) = read.value { Some(value) } else { None }));
             let lost = open.into_iter().zip(found).filter(|(key, (_, found))| !key.allowed.contains(found));
             let lost_pairs = lost.map(|(one, (key, found))| {
-                (one, LostKey { key, acknowledged: one.acknowledged.clone(), found })
+                (
+                    one,
+                    LostKey {
+                        key,
+                        acknowledged: one.acknowledged.clone(),
+                        acknowledged_at: one.acknowledged_at,
+                        found,
+                    },
+                )
             });
             let lost: Vec<LostKey>;
             (open, lost) = lost_pairs.unzip();
@@ -300,7 +305,14 @@ impl Trials<'_> {
         }
         let again = self.try_one(data, &state.expected).await?;
         let is_repeated = again.as_ref().is_some_and(is_like);
-        Ok(Some(FailedState { origin: state.origin.clone(), symptom, is_repeated, directory: None }))
+        Ok(Some(FailedState {
+            origin: state.origin.clone(),
+            symptom,
+            is_repeated,
+            directory: None,
+            cut_at: None,
+            last_sync: None,
+        }))
     }
 
     /// Whether the node starts alone on data without any loss, and has these writes.
@@ -361,6 +373,8 @@ impl Trials<'_> {
                 model: state.model.to_string(),
                 undone: state.undone.clone(),
             };
+            let before = |age: Duration| time.saturating_sub(to_nanos(age.saturating_sub(state.age)));
+            let last_sync = state.last_sync.clone().map(|(file, age)| (file, before(age)));
             let is_read = self.result.demand.keeps_writes(&state.undone);
             let expected = if is_read { writes.expected(*time) } else { Vec::new() };
             let mut state = KeptState { format: FORMAT, is_loss: false, origin, expected };
@@ -369,7 +383,12 @@ impl Trials<'_> {
                 let directory = crate::folder::or_warn(self.keep(*index, &state).await);
                 // One failure of a first start is enough, so that those with acknowledged writes get their turn.
                 tries_first_start &= !state.origin.is_first_start;
-                self.result.failures.push(FailedState { directory, ..failure });
+                self.result.failures.push(FailedState {
+                    directory,
+                    cut_at: Some(*time),
+                    last_sync,
+                    ..failure
+                });
             }
         }
         Ok(())
@@ -413,6 +432,9 @@ impl Trials<'_> {
             .into());
         }
         let directory = std::path::absolute(directory).map_err(|error| unreadable(error.to_string()))?;
+        restore_modes(&directory).map_err(|error| {
+            ClusterError::here(format!("cannot restore {}: {error}", directory.display()))
+        })?;
         let [data, control] = ["data", "control"].map(|name| Request::ReplaceData(directory.join(name)));
         if state.origin.node == self.testbed.name(self.node) && self.passes_control(&control, &[]).await? {
             (self.result.offered, self.result.moments) = (1, 1);
