@@ -166,6 +166,7 @@ impl Processes {
                 removal.enter(Stage::Until(Goal::Member), now);
             }
             Stage::Starting => {
+                let is_voter = !self.cluster.kind().is_reference_store();
                 let process = self.cluster.node_mut(node);
                 if process.is_paused() {
                     return Ok(());
@@ -182,8 +183,11 @@ impl Processes {
                     // The node may need its peers to start, or the members have changed again.
                     removal.complain(format!("the new {name} was started again, because {failure}"));
                     removal.enter(Stage::Until(Goal::Member), now);
+                } else if process.pid().is_none() && is_voter {
+                    // Another fault has killed the node, and it may have confirmed writes.
+                    process.kill_if_running().await?;
+                    process.start().await?;
                 } else if process.pid().is_none() {
-                    // Another fault has killed the node.
                     removal.enter(Stage::Until(Goal::Member), now);
                 } else if has_responded {
                     process.excuse.set(None);
