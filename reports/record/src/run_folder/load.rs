@@ -55,12 +55,12 @@ pub struct Load {
     pub phases: Vec<LoadPhase>,
     /// CPU time of the generator's process, in nanoseconds.
     pub client_cpu: Option<Nanos>,
-    /// Duration and start of the longest gap between acknowledged writes.
+    /// Duration and start of the longest gap from a write that is due to the next acknowledged one.
     pub longest_write_gap: Option<(Nanos, Nanos)>,
     /// Upper bound of the longest gap, if it is unknown because there were several generators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_gap_at_most: Option<Nanos>,
-    /// Start and duration of the first 10,000 gaps of at least 0.1 s between acknowledged writes.
+    /// Start and duration of the first 10,000 such gaps of at least 0.1 s.
     #[serde(default)]
     pub write_gaps: Vec<(Nanos, Nanos)>,
     /// Part of the longest gap in which the generator was only backing off, so that the store may have been ready
