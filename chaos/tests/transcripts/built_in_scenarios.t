@@ -21,6 +21,7 @@ The list begins with five to start with, and has the gallery only on request. Wh
   1
   $ { chaos --help; chaos run --help; } | grep -E '^ +(controls|mutants|--gallery|--count-only|--seeds)( |$)' | wc -l
   0
+  [1]
   $ chaos list --gallery >list; grep '^[a-z]' list | cut -d ' ' -f 1 | tee names | sed -n '1p;5p'; test $(wc -l <names) -gt 90
   leader-kill
   power-loss-torn
