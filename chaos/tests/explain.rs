@@ -59,6 +59,7 @@ enum Example {
     Planted {
         bug: String,
         scenario: String,
+        #[serde(default)]
         flags: String,
         seed: u64,
     },
@@ -154,7 +155,8 @@ fn planted(name: &str, bug: &str, scenario: &str, flags: &str, first_seed: u64) 
     let fails = |seed: u64| {
         let scratch = Scratch::new();
         let file = if scenario.starts_with('{') { scratch.write(scenario) } else { scenario.to_owned() };
-        let mut command = scratch.command(&format!("run --engine sim --verbose --seed {seed} {flags}"));
+        let mut command =
+            scratch.command(format!("run --engine sim --verbose --seed {seed} {flags}").trim_end());
         let line = line_about(name, &verdict(command.arg(file).env("WHITEWATER_MUTANT", bug)))?;
         Some(line).filter(|line| !line.starts_with("INCONCLUSIVE"))
     };

@@ -23,6 +23,7 @@ fn a_comparison_shows_each_fault_and_no_median_over_unlike_ones() {
             let fault = |name: &str| {
                 let mut fault = timeline["faults"][0].clone();
                 fault["recovery"]["planned_fault"] = name.into();
+                fault["recovery"]["time_without_write"] = 1_000_000_000.into();
                 fault
             };
             timeline["faults"] = vec![fault("the first fault"), fault("the second fault")].into();

@@ -232,14 +232,15 @@ fn a_write_gap_after_the_first_write_counts_as_well() {
     let mut run = Run::read(&fixture("chaos-pass")).unwrap();
     let timeline = run.timeline.as_mut().unwrap();
     timeline.faults[3].recovery.longest_write_gap = Some(3 * S);
+    let line = |run: &Run, label: &str| brief(run).into_iter().find(|line| line.starts_with(label)).unwrap();
     assert_eq!(
-        brief(&run)[3],
+        line(&run, "  faults:"),
         "  faults: 4 of 4 took effect; slowest recovery: 702 ms to the first write after kill leader n1; longest write gap: \
          3.00 s after isolate leader n2 (drop)"
     );
     // Without faults, no recovery time would show the write gap.
     run.timeline.as_mut().unwrap().faults.clear();
-    let load_line = |run: &Run| brief(run)[2].clone();
+    let load_line = |run: &Run| line(run, "  load:");
     assert!(!load_line(&run).contains("write gap"));
     run.load.as_mut().unwrap().longest_write_gap = Some((2 * S, S));
     let text = load_line(&run);

@@ -19,7 +19,7 @@ The list begins with five to start with, and has the gallery only on request. Wh
   `chaos list --gallery` adds the known problems of other stores.
   $ chaos list --filter postgres-lock | grep -c '^postgres-lock '
   1
-  $ { chaos --help; chaos run --help; } | grep -E '^ +(controls|mutants|--gallery|--count-only|--seeds)( |$)' | wc -l
+  $ { chaos --help; chaos run --help; } | grep -cE '^ +(controls|mutants|--gallery|--count-only|--seeds)( |$)'
   0
   [1]
   $ chaos list --gallery >list; grep '^[a-z]' list | cut -d ' ' -f 1 | tee names | sed -n '1p;5p'; test $(wc -l <names) -gt 90

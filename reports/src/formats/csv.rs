@@ -69,7 +69,7 @@ fn with_header(table: &str, run: &FinishedRun) -> Vec<String> {
     let cells = [
         ("ending", Some(ending.kind.name().to_owned())),
         ("exit_code", ending.exit_code.map(|code| code.to_string())),
-        ("store", header.store),
+        ("store", header.store.as_deref().map(record::format::printable)),
         ("run_started_at", header.started_at),
         ("run_length_s", header.length_s.map(|length| format!("{length:.3}"))),
         ("run_ok_per_s", header.ok_per_s.map(|rate| format!("{rate:.3}"))),

@@ -91,10 +91,11 @@ pub(crate) fn resume_command(hunt: &Hunt, folder: &Path) -> Option<String> {
     let (mut given, mut words) = (hunt.command.iter(), Vec::new());
     while let Some(word) = given.next() {
         match word.as_str() {
-            "--out" => drop(given.next()),
+            "--out" | "--output" | "-o" => drop(given.next()),
             // Its value may look like a flag.
             "--node-arg" => words.extend([word].into_iter().chain(given.next()).cloned()),
-            _ if word == "--resume" || word.starts_with("--out=") => {}
+            _ if word == "--resume"
+                || ["--out=", "--output=", "-o"].iter().any(|flag| word.starts_with(flag)) => {}
             _ => words.push(word.clone()),
         }
     }

@@ -42,7 +42,9 @@ fn why_untrue(refusal: &Refusal) -> Option<String> {
             format!("as invalid, although it is within the limits of the API: {:?}", refusal.message)
         }
         (Cause::Compacted(first), Refused::Watch { start_index }) if first <= start_index => {
-            format!("from index {start_index} as compacted, and named {first} as the first index that it has")
+            format!(
+                "whose next index was {start_index} as compacted, and named {first} as the first index that it has"
+            )
         }
         (Cause::ReplyForgotten, Refused::Write { sequence, acknowledged }) if sequence > acknowledged => {
             format!(

@@ -10,6 +10,9 @@ use super::{Confirmation, Ended, headline};
 
 /// So many words tell a cause.
 const WORDS_MAX: usize = 32;
+/// How the runtimes of Rust, Go, C, Java and Python begin their last words.
+const PANIC_WORDS: [&str; 5] = ["panic", "assert", "fatal error", "exception", "traceback"];
+const SOURCE_ENDINGS: [&str; 7] = ["rs", "go", "c", "cc", "cpp", "h", "java"];
 
 /// The first check of the workload that a check is of, unless that is the load on the keys. One can fail while the others are sound.
 fn workload_of(check: &Check) -> Option<CheckName> {
@@ -26,13 +29,27 @@ fn words(text: &str) -> String {
     Vec::from_iter(words.take(WORDS_MAX)).join(" ")
 }
 
-/// What a node has said from its panic or its failed assertion on, with the top of its stack.
+/// What a node has said from its panic, exception or failed assertion on, with the top of its stack.
 fn panic_of(failed: &FailedNode) -> Option<&str> {
     let lower = failed.message.to_ascii_lowercase();
     // The path of its log comes first, and may have any word.
     let from = lower.find("log: ").unwrap_or(0);
-    let start = ["panic", "assert"].iter().filter_map(|word| lower[from..].find(word)).min()?;
-    failed.message[from + start..].split(" | …").next()
+    let start = from + PANIC_WORDS.iter().filter_map(|word| lower[from..].find(word)).min()?;
+    let word = lower[..start].rfind(' ').map_or(0, |blank| blank + 1);
+    failed.message[word..].split(" | …").next()
+}
+
+/// What tells a panic from others: its words, and the first place in the source that it names. The text of an assertion never varies.
+fn cause_of(failed: &FailedNode, panic: &str) -> String {
+    if failed.kind == FailureKind::Assertion {
+        return panic.to_owned();
+    }
+    let place = panic.split([' ', '/', '(', ')']).find_map(|word| {
+        let mut parts = word.split(':');
+        let (file, line) = (parts.next()?, parts.next()?.parse::<u32>().ok()?);
+        SOURCE_ENDINGS.contains(&file.rsplit_once('.')?.1).then(|| format!(" {file}:{line}"))
+    });
+    words(panic) + &place.unwrap_or_default()
 }
 
 impl Ended<'_> {
@@ -159,7 +176,7 @@ impl Ended<'_> {
         let reason =
             format!("{} has failed{excuse}: {panic:.300}", failed.node.as_deref().unwrap_or("a node"));
         let find = self.new_find(outcome, CheckName::NoCrashes.as_str(), reason);
-        Some(Find { cause: Some(words(panic)), pattern: self.pattern(outcome, episode), ..find })
+        Some(Find { cause: Some(cause_of(failed, panic)), pattern: self.pattern(outcome, episode), ..find })
     }
 
     /// The failed crash states, which are told apart by their kinds of files.

@@ -37,8 +37,9 @@ struct Location {
 }
 
 /// The file for the next process of the node in this folder. An SDK empties the one that it gets.
-pub(crate) fn next_file(folder: &Path) -> PathBuf {
-    folder.join(format!("{PREFIX}{}.jsonl", files(folder).count() + 1))
+pub(crate) fn next_file(folder: &Path) -> std::io::Result<PathBuf> {
+    // The node may have another working directory.
+    std::path::absolute(folder.join(format!("{PREFIX}{}.jsonl", files(folder).count() + 1)))
 }
 
 fn files(folder: &Path) -> impl Iterator<Item = PathBuf> {
@@ -93,13 +94,21 @@ mod tests {
             [("sometimes", true, false), ("reachability", true, true), ("reachability", true, false)],
         ] {
             let lines = Vec::from_iter(process.iter().map(line)).join("\n");
-            fs::write(next_file(folder.path()), format!("{{\"antithesis_sdk\":{{}}}}\n{lines}\n{{\"anti"))
-                .unwrap();
+            fs::write(
+                next_file(folder.path()).unwrap(),
+                format!("{{\"antithesis_sdk\":{{}}}}\n{lines}\n{{\"anti"),
+            )
+            .unwrap();
         }
         assert_eq!(
             Vec::from_iter(failed(folder.path())),
             ["`always true false` (raft.go:7)", "`reachability true false` (raft.go:7)"]
         );
+    }
+
+    #[test]
+    fn a_node_finds_its_file_from_any_directory() {
+        assert!(next_file(Path::new("runs/nodes/n1")).unwrap().is_absolute());
     }
 
     #[test]
@@ -110,7 +119,7 @@ mod tests {
                 let assertion = serde_json::json!({ "assert_type": "sometimes", "message": message, "must_hit": must_hit, "hit": hit, "condition": condition });
                 format!("{}\n", serde_json::json!({ "antithesis_assert": assertion }))
             });
-            fs::write(next_file(folder.path()), String::from_iter(lines)).unwrap();
+            fs::write(next_file(folder.path()).unwrap(), String::from_iter(lines)).unwrap();
             folder
         };
         let nodes = [

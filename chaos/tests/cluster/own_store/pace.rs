@@ -75,6 +75,17 @@ fn a_run_whose_only_node_has_crashed_ends_at_once_with_or_without_later_faults()
 }
 
 #[test]
+fn a_crash_while_the_failover_time_is_measured_accuses_the_store() {
+    let scratch = Scratch::new();
+    let start = r#"  command: [sh, -c, 'test ! -e "$0" || { echo panic: stale lock; exit 2; }; touch "$0"; exec "$@"', '{folder}/lock', python3,"#;
+    let file = Variant::tiny().replace("  command: [python3,", start).write(scratch.folder.path());
+    let scenario = "name: crash\nduration: 60s\ncluster: { nodes: 1 }\nepisodes: [{ name: a, steps: [pause: { target: n1, for: 1T }] }]";
+    let shown = scratch.ends(scenario, &["--target", &file], 3);
+    assert!(shown.contains("panic: stale lock"), "{shown}");
+    assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
+}
+
+#[test]
 #[ignore = "needs time"]
 fn slow_a_sound_store_passes_on_a_fast_clock_and_the_verdict_names_that() {
     let scratch = Scratch::new();

@@ -105,3 +105,13 @@ fn each_kind_of_violation_in_one_check_is_a_find() {
     assert_eq!(new_finds("sent it twice\nleft out the delete"), 2);
     assert_eq!(new_finds("left out the delete\nsent it late\nsent it twice"), 1);
 }
+
+#[test]
+fn an_exception_is_a_find_and_so_is_the_same_panic_in_another_place() {
+    let mut ledger = ledger();
+    let mut is_new = |said| add_failures(&mut ledger, &[], &[(said, Some(Cause::DiskError))]).is_kept;
+    assert!(is_new("java.lang.IllegalStateException: the journal is broken"));
+    assert!(is_new("panicked at src/wal.rs:12:5: | called `unwrap` on db.local:7001"));
+    assert!(is_new("panicked at src/wal.rs:40:5: | called `unwrap` on db.local:7001"));
+    assert!(!is_new("panicked at src/wal.rs:40:5: | called `unwrap` on db.local:7002"));
+}

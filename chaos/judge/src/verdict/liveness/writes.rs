@@ -1,7 +1,7 @@
 //! The check `recovers_within`: writes must make progress while the same majority is available and a client waits for one.
 
 use analysis::recovery::Leaders;
-use analysis::timeline::{Needs, named};
+use analysis::timeline::Needs;
 use analysis::{Period, seconds};
 use record::format::count;
 use record::{CheckName, CheckStatus, Nanos};
@@ -58,19 +58,15 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
 /// The first fault of an `outage` that does more than slow the nodes down, and for how long the outage lasted after it. If more of them
 /// came before the deadline, the record does not tell which is to blame, so the last one is named too.
 fn cause(facts: &Facts<'_>, stretches: &[Period], outage: Period) -> Option<(Nanos, String)> {
-    let faults = facts.record.windows.iter().zip(&facts.record.plan);
-    let harmful = faults.filter(|(_, fault)| fault.kind.delay.is_none() && fault.kind.throughput.is_none());
-    let mut causes = harmful.filter_map(|(window, _)| {
-        let injected = window.injected.filter(|at| *at <= outage.from + facts.limit)?;
-        match recovery(facts, stretches, injected) {
-            Recovered::After(took) if took.length() > facts.limit && took.overlaps(outage) => {
-                Some((took.length(), named(window)))
-            }
-            _ => None,
+    let in_time = facts.timeline.disruptions().filter(|(injected, _)| *injected <= outage.from + facts.limit);
+    let mut causes = in_time.filter_map(|(injected, fault)| match recovery(facts, stretches, injected) {
+        Recovered::After(took) if took.length() > facts.limit && took.overlaps(outage) => {
+            Some((took.length(), fault))
         }
+        _ => None,
     });
     let (length, first) = causes.next()?;
-    let then = causes.next_back().map_or_else(String::new, |(_, last)| format!(", followed by {last}"));
+    let then = causes.last().map_or_else(String::new, |(_, last)| format!(", followed by {last}"));
     Some((length, first + &then))
 }
 

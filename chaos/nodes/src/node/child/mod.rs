@@ -334,10 +334,12 @@ impl Node for ChildNode {
         let log = self.open_log()?;
         let copy = log.try_clone().map_err(|source| self.log_error(source))?;
         self.log_from = log.metadata().map_or(0, |about| about.len());
+        let assertions_file = assertions::next_file(&self.nodes.join(&self.node_spec.name))
+            .map_err(|source| self.log_error(source))?;
         let mut traced =
             self.tracer.as_ref().map(|tracer| Command::from(tracer.enclose(self.command.as_std())));
         let command = traced.as_mut().unwrap_or(&mut self.command);
-        command.env(assertions::VARIABLE, assertions::next_file(&self.nodes.join(&self.node_spec.name)));
+        command.env(assertions::VARIABLE, assertions_file);
         command.stderr(log);
         if self.kind.is_reference_store() {
             // For fault commands and replies: see `control`.

@@ -89,6 +89,11 @@ pub(super) async fn measure(
             testbed.errors().abort_after("the failover time could not be measured", error);
             return Err(Failure::Aborted);
         }
+        if !testbed.staying_down().is_empty() {
+            // The run goes on to its verdict about that crash.
+            times.push(took?.unwrap_or(FAILOVER_TIME_MIN));
+            break;
+        }
         let (name, limit) = (testbed.name(leader), writer.limit);
         let silent = || {
             Failure::FailoverTime(format!(
@@ -161,9 +166,8 @@ async fn fail(
     let injection = &mut Injection::new(0, &nodes, Duration::ZERO, &mut rng);
     if !fails_over {
         let began = Instant::now();
-        testbed.kill(injection).await?;
-        testbed.restart(injection).await?;
-        return Ok(writer.serves(None).await.map(|at| at - began));
+        let is_back = kill_and_restart(testbed, injection).await?;
+        return Ok(if is_back { writer.serves(None).await.map(|at| at - began) } else { None });
     }
     testbed.pause(injection).await?;
     let began = Instant::now();
@@ -172,10 +176,26 @@ async fn fail(
         testbed.resume(injection).await?;
         testbed.cluster().wait_until_joined(&nodes).await?;
     } else {
-        testbed.kill(injection).await?;
-        testbed.restart(injection).await?;
+        kill_and_restart(testbed, injection).await?;
     }
     Ok(took)
+}
+
+/// Returns whether the node is back. One that has served, and exits when it starts again, has crashed.
+async fn kill_and_restart(
+    testbed: &mut Processes,
+    injection: &mut Injection<'_>,
+) -> scenario::testbed::Result<bool> {
+    testbed.kill(injection).await?;
+    match testbed.restart(injection).await {
+        Err(error) if error.is_crash() && !error.is_late_start() => {
+            testbed.errors().add(&error, "");
+            let note = "a node has crashed before the load, when it was killed and restarted to measure the failover time";
+            testbed.errors().notes.push(note.to_owned());
+            Ok(false)
+        }
+        restarted => restarted.map(|()| true),
+    }
 }
 
 /// Writes to all nodes, without waiting for earlier writes: those may hang until their timeout.

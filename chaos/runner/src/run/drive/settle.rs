@@ -63,7 +63,7 @@ impl Driver<'_> {
         clients: &mut Clients,
         record: &mut RunRecord,
     ) -> Result<(), Failure> {
-        if testbed.has_crashed_for_good() && !self.answers_a_read().await {
+        if testbed.has_crashed_for_good() && !self.takes_a_write().await {
             return Ok(());
         }
         let mut sessions = clients.finish_writing(Instant::now() + FINAL_READS_TIMEOUT).await;
@@ -119,9 +119,8 @@ impl Driver<'_> {
         Ok(())
     }
 
-    async fn answers_a_read(&self) -> bool {
-        let deadline = std::time::Instant::now() + self.client.timeout();
-        self.client.get(self.keys.probe(), deadline).await.answer().is_some()
+    async fn takes_a_write(&self) -> bool {
+        super::ProbeWrite::new(&self.client, self.keys.probe(), self.client.timeout()).attempt().await.is_ok()
     }
 
     /// A slow store gets fewer final reads at a time, and one with gRPC more, unless others use it too.

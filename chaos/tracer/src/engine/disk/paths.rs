@@ -41,7 +41,7 @@ impl Target {
     /// Where the blocks end that the file has from `offset` on. They may be reserved beyond its end.
     pub(super) fn allocated_until(&self, offset: u64) -> u64 {
         if self.allocated() >= self.about.len() {
-            return self.allocated();
+            return end_of_blocks(self.about.len(), self.allocated());
         }
         let hole = File::open(&self.path)
             .ok()
@@ -52,6 +52,13 @@ impl Target {
     pub(in crate::engine) fn is_data_file(&self) -> bool {
         self.name.is_relative() && self.about.is_file()
     }
+}
+
+/// The end of a file without holes. Its `allocated` bytes include its tree of extents, which has no room for data: ext4 keeps four extents in
+/// the inode, and 340 in each further block.
+fn end_of_blocks(len: u64, allocated: u64) -> u64 {
+    let tree_max = if len > 4 * PAGE_BYTES { PAGE_BYTES + len / 340 } else { 0 };
+    if allocated > len.next_multiple_of(PAGE_BYTES) + tree_max { allocated } else { len }
 }
 
 impl DataDirectory {
@@ -143,4 +150,16 @@ fn resolved(path: &Path) -> io::Result<PathBuf> {
 pub(in crate::engine) fn mapped_range(line: &str) -> Option<Range<u64>> {
     let mut ends = line.split(['-', ' ']).map(|end| u64::from_str_radix(end, 16).ok());
     Some(ends.next()??..ends.next()??)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_block_of_extents_is_no_room_and_reserved_blocks_are() {
+        let ends = [(87, 88), (87, 100), (1, 2)]
+            .map(|(len, allocated)| end_of_blocks(len * PAGE_BYTES, allocated * PAGE_BYTES));
+        assert_eq!(ends, [87, 100, 2].map(|pages| pages * PAGE_BYTES));
+    }
 }
