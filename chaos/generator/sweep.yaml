@@ -39,13 +39,13 @@ episodes:
   - { name: stop, steps: [stop: { target: a, for: 5T }] }
   - { name: deafness, steps: [partition: { target: a, shape: deaf, for: 5T }] }
   - { name: one-way-partition, steps: [partition: { target: a, shape: one-way, for: 5T }] }
-  # Stores send a snapshot to a node that lags by some number of writes.
+  # Stores send a snapshot to a node that lags by some number of writes. The times suffice for those at the rate of the load, whatever T is.
   - name: absence-of-1000-writes
     load: { writes: 5 }
-    steps: [partition|kill: { target: follower, until: follower_lag > 1000, for: 15T }]
+    steps: [partition|kill: { target: follower, until: follower_lag > 1000, for: 6s }]
   - name: absence-of-10000-writes
     load: { writes: 10 }
-    steps: [partition: { target: follower, until: follower_lag > 10000, for: 30T }]
+    steps: [partition: { target: follower, until: follower_lag > 10000, for: 20s }]
   - { name: removal, steps: [remove: { target: a, for: 5T }] }
   - { name: slow-disk, steps: [disk: { target: a, effect: slow, delay: 0.1T..1T, for: 5T }] }
   - { name: latency, steps: [latency: { target: a, delay: 0.2T..1.5T, for: 5T }] }

@@ -10,8 +10,8 @@ use super::{Confirmation, Ended, headline};
 
 /// So many words tell a cause.
 const WORDS_MAX: usize = 32;
-/// How the runtimes of Rust, Go, C, Java and Python begin their last words.
-const PANIC_WORDS: [&str; 5] = ["panic", "assert", "fatal error", "exception", "traceback"];
+/// How the runtimes of Rust, Go, C and Java begin their last words.
+const PANIC_WORDS: [&str; 4] = ["panic", "assert", "fatal error", "exception"];
 const SOURCE_ENDINGS: [&str; 7] = ["rs", "go", "c", "cc", "cpp", "h", "java"];
 
 /// The first check of the workload that a check is of, unless that is the load on the keys. One can fail while the others are sound.
@@ -34,6 +34,10 @@ fn panic_of(failed: &FailedNode) -> Option<&str> {
     let lower = failed.message.to_ascii_lowercase();
     // The path of its log comes first, and may have any word.
     let from = lower.find("log: ").unwrap_or(0);
+    // Python names the exception last.
+    if lower[from..].contains("traceback (most recent call last)") {
+        return failed.message.rsplit(" | ").next();
+    }
     let start = from + PANIC_WORDS.iter().filter_map(|word| lower[from..].find(word)).min()?;
     let word = lower[..start].rfind(' ').map_or(0, |blank| blank + 1);
     failed.message[word..].split(" | …").next()

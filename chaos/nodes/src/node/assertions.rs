@@ -42,6 +42,11 @@ pub(crate) fn next_file(folder: &Path) -> std::io::Result<PathBuf> {
     std::path::absolute(folder.join(format!("{PREFIX}{}.jsonl", files(folder).count() + 1)))
 }
 
+/// What matches the path of each such file.
+pub(crate) fn pattern() -> String {
+    format!("*/{PREFIX}*.jsonl")
+}
+
 fn files(folder: &Path) -> impl Iterator<Item = PathBuf> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX)).map(|entry| entry.path())

@@ -37,7 +37,8 @@ impl LocalTracer {
         // Admission has checked only the machine on which the run was started.
         let tracer = check_tracing(executable, file, watch.clocks).and_then(|()| {
             let tracer = Tracer::start(executable, watch, data)?;
-            tracer.ask(&Request::Ignore(file.map(|file| file.node.no_data.clone()).unwrap_or_default()))?;
+            let of_store = file.into_iter().flat_map(|file| file.node.no_data.clone());
+            tracer.ask(&Request::Ignore(of_store.chain([super::assertions::pattern()]).collect()))?;
             Ok(tracer)
         });
         let tracer =

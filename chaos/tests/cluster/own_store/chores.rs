@@ -55,3 +55,13 @@ fn a_failed_assertion_of_a_process_that_was_killed_since_fails_the_run() {
     assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
     assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Pass);
 }
+
+#[test]
+fn a_file_of_assertions_is_no_data_that_a_power_cut_could_miss() {
+    let scratch = Scratch::new();
+    let start = r#"  command: [sh, -c, 'echo >> "$ANTITHESIS_SDK_LOCAL_OUTPUT"; exec "$@"', sh, python3,"#;
+    let file = Variant::tiny().replace("  command: [python3,", start).write(scratch.folder.path());
+    let scenario = "name: cut\nduration: 4s\nworkload: { rate: 100/s }\nfaults: [power-loss: { target: n2, at: 1s, for: 200ms }]\n";
+    scratch.ends(&without_deadlines(scenario), &["--target", &file], 0);
+    assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Pass);
+}

@@ -111,6 +111,8 @@ fn an_exception_is_a_find_and_so_is_the_same_panic_in_another_place() {
     let mut ledger = ledger();
     let mut is_new = |said| add_failures(&mut ledger, &[], &[(said, Some(Cause::DiskError))]).is_kept;
     assert!(is_new("java.lang.IllegalStateException: the journal is broken"));
+    assert!(is_new("Traceback (most recent call last): | … | KeyError: 'lease'"));
+    assert!(is_new("Traceback (most recent call last): | … | ZeroDivisionError: division by zero"));
     assert!(is_new("panicked at src/wal.rs:12:5: | called `unwrap` on db.local:7001"));
     assert!(is_new("panicked at src/wal.rs:40:5: | called `unwrap` on db.local:7001"));
     assert!(!is_new("panicked at src/wal.rs:40:5: | called `unwrap` on db.local:7002"));

@@ -77,7 +77,7 @@ async fn responds(client: &Client) -> bool {
 
 impl Driver<'_> {
     /// After the last write: the nodes that have exited, and those that have missed the deadline after an episode without a stall of the
-    /// machine, and still answer no read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
+    /// machine, and still answer no read. If they are not a minority, the cluster has only just recovered, and all that run are awaited.
     pub(super) async fn overdue_nodes(&self, record: &RunRecord) -> Vec<String> {
         if self.run.scenario.is_drill() {
             // Only the user knows whether a command or an operator was meant to bring them back.
@@ -105,7 +105,7 @@ impl Driver<'_> {
             (is_out(response) || record.exited_nodes.contains(&node)).then_some(node)
         });
         let out = Vec::from_iter(out);
-        if 2 * out.len() < nodes { out } else { Vec::new() }
+        if 2 * out.len() < nodes { out } else { record.exited_nodes.clone() }
     }
 
     /// After the last write: waits for the nodes, with a deadline that counts from `since`.
