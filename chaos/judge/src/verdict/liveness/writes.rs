@@ -59,15 +59,16 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
 /// came before the deadline, the record does not tell which is to blame, so the last one is named too.
 fn cause(facts: &Facts<'_>, stretches: &[Period], outage: Period) -> Option<(Nanos, String)> {
     let in_time = facts.timeline.disruptions().filter(|(injected, _)| *injected <= outage.from + facts.limit);
-    let mut causes = in_time.filter_map(|(injected, fault)| match recovery(facts, stretches, injected) {
+    let causes = in_time.filter_map(|(injected, fault)| match recovery(facts, stretches, injected) {
         Recovered::After(took) if took.length() > facts.limit && took.overlaps(outage) => {
             Some((took.length(), fault))
         }
         _ => None,
     });
-    let (length, first) = causes.next()?;
-    let then = causes.last().map_or_else(String::new, |(_, last)| format!(", followed by {last}"));
-    Some((length, first + &then))
+    let (lengths, names): (Vec<Nanos>, Vec<String>) = causes.unzip();
+    let (first, later) = names.split_first()?;
+    let then = later.last().map_or_else(String::new, |last| format!(", followed by {last}"));
+    Some((lengths.into_iter().max()?, format!("{first}{then}")))
 }
 
 /// The time from a fault to the next acknowledged write.
