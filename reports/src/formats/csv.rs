@@ -69,13 +69,13 @@ fn with_header(table: &str, run: &FinishedRun) -> Vec<String> {
     let cells = [
         ("ending", Some(ending.kind.name().to_owned())),
         ("exit_code", ending.exit_code.map(|code| code.to_string())),
-        ("store", header.store.as_deref().map(record::format::printable)),
+        ("store", header.store),
         ("run_started_at", header.started_at),
         ("run_length_s", header.length_s.map(|length| format!("{length:.3}"))),
         ("run_ok_per_s", header.ok_per_s.map(|rate| format!("{rate:.3}"))),
     ];
     let names = cells.each_ref().map(|(name, _)| *name).join(",");
-    let values = cells.map(|(_, value)| field(&value.unwrap_or_default())).join(",");
+    let values = cells.map(|(_, value)| field(&edges::text::printable(&value.unwrap_or_default()))).join(",");
     let rows = table.lines().enumerate();
     rows.map(|(number, row)| format!("{row},{}", if number == 0 { &names } else { &values })).collect()
 }
