@@ -261,7 +261,7 @@ impl<'t, 'a> Finder<'t, 'a> {
                 && grant(format!("whether one came just before {}", next.named()))
             {
                 let healed = first.healed().max(next.healed());
-                periods.push((gap.start.saturating_sub(MARGIN), healed.saturating_add(DEMOTION)));
+                periods.push((gap.start, healed.saturating_add(DEMOTION)));
             }
         }
         let mut latest = None::<&NodeSample>;
