@@ -6,7 +6,6 @@
 - heading: Verdicts
   sections:
   - name: violation
-    summary: The store gave an answer that its guarantees forbid. The exit code is 1.
     meaning: >-
       The verdict names the check that failed, and usually shows a proof of a few operations, which you can verify by hand. A slow or busy
       machine is no explanation: a correct store gives no wrong answer, however late it is.
@@ -15,7 +14,6 @@
     - Look up the check that the verdict names.
     - Follow [Reporting a violation](reporting.md), which rules out other causes, and says which files to send.
   - name: liveness-violation
-    summary: The store did not serve in time, or a node crashed. The exit code is 3.
     meaning: >-
       No wrong answer was seen. But enough nodes were up and connected, and the store still did not serve within its deadline. Or a node
       exited although no fault had told it to.
@@ -25,7 +23,6 @@
     - Open the timeline of the report. If the store never came back, read the logs of its nodes.
     - If the store was only slow, [raise the deadline](deadlines.md#which-limit-to-raise).
   - name: inconclusive
-    summary: The run shows too little for a pass, and nothing that accuses the store. The exit code is 4.
     meaning: >-
       A run that could not have noticed a bug is never a pass. Usually a fault had no effect, the clients sent too little, or the test machine
       stalled. A run is also inconclusive if a check has found something that may not be the fault of the store, such as a loss after its
@@ -36,7 +33,6 @@
     - Change the scenario as [the table of reasons](checks.md#inconclusive-runs) says, and run it again. Give [a hunt](hunting.md#verdict) more time.
     - If the reason is a stall, stop other work on the machine, or add `--jobs 1`.
   - name: allowed-anomaly
-    summary: The store lost a write or returned an old value, and its own manual allows that. The exit code is 0.
     meaning: >-
       The anomaly is real, and your application would see it. It is no bug of the store, because the manual allows it with the settings of
       this run. The verdict quotes the manual, and for a loss it names the fault that caused it.
@@ -45,7 +41,6 @@
     - If your application cannot live with it, try the [settings that prevent it](verdicts.md#what-the-built-in-stores-allow).
     - To make such a run fail, add `--strict`, or [demand a single guarantee](verdicts.md#demand-more).
   - name: error
-    summary: The tool, its environment or the start of the store failed. The exit code is 5.
     meaning: >-
       The run could not be completed, so it says nothing about the guarantees of the store. The verdict quotes the error. If a node did not
       start, it quotes the last lines of that node's log too.
@@ -56,7 +51,6 @@
     - Find the message in [When it cannot run](cannot-run.md).
     - For your own store, `chaos doctor FILE` tries the store file step by step.
   - name: interrupted
-    summary: The run was stopped by Ctrl-C or a signal. The exit code is 130.
     meaning: >-
       What had happened until then was checked, and the verdict names each fault that may still be in force. The final reads are missing,
       so a lost write may have gone unnoticed. If a violation had been found by then, the verdict would be that violation.
@@ -67,7 +61,6 @@
 - heading: What clients saw
   sections:
   - name: linearizable
-    summary: One order of all operations explains every response, and respects real time.
     meaning: >-
       A write of `v2` is acknowledged, and a read that begins afterwards returns the older `v1`. No single copy of the data could have given
       both answers, so the check fails. It also fails if two compare-and-swaps replace the same value, or if a read returns the value of a
@@ -80,7 +73,6 @@
     - If the store does not promise linearizable reads, say so [in its store file](verdicts.md#what-a-store-file-allows).
     - If the search gave up, the check is inconclusive. Give it more steps with `chaos check RUN --budget STEPS`.
   - name: linearizable_writes
-    summary: The writes alone are linearizable, in a store that allows stale reads or lost updates.
     meaning: >-
       A store may return old values, and still has to put its writes into one order. So this check leaves out the reads that may be stale,
       and checks the other operations like [`linearizable`](#linearizable).
@@ -88,7 +80,6 @@
     advice:
     - Read the proof. Stale reads do not explain it, so treat it as a bug in the path of writes, and [report it](reporting.md).
   - name: monotonic_reads
-    summary: No client reads an older value at a node than it has read there before.
     meaning: >-
       ZooKeeper and NATS may answer from a node that lags. But one client that stays with one node must not see time go back: after it has
       read `v2`, it must not get `v1`.
@@ -99,7 +90,6 @@
     advice:
     - Look in the timeline whether the node restarted or got a snapshot between the two reads, and read its log at that time.
   - name: lost_writes
-    summary: The final reads return every acknowledged write that was not overwritten.
     meaning: >-
       A client writes `v2` and gets an acknowledgement. After all faults are healed, every key is read once more, and this one has the older
       `v1`, or no value. No later write explains that, so the store has lost an acknowledged write.
@@ -111,7 +101,6 @@
     - After a power loss, look for an acknowledgement before the sync. After a failover, look for one before a majority had the write.
     - If the store may lose writes with these settings, say so [in its store file](verdicts.md#what-a-store-file-allows).
   - name: index_order
-    summary: The indexes in the responses agree with what clients saw.
     meaning: >-
       Many stores return a log index or a revision with each response. A write is acknowledged with index 1404, and a read that begins later
       answers from index 1294. The check then fails, even if both concern different keys, so it finds stale state that the values alone hide.
@@ -120,7 +109,6 @@
     - Run `chaos check RUN --evidence history`. If that finds a violation too, report that proof, because it needs no trust in indexes.
     - For your own store, make sure that the field which you return as the index really orders all writes.
   - name: integrity
-    summary: Every value that was read is intact, and had been written to its key.
     meaning: >-
       Each value carries a checksum and the number of its key. So a value that is truncated, altered, or stored under another key is noticed
       when it is read.
@@ -129,7 +117,6 @@
     - Look in the timeline for a disk fault at the node that returned the value, and check whether the store verifies checksums of its files.
     - If the check is inconclusive with your own store, its client may take an error page for a value. Run `chaos doctor FILE`.
   - name: adapter
-    summary: No violation rests on an answer that the client of a store file may have misread.
     meaning: >-
       Your store file says that HTTP 503 means "not executed", but a later read returns the value of such a write. Either the store or your
       rule is wrong, and the history cannot tell which. So the run is inconclusive, and this check quotes the rule.
@@ -138,7 +125,6 @@
     - If the store may execute a request that it answers in this way, give that rule an unknown outcome.
     - If the rule is right, [write `trust_errors` into the store file](verdicts.md#trust-the-adapter). The finding is then a violation.
   - name: watches
-    summary: A watch reports every change once, in order and without gaps.
     meaning: >-
       A client watches all keys, and resumes at another node when its stream breaks. The check fails if it misses a change, gets one twice,
       or gets one that other clients contradict. If it has not received every write by the end of the run, that is a liveness violation.
@@ -149,7 +135,6 @@
     - If [`lost_writes`](#lost_writes) has failed too, begin there, because a lost write also contradicts a watch.
     - Otherwise look whether the watch had just moved to another node, and whether that node was installing a snapshot.
   - name: scans
-    summary: A scan returns the keys that it asked for, in order, as they were at one moment.
     meaning: >-
       A client reads all keys page by page, each page at another node. The check fails if the result lacks a key, mixes two moments, or is
       older than a write that was acknowledged before the scan began. A scan that may be stale still has to show one moment.
@@ -159,7 +144,6 @@
     advice:
     - If [`linearizable`](#linearizable) has failed too, begin there. Otherwise the bug is likely in range reads or in their paging.
   - name: exactly_once
-    summary: A write that is sent again in a session takes effect once.
     meaning: >-
       A client gets no answer, and sends the same write again with the same number in its session. The store has to recognise it, and repeat
       its first response. The check also fails if a session vanishes although it was neither closed nor evicted.
@@ -167,7 +151,6 @@
     advice:
     - Look between the two attempts for a change of the leader, a restart or a snapshot. Sessions have to survive all three.
   - name: operator_answers
-    summary: The answers to membership changes, transfers and snapshots are true.
     meaning: >-
       The reference store answers that a member was added, and a later list of members lacks it. The check also fails if a refused request
       takes effect, if the store accepts what it must refuse, or if two lists of one configuration differ.
@@ -178,7 +161,6 @@
 - heading: Locks and transactions
   sections:
   - name: mutual_exclusion
-    summary: No lock has two holders at once.
     meaning: >-
       One owner gets a lock for 2 s, and another gets the same lock 1 s later, before the first has released it. Both now believe that they
       hold it. An owner counts as [a holder](locks.md#who-holds-a-lock) only for the time in which it can be sure of that.
@@ -187,7 +169,6 @@
     - Look for a clock fault or a failover between the two grants. Many stores [allow a second holder](locks.md#allowed-anomalies) then.
     - If two holders would do harm in your application, let the protected resource check a fencing token.
   - name: fencing_tokens
-    summary: Each grant of a lock has a greater token than all earlier grants.
     meaning: >-
       A resource refuses a holder whose token is lower than one that it has seen. That protects it only if tokens grow. The check fails if a
       grant has no greater token than one that was complete before it was requested.
@@ -198,7 +179,6 @@
     advice:
     - Look for a failover or a restart between the two grants, in which the store may have lost its counter.
   - name: lock_expiry
-    summary: A lock is free in time after its TTL or its release.
     meaning: >-
       An owner abandons a lock with a TTL of 4 s, and 6 s later the store still refuses it to others. That is a liveness violation. An
       election or an outage [extends the deadline](locks.md#when-a-lock-has-to-be-free).
@@ -207,7 +187,6 @@
     - Look for a clock fault. A store that measures a TTL by the wall clock keeps locks too long after a jump back.
     - If the store only removes expired locks now and then, raise `locks.grace` in its store file.
   - name: isolation
-    summary: The transactions satisfy the model of isolation that the store promises.
     meaning: >-
       Two transactions each read a list that the other appends to, and neither sees the other's append. Each must then come before the other,
       so no serial order exists. The check finds such cycles, and names the anomaly. One that the store's isolation level permits is an
@@ -217,7 +196,6 @@
     - Open the report, which draws the transactions of the cycle and the dependencies between them.
     - To try another model on the same run, use `chaos check RUN --isolation MODEL`. [Transactions](transactions.md#checks) has the rules.
   - name: lost_appends
-    summary: The final reads return every append of an acknowledged transaction.
     meaning: >-
       A transaction appends to a list and commits, and at the end the list lacks that element. Weak models of isolation do not forbid this,
       so it has a check of its own.
@@ -228,7 +206,6 @@
 - heading: What nodes reported
   sections:
   - name: one_leader_per_term
-    summary: No two nodes lead in the same term.
     meaning: >-
       Nodes are polled for their role and their term. Two leaders at once are normal while the older one is cut off, but their terms differ.
       With the same term, both may commit different entries at one index. The check also fails if a node leads the same term again after a
@@ -238,7 +215,6 @@
     - Look whether a voter restarted during that election. Its vote has to be on disk before it is sent.
     - For your own store, make sure that `status` returns the role and the term of the same moment.
   - name: log_matching
-    summary: Two logs that hold the same entry agree on everything before it.
     meaning: >-
       Two nodes have an entry with the same index and term, but differ at an earlier index. A follower has then accepted entries without
       comparing the previous one, or has kept a part of its log that conflicts with its leader's. The check also fails if two nodes apply
@@ -247,7 +223,6 @@
     advice:
     - Look at what the follower did with its log after the last change of the leader, or when it installed a snapshot.
   - name: leader_completeness
-    summary: A leader has every entry that was committed in an earlier term.
     meaning: >-
       An entry is committed, and a node without it wins a later election. That leader will overwrite the entry on the other nodes. The check
       also fails if any node replaces a committed entry.
@@ -255,7 +230,6 @@
     advice:
     - Either the entry was not on the disks of a majority, or a voter did not compare logs. Look at who voted, and what each had stored.
   - name: monotonic
-    summary: The term, the vote and the indexes of a node do not go back.
     meaning: >-
       A node reports term 7, and later term 6. The check also fails if a commit index or an applied index decreases while the node keeps
       running, if a node changes its vote within a term, or if a leader loses entries of its log.
@@ -263,7 +237,6 @@
     advice:
     - Look whether the node restarted between the two samples. If so, it had not synced what it reported. If not, read its log at that time.
   - name: applied_within_commit
-    summary: A node applies only committed entries.
     meaning: >-
       A node reports that it has applied entry 120, and that 110 is committed. The entries in between may still be replaced, although clients
       can already see their effect.
@@ -274,7 +247,6 @@
     advice:
     - Make sure that the node reports both indexes of the same moment. If it does, look at how it sets them after a restart or a snapshot.
   - name: same_state
-    summary: Nodes that have applied the same entries have the same data.
     meaning: >-
       Two nodes report the same applied index, and different digests of their data. So one has skipped an entry, applied one twice, or
       loaded a wrong snapshot. Clients notice that only once they read the affected key at that node.
@@ -283,7 +255,6 @@
     - Find the node whose digest differs from the majority's, and read its log from its last restart or snapshot on.
     - For your own store, a digest has to depend on the data alone. `chaos doctor FILE` tries that.
   - name: damage_noticed
-    summary: A node that reads corrupted data reports that.
     meaning: >-
       A fault flips a bit in the files of a node, and the node starts on them as if nothing had happened. It may now serve wrong data, or
       vote with a log that lacks committed entries.
@@ -294,7 +265,6 @@
     advice:
     - Read the evidence of the fault in the report, which names the damaged file. Check whether a checksum covers that part of it.
   - name: online
-    summary: No violation has stopped the run early.
     meaning: >-
       Responses and samples are checked while the load runs. The first violation that nothing can excuse
       [stops the run](checks.md#stop-at-the-first-violation), and pauses all nodes, so their files stay as they were. This check only says
@@ -307,7 +277,6 @@
 - heading: Liveness
   sections:
   - name: no_crashes
-    summary: No node exits by itself, and each one starts again after its fault.
     meaning: >-
       A node is killed, and at its restart it exits with an error. The check also fails if a node exits while it runs, or does not get ready
       in time. An exit after a disk error, or after the removal of that member, is allowed if the node has only given up.
@@ -316,7 +285,6 @@
     - Read the last words of the node in the verdict. Its whole log is `nodes/NAME/log` in the run folder.
     - If the node was only slow to start, raise `node.starts_within` in the store file.
   - name: crash_states
-    summary: A node starts on whatever a power cut could leave of its files, and has its acknowledged writes.
     meaning: >-
       During the run, the files of a node are copied at many moments, each with what was not synced yet. Afterwards the node is started on
       these [crash states](crash-states.md). If it does not start, that is a liveness violation. If a single node has lost an acknowledged
@@ -326,7 +294,6 @@
     - Repeat it with the `chaos replay` command in the verdict, which depends on no timing.
     - Start the store by hand on a copy of `crash-states/N/data` in the run folder. The verdict names the operation before which the power was cut.
   - name: recovers_within
-    summary: Writes are acknowledged in time, as long as a majority is up and connected.
     meaning: >-
       The leader is killed, and the two other nodes can reach each other. If no write is acknowledged within the deadline, the check fails,
       even though the fault is still in force. It also fails if the store barely works: fewer than ten writes succeed in a whole deadline,
@@ -337,7 +304,6 @@
     - "If the store was only slow, write a longer deadline into the scenario, such as `checks: { recovers_within: 30s }`."
     - To try a deadline without a new run, use `chaos check RUN --recovers-within 30s`.
   - name: serves_clients
-    summary: Reads, transactions, locks, scans, watches and sessions get answers in time.
     meaning: >-
       Writes succeed again after an election, but every read hangs. The check fails if one kind of request gets no answer from any node for
       a whole deadline, while a majority is up and connected. The deadline is that of [`recovers_within`](#recovers_within).
@@ -346,7 +312,6 @@
     - If `recovers_within` has failed too, begin there. Otherwise look at what this kind of request waits for in the store.
     - If the store was only slow, raise `recovers_within`.
   - name: nodes_serve
-    summary: Each healthy node answers its own clients in time.
     meaning: >-
       The cluster works, but the clients of n3 get no answers, although no fault affects n3 any more. Each node has to go on giving the kinds
       of answers that all nodes gave before the first fault. The deadline is that of [`recovers_within`](#recovers_within).
@@ -355,7 +320,6 @@
     - Read the log of the node that the verdict names, from the end of its last fault on.
     - If the node was only slow, raise `recovers_within`.
   - name: serves_again
-    summary: After the load, the cluster takes a write, and each node shows each service.
     meaning: >-
       All faults are healed, and the load has ended. Now `chaos` makes one more write, and asks each node for
       [each service](liveness.md#each-node-shows-each-service), such as a read, a watch, or taking over as the leader. The check fails if
@@ -367,7 +331,6 @@
     - If the node was only slow, raise `converges` under `checks` in the scenario. For the write after the load, a built-in store has 15 s,
       which no setting changes.
   - name: requests_finish
-    summary: Leadership transfers, snapshots and membership changes finish in time.
     meaning: >-
       A fault asks the store to add a member, and the change neither succeeds nor ends within the deadline, although the nodes that it needs
       are healthy.
@@ -383,7 +346,6 @@
     - Read the evidence of that fault in the report, which has the store's last answer. An earlier request may still block this one.
     - If the store was only slow, raise `recovers_within` or `converges`.
   - name: catches_up
-    summary: Each healthy node applies in time what the others have applied.
     meaning: >-
       A follower returns from a partition, and stays at its old index while the load goes on. Clients may notice nothing, but the cluster now
       tolerates one failure fewer. The check also fails if two nodes go on leading a store that may roll data back.
@@ -392,7 +354,6 @@
     - Read the logs of that node and of the leader, and look for a transfer of a snapshot that fails or never begins.
     - If the node was only slow, raise `converges`, or lower the rate of the load.
   - name: converges
-    summary: After the load, all nodes reach the same state in time.
     meaning: >-
       All faults are healed and nothing is written any more, but the data of one node still differs from that of the rest. Nodes are compared by their
       indexes and digests if they report any, and otherwise by reading each key at each node. The verdict gives the index of each node,
@@ -401,7 +362,6 @@
     advice:
     - Read the log of the node that differs, `nodes/NAME/log` in the run folder. If it was still catching up, raise `converges` under `checks` in the scenario.
   - name: elections_end
-    summary: A leader stays as long as nothing changes.
     meaning: >-
       No fault begins or ends, and still the nodes keep replacing their leader for a whole deadline. Each leader lasts less than a quarter of
       that deadline. Some writes may succeed in between, so [`recovers_within`](#recovers_within) can miss this.
@@ -409,7 +369,6 @@
     - Look in the timeline which node begins each election, and read in its log why.
     - Compare the election timeout of the store with the delays of its links and disks.
   - name: latency
-    summary: Response times stay within the limits that the scenario names.
     meaning: >-
       The scenario demands a p99 of 50 ms, and an election keeps more than one operation in a hundred waiting for longer. That is a liveness
       violation. An operation that did not succeed counts as infinitely slow.
@@ -425,7 +384,6 @@
 - heading: Whether the run was a test
   sections:
   - name: faults_effective
-    summary: The faults have measurably taken effect, and each was ended as planned.
     meaning: >-
       A partition that no traffic crosses tests nothing. So each fault has to [prove its effect](faults.md#how-a-fault-is-proven). If it does
       not, the run is inconclusive. In drawn episodes, a share of the faults is enough.
@@ -434,7 +392,6 @@
     - Read the evidence of the fault in the report, and change its target, its time or its length.
     - If some faults are expected to miss, lower `checks.effective_faults`.
   - name: traffic
-    summary: The clients have done enough to notice a failure.
     meaning: >-
       A run with few operations passes almost any store. So it is inconclusive with fewer than 100 acknowledged operations, with fewer than ten
       acknowledged writes before or after the faults, or if no read could have shown a lost write.
@@ -443,7 +400,6 @@
     - Raise `rate` or `duration`, and leave time before the first fault and after the last one.
     - "If no read could have shown a loss, add `fresh_keys: 50%` to the workload. These keys are never overwritten."
   - name: history
-    summary: The recorded events form a valid history.
     meaning: >-
       Each completion needs its invocation, and a process has only one operation open at a time. Events that break these rules cannot be
       checked, so the run is inconclusive. This says nothing about the store.
@@ -455,7 +411,6 @@
     - If the history is from your own tool, mend the event that the message names. [History files](../checker/docs/history-files.md) has the format.
     - If `chaos` has recorded it and nobody has edited it, that is [a bug of Whitewater](reporting.md#if-whitewater-is-wrong).
   - name: complete
-    summary: No file of the record is missing or truncated.
     meaning: >-
       A history ends in the middle of an event, because its writer was killed or a copy was cut short. What is there is checked, and a
       violation in it counts. But the missing part might have shown one, so there is no pass.
@@ -469,7 +424,6 @@
 - heading: Only in the simulator
   sections:
   - name: one_vote_per_term
-    summary: A node votes for one candidate in a term.
     meaning: >-
       A node votes for n1, and in the same term for n2. Both may now get a majority. The simulator sees each vote, so it reports this before
       two leaders exist.
@@ -477,62 +431,53 @@
     advice:
     - &replay The same seed gives the same run. Read the last messages in the report, and shrink the run with `chaos shrink RUN`.
   - name: durable_promises
-    summary: What a node acknowledges is synced, and survives its restart.
     meaning: >-
       A node sends its vote, or acknowledges an entry, while that is not on its disk yet. A power cut at this moment would make it break its
       word. The check also fails if a node restarts without something that it had acknowledged.
     example: { bug: M03, scenario: leader-kill, flags: --rate 100, seed: 1 }
     advice: [*replay]
   - name: committed_by_majority
-    summary: An entry is committed only when no later leader can lack it.
     meaning: >-
       A leader commits an entry that is on too few disks. The nodes without it could then elect one of their own, which would overwrite it.
     example: { bug: M45, scenario: leader-isolated, flags: --rate 100, seed: 1 }
     advice: [*replay]
   - name: fresh_reads
-    summary: A linearizable read is served from a state with all entries that were committed before it.
     meaning: >-
       A deposed leader answers a read, while its successor has committed further entries. The check fails even if those entries did not change
       the key that was read, and so long before a client gets a stale value.
     example: { bug: M37, scenario: leader-isolated, flags: --rate 100, seed: 1 }
     advice: [*replay]
   - name: true_answers
-    summary: A write that was refused never takes effect, and no write does so twice.
     meaning: >-
       A deposed leader tells a client that its write was not executed, but the entry is in its log, and the next leader commits it. The client
       may then send the write again.
     example: { bug: M13, scenario: flapping-leader, flags: --rate 100, seed: 1 }
     advice: [*replay]
   - name: state_digests
-    summary: Applying the same entries gives the same state on every node.
     meaning: >-
       Two nodes have applied the log up to the same entry, and their data or their sessions differ. This is [`same_state`](#same_state),
       without waiting for a sample.
     example: { bug: M14, scenario: leader-kill, flags: --rate 100, seed: 1 }
     advice: [*replay]
   - name: membership
-    summary: Changes of the membership are safe, and each node uses the configuration in its log.
     meaning: >-
       A leader begins a change before the previous one is committed, or a node goes on using a configuration whose entry it has removed. Two
       majorities without a common node may then exist.
     example: { bug: M17, scenario: episodes, seed: 2 }
     advice: [*replay]
   - name: log_kept
-    summary: A leader keeps the entries that follow a snapshot which it sends.
     meaning: >-
       A follower receives a snapshot, and meanwhile the leader compacts the entries after it. The follower then needs another snapshot, and
       under load it may never catch up.
     example: { bug: M58, scenario: episodes, seed: 2 }
     advice: [*replay]
   - name: snapshots_taken_in
-    summary: A follower installs a snapshot of its leader, unless it has committed all entries in it.
     meaning: >-
       A follower refuses a snapshot because its own log is longer, although that log conflicts with the leader's. The leader sends it again
       and again, and the follower never catches up.
     example: { bug: M22, scenario: episodes, seed: 2 }
     advice: [*replay]
   - name: message_storm
-    summary: The nodes do not flood each other with messages.
     meaning: >-
       Two nodes answer each other's messages without end, so simulated time hardly advances. The simulator stops such a run, as a liveness
       violation.

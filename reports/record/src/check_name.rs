@@ -8,11 +8,11 @@ use std::fmt;
 use crate::{Check, CheckStatus};
 
 macro_rules! check_names {
-    ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
+    ($($variant:ident = $name:literal: $property:literal,)*) => {
         /// A check, described by what holds if it passes.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum CheckName {
-            $($(#[$doc])* $variant,)*
+            $(#[doc = $property] $variant,)*
         }
 
         impl CheckName {
@@ -23,6 +23,13 @@ macro_rules! check_names {
             pub const fn as_str(self) -> &'static str {
                 match self {
                     $(CheckName::$variant => $name,)*
+                }
+            }
+
+            /// What holds if the check passes. Pages and `chaos explain` show it.
+            pub const fn property(self) -> &'static str {
+                match self {
+                    $(CheckName::$variant => $property,)*
                 }
             }
 
@@ -39,114 +46,65 @@ macro_rules! check_names {
 
 check_names! {
     // Checks of histories and observations.
-    /// The events are a valid history of a known data type.
-    History = "history",
-    /// The file of a history is not truncated.
-    Complete = "complete",
-    /// The history is linearizable.
-    Linearizable = "linearizable",
-    /// The writes alone are linearizable, in a store whose reads or swaps are weaker.
-    LinearizableWrites = "linearizable_writes",
-    /// No node returns an older value than it has returned before.
-    MonotonicReads = "monotonic_reads",
-    /// The final reads return every acknowledged write that was not overwritten.
-    LostWrites = "lost_writes",
-    /// The indexes in the responses agree with what clients saw.
-    IndexOrder = "index_order",
-    /// Watches agree with the history.
-    Watches = "watches",
-    /// Scans agree with the history.
-    Scans = "scans",
-    /// A resent write takes effect once.
-    ExactlyOnce = "exactly_once",
-    /// The responses to an operator's requests agree with each other, and with the history.
-    OperatorAnswers = "operator_answers",
-    /// Reads return only what was written to their key.
-    Integrity = "integrity",
-    /// No violation rests on an answer that the client of a store file may have misread.
-    Adapter = "adapter",
+    History = "history": "The recorded events form a valid history.",
+    Complete = "complete": "No file of the record is missing or truncated.",
+    Linearizable = "linearizable": "One order of all operations explains every response, and respects real time.",
+    LinearizableWrites = "linearizable_writes": "The writes alone are linearizable, in a store that allows stale reads or lost updates.",
+    MonotonicReads = "monotonic_reads": "No client reads an older value at a node than it has read there before.",
+    LostWrites = "lost_writes": "The final reads return every acknowledged write that was not overwritten.",
+    IndexOrder = "index_order": "The indexes in the responses agree with what clients saw.",
+    Watches = "watches": "A watch reports every change once, in order and without gaps.",
+    Scans = "scans": "A scan returns the keys that it asked for, in order, as they were at one moment.",
+    ExactlyOnce = "exactly_once": "A write that is sent again in a session takes effect once.",
+    OperatorAnswers = "operator_answers": "The answers to membership changes, transfers and snapshots are true.",
+    Integrity = "integrity": "Every value that was read is intact, and had been written to its key.",
+    Adapter = "adapter": "No violation rests on an answer that the client of a store file may have misread.",
 
     // Checks of locks.
-    /// No lock has two holders at once.
-    MutualExclusion = "mutual_exclusion",
-    /// Each grant of a lock has a greater fencing token than all earlier ones.
-    FencingTokens = "fencing_tokens",
-    /// A lock is free in time after its TTL or its release.
-    LockExpiry = "lock_expiry",
+    MutualExclusion = "mutual_exclusion": "No lock has two holders at once.",
+    FencingTokens = "fencing_tokens": "Each grant of a lock has a greater token than all earlier grants.",
+    LockExpiry = "lock_expiry": "A lock is free in time after its TTL or its release.",
 
     // Checks of transactions.
-    /// The transactions satisfy a model of isolation.
-    Isolation = "isolation",
-    /// The final reads return every acknowledged append.
-    LostAppends = "lost_appends",
+    Isolation = "isolation": "The transactions satisfy the model of isolation that the store promises.",
+    LostAppends = "lost_appends": "The final reads return every append of an acknowledged transaction.",
 
     // Checks of samples of the nodes.
-    /// A term has at most one leader.
-    OneLeaderPerTerm = "one_leader_per_term",
-    /// Logs that share an entry agree on everything before it.
-    LogMatching = "log_matching",
-    /// A leader has every entry that was committed in an earlier term.
-    LeaderCompleteness = "leader_completeness",
-    /// Terms, votes and indexes of a node do not go back.
-    Monotonic = "monotonic",
-    /// Only committed entries are applied.
-    AppliedWithinCommit = "applied_within_commit",
-    /// Nodes at the same applied index have the same state.
-    SameState = "same_state",
-    /// All nodes reach the same state after the load.
-    Converges = "converges",
+    OneLeaderPerTerm = "one_leader_per_term": "No two nodes lead in the same term.",
+    LogMatching = "log_matching": "Two logs that hold the same entry agree on everything before it.",
+    LeaderCompleteness = "leader_completeness": "A leader has every entry that was committed in an earlier term.",
+    Monotonic = "monotonic": "The term, the vote and the indexes of a node do not go back.",
+    AppliedWithinCommit = "applied_within_commit": "A node applies only committed entries.",
+    SameState = "same_state": "Nodes that have applied the same entries have the same data.",
+    Converges = "converges": "After the load, all nodes reach the same state in time.",
 
     // Checks of a whole run.
-    /// No check has stopped the run early.
-    Online = "online",
-    /// No node exits by itself.
-    NoCrashes = "no_crashes",
-    /// A node starts on whatever a power cut could leave of its disk, and a single one has every acknowledged write.
-    CrashStates = "crash_states",
-    /// A node that reads corrupted data reports it.
-    DamageNoticed = "damage_noticed",
-    /// Writes are acknowledged in time while enough nodes are connected.
-    RecoversWithin = "recovers_within",
-    /// A write after the run is acknowledged.
-    ServesAgain = "serves_again",
-    /// Reads, scans, watches and sessions get answers in time.
-    ServesClients = "serves_clients",
-    /// Each node answers its own clients in time.
-    NodesServe = "nodes_serve",
-    /// Leadership transfers and membership changes finish in time.
-    RequestsFinish = "requests_finish",
-    /// Each node applies in time what others have applied.
-    CatchesUp = "catches_up",
-    /// A leader stays while nothing changes.
-    ElectionsEnd = "elections_end",
-    /// Response times stay within the limits of the scenario.
-    Latency = "latency",
-    /// The faults took effect.
-    FaultsEffective = "faults_effective",
-    /// Clients sent enough to notice a failure.
-    Traffic = "traffic",
+    Online = "online": "No violation has stopped the run early.",
+    NoCrashes = "no_crashes": "No node exits by itself, and each one starts again after its fault.",
+    CrashStates = "crash_states": "A node starts on whatever a power cut could leave of its files, and has its acknowledged writes.",
+    DamageNoticed = "damage_noticed": "A node that reads corrupted data reports that.",
+    RecoversWithin = "recovers_within": "Writes are acknowledged in time, as long as a majority is up and connected.",
+    ServesAgain = "serves_again": "After the load, the cluster takes a write, and each node shows each service.",
+    ServesClients = "serves_clients": "Reads, transactions, locks, scans, watches and sessions get answers in time.",
+    NodesServe = "nodes_serve": "Each healthy node answers its own clients in time.",
+    RequestsFinish = "requests_finish": "Leadership transfers, snapshots and membership changes finish in time.",
+    CatchesUp = "catches_up": "Each healthy node applies in time what the others have applied.",
+    ElectionsEnd = "elections_end": "A leader stays as long as nothing changes.",
+    Latency = "latency": "Response times stay within the limits that the scenario names.",
+    FaultsEffective = "faults_effective": "The faults have measurably taken effect, and each was ended as planned.",
+    Traffic = "traffic": "The clients have done enough to notice a failure.",
 
     // Checks that only the simulator can make.
-    /// A committed entry is on a majority.
-    CommittedByMajority = "committed_by_majority",
-    /// What a node acknowledges is synced, and survives a restart.
-    DurablePromises = "durable_promises",
-    /// A linearizable read is served from a state that is new enough.
-    FreshReads = "fresh_reads",
-    /// A leader keeps the entries that follow a snapshot that it sends.
-    LogKept = "log_kept",
-    /// Changes of membership are safe.
-    Membership = "membership",
-    /// Messages between nodes stay below the simulator's limit of events per second.
-    MessageStorm = "message_storm",
-    /// A node votes for one candidate in a term.
-    OneVotePerTerm = "one_vote_per_term",
-    /// After a snapshot from its leader, a follower has committed all entries in the snapshot.
-    SnapshotsTakenIn = "snapshots_taken_in",
-    /// Applying the same entries gives the same state.
-    StateDigests = "state_digests",
-    /// A response agrees with what was applied.
-    TrueAnswers = "true_answers",
+    CommittedByMajority = "committed_by_majority": "An entry is committed only when no later leader can lack it.",
+    DurablePromises = "durable_promises": "What a node acknowledges is synced, and survives its restart.",
+    FreshReads = "fresh_reads": "A linearizable read is served from a state with all entries that were committed before it.",
+    LogKept = "log_kept": "A leader keeps the entries that follow a snapshot which it sends.",
+    Membership = "membership": "Changes of the membership are safe, and each node uses the configuration in its log.",
+    MessageStorm = "message_storm": "The nodes do not flood each other with messages.",
+    OneVotePerTerm = "one_vote_per_term": "A node votes for one candidate in a term.",
+    SnapshotsTakenIn = "snapshots_taken_in": "A follower installs a snapshot of its leader, unless it has committed all entries in it.",
+    StateDigests = "state_digests": "Applying the same entries gives the same state on every node.",
+    TrueAnswers = "true_answers": "A write that was refused never takes effect, and no write does so twice.",
 }
 
 impl CheckName {

@@ -88,7 +88,7 @@ pub use timeline::{
     Evidence, FaultWindow, Halt, NodeLog, NodeSample, Phase, Recovery, Role, Timeline, evidence_of,
     neutral_evidence,
 };
-pub use verdict::{Check, CheckStatus, Outcome, Verdict, Witness};
+pub use verdict::{Check, CheckStatus, Found, Outcome, Verdict, Witness};
 
 /// Nanoseconds since the start of the run.
 pub type Nanos = u64;

@@ -98,12 +98,57 @@ pub struct Check {
     /// If the check is inconclusive about a finding, and not for lack of evidence: its status if that finding were certain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspected: Option<CheckStatus>,
+    /// What a check that has not passed has found. `detail` and `witness` are its evidence.
+    #[serde(default, rename = "finding", skip_serializing_if = "Option::is_none")]
+    pub found: Option<Box<Found>>,
+}
+
+/// What a check has found. Only its sentence is always known.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Found {
+    /// What happened, in one short sentence without a full stop. It quotes no log and no error.
+    pub sentence: String,
+    /// The fault, or the undone change of a crash state, that led to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// When it began.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time: Option<crate::Nanos>,
+    /// The nodes that show it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<String>,
+    /// If `chaos replay` repeats it from a directory within the run folder, and not from that folder: this directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replay: Option<String>,
+    /// The check whose finding has the same cause, and stands for this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub follows_from: Option<String>,
+}
+
+impl Found {
+    /// A finding of which nothing but its sentence is known.
+    pub fn new(sentence: impl Into<String>) -> Found {
+        Found { sentence: sentence.into(), ..Found::default() }
+    }
 }
 
 impl Check {
     /// A check without a witness.
     pub fn new(name: &str, status: CheckStatus, detail: String) -> Check {
-        Check { name: name.to_owned(), status, detail, witness: None, further: Vec::new(), suspected: None }
+        let name = name.to_owned();
+        Check { name, status, detail, witness: None, further: Vec::new(), suspected: None, found: None }
+    }
+
+    /// This check with what it has found.
+    #[must_use]
+    pub fn with(self, found: Found) -> Check {
+        Check { found: Some(Box::new(found)), ..self }
+    }
+
+    /// The name and the sentence of the finding, or else the whole detail.
+    pub fn headline(&self) -> String {
+        format!("{}: {}", self.name, self.found.as_ref().map_or(&self.detail, |found| &found.sentence))
     }
 
     /// Whether the check accuses the store.

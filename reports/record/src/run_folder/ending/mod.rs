@@ -24,11 +24,11 @@ pub struct Ending {
 }
 
 macro_rules! kinds {
-    ($($(#[$attribute:meta])* $kind:ident $name:literal $word:literal,)*) => {
+    ($($(#[$attribute:meta])* $kind:ident $name:literal $word:literal: $meaning:literal,)*) => {
         /// The results of a run.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         pub enum EndingKind {
-            $($(#[$attribute])* #[serde(rename = $name)] $kind,)*
+            $(#[doc = $meaning] $(#[$attribute])* #[serde(rename = $name)] $kind,)*
         }
 
         impl EndingKind {
@@ -44,48 +44,35 @@ macro_rules! kinds {
             pub const fn word(self) -> &'static str {
                 match self { $(EndingKind::$kind => $word,)* }
             }
+
+            /// What follows from it. Pages and `chaos explain` show it.
+            pub const fn meaning(self) -> &'static str {
+                match self { $(EndingKind::$kind => $meaning,)* }
+            }
         }
     };
 }
 
 kinds! {
-    /// No check has seen an anomaly.
-    Pass "pass" "Pass",
-    /// The manual of the store allows what was seen.
-    AllowedAnomaly "allowed-anomaly" "Allowed anomaly",
-    /// The store violated a safety property.
-    Violation "violation" "Violation",
-    /// The store did not recover in time.
-    Liveness "liveness" "Liveness violation",
-    /// The checks could not decide.
-    Inconclusive "inconclusive" "Inconclusive",
-    /// The tool or its environment failed.
-    Error "error" "Error",
-    /// The user stopped the run.
-    Interrupted "interrupted" "Interrupted",
-    /// The measurements can be used.
-    Valid "valid" "Valid",
-    /// The store was the limit.
-    Overloaded "overloaded" "Overloaded",
-    /// The load generator was the limit.
-    GeneratorBound "generator-bound" "Generator-bound",
-    /// The results may not be reproducible.
-    Noisy "noisy" "Noisy",
-    /// The load never reached a steady state.
-    Unsteady "unsteady" "Unsteady",
-    /// There is too little data.
-    TooThin "too-thin" "Too thin",
-    /// At least 1 % of the operations failed, of all or of one kind.
-    Failures "failures" "Failures",
-    /// Reads returned values that were never written.
-    ImpossibleValues "impossible-values" "Impossible values",
-    /// `--overflow abort` or a threshold ended the load.
-    Aborted "aborted" "Aborted",
-    /// A threshold does not hold.
-    ThresholdFailed "threshold-failed" "Threshold failed",
-    /// The record has no result. Also stands for kinds of later versions.
+    Pass "pass" "Pass": "No check has seen an anomaly. With other faults, or the same ones at other moments, a check may still fail.",
+    AllowedAnomaly "allowed-anomaly" "Allowed anomaly": "The store lost a write or returned an old value, and its own manual allows that. `--strict` fails such a run.",
+    Violation "violation" "Violation": "The store gave an answer that its guarantees forbid.",
+    Liveness "liveness" "Liveness violation": "The store did not serve in time, or a node crashed.",
+    Inconclusive "inconclusive" "Inconclusive": "The run shows too little for a pass, and nothing that accuses the store.",
+    Error "error" "Error": "The tool, its environment or the start of the store failed.",
+    Interrupted "interrupted" "Interrupted": "The run was stopped by Ctrl-C or a signal.",
+    Valid "valid" "Valid": "The numbers describe this store, on its hardware, under this load.",
+    Overloaded "overloaded" "Overloaded": "The store cannot keep up with this load. The numbers show what its users would notice.",
+    GeneratorBound "generator-bound" "Generator-bound": "The load generator was the limit, so the numbers say little about the store.",
+    Noisy "noisy" "Noisy": "Another run may give quite different numbers. Repeat it before you draw a conclusion.",
+    Unsteady "unsteady" "Unsteady": "Operations waited longer and longer, so a longer run would give worse numbers.",
+    TooThin "too-thin" "Too thin": "The numbers may be chance. Repeat the run for longer, or with more operations.",
+    Failures "failures" "Failures": "At least 1 % of the operations failed, of all or of one kind. The latencies are those of the others.",
+    ImpossibleValues "impossible-values" "Impossible values": "Reads returned values that were never written.",
+    Aborted "aborted" "Aborted": "`--overflow abort` or a threshold ended the load, so the numbers may look better than the store is.",
+    ThresholdFailed "threshold-failed" "Threshold failed": "A threshold does not hold.",
     #[serde(other)]
-    NoVerdict "no-verdict" "No verdict",
+    NoVerdict "no-verdict" "No verdict": "The record has no result, or one of a later version.",
 }
 
 impl Ending {
@@ -156,7 +143,7 @@ impl Run {
 fn no_verdict() -> Ending {
     Ending {
         kind: EndingKind::NoVerdict,
-        reason: "The run was interrupted or never checked, so this page does not show whether the store is correct."
+        reason: "The run was interrupted or never checked, so its record does not show whether the store is correct."
             .to_owned(),
         exit_code: None,
     }

@@ -1,0 +1,90 @@
+//! A document as test results in JUnit's XML format, which GitLab, Jenkins and GitHub Actions read.
+
+use std::time::Duration;
+
+use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
+use record::{Ending, EndingKind, Nanos, Outcome};
+
+use super::{Document, Fact, text};
+
+/// The XML could not be written.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot write the results as XML")]
+pub struct NotWritten(#[from] SerializeError);
+
+/// Tests that belong together.
+#[derive(Default)]
+pub struct Cases {
+    pub name: String,
+    pub time: Nanos,
+    pub properties: Vec<(&'static str, String)>,
+    pub cases: Vec<Case>,
+}
+
+/// One test. Its class and name are the same in every result of its kind, so that collectors can follow it.
+pub struct Case {
+    pub class: String,
+    pub name: String,
+    pub ending: Ending,
+    /// The description of a test that has not passed is the reason of its ending, and these.
+    pub facts: Vec<Fact>,
+    /// What is told of every test.
+    pub output: Vec<Fact>,
+    pub time: Option<Nanos>,
+}
+
+impl Case {
+    pub fn new(class: &str, name: impl Into<String>, ending: Ending) -> Case {
+        Case { class: class.to_owned(), name: name.into(), ending, facts: Vec::new(), output: Vec::new(), time: None }
+    }
+
+    /// What is neither good nor wrong, such as an allowed anomaly or an inconclusive run, is *skipped*: JUnit has no other result that
+    /// neither fails a job nor is green.
+    fn written(&self) -> TestCase {
+        let ending = &self.ending;
+        let is_one_of = |outcomes: &[Outcome]| outcomes.iter().any(|one| Some(one.exit_code()) == ending.exit_code);
+        let mut status = if ending.is_good() {
+            TestCaseStatus::success()
+        } else if is_one_of(&[Outcome::Pass, Outcome::Inconclusive, Outcome::Interrupted]) {
+            TestCaseStatus::skipped()
+        } else if is_one_of(&[Outcome::Error]) || ending.exit_code.is_none() {
+            TestCaseStatus::non_success(NonSuccessKind::Error)
+        } else {
+            TestCaseStatus::non_success(NonSuccessKind::Failure)
+        };
+        let word = ending.kind.word();
+        let message = match ending.kind {
+            EndingKind::AllowedAnomaly => format!("{}: {}", word.to_uppercase(), ending.headline()),
+            _ => ending.headline().to_owned(),
+        };
+        // A success ignores these. The description has the whole text, because GitLab shows no message.
+        let description = format!("{}\n{}", ending.reason, text::of_facts(&self.facts));
+        status.set_type(word.to_lowercase()).set_message(message).set_description(description.trim_end());
+        let mut case = TestCase::new(self.name.as_str(), status);
+        case.set_classname(self.class.as_str());
+        case.time = self.time.map(Duration::from_nanos);
+        if !self.output.is_empty() {
+            case.set_system_out(text::of_facts(&self.output).trim_end());
+        }
+        case
+    }
+}
+
+impl Document {
+    /// The tests of the document.
+    pub fn junit(&self) -> Result<String, NotWritten> {
+        let mut report = Report::new(self.title.as_str());
+        report.set_time(Duration::from_nanos(self.tests.iter().map(|cases| cases.time).sum()));
+        for cases in &self.tests {
+            let mut suite = TestSuite::new(cases.name.as_str());
+            suite.set_time(Duration::from_nanos(cases.time));
+            suite.add_properties(cases.properties.iter().map(|(name, value)| (*name, value.as_str())));
+            suite.add_test_cases(cases.cases.iter().map(Case::written));
+            report.add_test_suite(suite);
+        }
+        // The schema of Jenkins's xUnit plugin has no `skipped` on the root, which comes first.
+        let text = report.to_string()?.replacen(&format!(" skipped=\"{}\"", report.skipped), "", 1);
+        // The library lets some characters through that XML does not allow, and a CI server then drops all results.
+        Ok(edges::text::printable_lines(&text))
+    }
+}
