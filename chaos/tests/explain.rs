@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::fs;
 use std::process::Command;
 
+use record::{CheckName, Ending, Outcome};
 use serde::Deserialize;
 use server::mutants::Mutant;
 
@@ -40,7 +41,6 @@ struct Group {
 #[serde(deny_unknown_fields)]
 struct Section {
     name: String,
-    summary: String,
     meaning: String,
     example: Option<Example>,
     advice: Vec<String>,
@@ -105,7 +105,6 @@ fn line_about(name: &str, verdict: &str) -> Option<String> {
         [_, check, ..] => check.trim_end_matches(':') == name,
         _ => false,
     };
-    // A status has one word in `chaos check`.
     let verdict = verdict.replace("liveness violation ", "liveness ");
     // The list of all checks is the last part that names them.
     let lines = verdict.lines().rev().map(|line| Vec::from_iter(line.split_whitespace()));
@@ -185,6 +184,24 @@ fn wrapped(text: &str, indent: &str) -> String {
 }
 
 impl Section {
+    /// The sentence that pages show too.
+    fn summary(&self) -> String {
+        let mut outcomes = [
+            Outcome::Pass,
+            Outcome::Violation,
+            Outcome::Liveness,
+            Outcome::Inconclusive,
+            Outcome::Error,
+            Outcome::Interrupted,
+        ]
+        .into_iter()
+        .map(|outcome| (Ending::of_outcome(outcome, true, "").kind, outcome.exit_code()));
+        match outcomes.find(|(kind, _)| kind.word().to_lowercase().replace(' ', "-") == self.name) {
+            Some((kind, code)) => format!("{} The exit code is {code}.", kind.meaning()),
+            None => CheckName::parse(&self.name).unwrap().property().to_owned(),
+        }
+    }
+
     fn markdown(&self, judged: &mut Judged) -> String {
         assert_eq!(self.example.is_none(), WITHOUT_EXAMPLE.contains(&&*self.name), "{}", self.name);
         let example = match self.example.as_ref().map(|example| example.shown(&self.name, judged)) {
@@ -204,7 +221,7 @@ impl Section {
         format!(
             "\n### {}\n\n{}\n{}\n{example}\n**What to do**\n\n{}",
             self.name,
-            wrapped(&self.summary, ""),
+            wrapped(&self.summary(), ""),
             wrapped(&self.meaning, ""),
             String::from_iter(advice)
         )

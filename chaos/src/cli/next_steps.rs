@@ -4,6 +4,7 @@ use edges::secrets::{mask_options, mask_setting};
 use hunt::flags::RunFlags;
 use hunt::program;
 use record::Outcome;
+use reports::document::{Cell, Fact};
 use runner::Finished;
 use scenario::Scenario;
 
@@ -27,14 +28,14 @@ fn unrecorded_flags(given: &RunFlags, scenario: &Scenario) -> Vec<String> {
     flags
 }
 
-/// Commands and files for further analysis, one per line. Empty for a run that found nothing.
-pub(super) fn describe(finished: &Finished, given: &RunFlags, scenario: &Scenario) -> String {
+/// Commands and files for further analysis. Empty for a run that found nothing.
+pub(super) fn facts(finished: &Finished, given: &RunFlags, scenario: &Scenario) -> Vec<Fact> {
     if !matches!(finished.verdict().outcome, Outcome::Violation | Outcome::Liveness) {
-        return String::new();
+        return Vec::new();
     }
     if scenario.is_drill() {
         // A drill has neither logs nor faults to leave out.
-        return String::new();
+        return Vec::new();
     }
     let path = finished.folder.path().display().to_string();
     let flags = unrecorded_flags(given, scenario);
@@ -47,19 +48,23 @@ pub(super) fn describe(finished: &Finished, given: &RunFlags, scenario: &Scenari
     };
     let is_external = finished.manifest().is_external();
     let is_paused = !is_external && finished.halt().is_some();
-    let nodes = if is_paused { "data and logs of the paused nodes:" } else { "data and logs of the nodes:" };
-    let place = if is_external { "on their hosts".to_owned() } else { format!("{path}/nodes") };
-    let lines = [
-        ("measure how often it fails again:", command(&["replay", &path, "--repeat", "5"])),
-        ("find the smallest scenario that fails:", command(&["shrink", &path])),
-        (nodes, place),
-    ];
+    let nodes = if is_external { Cell::from("on their hosts") } else { Cell::code(format!("{path}/nodes")) };
+    let nodes = Fact::new(
+        "logs",
+        nodes.aside(if is_paused {
+            "(with the data of the paused nodes)"
+        } else {
+            "(with the data of the nodes)"
+        }),
+    );
+    let pack =
+        Fact::code("report", record::format::command(&[program::name(), "pack".to_owned(), path.clone()]));
     // A crash state has its own command, and needs no other run.
-    let skipped =
-        if judge::symptom::Symptom::of(finished.verdict()).is_of_crash_state() { lines.len() - 1 } else { 0 };
-    let lines =
-        Vec::from_iter(lines.iter().skip(skipped).map(|(what, how)| format!("  {what}\n    {how}\n")));
-    format!("next steps\n{}", lines.concat())
+    if judge::symptom::Symptom::of(finished.verdict()).is_of_crash_state() {
+        return vec![nodes, pack];
+    }
+    let replay = Fact::code("replay", command(&["replay", &path, "--repeat", "5"]));
+    vec![nodes, replay, Fact::code("shrink", command(&["shrink", &path])), pack]
 }
 
 #[cfg(test)]

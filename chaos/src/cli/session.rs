@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::path::Path;
 
 use hosts::place::Inventory;
 use hunt::flags::RunFlags;
@@ -9,7 +10,8 @@ use hunt::selection::{ScenarioSource, SelectedScenario};
 use hunt::suite::{self, Event, Follower, Observer, Options, PlannedRuns, SuiteResult};
 use notation::yaml::show_problems;
 use record::{Outcome, OutputFile, SUITE_FILE, Suite};
-use reports::{JudgedRun, RESULTS_PAGE, Results, SideBySide};
+use reports::document::{Depth, Fact, Place};
+use reports::{RESULTS_PAGE, SideBySide, SuiteResults};
 use runner::Finished;
 
 use super::display::RunDisplay;
@@ -89,40 +91,46 @@ impl Observer for Printer<'_> {
                 format!("pass  {headline}  report: {report}\n")
             }
             _ => {
-                self.run_summary(&judged, &report)
-                    + &next_steps::describe(finished, self.flags, &selected.scenario)
+                let mut document = judged.document();
+                document.next.push(Fact::code("page", report));
+                document.next.extend(next_steps::facts(finished, self.flags, &selected.scenario));
+                document.text(self.depth(), self.arguments.show.color)
             }
         });
         Ok(())
     }
 
-    fn saved(&self, suite: &Suite, stores: &BTreeMap<String, String>) -> Result<(), Box<dyn Error>> {
-        self.arguments.results.update_junit(Results::Suite(suite, stores))
+    fn saved(
+        &self,
+        suite: &Suite,
+        directory: &Path,
+        stores: &BTreeMap<String, String>,
+    ) -> Result<(), Box<dyn Error>> {
+        self.arguments
+            .results
+            .update_junit(|| SuiteResults { suite, directory, stores, runs: None }.document(Place::Nowhere))
     }
 }
 
 impl Printer<'_> {
-    /// The summary of a run, and where its report is.
-    fn run_summary(&self, run: &JudgedRun<'_>, report: &str) -> String {
-        let show = &self.arguments.show;
-        if show.verbose {
-            run.full_summary_in(show.color) + &format!("report: {report}\n")
-        } else {
-            run.brief_summary_in(show.color, &[]) + &format!("  page:   {report}\n")
-        }
+    fn depth(&self) -> Depth {
+        if self.arguments.show.verbose { Depth::Full } else { Depth::Brief }
     }
 
     /// Prints the summary of all runs. The outcome is at least `Error` if that fails.
     fn finish(&self, mut result: SuiteResult) -> SuiteResult {
-        let (files, results) = (&self.arguments.results, Results::Suite(&result.suite, &result.stores));
-        let runs = self.recorded_runs(&result);
-        let append_summary = || -> Result<(), Box<dyn Error>> {
-            files.append_summary(results)?;
-            Ok(runs.as_ref().map_or(Ok(()), |runs| files.append_costs(runs))?)
+        let is_printed = result.has_index && !self.arguments.gallery;
+        let is_wanted = is_printed || self.arguments.results.has_summary();
+        let runs = is_wanted.then(|| SideBySide::read(std::slice::from_ref(&result.root)).ok()).flatten();
+        let results = SuiteResults {
+            suite: &result.suite,
+            directory: &result.root,
+            stores: &result.stores,
+            runs: runs.as_ref(),
         };
-        let written =
-            [self.print_summary(&result, runs.as_ref()), files.finish_junit(results), append_summary()];
-        for error in written.into_iter().filter_map(Result::err) {
+        let printed = if is_printed { self.print_summary(results) } else { Ok(()) };
+        let written = self.arguments.results.finish(&results.document(Place::Nowhere));
+        for error in std::iter::once(printed).chain(written).filter_map(Result::err) {
             print_stderr(&format!("error: {error}"));
             result.outcome = result.outcome.max(Outcome::Error);
         }
@@ -130,32 +138,23 @@ impl Printer<'_> {
         result
     }
 
-    /// The runs as their folders have them; `None` if no run has left one.
-    fn recorded_runs(&self, result: &SuiteResult) -> Option<SideBySide> {
-        let is_wanted = result.has_index || self.arguments.results.has_summary();
-        (is_wanted && !self.arguments.gallery)
-            .then(|| SideBySide::read(std::slice::from_ref(&result.root)).ok())?
-    }
-
-    fn print_summary(&self, result: &SuiteResult, runs: Option<&SideBySide>) -> Result<(), Box<dyn Error>> {
-        if !result.has_index || self.arguments.gallery {
-            return Ok(());
+    fn print_summary(&self, results: SuiteResults<'_>) -> Result<(), Box<dyn Error>> {
+        let page = results.directory.join(RESULTS_PAGE);
+        let written =
+            OutputFile::write(&page, results.document(Place::File(&page)).page_at(&page).as_bytes());
+        reports::index::link_back(results.directory);
+        if self.arguments.json {
+            print_stdout(format!("{}\n", serde_json::to_string(results.suite)?));
+        } else {
+            let mut document = results.document(Place::Nowhere);
+            document.next.push(Fact::code("index", results.directory.join(SUITE_FILE).display()));
+            document.next.extend(written.is_ok().then(|| Fact::code("page", page.display())));
+            edges::streams::print_coloured(format!(
+                "\n{}",
+                document.text(self.depth(), self.arguments.show.color)
+            ));
         }
-        let SuiteResult { suite, root, .. } = result;
-        let mut text = reports::suite::table(suite);
-        if let [only] = &suite.scenarios[..] {
-            text.extend(runs.map(SideBySide::costs_text));
-            text.extend(self.arguments.show.verbose.then(|| reports::suite::faults(only)));
-        }
-        text += &format!("index: {}\n", root.join(SUITE_FILE).display());
-        let page = root.join(RESULTS_PAGE);
-        let written = runs.map(|runs| OutputFile::write(&page, runs.page(Some(&page)).as_bytes()));
-        if let Some(Ok(())) = written {
-            text += &format!("page:  {}\n", page.display());
-        }
-        print_stdout(if self.arguments.json { format!("{}\n", serde_json::to_string(suite)?) } else { text });
-        let written = written.transpose();
-        Ok(written.map(drop).map_err(|error| format!("cannot write {}: {error}", page.display()))?)
+        Ok(written.map_err(|error| format!("cannot write {}: {error}", page.display()))?)
     }
 }
 

@@ -8,11 +8,12 @@ use clap::{Args, ValueEnum};
 use edges::output::Destination;
 use reports::cli::{ComparisonArgs, RUNS_MAX, RecordedRun, Sides};
 use reports::compare::{
-    Comparison, ComparisonVerdict, Difference, NOISE, compare, format_differences, refusal, text,
+    Comparison, ComparisonVerdict, Difference, NOISE, compare, format_differences, refusal,
 };
+use reports::document::{Depth, Place};
 use reports::{
-    Finding, SideBySide, append_markdown, columns_of, comparison_markdown, findings_between, for_people,
-    open_output, page_of_comparison, read_columns, wants_columns,
+    ColorMode, Compared, Finding, SideBySide, append_markdown, findings_between, open_output, read_columns,
+    wants_columns,
 };
 use serde_json::{Value, json};
 
@@ -197,18 +198,20 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     let code = failures.first().filter(|_| [0, INVALID].contains(&code)).map_or(code, code_of);
     let mut findings = Vec::from_iter(checked.sentence());
     findings.extend(failures.iter().map(Finding::to_string));
+    let shown = (!blocked).then_some(&comparison);
+    let compared = Compared {
+        sides: &sides,
+        differences: &differences,
+        comparison: shown,
+        noise: args.noise.0,
+        findings: &failures,
+    };
+    let document = compared.document(Place::Nowhere);
     if task.is_none() {
-        let markdown = |_| {
-            let costs = (!blocked).then(|| columns_of(&sides).costs_markdown());
-            comparison_markdown(&for_people(&sides, &comparison), &findings, &differences)
-                + &costs.unwrap_or_default()
-        };
-        written(append_markdown(args.summary.as_deref().zip(summary.as_ref()), markdown), code)?;
+        written(append_markdown(args.summary.as_deref().zip(summary.as_ref()), &document), code)?;
     }
-    if let Some((path, page)) = args.page.as_ref().zip(page) {
-        let comparison = (!blocked).then(|| comparison.clone());
-        let html = page_of_comparison(&sides, differences.clone(), comparison, args.noise.0, &failures);
-        write_page(&page, path, &html, code)?;
+    if let Some((path, page)) = args.page.as_deref().zip(page) {
+        write_page(&page, path, &compared.page(place(&page, path)), code)?;
     }
     let code = with_tallies(code, &sides);
     if args.json {
@@ -229,16 +232,19 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
         let hint = "\nto see two stores, versions or settings next to each other, pass --side-by-side";
         return Err(CommandError::usage(refusal(&differences) + hint));
     }
-    let result = match ratios {
-        Some(ratios) => ratios.text + &format_differences(&differences, args.force),
-        None => {
-            text(&for_people(&sides, &comparison), &differences, args.force)
-                + &columns_of(&sides).costs_text()
+    match ratios {
+        Some(ratios) => {
+            findings.push(ratios.text + &format_differences(&differences, args.force));
+            edges::streams::print_wrapped(findings.join("\n"));
         }
-    };
-    findings.push(result);
-    edges::streams::print_wrapped(findings.join("\n"));
+        None => edges::streams::print_coloured(document.text(Depth::Brief, ColorMode::Auto)),
+    }
     Ok(code)
+}
+
+/// A page in a pipe has no links.
+fn place<'a>(page: &Destination, path: &'a Path) -> Place<'a> {
+    if page.is_file() { Place::File(path) } else { Place::Nowhere }
 }
 
 /// The part of the document that a comparison and a check of ratios share.
@@ -286,17 +292,18 @@ fn show_columns(
     page: Option<Destination>,
 ) -> Result<u8, CommandError> {
     let code = if columns.has_violation() { REGRESSION } else { 0 };
-    written(append_markdown(args.summary.as_deref().zip(summary), |_| columns.markdown()), code)?;
+    let document = columns.document(Place::Nowhere);
+    written(append_markdown(args.summary.as_deref().zip(summary), &document), code)?;
     if let Some((path, page)) = args.page.as_deref().zip(page) {
         if args.is_live() {
             columns.render_runs()?;
         }
-        write_page(&page, path, &columns.page(page.is_file().then_some(path)), code)?;
+        write_page(&page, path, &columns.document(place(&page, path)).page(), code)?;
     }
     if args.json {
         edges::streams::print(format!("{:#}\n", columns.json()));
     } else {
-        edges::streams::print_wrapped(columns.text());
+        edges::streams::print_coloured(document.text(Depth::Brief, ColorMode::Auto));
     }
     Ok(code)
 }

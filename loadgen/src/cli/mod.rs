@@ -27,7 +27,6 @@ mod run_command;
 mod schema_command;
 mod search_command;
 mod session;
-mod show_command;
 mod summary;
 mod sweep_command;
 mod tally;
@@ -65,7 +64,7 @@ fn run(cli: Cli) -> ExitCode {
         Command::Run(args) => run_command::run(&args),
         Command::Load(args) => load_command::run(&args),
         Command::Cleanup(args) => cleanup_command::run(&args),
-        Command::Show(args) => show_command::show(&args),
+        Command::Show(args) => args.run().map(|()| 0).map_err(Into::into),
         Command::List(args) => args.run().map(|()| 0).map_err(CommandError::from),
         Command::Export(args) => args.run().map(|()| 0).map_err(CommandError::from),
         Command::Schema(args) => {

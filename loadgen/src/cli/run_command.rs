@@ -376,7 +376,9 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> u8 {
         let run = data.record(folder);
         let detail = Detail::of(&recorded.data.latencies, closed, recorded.operations.take());
         let judged = reports::JudgedRun::new(&run, Vec::new()).with_stages(Some(&recorded.data.latencies));
-        let written = recorded.folder.write_file(REPORT_FILE, judged.page(&detail).as_bytes());
+        let written = recorded
+            .folder
+            .write_file(REPORT_FILE, judged.page_at(&detail, &folder.file(REPORT_FILE)).as_bytes());
         page = recorded.write_errors.ok_or_note(written);
         if page.is_none() {
             recorded.conclude(output);

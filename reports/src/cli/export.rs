@@ -4,14 +4,13 @@
 //! lists the existing ones. The run is never changed.
 
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
-use record::{Hunt, OutputFile, Suite};
+use record::OutputFile;
 
-use super::{CommandError, note, recorded};
-use crate::formats::{FinishedRun, Format, FormatError, Selection, hunt, with_histograms};
-use crate::side_by_side::SideBySide;
+use super::{CommandError, Several, note, recorded};
+use crate::formats::{FinishedRun, Format, FormatError, Selection, with_histograms};
 use crate::view;
 
 /// Arguments of `export`.
@@ -37,18 +36,8 @@ impl ExportArgs {
             return Err(CommandError::usage(no_histograms()));
         }
         let folder = recorded::run_path(&self.run);
-        if let Some(hunt) = Hunt::read(&folder)? {
-            if !hunt::NAMES.contains(&self.format.name()) {
-                return Err(CommandError::usage(format!(
-                    "`{}` does not support hunts; choose a run in {}, or one of these formats: {}",
-                    self.format.name(),
-                    folder.join("runs").display(),
-                    hunt::NAMES.join(", ")
-                )));
-            }
-            return self.write(|out| hunt::write(self.format, &hunt, &folder, out));
-        }
-        if let Some(text) = of_directory(&folder, self.format)? {
+        if let Some(several) = Several::read(&folder)? {
+            let text = several.export(&folder, self.format)?;
             return self.write(|out| Ok(out.write_all(&text)?));
         }
         let run = FinishedRun::read(recorded::open(&self.run)?, self.format, &self.selection)?;
@@ -89,39 +78,4 @@ fn no_histograms() -> String {
         "--tag, --from and --to select histograms, which this format does not contain; use {} or {last}",
         others.join(", ")
     )
-}
-
-/// A suite, sweep or benchmark in a format; `None` for any other directory.
-pub(super) fn of_directory(directory: &Path, format: &dyn Format) -> Result<Option<Vec<u8>>, CommandError> {
-    let suite = if directory.is_dir() { Suite::read(directory)? } else { None };
-    let mut text = Vec::new();
-    if let Some(suite) = suite.as_ref().filter(|_| !["csv", "html"].contains(&format.name())) {
-        format.write_suite(suite, &mut text)?;
-    }
-    // The index of a suite may have been copied without its runs.
-    let columns = match SideBySide::of_directory(directory) {
-        Ok(Some(columns)) => columns,
-        Err(error) if text.is_empty() => return Err(error.into()),
-        _ => return Ok(suite.map(|_| text)),
-    };
-    let figures = match (format.name(), suite.is_some()) {
-        ("csv", _) => columns.csv(),
-        ("html", _) => columns.page(None),
-        ("text", true) => format!("\n{}", columns.costs_text()),
-        ("markdown", true) => format!("\n{}", columns.costs_markdown()),
-        (_, true) => String::new(),
-        ("text", false) => columns.text(),
-        ("markdown", false) => columns.markdown(),
-        ("summary" | "json", false) => format!("{:#}\n", columns.json()),
-        (name, false) => {
-            return Err(CommandError::usage(format!(
-                "`{name}` is a format of single runs; choose one in {}, or one of these formats: csv, html, json, markdown, text",
-                directory.display()
-            )));
-        }
-    };
-    if !figures.trim().is_empty() {
-        text.extend(format!("{}\n", figures.trim_end()).bytes());
-    }
-    Ok(Some(text))
 }

@@ -17,11 +17,11 @@ use record::{
     io_error, rfc3339, unix_time_ms, with_causes,
 };
 
-use super::results::{ResultArgs, Results};
+use super::results::{ResultArgs};
 use super::{CommandError, note, recorded};
-use crate::html::render_hunt_in;
+use crate::document::{Depth, Place};
 use crate::hunt::merge::{Merged, Source, merge};
-use crate::{ColorMode, hunt_summary};
+use crate::{ColorMode, hunt_document};
 
 /// How far below a given directory the shards may be, as in `artifacts/shard-1/target/runs/hunt-…`.
 const DEPTH_MAX: usize = 5;
@@ -75,21 +75,18 @@ impl MergeArgs {
         })?;
         merged.hunt.continued_at = Some(rfc3339(unix_time_ms()));
         name_scenarios(&mut merged.hunt, folder.path());
-        let (hunt, results) = (&merged.hunt, Results::Hunt(&merged.hunt, folder.path()));
-        let written = [
-            write(&merged, &folder).map_err(Into::into),
-            self.results.update_junit(results),
-            self.results.finish_junit(results),
-            self.results.append_summary(results).map_err(Into::into),
-        ];
+        let (hunt, written) = (&merged.hunt, write(&merged, &folder).map_err(Into::into));
+        crate::index::link_back(folder.path());
+        let document = hunt_document(hunt, folder.path(), Place::Nowhere);
+        let written = std::iter::once(written).chain(self.results.finish(&document));
         recorded::mark_latest(folder.path(), folder.path());
         print_coloured(if self.json {
             serde_json::to_string(hunt).map_err(io::Error::from)? + "\n"
         } else {
-            hunt_summary(hunt, folder.path(), self.color)
+            document.text(Depth::Brief, self.color)
         });
         let mut outcome = hunt.outcome;
-        for error in written.into_iter().filter_map(Result::err) {
+        for error in written.filter_map(Result::err) {
             say!("error: {}", with_causes(&*error));
             outcome = outcome.max(Outcome::Error);
         }
@@ -165,7 +162,9 @@ fn write(merged: &Merged, folder: &RunFolder) -> Result<(), CommandError> {
             note(&format!("{} is not there, so the page's link to it leads nowhere", from.display()));
         }
     }
-    folder.write_file(HUNT_PAGE, render_hunt_in(&merged.hunt, folder.path()).as_bytes())?;
+    let page = folder.file(HUNT_PAGE);
+    let document = hunt_document(&merged.hunt, folder.path(), Place::File(&page));
+    folder.write_file(HUNT_PAGE, document.page_at(&page).as_bytes())?;
     Ok(())
 }
 

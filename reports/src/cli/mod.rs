@@ -11,6 +11,7 @@ pub(crate) mod list;
 mod merge;
 mod recorded;
 pub(crate) mod results;
+mod several;
 mod show;
 pub(crate) mod sides;
 mod site;
@@ -23,20 +24,21 @@ use clap::{CommandFactory, Parser, Subcommand};
 use edges::output::Destination;
 use edges::say;
 use record::format::printable;
-use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, OutputFile, REPORT_FILE, Run, io_error, with_causes};
+use record::{DEFAULT_RUNS_ROOT, OutputFile, REPORT_FILE, Run, io_error, with_causes};
 
 use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
-use crate::html::{Links, hunt_page, index_page};
+use crate::document::{Place, way_from};
+use crate::html::index_page;
 use crate::index::{Index, benchmarks};
-use crate::side_by_side::{RESULTS_PAGE, SideBySide};
-use crate::view::logs::way_from;
+use crate::side_by_side::SideBySide;
 use crate::{JudgedRun, Manual, write_report};
 
 pub use error::CommandError;
 pub use export::ExportArgs;
 pub use list::ListArgs;
 pub use recorded::{mark_latest, mark_latest_in_default_root, run_path};
+use several::Several;
 pub use show::ShowArgs;
 pub use sides::{ComparisonArgs, RUNS_MAX, RecordedRun, Sides};
 
@@ -129,9 +131,7 @@ impl Command {
         let done = match self {
             Command::Merge(arguments) => return Ok(arguments.run()?.exit_code().into()),
             Command::Render { run, out } => render_run(&run, out),
-            Command::Show(arguments) => {
-                arguments.run_in_color(|finished, color| finished.judged().summary_in(color))
-            }
+            Command::Show(arguments) => arguments.run(),
             Command::List(arguments) => arguments.run(),
             Command::Export(arguments) => arguments.run(),
             Command::Compare(arguments) => arguments.run(),
@@ -145,13 +145,11 @@ impl Command {
 
 fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     let path = recorded::run_path(run);
-    if let Some(hunt) = Hunt::read(&path)? {
-        return render_hunt(&hunt, &path, &out.unwrap_or_else(|| path.join(HUNT_PAGE)));
-    }
-    if let Some(columns) = SideBySide::of_directory(&path)? {
-        let out = out.unwrap_or_else(|| path.join(RESULTS_PAGE));
-        columns.render_runs()?;
-        write_page(&out, &columns.page(place_of(&out)))?;
+    if let Some(several) = Several::read(&path)? {
+        let out = out.unwrap_or_else(|| path.join(several.page_name()));
+        several.columns().map(SideBySide::render_runs).transpose()?;
+        write_page(&out, &several.document(&path, place_of(&out)).page_at(&out))?;
+        crate::index::link_back(&path);
         return print_path(&out);
     }
     let folder = recorded::open(run)?;
@@ -160,7 +158,7 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     let path = match out {
         None => write_report(&folder, &run)?,
         Some(path) => {
-            let judged = JudgedRun::read(&folder, &run).placed_at(place_of(&path), &folder);
+            let judged = JudgedRun::read(&folder, &run).placed_at(place_of(&path).file(), &folder);
             write_page(&path, &judged.page(&Detail::read(&folder, &run)))?;
             path
         }
@@ -169,15 +167,8 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
 }
 
 /// The place from which the links of a page start; none if it goes to standard output.
-fn place_of(page: &Path) -> Option<&Path> {
-    let is_stream = Destination::of(page).is_ok_and(|written| written.is_stdout());
-    (!is_stream).then_some(page)
-}
-
-fn render_hunt(hunt: &Hunt, folder: &Path, page: &Path) -> Result<(), CommandError> {
-    let way = place_of(page).and_then(|page| way_from(page, folder));
-    write_page(page, &hunt_page(hunt, Some(folder), &way.map_or(Links::None, Links::Folder)))?;
-    print_path(page)
+fn place_of(page: &Path) -> Place<'_> {
+    if Destination::of(page).is_ok_and(|written| written.is_stdout()) { Place::Nowhere } else { Place::File(page) }
 }
 
 fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), CommandError> {

@@ -1,45 +1,16 @@
 //! Result files for CI: JUnit XML, and a Markdown summary for GitHub.
 
-use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use edges::output::Destination;
 use edges::say;
-use record::{Hunt, Suite};
 
-use crate::formats::hunt;
-use crate::side_by_side::{RESULTS_PAGE, SideBySide};
-use crate::suite::{self, NotWritten, SUMMARY_BYTES_MAX};
+use crate::document::{Document, SUMMARY_BYTES_MAX};
 
 /// GitHub shows the contents of the file in this variable on the page of the job.
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
-
-/// What the files tell of.
-#[derive(Debug, Clone, Copy)]
-pub enum Results<'a> {
-    /// A suite, with the name and version of the store of some scenarios.
-    Suite(&'a Suite, &'a BTreeMap<String, String>),
-    /// A hunt, with its directory.
-    Hunt(&'a Hunt, &'a Path),
-}
-
-impl Results<'_> {
-    fn junit(self) -> Result<String, NotWritten> {
-        match self {
-            Results::Suite(suite, stores) => suite::junit_with_stores(suite, stores),
-            Results::Hunt(hunt, folder) => hunt::junit(hunt, folder),
-        }
-    }
-
-    fn markdown_within(self, bytes_max: usize) -> String {
-        match self {
-            Results::Suite(suite, stores) => suite::markdown_within(suite, stores, bytes_max),
-            Results::Hunt(hunt, folder) => hunt::markdown_within(hunt, folder, bytes_max),
-        }
-    }
-}
 
 /// The flags that ask for result files.
 #[derive(Debug, Args)]
@@ -84,46 +55,22 @@ impl ResultArgs {
     }
 
     /// Replaces a regular file by the results so far, in case the command is killed.
-    pub fn update_junit(&self, results: Results<'_>) -> Result<(), Box<dyn Error>> {
-        self.write_junit_if(Destination::is_file, results)
+    pub fn update_junit(&self, document: impl FnOnce() -> Document) -> Result<(), Box<dyn Error>> {
+        if self.opened_junit.as_ref().is_some_and(Destination::is_file) { self.write_junit(&document()) } else { Ok(()) }
     }
 
-    /// Writes the final results if the destination is not a regular file: a pipe or a device takes only one document.
-    pub fn finish_junit(&self, results: Results<'_>) -> Result<(), Box<dyn Error>> {
-        self.write_junit_if(|destination| !destination.is_file(), results)
+    /// Writes the final results to each file. One that cannot be written does not keep them from the other.
+    pub fn finish(&self, document: &Document) -> [Result<(), Box<dyn Error>>; 2] {
+        let opened = self.summary.as_deref().zip(self.opened_summary.as_ref());
+        [self.write_junit(document), append_markdown(opened, document).map_err(Into::into)]
     }
 
-    fn write_junit_if(
-        &self,
-        is_due: impl Fn(&Destination) -> bool,
-        results: Results<'_>,
-    ) -> Result<(), Box<dyn Error>> {
-        if let (Some(path), Some(destination)) = (&self.junit, &self.opened_junit)
-            && is_due(destination)
-        {
-            let written = destination.write(results.junit()?.as_bytes());
+    fn write_junit(&self, document: &Document) -> Result<(), Box<dyn Error>> {
+        if let (Some(path), Some(destination)) = (&self.junit, &self.opened_junit) {
+            let written = destination.write(document.junit()?.as_bytes());
             written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
         }
         Ok(())
-    }
-
-    /// Appends the cost of each fault, after the summary of a suite.
-    pub fn append_costs(&self, runs: &SideBySide) -> Result<(), String> {
-        let opened = self.summary.as_deref().zip(self.opened_summary.as_ref());
-        append_markdown(opened, |room| {
-            let costs = runs.costs_markdown();
-            if costs.len() <= room {
-                return costs;
-            }
-            say!("note: the summary has no room for the costs of the faults; they are in {RESULTS_PAGE}");
-            String::new()
-        })
-    }
-
-    /// Appends the summary, after the last run.
-    pub fn append_summary(&self, results: Results<'_>) -> Result<(), String> {
-        let opened = self.summary.as_deref().zip(self.opened_summary.as_ref());
-        append_markdown(opened, |room| results.markdown_within(room))
     }
 }
 
@@ -132,10 +79,10 @@ fn step_summary() -> Option<PathBuf> {
     std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
-/// Appends Markdown to an opened file, or else to the summary of a step on GitHub. `within` gives it in a number of bytes, if it can.
+/// Appends Markdown to an opened file, or else to the summary of a step on GitHub.
 pub fn append_markdown(
     opened: Option<(&Path, &Destination)>,
-    within: impl FnOnce(usize) -> String,
+    document: &Document,
 ) -> Result<(), String> {
     let step_summary = step_summary();
     let step_summary = step_summary.as_deref();
@@ -147,7 +94,7 @@ pub fn append_markdown(
     let destination = destination.map_err(failed)?;
     let before = destination.existing_bytes().unwrap_or(0) as usize;
     let room = SUMMARY_BYTES_MAX.saturating_sub(before);
-    let text = within(room);
+    let text = document.markdown_within(room);
     if text.len() > room && step_summary == Some(path) {
         // GitHub would also drop what earlier commands have written.
         say!("note: the summary of this step on GitHub is full, so these results are not in it");

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use edges::streams::coloured;
-use record::Hunt;
 
-use super::{CommandError, export, print, recorded};
+use super::{CommandError, Several, print, recorded};
 use crate::ColorMode;
-use crate::formats::{FinishedRun, Selection, hunt, hunt_summary, named};
+use crate::document::{Depth, Fact, Place};
+use crate::formats::{FinishedRun, Selection, named};
 
 /// Arguments of `show`.
 #[derive(Debug, Args)]
@@ -28,39 +28,31 @@ pub struct ShowArgs {
 }
 
 impl ShowArgs {
-    /// Prints a run, suite or hunt. `summary` returns what to print of a run, unless the output is JSON or Markdown.
-    pub fn run(&self, summary: impl FnOnce(&FinishedRun) -> String) -> Result<(), CommandError> {
-        self.run_in_color(|run, color| color.paint(summary(run)))
-    }
-
-    /// Like [`ShowArgs::run`], for a `summary` that colours its lines itself.
-    pub fn run_in_color(
-        &self,
-        summary: impl FnOnce(&FinishedRun, ColorMode) -> String,
-    ) -> Result<(), CommandError> {
+    /// Prints a result of any kind.
+    pub fn run(&self) -> Result<(), CommandError> {
         let name = match (self.json, self.markdown) {
             (true, _) => "summary",
             (_, true) => "markdown",
             _ => "text",
         };
         let format = named(name).expect("the format exists");
-        let mut text = Vec::new();
         let folder = recorded::run_path(&self.run);
-        if let Some(hunt) = Hunt::read(&folder)? {
-            if name == "text" {
-                return Ok(print(coloured(&hunt_summary(&hunt, &folder, self.color)))?);
+        let document = match Several::read(&folder)? {
+            Some(several) if name == "text" => several.document(&folder, Place::Nowhere),
+            Some(several) => return Ok(print(several.export(&folder, format)?)?),
+            None => {
+                let run = FinishedRun::read(recorded::open(&self.run)?, format, &Selection::default())?;
+                if name != "text" {
+                    let mut text = Vec::new();
+                    format.write(&run, &mut text)?;
+                    return Ok(print(&text)?);
+                }
+                let (mut document, page) = (run.judged().document(), run.folder.file(record::REPORT_FILE));
+                document.next.push(Fact::code("record", run.folder.origin().display()));
+                document.next.extend((page.is_file() && !run.folder.is_temporary()).then(|| Fact::code("page", page.display())));
+                document
             }
-            hunt::write(format, &hunt, &folder, &mut text)?;
-            return Ok(print(&text)?);
-        }
-        if let Some(text) = export::of_directory(&folder, format)? {
-            return Ok(print(&text)?);
-        }
-        let run = FinishedRun::read(recorded::open(&self.run)?, format, &Selection::default())?;
-        if name == "text" {
-            return Ok(print(coloured(&summary(&run, self.color)))?);
-        }
-        format.write(&run, &mut text)?;
-        Ok(print(&text)?)
+        };
+        Ok(print(coloured(&document.text(Depth::Full, self.color)))?)
     }
 }

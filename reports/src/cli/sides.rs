@@ -106,7 +106,7 @@ pub fn deciding_checks_of(sides: &Sides) -> Vec<CheckComparison> {
 
 /// A comparison without the medians over unlike faults, which are times that never happened; the table of costs has each fault. One
 /// that has decided the verdict stays, with a note.
-pub fn for_people(sides: &Sides, comparison: &Comparison) -> Comparison {
+pub(crate) fn for_people(sides: &Sides, comparison: &Comparison) -> Comparison {
     let mut shown = comparison.clone();
     if sides.all().any(|run| run.folder.read_costs().is_ok_and(|costs| costs.len() > 1)) {
         let pooled =
@@ -125,7 +125,7 @@ pub fn for_people(sides: &Sides, comparison: &Comparison) -> Comparison {
 }
 
 /// Both sides as columns, which have the cost of each fault.
-pub fn columns_of(sides: &Sides) -> SideBySide {
+pub(crate) fn columns_of(sides: &Sides) -> SideBySide {
     let both = [("base", &sides.base), ("new", &sides.new)];
     SideBySide::of_runs(
         &both.map(|(name, runs)| (name, runs.iter().map(|run| (&run.folder, &run.run)).collect())),

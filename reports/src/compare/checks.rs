@@ -59,7 +59,7 @@ pub fn found_in_new(checks: &[CheckComparison], count: fn(&Tally) -> u64) -> Str
 }
 
 /// The name of a check in words.
-pub(crate) fn readable(check: &str) -> String {
+fn readable(check: &str) -> String {
     check.replace('_', " ")
 }
 

@@ -20,13 +20,13 @@ pub(crate) mod trial;
 mod tests;
 
 pub use checks::{CheckComparison, Tally, checks, found_in_new};
-pub(crate) use checks::{deciding_checks, readable};
+pub(crate) use checks::deciding_checks;
 pub use conditions::{
     Difference, UNREACHABLE_OPTIONS, all_differences, differences, differing_options, options,
 };
 pub use judge::{
     ALPHA, Change, Comparison, ComparisonVerdict, MetricComparison, NOISE, compare, trials_needed, values,
 };
-pub(crate) use text::{COLUMNS, cells, headline, noteworthy};
-pub use text::{format_differences, refusal, text};
+pub(crate) use text::noteworthy;
+pub use text::{format_differences, refusal};
 pub use trial::{Doubt, Metric, Recovered, Trial, TrialError};

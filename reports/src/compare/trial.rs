@@ -197,11 +197,6 @@ impl Trial {
         Ok(trial)
     }
 
-    /// The warnings of a run, without the label with which each one begins.
-    pub(crate) fn unlabelled_warnings(run: &Run) -> Vec<String> {
-        Trial::of("", run).map(|trial| trial.warnings).unwrap_or_default()
-    }
-
     /// Adds the nodes' resource usage, for a run that was read without it.
     pub fn with_resources(mut self, resources: Option<&Resources>) -> Trial {
         self.add_run_metrics(&Run { resources: resources.cloned(), ..Run::default() });

@@ -7,6 +7,8 @@ use super::{Block, Cell, Depth, Document, Fact, Finding, Section, Style, Table, 
 
 /// GitHub drops the whole summary if a step writes more than 1 MiB.
 pub const SUMMARY_BYTES_MAX: usize = 1 << 20;
+/// A comment on a pull request is limited to 64 KiB.
+const ROWS_MAX: usize = 100;
 /// Room for the lines that count what is omitted.
 const OMISSION_BYTES: usize = 100;
 
@@ -80,7 +82,7 @@ fn list(items: impl Iterator<Item = String>) -> String {
 }
 
 fn table(table: &Table) -> String {
-    let (table, omission) = table.shown(Depth::Full);
+    let (table, omission) = table.shown(Depth::Full, ROWS_MAX);
     let line = |cells: Vec<String>| format!("| {} |\n", cells.join(" | "));
     let mut text = line(table.columns.iter().map(|column| escaped(&column.title)).collect()) + "|";
     text.extend(table.columns.iter().map(|column| if column.is_number { "--:|" } else { "---|" }));

@@ -1,6 +1,6 @@
 //! What a document is made of.
 
-use maud::Html;
+use maud::{Html, html};
 
 use super::{Depth, Tone};
 
@@ -43,6 +43,18 @@ impl Cell {
 
     pub fn badge(tone: Tone, word: &str) -> Cell {
         Cell { style: Style::Badge(tone), ..word.into() }
+    }
+
+    /// Several texts, which a page puts below each other.
+    pub(crate) fn list(items: impl IntoIterator<Item = String>) -> Cell {
+        let items = Vec::from_iter(items);
+        Cell::from(items.join("; ")).drawn(html! { @for item in &items { div { (item) } } })
+    }
+
+    /// A text with items that a page shows only on request.
+    pub(crate) fn folded(text: String, items: &[String]) -> Cell {
+        let drawing = html! { details { summary { (text) } @for item in items { div.muted { (item) } } } };
+        Cell::from(text).aside(format!("({})", items.join("; "))).drawn(drawing)
     }
 
     /// A value as text, or a dash without one.
@@ -189,9 +201,7 @@ impl Table {
     }
 
     /// What an output shows of the table, and a sentence on the rows that it omits. A column without any value is left out.
-    pub(crate) fn shown(&self, depth: Depth) -> (Table, Option<String>) {
-        // A comment on a pull request is limited to 64 KiB.
-        let rows_max = if depth == Depth::Page { 1000 } else { 100 };
+    pub(crate) fn shown(&self, depth: Depth, rows_max: usize) -> (Table, Option<String>) {
         let (rows, omitted) = self.rows.split_at(self.rows.len().min(rows_max));
         let has_value = |column: usize| rows.iter().any(|row| !row.cells[column].is_absent());
         let kept = (0..self.columns.len()).filter(|&one| self.columns[one].depth <= depth && has_value(one));

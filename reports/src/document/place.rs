@@ -15,7 +15,11 @@ pub enum Place<'a> {
     Nowhere,
 }
 
-impl Place<'_> {
+impl<'a> Place<'a> {
+    pub(crate) fn file(self) -> Option<&'a Path> {
+        if let Place::File(page) = self { Some(page) } else { None }
+    }
+
     /// The relative URL of a file, if that exists.
     pub fn link(self, file: &Path) -> Option<String> {
         let way = match self {

@@ -10,6 +10,7 @@ use crate::ColorMode;
 const BRIEF_ITEMS_MAX: usize = 8;
 /// Texts after a shorter label begin in the same column as after one of this width.
 const LABEL_WIDTH_MIN: usize = 7;
+const ROWS_MAX: usize = 1000;
 const FAINT: &str = "2";
 
 impl Document {
@@ -19,7 +20,7 @@ impl Document {
         let Headline { tone, word, reason } = &self.headline;
         let word = out.painted(&word.to_uppercase(), colour(*tone).map(|colour| format!("1;{colour}")));
         out.line(0, &format!("{word}  {}", printable(reason)));
-        out.facts(2, self.store.iter().map(|store| Fact::new("store", store)).collect::<Vec<_>>().as_slice());
+        out.facts(2, self.store.as_ref().map(|store| Fact::new("store", store)).as_slice());
         if depth > Depth::Brief && !self.kind.is_empty() {
             out.plain(2, &format!("{}: {}", self.title, self.kind.join(", ")));
         }
@@ -147,7 +148,7 @@ impl Writer {
     }
 
     fn table(&self, table: &Table) -> Vec<String> {
-        let (table, omission) = table.shown(self.depth);
+        let (table, omission) = table.shown(self.depth, ROWS_MAX);
         let skipped = usize::from(table.is_grouped);
         let titles = Vec::from_iter(table.columns.iter().map(|column| Cell::from(&column.title)));
         let rows = table.has_titles().then_some(&titles).into_iter().chain(table.rows.iter().map(|row| &row.cells));

@@ -11,23 +11,17 @@
 //! [`printable`](record::format::printable), except in JSON, and is then escaped as the format requires. Missing values stay empty or are omitted.
 
 pub mod bmf;
-pub(crate) mod comparison;
 pub mod csv;
+mod documents;
 mod header;
 pub mod hgrm;
 mod hlog;
-pub(crate) mod hunt;
 mod json;
-mod junit;
-mod junit_xml;
-pub(crate) mod markdown;
-mod page;
 pub mod prometheus;
 pub mod schema;
 mod selection;
 mod side_by_side;
-pub mod suite;
-mod text;
+mod summary;
 pub mod trace;
 
 use std::io::{self, Write};
@@ -39,10 +33,10 @@ use record::{Ending, LOAD_FILE, Load, RecordError, Run, RunFolder, Suite};
 
 use crate::view::JudgedRun;
 
+pub(crate) use documents::Writer;
 pub(crate) use selection::with_histograms;
 pub use selection::{Selection, SelectionError};
-pub use text::hunt_summary;
-pub use text::{LINES_MAX, SUMMARY_VERSION, brief_summary, full_summary, summary, summary_json};
+pub use summary::{SUMMARY_VERSION, summary_json};
 
 /// All formats, in the order of the help.
 pub const FORMATS: &[&dyn Format] = &[
@@ -53,12 +47,12 @@ pub const FORMATS: &[&dyn Format] = &[
     &bmf::Bmf,
     &hlog::Hlog,
     &json::Json,
-    &text::Text,
-    &text::Summary,
-    &markdown::Markdown,
-    &junit::Junit,
+    &Writer::Text,
+    &summary::Summary,
+    &Writer::Markdown,
+    &Writer::Junit,
     &trace::Trace,
-    &page::Html,
+    &Writer::Html,
 ];
 
 /// An export format.

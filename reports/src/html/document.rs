@@ -5,13 +5,15 @@ use maud::{Html, html};
 use super::{fold, notes, shell};
 use crate::document::{Block, Cell, Depth, Document, Fact, Finding, Headline, Section, Style, Table, Tone};
 
+const ROWS_MAX: usize = 300;
+
 impl Document {
     /// One self-contained file.
     pub fn page(&self) -> String {
         let Headline { tone, word, reason } = &self.headline;
         let has_more = self.statements.len() + self.evidence.len() + self.findings.len() + self.next.len() > 0;
         let body = html! {
-            @if !self.above.is_empty() { nav { @for (name, url) in &self.above { a href=(url) { (name) } " " } } }
+            (crate::index::navigation(&self.above))
             header {
                 p.kind { (self.kind.join(" · ")) }
                 h1 { (self.title) @if let Some(store) = &self.store { " " span.store { "on " (store) } } }
@@ -128,7 +130,7 @@ fn facts(facts: &[Fact]) -> Html {
 }
 
 pub(super) fn table(table: &Table) -> Html {
-    let (table, omission) = table.shown(Depth::Page);
+    let (table, omission) = table.shown(Depth::Page, ROWS_MAX);
     let classes = Vec::from_iter(table.columns.iter().map(|one| if one.is_number { "number" } else { "text" }));
     html! {
         div.scroll { table.(table.class) {

@@ -7,7 +7,7 @@ use record::{CheckStatus, Nanos, format};
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
 use super::chart::{self, Column, Figure, Spanned, Table};
 use super::rows::{BAR, ROW, TOP, place_label, row_name};
-use super::tone_class;
+use super::document::class as tone_class;
 use crate::view::marks::Mark;
 
 /// Maximum number of rows; the table has all findings.

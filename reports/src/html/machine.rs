@@ -3,7 +3,7 @@
 //! Processes that were not sampled throughout have no totals.
 
 use maud::{Html, html};
-use record::{FaultWindow, Nanos, ProcessUse, Resources, format};
+use record::{FaultWindow, Nanos, Resources, format};
 
 use super::axis::{TimeAxis, ValueAxis};
 use super::chart::{
@@ -87,36 +87,4 @@ fn path(line: &[UsageInterval], time: &TimeAxis, axis: &ValueAxis) -> String {
 fn summary(resources: &Resources) -> String {
     let limit = resources.bottleneck.as_ref().map(|found| found.sentence.clone());
     limit.unwrap_or_else(|| "The bottleneck was not determined.".into())
-}
-
-/// Totals by process.
-pub(super) fn section(resources: &Resources) -> Html {
-    let used = |process: &ProcessUse| process.cpu.is_some();
-    let cell = |value: Option<f64>, digits: usize| chart::or_dash(value, |value| format!("{value:.digits$}"));
-    html! {
-        @if resources.processes.iter().any(used) {
-            section id="machine" {
-                h2 { "Resource usage" }
-                @if let Some(limit) = &resources.bottleneck { p { "Bottleneck: " (limit.sentence) } }
-                (chart::table("data", &[
-                    Text("process"), Number("CPU per operation"), Number("cores"), Number("busiest thread"),
-                    Number("memory"), Number("written to disk"), Number("fsyncs"), Number("fsync, mean"),
-                ], &html! {
-                    @for process in &resources.processes {
-                        tr {
-                            th scope="row" { (process.name) }
-                            td.number { (chart::or_dash(process.cpu_us_per_ok, |us| format::duration((us * 1e3) as Nanos))) }
-                            td.number { (cell(process.cores_used, 2)) }
-                            td.number { (cell(process.busiest_thread, 2)) }
-                            td.number { (chart::or_dash(process.rss_max_bytes, format::bytes)) }
-                            td.number { (chart::or_dash(process.write_bytes, format::bytes)) }
-                            td.number { (chart::or_dash(process.fsync.as_ref(), |fsync| format::grouped(fsync.count))) }
-                            td.number { (chart::or_dash(process.fsync.as_ref().and_then(|fsync| fsync.mean), format::duration)) }
-                        }
-                    }
-                }))
-                @for note in &resources.notes { p.muted { (note) } }
-            }
-        }
-    }
 }

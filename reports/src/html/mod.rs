@@ -7,19 +7,15 @@
 mod availability;
 mod axis;
 mod chart;
-mod compare;
+pub(crate) mod compare;
 mod curve;
-mod episodes;
-mod explanation;
+mod document;
 mod fault_lane;
 mod finding_lane;
 mod fold;
 mod gallery;
-mod gaps;
 mod heat;
-mod hunt;
 mod index;
-mod latency_table;
 mod load_charts;
 mod logs;
 mod machine;
@@ -34,32 +30,25 @@ mod proof;
 mod record_files;
 mod rows;
 mod shell;
-mod side_by_side;
-mod tables;
 mod throughput_curves;
 mod timeline;
 mod transactions;
-mod verdict;
 mod witness;
 
-use std::collections::BTreeSet;
+use std::path::Path;
 
 use maud::{Html, html};
-use record::{Anomaly, Check, CheckName, Label, Outcome, Run, RunKind, Timeline, Verdict, format};
+use record::{Check, CheckName, Outcome, Run, Timeline, format};
 
-pub(crate) use self::compare::comparison_page;
-pub use self::compare::{ComparedRuns, ComparisonHeadline};
-pub use self::gallery::{GalleryJudgement, render_gallery};
-pub(crate) use self::hunt::{Links, hunt_page};
-pub use self::hunt::{render_hunt, render_hunt_in};
 pub(crate) use self::index::index_page;
-pub(crate) use self::notes::Note;
-use self::record_files::RecordFiles;
+pub(crate) use self::record_files::RecordFiles;
 use crate::detail::Detail;
-use crate::view::{self, Finding, JudgedRun, Tone, Traffic, VerdictView};
+use crate::document::{Document, Place, Section, Table};
+use crate::side_by_side::Figures;
+use crate::view::{Finding, JudgedRun, Traffic};
 
 /// The interactive part of a page: one script, concatenated from parts.
-const SCRIPT: &str = concat!(
+pub(crate) const SCRIPT: &str = concat!(
     "\"use strict\";\n(() => {\n",
     include_str!("script/packed.js"),
     include_str!("script/zoom.js"),
@@ -82,164 +71,74 @@ pub fn render(run: &Run, detail: &Detail) -> String {
 impl JudgedRun<'_> {
     /// Like [`render`].
     pub fn page(&self, detail: &Detail) -> String {
-        page(self, detail, RecordFiles::Beside, &html! {})
+        self.page_document(detail, RecordFiles::Beside).page()
     }
-}
 
-/// Renders the report as a page of a site, with a link to the `index`, a relative URL.
-pub(crate) fn render_in_site(run: &JudgedRun<'_>, detail: &Detail, index: &str) -> String {
-    let navigation = html! { nav { a href=(index) { "All runs" } } };
-    page(run, detail, RecordFiles::Unpublished, &navigation)
-}
-
-/// Renders the verdict on a history that belongs to no run, with the proofs of its transactions. `name` is the heading.
-pub fn render_check(name: &str, verdict: &Verdict, anomalies: Vec<Anomaly>) -> String {
-    let run = Run { verdict: Some(verdict.clone()), ..Run::default() };
-    let judged = JudgedRun::new(&run, anomalies);
-    let mut verdict_view = judged.page_verdict_view();
-    // The reason of a mere check is the whole sentence of its proof.
-    if let Some(leading) = verdict_view.leading.as_ref().filter(|leading| !leading.proofs.is_empty()) {
-        verdict_view.headline.reason.clone_from(&leading.headline);
+    /// The page for a file, with links to the pages that it is a part of.
+    pub fn page_at(&self, detail: &Detail, file: &Path) -> String {
+        self.page_document(detail, RecordFiles::Beside).page_at(file)
     }
-    let files = RecordFiles::Unpublished;
-    let content = html! {
-        header { p.kind { "History" } h1 { (name) } }
-        (verdict::section(&verdict_view, &[]))
-        (proofs(&judged, verdict_view.leading.as_ref(), &Detail::default(), files, &Timeline::default()).joined())
-        @if !verdict.checks.is_empty() { (tables::checks(verdict)) }
-    };
-    shell::page(&format!("{}: {name}", verdict_view.headline.word), &content, "")
-}
 
-fn page(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, navigation: &Html) -> String {
-    let (run, verdict_view) = (judged.run, judged.page_verdict_view());
-    let title = format!("{}: {}", verdict_view.headline.word, run.name());
-    let content = html! { (navigation) (body(judged, detail, files, &verdict_view)) };
-    shell::page(&title, &content, SCRIPT)
-}
-
-fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, verdict_view: &VerdictView<'_>) -> Html {
-    let run = judged.run;
-    let traffic = Traffic::of(run);
-    let no_timeline = Timeline::default();
-    let timeline = run.timeline.as_ref().unwrap_or(&no_timeline);
-    let verdict = run.verdict.as_ref().filter(|verdict| !verdict.checks.is_empty());
-    let checks = verdict.map(tables::checks).unwrap_or_default();
-    let course = verdict_view.course.as_ref();
-    let has_failed = run.verdict.as_ref().is_some_and(|verdict| verdict.outcome >= Outcome::Liveness);
-    let notes = [view::notes(run), detail.notes.clone()].concat();
-    let proofs = proofs(judged, verdict_view.leading.as_ref(), detail, files, timeline);
-    let numbers = key_numbers(judged, traffic.as_ref());
-    // Without a finding, the numbers are the result.
-    let numbers_lead = !has_failed && verdict_view.leading.is_none();
-    let command =
-        run.manifest.as_ref().filter(|_| has_failed).map_or(&[][..], |manifest| &manifest.command[..]);
-    html! {
-        (title(run))
-        (verdict::section(verdict_view, command))
-        @if let Some(limit) = limit_of_pass(run) { p.muted { (limit) } }
-        (proofs.leading)
-        div.evidence {
-            @if let Some(course) = course { (verdict::events(course)) }
-            // A site publishes no logs.
-            @if !judged.logs.is_empty() && matches!(files, RecordFiles::Beside) { (logs::section(&judged.logs, course)) }
-            (proofs.others)
-            (last_messages(run).unwrap_or_default())
-        }
-        @if !has_failed { (caveats(&notes)) }
-        @if let Some(stages) = &judged.stages { (phases::stages(stages)) }
-        @if numbers_lead { (numbers) }
-        (timeline::section(judged, detail, files, traffic.as_ref(), timeline))
-        (explanation::section(run, traffic.as_ref(), course).unwrap_or_default())
-        @if has_failed { (notes::section("Notes on this run", &notes::unnamed(&notes))) }
-        @if !numbers_lead { (numbers) }
-        @if !timeline.faults.is_empty() { (tables::costs(&timeline.faults, &judged.costs, files)) (tables::faults(&timeline.faults, files)) }
-        (episodes::section(&judged.episodes, &timeline.faults, files).unwrap_or_default())
-        (checks)
-        @if let Some(traffic) = traffic.as_ref().filter(|t| !t.operations.is_empty()) {
-            @if let Some(slices) = &detail.latencies { (curve::section(slices).unwrap_or_default()) }
-            @if let Some(slices) = &detail.latencies { (phases::section(&timeline.phases, slices).unwrap_or_default()) }
-            (latency_table::section(traffic))
-            @if let Some(generator_cost) = view::generator_cost(run) { p.muted.after { (generator_cost) } }
-            @if let Some(errors) = tables::errors(traffic, files) { (errors) }
-        }
-        @if let Some(resources) = &run.resources { (machine::section(resources)) }
-        @if let Some(manifest) = &run.manifest { (tables::environment(manifest)) }
-    }
-}
-
-/// The kinds of faults to which a pass is limited.
-fn limit_of_pass(run: &Run) -> Option<String> {
-    run.verdict.as_ref().filter(|verdict| verdict.outcome == Outcome::Pass)?;
-    let faults = &run.timeline.as_ref()?.faults;
-    let kinds = Vec::from_iter(BTreeSet::from_iter(faults.iter().map(|fault| fault.kind.as_str())));
-    Some(if kinds.is_empty() {
-        "Not tried: any fault.".to_owned()
-    } else {
-        format!("Not tried: any kind of fault but {}.", kinds.join(", "))
-    })
-}
-
-fn title(run: &Run) -> Html {
-    let label = run.manifest.as_ref().and_then(Label::of);
-    html! {
-        header {
-            p.kind {
-                @match run.manifest.as_ref().map(|m| m.kind) {
-                    Some(RunKind::Chaos) => "Chaos run",
-                    Some(RunKind::Load) => "Load run",
-                    None => "Run",
-                }
-                @if let Some(manifest) = &run.manifest {
-                    " · " (manifest.started_at) " · " (view::duration(run)) " · seed " (manifest.seed)
-                }
+    /// The document with the drawings of the run.
+    pub(crate) fn page_document(&self, detail: &Detail, files: RecordFiles) -> Document {
+        let (run, mut document) = (self.run, self.document());
+        let (traffic, no_timeline) = (Traffic::of(run), Timeline::default());
+        let timeline = run.timeline.as_ref().unwrap_or(&no_timeline);
+        let (leading, _) = self.leading_finding();
+        let proofs = proofs(self, leading.as_ref(), detail, files, timeline);
+        let evidence = html! {
+            (proofs.leading)
+            div.evidence {
+                // A site publishes no logs.
+                @if !self.logs.is_empty() && matches!(files, RecordFiles::Beside) { (logs::section(&self.logs, self.course().as_ref())) }
+                (proofs.others)
+                (last_messages(run).unwrap_or_default())
             }
-            h1 { (run.name()) @if let Some(label) = &label { " " span.store { "on " (label.store) } } }
-            @if let Some(label) = label.filter(|label| !label.settings.is_empty()) { p.muted { "with " (label.settings.join(", ")) } }
-            @if let Some(about) = run.manifest.as_ref().map(|m| &m.about).filter(|a| !a.is_empty()) { p.about { (about) } }
+        };
+        document.draw_before("untried", evidence);
+        // Without a finding, the numbers are the result, and else its place in time is.
+        let charts = self.has_clock.then(|| timeline::section(self, detail, files, traffic.as_ref(), timeline)).unwrap_or_default();
+        let unread = document::section(&Section::new("unread", "Not drawn").notes(detail.notes.clone()));
+        document.draw_before(if leading.is_some() { "notes" } else { "explanation" }, html! { (charts) (unread) });
+        if let Some(slices) = &detail.latencies {
+            let phases = phases::section(&timeline.phases, slices).map(|one| document::section(&one));
+            document.draw_before("latencies", html! { (curve::section(slices).unwrap_or_default()) (phases.unwrap_or_default()) });
         }
+        document.script = SCRIPT;
+        document
     }
 }
 
-fn tone_class(tone: Tone) -> &'static str {
-    match tone {
-        Tone::Good => "good",
-        Tone::Allowed => "allowed",
-        Tone::Warning => "warning",
-        Tone::Bad => "bad",
-        Tone::Neutral => "neutral",
-    }
-}
-
-fn banner_of(class: &str, icon: &str, word: &str, reason: &str) -> Html {
+/// The share of the acknowledged writes that was lost, as a bar. `rest` describes the others.
+pub(crate) fn lost_writes(lost: u64, all: u64, rest: &str) -> Html {
+    // A single lost write has to be visible.
+    let width = (100.0 * lost as f64 / all.max(1) as f64).clamp(0.5, 100.0);
     html! {
-        section.banner.(class) aria-label="Verdict" {
-            span.icon aria-hidden="true" { (icon) }
-            div { h2.word { (word) } p.reason { (reason) } }
+        svg.lost display="none" viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true" {
+            rect.result-neutral width="100" height="1" {}
+            rect.result-bad width=(format!("{width:.1}")) height="1" {}
+        }
+        div.lost {
+            strong { (format::grouped(lost)) " lost (" (format::share(lost, all)) ")" }
+            span { (format::grouped(all.saturating_sub(lost))) " " (rest) }
         }
     }
 }
 
-/// Warnings about the data below.
-fn caveats(notes: &[String]) -> Html {
-    notes::section(notes::CAVEATS, &notes::unnamed(notes))
+pub(crate) fn folded_events(events: &Table) -> Html {
+    html! { details { summary { "the faults and leaders that led up to the violation" } div #events { (document::table(events)) } } }
 }
 
-/// The key numbers, at most eight.
-fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>) -> Html {
-    let mut numbers: Vec<view::KeyNumber> = view::key_numbers(judged, traffic);
-    numbers.truncate(8);
+pub(crate) fn configuration(configuration: &serde_json::Value) -> Html {
     html! {
-        @if !numbers.is_empty() {
-            section.numbers aria-label="Key numbers" {
-                dl {
-                    @for number in &numbers {
-                        div { dt { (number.name) } dd { strong { (number.value) } " " span { (number.detail) } } }
-                    }
-                }
-            }
+        @if !configuration.is_null() {
+            details { summary { "Resolved configuration" } pre { code { (format!("{configuration:#}")) } } }
         }
     }
+}
+
+pub(crate) fn throughput_curves(figures: &Figures<'_>, place: Place<'_>) -> Html {
+    throughput_curves::figure(figures, place).unwrap_or_default()
 }
 
 /// The diagram of the last messages, only if the run did not pass; they are in the run folder anyway.
@@ -256,12 +155,6 @@ struct Proofs {
     others: Html,
 }
 
-impl Proofs {
-    fn joined(&self) -> Html {
-        html! { (self.leading) (self.others) }
-    }
-}
-
 fn proofs(
     judged: &JudgedRun<'_>,
     leading: Option<&Finding<'_>>,
@@ -272,9 +165,7 @@ fn proofs(
     let is_empty = |section: &Html| section.clone().into_string().is_empty();
     let of_operations = leading.filter(|finding| finding.proofs.is_empty());
     let witnesses = witnesses(judged, of_operations, detail, files, timeline);
-    // The table of checks links every witness to this id.
-    let anchor = is_empty(&witnesses).then_some("witness");
-    let transactions = transactions::section(&judged.anomalies, &timeline.faults, files, anchor);
+    let transactions = transactions::section(&judged.anomalies, &timeline.faults, files);
     if leading.is_some() && of_operations.is_none() {
         Proofs { leading: transactions, others: witnesses }
     } else {
@@ -317,7 +208,7 @@ fn witnesses(
                 && other.operations.iter().all(|one| proof.operations.contains(one))
         });
         let first =
-            same.map_or_else(|| (finding.headline.clone(), proof, None), |same| witnesses.remove(same));
+            same.map_or_else(|| (finding.sentence.clone(), proof, None), |same| witnesses.remove(same));
         witnesses.insert(0, first);
     }
     if witnesses.is_empty() {

@@ -5,7 +5,7 @@ use record::format;
 
 /// Whether the readers of a page have the files of its run.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum RecordFiles {
+pub(crate) enum RecordFiles {
     /// The page is in the run folder.
     Beside,
     /// The page is on a site, which has no other files of the run.

@@ -5,7 +5,7 @@ use record::{Nanos, format};
 
 use super::axis::{LEFT, RIGHT, ValueAxis, WIDTH, px};
 use super::chart;
-use super::side_by_side::RunLinks;
+use crate::document::Place;
 use crate::side_by_side::{Estimate, Figures, Point, Speed};
 
 const TOP: f64 = 8.0;
@@ -35,7 +35,7 @@ impl Rates {
 }
 
 /// `None` if no store has a latency.
-pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Html> {
+pub(super) fn figure(figures: &Figures<'_>, links: Place<'_>) -> Option<Html> {
     let points = || figures.speeds.iter().flat_map(|speed| &speed.points);
     // A short probe at a low rate has no p99.
     let has_tails = points().any(|point| point.p99.is_some());
@@ -100,7 +100,7 @@ fn line(
     points: &[(&Point<'_>, Estimate<'_>)],
     rates: &Rates,
     axis: &ValueAxis,
-    links: RunLinks<'_>,
+    links: Place<'_>,
 ) -> Html {
     let at = |point: &Point<'_>, latency: &Estimate<'_>| {
         format!("{} {}", px(rates.x(point.throughput.median)), px(axis.y(latency.median)))
@@ -119,7 +119,7 @@ fn line(
         }
         @for (point, latency) in points {
             @let x = px(rates.x(point.throughput.median));
-            a href=[links.to(latency.run)] {
+            a href=[links.link(&latency.run.page())] {
                 title { (format::rate(point.throughput.median)) ": " (latency.text()) }
                 path.spread d=(format!("M{x} {}V{}", px(axis.y(latency.low)), px(axis.y(latency.high)))) {}
                 path.dot d=(format!("M{}h0", at(point, latency))) {}

@@ -11,7 +11,8 @@ use record::{
 
 use super::{Bench, BenchColumn};
 use crate::compare::trial::{FAILED_SHARE_MAX, all_operations};
-use crate::view::{Headline, JudgedRun, Tone, VerdictView, repeats};
+use crate::document::{Headline, Tone};
+use crate::view::{self, JudgedRun, repeats};
 
 /// How deep below a directory its runs may be: a benchmark's sweep has them in `sweep/ROUND/PROBE`.
 const DEPTH_MAX: usize = 3;
@@ -39,8 +40,8 @@ pub(crate) struct Measured {
     pub(crate) conditions: Run,
     /// Set for a run of `chaos`.
     pub(crate) verdict: Option<(Outcome, Headline)>,
-    /// The headlines of the findings besides that in the verdict.
-    pub(crate) other_findings: Vec<String>,
+    /// The kinds of its faults that took effect.
+    pub(super) tried_kinds: Vec<String>,
     /// Set for a run of `loadgen` that has measured its store.
     pub(super) probe: Option<Probe>,
     /// Without the numbers that the run disowns.
@@ -236,18 +237,17 @@ fn measure(folders: &[RunFolder]) -> Result<Vec<Measured>, RecordError> {
 
 impl Measured {
     pub(super) fn of(folder: &RunFolder, run: &Run) -> Measured {
-        let judged = JudgedRun::new(run, folder.read_anomalies().unwrap_or_default());
-        Measured::new(folder.origin(), &judged.with_costs(folder.read_costs().unwrap_or_default()))
+        Measured::new(folder.origin(), &JudgedRun::of(run).with_costs(folder.read_costs().unwrap_or_default()))
     }
 
     pub(super) fn new(folder: &Path, judged: &JudgedRun<'_>) -> Measured {
-        let (run, VerdictView { headline, others, .. }) = (judged.run, judged.verdict_view());
+        let run = judged.run;
         let load = run.load.as_ref().map(|load| Load { kind: load.kind, rate: load.rate, ..Load::default() });
         let mut measured = Measured {
             folder: folder.to_owned(),
             conditions: Run { manifest: run.manifest.clone(), load, ..Run::default() },
-            verdict: run.verdict.as_ref().map(|verdict| (verdict.outcome, headline)),
-            other_findings: others.into_iter().map(|finding| finding.headline).collect(),
+            verdict: run.verdict.as_ref().map(|verdict| (verdict.outcome, view::headline(run))),
+            tried_kinds: view::tried_kinds(run).into_iter().map(str::to_owned).collect(),
             probe: None,
             costs: Vec::new(),
             doubts: Vec::new(),

@@ -62,15 +62,4 @@ impl<'a> Estimate<'a> {
         let [low, high] = [self.low, self.high].map(|value| shown(value, self.unit));
         (low != high).then(|| format!("{low}–{high}"))
     }
-
-    /// The value with its interval.
-    pub(crate) fn text(&self) -> String {
-        self.value() + &self.interval().map(|interval| format!(" ({interval})")).unwrap_or_default()
-    }
-
-    /// What the interval is.
-    pub(crate) fn basis(&self) -> String {
-        let kind = if self.is_confidence_interval { "95 % confidence interval" } else { "range" };
-        format!("median and {kind} of {}", format::count(self.runs, "run"))
-    }
 }

@@ -18,7 +18,7 @@ use record::{Outcome, RecordError, Run, RunFolder};
 pub use self::bench::{BENCH_FILE, Bench, BenchColumn};
 pub(crate) use self::column::{Column, Measured};
 pub(crate) use self::estimate::{Estimate, INTERVALS};
-pub(crate) use self::figures::{FaultRow, Figures, Point, Speed, offered};
+pub(crate) use self::figures::{Figures, Point, Speed, offered};
 pub(crate) use self::leaders::answers;
 use crate::compare::{Difference, differences};
 
@@ -126,6 +126,16 @@ impl SideBySide {
             }
             many => format!("{many} stores side by side"),
         }
+    }
+
+    pub(crate) fn labels(&self) -> Vec<String> {
+        self.columns.iter().map(|column| column.label.to_string()).collect()
+    }
+
+    /// The kinds of the faults that took effect in any run.
+    pub(crate) fn tried_kinds(&self) -> Vec<&str> {
+        let runs = self.columns.iter().flat_map(|column| &column.runs);
+        runs.flat_map(|run| &run.tried_kinds).map(String::as_str).collect()
     }
 
     /// Whether a run has a violation.

@@ -59,6 +59,7 @@ pub(crate) const MEASURES: [CostMeasure; 6] = [
 
 /// What the measures mean.
 pub(crate) const LEGEND: &str = "Without a write: the sum of all waits of 0.1 s or more for a write that lasted, until the next fault. \
+    A slow answer does not count: a wait below 1 s, without a failure, that the latency around it explains. \
     If only some writes fail, their share of the time counts. The outage at the return is the part that began after the \
     healing. p99: while the fault was in force; ∞ if more than 1 % failed. ≥: the outage had not ended, or lost writes could not be \
     counted. –: not measured.";
@@ -82,13 +83,6 @@ pub(crate) fn cells(cost: &FaultCost) -> [String; MEASURES.len()] {
     })
 }
 
-/// `1.20 s without a write, 0 writes lost`; `None` if no write was tried.
-pub(crate) fn phrase(cost: &FaultCost) -> Option<String> {
-    cost.time_without_write?;
-    let lost = cost.lost_writes.map(|lost| format!(", {} lost", format::plural(lost, "write")));
-    Some(format!("{} without a write{}", cells(cost)[WITHOUT_WRITE], lost.unwrap_or_default()))
-}
-
 /// Adds the cost of each fault to a run.
 pub fn with_costs(judged: JudgedRun<'_>, costs: Vec<FaultCost>) -> JudgedRun<'_> {
     judged.with_costs(costs)
@@ -98,7 +92,7 @@ impl JudgedRun<'_> {
     /// The fault that has lost the most writes, or else has had the longest time without one.
     pub(crate) fn costliest_fault(&self) -> Option<(&FaultWindow, &FaultCost)> {
         let faults = self.run.timeline.as_ref()?.faults.iter().zip(&self.costs);
-        let measured = faults.filter(|(_, cost)| cost.time_without_write.is_some());
+        let measured = faults.filter(|(_, cost)| cost.time_without_write.is_some() || cost.lost_writes > Some(0));
         measured.rev().max_by_key(|(_, cost)| (cost.lost_writes, cost.time_without_write))
     }
 }

@@ -68,7 +68,7 @@ impl StepKind {
 
 impl Course {
     /// `None` unless the finding is a safety violation at a known time.
-    pub(super) fn of(judged: &JudgedRun<'_>, finding: &Finding<'_>) -> Option<Course> {
+    pub(crate) fn of(judged: &JudgedRun<'_>, finding: &Finding<'_>) -> Option<Course> {
         let timeline = judged.run.timeline.as_ref().filter(|_| finding.status == CheckStatus::Violation)?;
         let of_transactions = finding.proofs.first().map(transactions);
         let proof = finding.witness.zip(finding.telling_operation());
@@ -433,7 +433,7 @@ pub(crate) mod tests {
             [("k", EventKind::Fail, "→ failed"), ("j", EventKind::Ok, "→ ok (key j)")]
         {
             let judged = JudgedRun::new(&run, vec![stray_value(key, outcome)]);
-            let course = judged.verdict_view().course.expect("it has a proof");
+            let course = judged.course().expect("it has a proof");
             assert_eq!((course.from, course.shown_at), (3 * SECOND, 23 * SECOND));
             assert!(course.steps.iter().any(|step| step.text.ends_with(answer)), "{course:?}");
         }

@@ -40,24 +40,19 @@ impl ExplainCommand {
     /// For one check; `None` if it has passed or was skipped.
     pub(crate) fn of_check(check: &Check) -> Option<ExplainCommand> {
         let is_allowed_anomaly = check.status == CheckStatus::NotPromised;
-        ExplainCommand::new(outcome_of(check), is_allowed_anomaly, [check.name.as_str()])
+        ExplainCommand::new(outcome_of(check.status), is_allowed_anomaly, [check.name.as_str()])
     }
 
-    /// For a verdict, by the checks that have its outcome.
-    pub fn of(verdict: &Verdict) -> Option<ExplainCommand> {
-        ExplainCommand::led_by(None, verdict)
-    }
-
-    /// The same, for an output that begins with the check `leading`.
+    /// For a verdict, by the check `leading`, or else by those that have its outcome.
     pub(crate) fn led_by(leading: Option<&str>, verdict: &Verdict) -> Option<ExplainCommand> {
-        let deciding = verdict.checks.iter().filter(|check| outcome_of(check) == verdict.outcome);
+        let deciding = verdict.checks.iter().filter(|check| outcome_of(check.status) == verdict.outcome);
         let names = leading.into_iter().chain(deciding.map(|check| check.name.as_str()));
         ExplainCommand::new(verdict.outcome, verdict.is_allowed_anomaly(), names)
     }
 }
 
-fn outcome_of(check: &Check) -> Outcome {
-    match check.status {
+pub(crate) fn outcome_of(status: CheckStatus) -> Outcome {
+    match status {
         CheckStatus::Violation => Outcome::Violation,
         CheckStatus::Liveness => Outcome::Liveness,
         CheckStatus::Inconclusive => Outcome::Inconclusive,

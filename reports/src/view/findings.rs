@@ -1,21 +1,21 @@
 //! The findings of a run, ordered and structured in the same way for every output.
 
+use std::path::PathBuf;
+
 use record::cost::FaultCost;
 use record::format::grouped;
 use record::hlog::IntervalLog;
 use record::periods::FindingPeriods;
 use record::transaction::Proof;
 use record::{
-    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Episodes, Event, EventKind, Function,
+    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Episodes, Event, EventKind, Found, Function,
     Outcome, Run, RunFolder, Value, Witness,
 };
 
-use super::Tone;
+use super::ExplainCommand;
 use super::logs::{Excerpt, excerpts};
 use super::stages::{StageTable, staged};
 
-/// The length that a headline aims at, in characters. With the longest word of a verdict before it, it is a line of 100.
-const HEADLINE_MAX: usize = 80;
 /// Longer values are truncated. `verdict.json` has them in full.
 const VALUE_CHARS_MAX: usize = 40;
 
@@ -23,6 +23,10 @@ const VALUE_CHARS_MAX: usize = 40;
 #[derive(Debug)]
 pub struct JudgedRun<'a> {
     pub(crate) run: &'a Run,
+    /// The run folder, as commands name it.
+    pub(crate) folder: PathBuf,
+    /// Whether times are nanoseconds from the start of the run.
+    pub(crate) has_clock: bool,
     pub(crate) anomalies: Vec<Anomaly>,
     pub(crate) episodes: Episodes,
     /// One for each fault of the timeline, or none.
@@ -53,9 +57,14 @@ pub(crate) struct Finding<'a> {
     pub(crate) status: CheckStatus,
     /// The first check that fails because of the finding.
     pub(crate) check: &'a str,
-    pub(crate) headline: String,
-    /// The whole sentence, if the headline is only its beginning.
+    /// What happened, in one short sentence.
+    pub(crate) sentence: String,
+    /// What the check says, if no anomaly stands for it.
     pub(crate) detail: Option<&'a str>,
+    /// Its time, its nodes and its command.
+    pub(crate) found: Option<&'a Found>,
+    /// The other checks that have failed for the same cause.
+    pub(crate) consequences: Vec<&'a str>,
     /// Lost writes or appends, and all acknowledged ones.
     pub(crate) lost: Option<(u64, u64)>,
     pub(crate) witness: Option<&'a Witness>,
@@ -73,6 +82,8 @@ impl<'a> JudgedRun<'a> {
         let episodes = Episodes::default();
         JudgedRun {
             run,
+            folder: PathBuf::from(&run.folder),
+            has_clock: true,
             anomalies,
             episodes,
             costs: Vec::new(),
@@ -80,6 +91,16 @@ impl<'a> JudgedRun<'a> {
             periods: FindingPeriods::default(),
             stages: None,
         }
+    }
+
+    /// A history that belongs to no run, with its verdict as the only part of `run`. Its times may have any unit.
+    pub fn of_history(run: &'a Run, anomalies: Vec<Anomaly>) -> JudgedRun<'a> {
+        JudgedRun { has_clock: false, ..JudgedRun::new(run, anomalies) }
+    }
+
+    /// Says how commands name the run folder.
+    pub fn in_folder(self, folder: impl Into<PathBuf>) -> JudgedRun<'a> {
+        JudgedRun { folder: folder.into(), ..self }
     }
 
     /// Adds the episodes that ran.
@@ -101,6 +122,7 @@ impl<'a> JudgedRun<'a> {
     pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
         let log = staged(run).and_then(|_| IntervalLog::open(&folder.file(record::LATENCY_FILE)).ok());
         let judged = JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
+            .in_folder(folder.origin())
             .with_stages(log.as_ref())
             .with_episodes(folder.read_episodes().unwrap_or_default())
             .with_costs(folder.read_costs().unwrap_or_default());
@@ -123,8 +145,17 @@ impl<'a> JudgedRun<'a> {
             CheckStatus::Inconclusive => verdict.outcome <= Outcome::Inconclusive,
             _ => !is_explained(check),
         };
-        let checks = verdict.checks.iter().filter(is_shown).map(Finding::of_check);
-        let mut findings: Vec<Finding<'_>> = self.anomalies.iter().map(Finding::of).chain(checks).collect();
+        let mut findings = Vec::from_iter(self.anomalies.iter().map(|anomaly| Finding::of(anomaly, &verdict.checks)));
+        let cause_of = |check: &Check| check.found.as_ref().and_then(|found| found.follows_from.clone());
+        let (causes, consequences): (Vec<_>, Vec<_>) = verdict.checks.iter().filter(is_shown).partition(|check| cause_of(check).is_none());
+        findings.extend(causes.into_iter().map(Finding::of_check));
+        for check in consequences {
+            let cause = cause_of(check).unwrap_or_default();
+            match findings.iter_mut().find(|finding| finding.check == cause || finding.consequences.contains(&&*cause)) {
+                Some(finding) => finding.consequences.push(&check.name),
+                None => findings.push(Finding::of_check(check)),
+            }
+        }
         findings.sort_by_key(|finding| match finding.status {
             CheckStatus::Violation => 0,
             CheckStatus::Liveness => 1,
@@ -140,34 +171,38 @@ impl<'a> JudgedRun<'a> {
     pub(crate) fn leading_finding(&self) -> (Option<Finding<'_>>, Vec<Finding<'_>>) {
         let mut findings = self.findings();
         let outcome = self.run.verdict.as_ref().map(|verdict| verdict.outcome);
-        let leads = findings.first().is_some_and(|first| {
-            outcome
-                == Some(match first.status {
-                    CheckStatus::Violation => Outcome::Violation,
-                    CheckStatus::Liveness => Outcome::Liveness,
-                    CheckStatus::Inconclusive => Outcome::Inconclusive,
-                    _ => Outcome::Pass,
-                })
-        });
+        let leads = findings.first().is_some_and(|first| outcome == Some(super::outcome_of(first.status)));
         (leads.then(|| findings.remove(0)), findings)
+    }
+
+    /// What happened around the finding that decides the verdict.
+    pub(crate) fn course(&self) -> Option<super::Course> {
+        super::Course::of(self, &self.leading_finding().0?)
+    }
+
+    /// A run that a broken invariant has stopped is explained by that invariant, and not by `online`.
+    pub(crate) fn explain_command(&self, leading: Option<&Finding<'_>>) -> Option<ExplainCommand> {
+        let halt = self.run.timeline.as_ref().and_then(|timeline| timeline.halt.as_ref());
+        let check = leading.map(|finding| match halt.and_then(|halt| halt.invariant.as_deref()) {
+            Some(invariant) if finding.check == CheckName::Online.as_str() => invariant,
+            _ => finding.check,
+        });
+        ExplainCommand::led_by(check, self.run.verdict.as_ref()?)
     }
 }
 
 impl<'a> Finding<'a> {
-    /// The finding as an entry in the list below the leading finding.
-    pub(crate) fn listed(&self) -> String {
-        match self.detail {
-            Some(detail) => format!("{}: {detail}", self.check),
-            None => self.headline.clone(),
-        }
-    }
-
-    fn of(anomaly: &'a Anomaly) -> Finding<'a> {
+    fn of(anomaly: &'a Anomaly, checks: &'a [Check]) -> Finding<'a> {
+        let first = checks.iter().find(|check| anomaly.checks.first() == Some(&check.name));
+        // Its time and its nodes are those of its witness.
+        let found = first.filter(|check| check.witness == anomaly.witness).and_then(|check| check.found.as_deref());
         let is_excused = anomaly.allowed || anomaly.demand.is_some();
         Finding {
             status: if anomaly.allowed { CheckStatus::NotPromised } else { CheckStatus::Violation },
             check: anomaly.checks.first().map_or("", String::as_str),
-            headline: anomaly.headline(),
+            sentence: anomaly.headline(),
+            found,
+            consequences: anomaly.checks.iter().skip(1).map(String::as_str).collect(),
             detail: None,
             lost: matches!(anomaly.kind, AnomalyKind::LostWrites | AnomalyKind::LostAppends)
                 .then_some((anomaly.count, anomaly.of)),
@@ -188,115 +223,42 @@ impl<'a> Finding<'a> {
     }
 
     fn of_check(check: &'a Check) -> Finding<'a> {
-        let Shortened { headline, rest } = Shortened::of_check(check);
         Finding {
             status: check.status,
             check: &check.name,
-            headline,
-            detail: rest.is_some().then_some(&check.detail),
+            sentence: check.headline(),
+            detail: Some(&check.detail),
+            found: check.found.as_deref(),
+            consequences: Vec::new(),
             lost: None,
             witness: check.witness.as_ref(),
             proofs: &[],
-            cause: None,
+            cause: check.found.as_ref().and_then(|found| found.cause.clone()),
             guarantee: None,
             demand: None,
         }
     }
-
-    pub(crate) fn tone(&self) -> Tone {
-        match self.status {
-            CheckStatus::Violation | CheckStatus::Liveness => Tone::Bad,
-            CheckStatus::NotPromised => Tone::Allowed,
-            _ => Tone::Warning,
-        }
-    }
-
-    /// What follows the proof: labels and sentences.
-    pub(crate) fn facts(&self) -> Vec<(&'static str, &str)> {
-        let facts = [("cause", self.cause.as_deref()), ("demand", self.demand.as_deref())];
-        let facts = facts.into_iter();
-        facts.filter_map(|(label, text)| Some((label, text?))).collect()
-    }
 }
 
-/// A sentence within [`HEADLINE_MAX`], or else its first clause, however long.
-pub(crate) struct Shortened<'a> {
-    pub(crate) headline: String,
-    /// If the sentence was cut, what has to follow the headline: the part after a colon, or else all of it.
-    pub(crate) rest: Option<&'a str>,
-}
-
-impl<'a> Shortened<'a> {
-    /// Ends a text that is too long with one of its clauses.
-    fn new(text: &'a str) -> Shortened<'a> {
-        let end = if fits(text) { None } else { end_of_clause(text) };
-        Shortened {
-            headline: text[..end.unwrap_or(text.len())].to_owned(),
-            rest: end.map(|at| text[at..].strip_prefix(": ").unwrap_or(text)),
-        }
-    }
-
-    /// The detail of a check, after its name unless leaving that out makes it fit.
-    fn of_check(check: &'a Check) -> Shortened<'a> {
-        let headline = format!("{}: {}", check.name, check.detail);
-        let alone = Shortened::new(&check.detail);
-        let is_better = alone.rest.is_some() || fits(&alone.headline);
-        if is_better && !fits(&headline) { alone } else { Shortened { headline, rest: None } }
-    }
-
-    /// The first line of a [`record::Verdict::reason`].
-    pub(crate) fn of_reason(reason: &'a str) -> Shortened<'a> {
-        Shortened::new(reason.lines().next().unwrap_or_default())
-    }
-}
-
-fn fits(text: &str) -> bool {
-    text.chars().count() <= HEADLINE_MAX
-}
-
-/// Where the headline of a long text ends; `None` if the text is a single clause.
-fn end_of_clause(text: &str) -> Option<usize> {
-    let end = text.char_indices().nth(HEADLINE_MAX - 2).map_or(0, |(at, _)| at);
-    let ends = [text[..end].find("; "), text[..end].rfind(": "), text[..end].rfind(" (")];
-    // One word, such as the name of a check or a node, is no clause.
-    let ends_clause = |at: &usize| {
-        let mut clauses = text[..*at].split(": ");
-        let count = |mark| text[..*at].matches(mark).count();
-        clauses.any(|clause| clause.contains(' ')) && count('`').is_multiple_of(2) && count('(') == count(')')
-    };
-    let is_mark = |at: &usize| ["; ", ": ", ". "].iter().any(|mark| text[*at..].starts_with(mark));
-    let anywhere = text.char_indices().map(|(at, _)| at).filter(is_mark);
-    ends.into_iter().flatten().chain(anywhere).find(ends_clause)
-}
-
-/// The columns of [`proof_rows`].
-pub(crate) const PROOF_COLUMNS: [&str; 5] = ["invoked", "completed", "node", "operation", "index"];
-
-/// Whether one of the [`PROOF_COLUMNS`] holds numbers.
-pub(crate) fn is_number_in_proof(column: usize) -> bool {
-    !(2..=3).contains(&column)
-}
-
-/// The operations of a witness in order of time. The last column is left out if no operation has an index.
-pub(crate) fn proof_rows(witness: &Witness) -> Vec<Vec<String>> {
-    /// Maximum number of rows. Only a witness from another tool has more operations.
-    const ROWS_MAX: usize = 6;
-    let mut operations: Vec<_> = witness.operations.iter().collect();
+/// The operations of a witness in order of time, each with its invocation, its completion, its node, its process, its text and
+/// its index. A history without a clock of ours has its times as they were written, and its processes to find them by.
+pub(crate) fn proof_rows(witness: &Witness, has_clock: bool) -> Vec<(&crate::detail::Operation, [String; 6])> {
+    let mut operations = Vec::from_iter(&witness.operations);
     operations.sort_by_key(|(invoke, _)| (invoke.time, invoke.process));
-    let index = |end: &Option<Event>| end.as_ref()?.index;
-    let has_indexes = operations.iter().any(|(_, end)| index(end).is_some());
-    let time =
-        |event: &Event| format!("{}.{:06} s", event.time / 1_000_000_000, event.time % 1_000_000_000 / 1000);
-    let rows = operations.into_iter().take(ROWS_MAX).map(|(invoke, end)| {
-        let node = end.as_ref().and_then(|end| end.node.clone());
-        let mut row = vec![
+    let time = |event: &Event| match event.time {
+        time if has_clock => format!("{}.{:06} s", time / 1_000_000_000, time % 1_000_000_000 / 1000),
+        time => time.to_string(),
+    };
+    let rows = operations.into_iter().map(|operation @ (invoke, end)| {
+        let cells = [
             time(invoke),
             end.as_ref().map_or_else(|| "never".to_owned(), time),
-            node.unwrap_or_else(|| "–".to_owned()),
+            end.as_ref().and_then(|end| end.node.clone()).unwrap_or_else(|| "–".to_owned()),
+            if has_clock { "–".to_owned() } else { invoke.process.to_string() },
             operation_text_in(&witness.key, invoke, end.as_ref()),
+            end.as_ref().and_then(|end| end.index).map_or_else(|| "–".to_owned(), |index| index.to_string()),
         ];
-        row.extend(has_indexes.then(|| index(end).map_or_else(|| "–".to_owned(), |index| index.to_string())));
-        row
+        (operation, cells)
     });
     rows.collect()
 }
@@ -349,39 +311,5 @@ pub(crate) fn beginning(text: &str, chars_max: usize) -> String {
     match text.char_indices().nth(chars_max) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_headline_ends_with_a_clause() {
-        let long = "ä".repeat(75);
-        for (name, detail, expected) in [
-            ("converges", "n1 is down".to_owned(), "converges: n1 is down".to_owned()),
-            ("converges", long.clone(), long.clone()),
-            ("lost_writes", format!("3 of 9 lost: {long}"), "3 of 9 lost".to_owned()),
-            ("scans", format!("one thing; another: {long}"), "one thing".to_owned()),
-            ("traffic", format!("too few {long}; another"), format!("too few {long}")),
-            ("scans", long.repeat(2), format!("scans: {long}{long}")),
-        ] {
-            let check = Check::new(name, CheckStatus::Violation, detail);
-            assert_eq!(Shortened::of_check(&check).headline, expected);
-        }
-    }
-
-    #[test]
-    fn a_reason_keeps_its_beginning_and_loses_nothing() {
-        let long = "ä".repeat(78);
-        let reason = format!("lost_writes: 3 of 9 lost: {long}\nnote: another line");
-        let Shortened { headline, rest } = Shortened::of_reason(&reason);
-        assert_eq!((&*headline, rest), ("lost_writes: 3 of 9 lost", Some(&*long)));
-        for beginning in ["converges:", "n1: no room", "converges: n1: no room"] {
-            let reason = format!("{beginning} {long}");
-            let Shortened { headline, rest } = Shortened::of_reason(&reason);
-            assert_eq!((headline, rest), (reason.clone(), None));
-        }
     }
 }

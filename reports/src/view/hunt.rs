@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use record::{
-    CellRow, Ending, Find, Hunt, HuntEnd, HuntRun, MergedShard, NotShrunk, Outcome, Reproduction, ShardState,
+    CellRow, Ending, Find, Hunt, HuntEnd, MergedShard, NotShrunk, Outcome, Reproduction, ShardState,
     format,
 };
 
 use super::ExplainCommand;
-use super::headline::Headline;
+use crate::document::Headline;
 
-fn is_unfinished(hunt: &Hunt) -> bool {
+pub(crate) fn is_unfinished(hunt: &Hunt) -> bool {
     hunt.end == HuntEnd::Unfinished && hunt.outcome < Outcome::Liveness && !hunt.is_merged()
 }
 
@@ -19,16 +19,9 @@ pub(crate) fn ending(hunt: &Hunt) -> Ending {
     Ending::of_outcome(outcome, !hunt.finds.is_empty(), &hunt.reason)
 }
 
-/// The verdict with the first line of its reason, and the further lines.
-pub(crate) fn headline(hunt: &Hunt) -> (Headline, Vec<&str>) {
-    let mut lines = hunt.reason.lines();
-    let first = lines.next().unwrap_or_default();
-    let headline = if is_unfinished(hunt) {
-        Headline { word: "Unfinished", ..Ending::of_outcome(Outcome::Interrupted, false, first).into() }
-    } else {
-        Ending::of_outcome(hunt.outcome, !hunt.finds.is_empty(), first).into()
-    };
-    (headline, lines.collect())
+pub(crate) fn headline(hunt: &Hunt) -> Headline {
+    let headline = Headline::from(&ending(hunt));
+    if is_unfinished(hunt) { Headline::new(crate::document::Tone::Neutral, "Unfinished", headline.reason) } else { headline }
 }
 
 /// `hunt in etcd 3.4.23`, or `hunt in etcd 3.4.23, shard 2/4`.
@@ -103,25 +96,6 @@ pub(crate) fn resume_command(hunt: &Hunt, folder: &Path) -> Option<String> {
     Some(format::command(&words))
 }
 
-/// What a reader needs of a find besides its reason, each with a label. `folder` is the directory of the hunt.
-pub(crate) fn facts(find: &Find, folder: &Path) -> Vec<(&'static str, String)> {
-    let run = folder.join(&find.folder).join(record::REPORT_FILE);
-    let facts = [
-        Some(("run", run.display().to_string())),
-        clock(find).map(|text| {
-            let run = find
-                .on_real_clock()
-                .or(find.beside_others())
-                .map(|run| format!(": {}", folder.join(run).join(record::REPORT_FILE).display()));
-            ("clock", text + &run.unwrap_or_default())
-        }),
-        reproduction(find).map(|text| ("scenario", text)),
-        find.shrunk().map(|shrunk| ("repeat", format::command(&shrunk.command))),
-        explain_find(find).map(|command| ("help", command.to_string())),
-    ];
-    facts.into_iter().flatten().collect()
-}
-
 pub(crate) fn explain_find(find: &Find) -> Option<ExplainCommand> {
     ExplainCommand::new(find.standing(), true, [find.check.as_str()])
 }
@@ -132,17 +106,10 @@ pub(crate) fn explain(hunt: &Hunt) -> Option<ExplainCommand> {
     ExplainCommand::new(hunt.outcome, false, []).filter(|_| !is_of_find)
 }
 
-pub(crate) fn of_find(find: &Find) -> Headline {
-    Headline::from(Ending::of_outcome(find.standing(), true, &find.reason))
-}
-
-pub(crate) fn of_run(run: &HuntRun) -> Headline {
-    Headline::from(Ending::of_outcome(run.outcome, run.allowed_anomaly, &run.reason))
-}
-
 /// `linearizable, in the episode frozen`.
 pub(crate) fn title(find: &Find) -> String {
     match &find.pattern {
+        None if find.check == record::CheckName::CrashStates && let Some(cause) = &find.cause => format!("{}, after {cause}", find.check),
         Some(files) if find.check == record::CheckName::CrashStates => format!("{}, at {files}", find.check),
         Some(pattern) => format!("{}, in the episode {pattern}", find.check),
         None => find.check.clone(),
@@ -179,17 +146,11 @@ pub(crate) fn clock(find: &Find) -> Option<String> {
 pub(crate) fn reproduction(find: &Find) -> Option<String> {
     let result = match &find.reproduction {
         _ if find.outcome == Outcome::Pass => return None,
-        Reproduction::NotTried { .. } if find.check == record::CheckName::CrashStates => {
-            "it needs no shrinking: `chaos replay` takes the state that the run has kept in its directory `crash-states`".to_owned()
+        Reproduction::NotTried { .. } if find.check == record::CheckName::CrashStates => return None,
+        Reproduction::NotTried { why } => format!("not shrunk: {}", why_not_shrunk(*why)?),
+        Reproduction::NotReproduced { runs } => {
+            format!("not reproduced in {}; `chaos shrink` tries longer", format::count(runs, "run"))
         }
-        Reproduction::NotTried { why } => format!(
-            "not shrunk: {}; `chaos shrink` takes the directory of its run",
-            why_not_shrunk(*why)?
-        ),
-        Reproduction::NotReproduced { runs } => format!(
-            "not reproduced in {}; `chaos shrink` with the directory of its run tries longer",
-            format::count(runs, "run")
-        ),
         Reproduction::Shrunk(shrunk) => {
             let early = if shrunk.is_minimal {
                 ""
@@ -390,7 +351,7 @@ pub(crate) fn example() -> Hunt {
             exclusions: [("damaged <files>".to_owned(), "it need not survive them".to_owned())].into(),
             ..HuntCounts::default()
         },
-        runs: vec![HuntRun {
+        runs: vec![record::HuntRun {
             shard: None,
             number: 2,
             seed: 8,

@@ -3,7 +3,8 @@
 use record::periods::{Period, PeriodKind};
 use record::{CheckName, CheckStatus, Nanos, format};
 
-use super::{Finding, JudgedRun, Tone};
+use super::{Finding, JudgedRun};
+use crate::document::Tone;
 
 /// A violation or an allowed anomaly, with the times that are known of it.
 pub(crate) struct Mark {
@@ -42,9 +43,9 @@ impl JudgedRun<'_> {
         }));
         Mark {
             status: finding.status,
-            tone: finding.tone(),
+            tone: super::tone(finding.status),
             check: check.replace('_', " "),
-            headline: finding.headline,
+            headline: finding.sentence,
             proved_at,
             periods,
         }

@@ -1,13 +1,12 @@
-//! What the page and the terminal summary show of a run.
+//! What a record says, as the documents and the drawings need it.
 //!
-//! Both use this module, so they agree. Contradictions in a record become notes, so that no run looks better than its
+//! Contradictions in a record become notes, so that no run looks better than its
 //! record. Pure: no clock, no disk.
 
 pub(crate) mod cost;
 pub(crate) mod course;
 mod explain;
 mod findings;
-mod headline;
 pub(crate) mod hunt;
 pub(crate) mod logs;
 pub(crate) mod marks;
@@ -15,24 +14,43 @@ mod notes;
 pub(crate) mod repeats;
 pub(crate) mod stages;
 pub(crate) mod transactions;
+pub(crate) mod tries;
 
 use std::collections::BTreeMap;
 
-use record::statistic::{self, Output, Point};
 use record::{
-    Counts, ErrorCounts, FaultWindow, Interval, Load, LoopKind, Measure, Nanos, NodeSample, Operation,
+    CheckStatus, Counts, Ending, FaultWindow, Interval, Load, LoopKind, Measure, Nanos, NodeSample, Operation,
     OperationLoad, OutcomeKind, Percentiles, Role, Run, format,
 };
 
+use crate::document::{Headline, Tone};
 pub(crate) use course::Course;
 pub use explain::ExplainCommand;
-pub(crate) use findings::{
-    Finding, PROOF_COLUMNS, Shortened, beginning, is_number_in_proof, operation_text, operation_text_in,
-    proof_rows,
-};
+pub(crate) use explain::outcome_of;
+pub(crate) use findings::{Finding, beginning, operation_text, operation_text_in, proof_rows};
 pub use findings::{JudgedRun, with_evidence, with_periods};
-pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Tone, VerdictView, doubt, headline};
-pub(crate) use notes::{missed_note, notes, notes_without_latencies};
+pub(crate) use notes::{missed_note, notes, source_note};
+
+/// The ending of a run in a word and a sentence.
+pub(crate) fn headline(run: &Run) -> Headline {
+    (&run.ending()).into()
+}
+
+/// The ending that casts doubt on the numbers of a run, if there is one. A run can pass all checks with an invalid load.
+pub(crate) fn doubt(run: &Run) -> Option<Ending> {
+    let mut endings = std::iter::once(run.ending()).chain(run.load.as_ref().map(Ending::of_validity));
+    endings.find(|ending| !ending.is_good())
+}
+
+pub(crate) fn tone(status: CheckStatus) -> Tone {
+    match status {
+        CheckStatus::Pass => Tone::Good,
+        CheckStatus::Violation | CheckStatus::Liveness => Tone::Bad,
+        CheckStatus::Inconclusive => Tone::Warning,
+        CheckStatus::NotPromised => Tone::Allowed,
+        CheckStatus::Skipped => Tone::Neutral,
+    }
+}
 
 /// Totals of the load, from `load.json` or else from the history.
 pub(crate) struct Traffic<'a> {
@@ -95,23 +113,6 @@ impl<'a> Traffic<'a> {
             end: Some(duration_of(&history.intervals)),
             ok_in_time: history.counts.ok,
         })
-    }
-
-    /// The most frequent errors, a line each.
-    pub(crate) fn error_lines(&self) -> Vec<String> {
-        let lines = ErrorCounts::of(self.operations.values()).lines().into_iter();
-        lines.map(|line| format!("  {line}")).collect()
-    }
-
-    /// All errors of each operation, the most frequent ones first.
-    pub(crate) fn all_error_lines(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for (name, operation) in self.operations {
-            let mut errors: Vec<_> = operation.errors.iter().collect();
-            errors.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-            lines.extend(errors.into_iter().map(|(text, count)| format!("  {count} {name}: {text}")));
-        }
-        lines
     }
 
     /// Successful operations per second.
@@ -193,17 +194,10 @@ pub(crate) fn conflicting_leaders(samples: &[NodeSample]) -> Vec<(u64, Vec<Strin
     leaders.into_iter().filter(|(_, nodes)| nodes.len() > 1).collect()
 }
 
-/// The maximum of one recovery time over all faults that were injected, with its fault.
-pub(crate) fn slowest(
-    run: &Run,
-    time: impl Fn(&FaultWindow) -> Option<Nanos>,
-) -> Option<(Nanos, &FaultWindow)> {
-    let faults = &run.timeline.as_ref()?.faults;
-    faults
-        .iter()
-        .filter(|f| f.injected.is_some())
-        .filter_map(|f| time(f).map(|t| (t, f)))
-        .max_by_key(|(t, _)| *t)
+/// The kinds of the faults that took effect.
+pub(crate) fn tried_kinds(run: &Run) -> Vec<&str> {
+    let faults = run.timeline.iter().flat_map(|timeline| &timeline.faults);
+    faults.filter(|fault| effective(fault)).map(|fault| fault.kind.as_str()).collect()
 }
 
 /// The end of the shared time axis: the time of the last event, and never zero.
@@ -234,113 +228,6 @@ pub(crate) fn seconds(nanos: Nanos) -> f64 {
     nanos as f64 / 1e9
 }
 
-/// One of the numbers at the top of a page.
-pub(crate) struct KeyNumber {
-    pub(crate) name: &'static str,
-    pub(crate) value: String,
-    pub(crate) detail: String,
-}
-
-/// The numbers that summarize the run, as far as they are recorded.
-pub(crate) fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>) -> Vec<KeyNumber> {
-    let run = judged.run;
-    let faults = run.timeline.as_ref().map_or(&[][..], |t| &t.faults);
-    // Recovery times matter more, so the median makes room for them.
-    let mut numbers = traffic.map_or_else(Vec::new, |t| traffic_numbers(t, faults.is_empty()));
-    if !faults.is_empty() {
-        numbers.extend(fault_numbers(judged, faults));
-    }
-    numbers.extend(statistic::of_run(Output::Headline, run).map(|(statistic, value)| KeyNumber {
-        name: statistic.label,
-        value: format::quantity(value, statistic.unit),
-        detail: String::new(),
-    }));
-    if let Some((length, began)) = traffic.and_then(|t| t.longest_write_gap) {
-        let detail = format!("from {}", format::timestamp(began));
-        numbers.push(KeyNumber { name: "longest write gap", value: format::duration(length), detail });
-    }
-    numbers
-}
-
-fn traffic_numbers(t: &Traffic<'_>, with_median: bool) -> Vec<KeyNumber> {
-    let all = t.counts.total();
-    let kinds = [(t.counts.failed, "failed"), (t.counts.unknown, "unknown"), (t.counts.unsent, "unsent")];
-    let not_acknowledged =
-        kinds.iter().filter(|k| k.0 > 0).map(|(n, kind)| format!("{} {kind}", format::grouped(*n)));
-    let mut numbers = vec![KeyNumber {
-        name: "acknowledged",
-        value: format::grouped(t.counts.ok),
-        detail: format!("{} of {}", format::share(t.counts.ok, all), format::plural(all, "operation")),
-    }];
-    if let Some(rate) = t.ok_rate() {
-        let detail = t.offered.map_or_else(String::new, |r| format!("{} offered", format::rate(r)));
-        numbers.push(KeyNumber { name: "throughput", value: format::rate(rate), detail });
-    }
-    numbers.push(KeyNumber {
-        name: "not acknowledged",
-        value: format::grouped(all.saturating_sub(t.counts.ok)),
-        detail: not_acknowledged.collect::<Vec<_>>().join(", "),
-    });
-    numbers.extend(latency_numbers(t, with_median));
-    numbers
-}
-
-fn latency_numbers(t: &Traffic<'_>, with_median: bool) -> Vec<KeyNumber> {
-    const MEDIAN: Point = Point::Percentile(500_000);
-    let Some((label, p)) = t.main_latency() else {
-        return Vec::new();
-    };
-    let kind = t.measure.as_str();
-    let shown = statistic::latencies(Output::Headline).filter(|(_, point)| with_median || *point != MEDIAN);
-    let numbers = shown.filter_map(|(statistic, point)| {
-        let value = p.at(point)?;
-        let interval = match (point, p.interval(point)) {
-            (Point::Percentile(_), Some((low, high))) => {
-                format!("; 95 % CI {} to {}", format::duration(low), format::duration(high))
-            }
-            (Point::Percentile(_), None) if p.confidence.is_some() => {
-                "; effective sample size too small for an interval".into()
-            }
-            _ => String::new(),
-        };
-        Some(KeyNumber {
-            name: match point {
-                Point::Max => "slowest",
-                _ => statistic.label,
-            },
-            value: format::duration(value),
-            detail: format!("{kind} time, {label}{interval}"),
-        })
-    });
-    numbers.collect()
-}
-
-fn fault_numbers(judged: &JudgedRun<'_>, faults: &[FaultWindow]) -> Vec<KeyNumber> {
-    let (with_effect, all) = (faults.iter().filter(|f| effective(f)).count() as u64, faults.len() as u64);
-    let detail = if with_effect == all {
-        "all with a measured effect".into()
-    } else {
-        format!("{} with a measured effect", format::grouped(with_effect))
-    };
-    let mut numbers = vec![KeyNumber { name: "faults", value: format::grouped(all), detail }];
-    if let Some((fault, cost)) = judged.costliest_fault() {
-        let [without_write, lost, ..] = cost::cells(cost);
-        numbers.push(KeyNumber {
-            name: "costliest fault: without a write",
-            value: without_write,
-            detail: format!("{}; writes lost: {lost}", fault.label),
-        });
-        return numbers;
-    }
-    // An older run has no costs.
-    numbers.extend(slowest(judged.run, |f| f.recovery.first_write).map(|(time, fault)| KeyNumber {
-        name: "longest time to first write",
-        value: format::duration(time),
-        detail: fault.label.clone(),
-    }));
-    numbers
-}
-
 /// The generator that has drawn the episodes of a run, if one has.
 pub(crate) fn drawn_by(manifest: &record::Manifest) -> Option<String> {
     Some(format!("drawn by generator {}", manifest.configuration["generator"].as_u64()?))
@@ -351,23 +238,4 @@ pub(crate) fn small_limits(manifest: &record::Manifest) -> Option<String> {
     let limits = manifest.configuration["cluster"]["store"]["limits"].as_object()?;
     let limits = Vec::from_iter(limits.iter().map(|(name, value)| format!("{name}={value}")));
     (!limits.is_empty()).then(|| limits.join(", "))
-}
-
-/// What the load cost the generator: retries and CPU time.
-pub(crate) fn generator_cost(run: &Run) -> Option<String> {
-    let load = run.load.as_ref()?;
-    let mut text = format!(
-        "Retries: {} after a redirect, {} for other reasons.",
-        format::grouped(load.redirects),
-        format::grouped(load.retries)
-    );
-    if let Some(cores) = load.client_cores() {
-        let process = match run.verdict {
-            None => "The load generator",
-            // A chaos test runs clients, proxies and checks in one process.
-            Some(_) => "The test process, which includes clients and proxies,",
-        };
-        text += &format!(" {process} used {cores:.2} CPU cores.");
-    }
-    Some(text)
 }

@@ -52,16 +52,8 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
     notes
 }
 
-/// The notes for a summary without latencies.
-pub(crate) fn notes_without_latencies(run: &Run) -> Vec<String> {
-    let mut notes = notes(run);
-    let source = source_note(run);
-    notes.retain(|note| Some(note) != source.as_ref());
-    notes
-}
-
 /// The note that latencies come from the history, and so are service times.
-fn source_note(run: &Run) -> Option<String> {
+pub(crate) fn source_note(run: &Run) -> Option<String> {
     let history = run.history.as_ref()?;
     // The simulator writes no `load.json`.
     let mut nodes = run.manifest.iter().flat_map(|manifest| &manifest.nodes);

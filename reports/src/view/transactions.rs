@@ -12,9 +12,6 @@ const STEPS_MAX: usize = 6;
 /// Longer keys and values are truncated.
 const CHARS_MAX: usize = 40;
 
-/// The columns of [`rows`].
-pub(crate) const COLUMNS: [&str; 6] = ["", "client", "invoked", "completed", "outcome", "steps"];
-
 /// A step with its index, or the number of steps that are left out at its place.
 pub(crate) enum Shown<'a> {
     Step(usize, &'a ProofStep),
@@ -91,16 +88,6 @@ pub(crate) fn rows(proof: &Proof) -> Vec<Vec<String>> {
         ]
     };
     proof.transactions.iter().enumerate().take(TRANSACTIONS_MAX).map(row).collect()
-}
-
-/// The transactions of a proof as an aligned table, with a heading.
-pub fn proof_lines(proof: &Proof) -> Vec<String> {
-    let mut rows = rows(proof);
-    rows.insert(0, COLUMNS.map(str::to_owned).to_vec());
-    for cell in rows.iter_mut().flatten() {
-        *cell = format::printable(cell);
-    }
-    format::aligned(&rows, |column| (2..=3).contains(&column))
 }
 
 /// The weakest model that is broken and the strongest that holds; `None` if the proof is about no model.

@@ -79,8 +79,13 @@ impl Directory {
     pub fn write(&self, hunt: &Hunt) -> Result<(), Box<dyn Error>> {
         hunt.write(&self.path)?;
         let page = self.path.join(HUNT_PAGE);
-        Ok(OutputFile::write(&page, reports::render_hunt_in(hunt, &self.path).as_bytes())
-            .map_err(io_error("write", &page))?)
+        Ok(OutputFile::write(
+            &page,
+            reports::hunt_document(hunt, &self.path, reports::document::Place::File(&page))
+                .page_at(&page)
+                .as_bytes(),
+        )
+        .map_err(io_error("write", &page))?)
     }
 
     /// Ends what a killed hunt has left running, and removes the runs that its record does not know, since their numbers are used again.

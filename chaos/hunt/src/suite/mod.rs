@@ -96,7 +96,12 @@ pub trait Observer: Sync {
     ) -> Result<(), Box<dyn Error>>;
 
     /// Takes the suite after each run, with the [`SuiteResult::stores`].
-    fn saved(&self, suite: &Suite, stores: &BTreeMap<String, String>) -> Result<(), Box<dyn Error>>;
+    fn saved(
+        &self,
+        suite: &Suite,
+        directory: &Path,
+        stores: &BTreeMap<String, String>,
+    ) -> Result<(), Box<dyn Error>>;
 }
 
 /// Takes the events of one run, and is dropped at its end.
@@ -293,7 +298,7 @@ impl Session<'_> {
         if let FolderLayout::Suite { root, .. } = &self.layout {
             self.collection.suite().write(root)?;
         }
-        self.observer.saved(self.collection.suite(), &self.stores)
+        self.observer.saved(self.collection.suite(), self.layout.root(), &self.stores)
     }
 
     fn finish(self) -> SuiteResult {

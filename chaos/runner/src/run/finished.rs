@@ -103,7 +103,7 @@ impl Finished {
         if finished.verdict().outcome >= Outcome::Liveness {
             or_warn(write_timed_logs(folder));
         }
-        let page = with_evidence(finished.judged(), folder).page(&detail);
+        let page = with_evidence(finished.judged(), folder).page_at(&detail, &folder.file(REPORT_FILE));
         match folder.write_file(REPORT_FILE, page.as_bytes()) {
             Ok(path) => finished.report = Some(path),
             Err(error) => tracing::error!("cannot write the report: {}", with_causes(&error)),
@@ -127,7 +127,7 @@ impl Finished {
     /// The run for summaries and pages.
     pub fn judged(&self) -> JudgedRun<'_> {
         let judged = JudgedRun::new(&self.run, self.anomalies.clone()).with_episodes(self.episodes.clone());
-        reports::with_costs(judged, self.costs.clone())
+        reports::with_costs(judged.in_folder(self.folder.path()), self.costs.clone())
     }
 }
 

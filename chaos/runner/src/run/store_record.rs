@@ -88,8 +88,9 @@ pub(super) async fn install(
     if !versions.is_empty() {
         manifest.configuration["cluster"]["store"]["version"] = json!(versions.join(" and "));
     }
-    if let Some(store) = manifest.store_with_lacks().filter(|_| is_of_user) {
-        let what = format!("store: {}", record::format::printable(&store));
+    if let Some(store) = record::Label::of(manifest).filter(|_| is_of_user) {
+        let lacks = String::from_iter(manifest.lacks().iter().map(|what| format!("; left out: {what}")));
+        let what = record::format::printable(&format!("store: {store}{lacks}"));
         (run.on_event)(RunEvent::Host { what });
     }
     Ok(())

@@ -9,9 +9,10 @@ use std::time::Duration;
 use hunt::bench::{Benchmark, Event, Planned};
 use record::format::count;
 use record::{Outcome, OutputFile};
-use reports::{ExplainCommand, RESULTS_PAGE, SideBySide};
+use reports::document::{Cell, Depth, Fact, Place};
+use reports::{ColorMode, RESULTS_PAGE, SideBySide};
 
-use super::{exit_code, print_stderr, print_stdout, usage_error};
+use super::{exit_code, print_stderr, usage_error};
 
 pub(super) use self::arguments::BenchArgs;
 
@@ -56,27 +57,27 @@ fn measure(mut benchmark: Benchmark<'_>, stores: usize) -> Result<Outcome, Box<d
 fn report(benchmark: &Benchmark<'_>, is_interrupted: bool) -> Result<Outcome, Box<dyn Error>> {
     let results = SideBySide::read(std::slice::from_ref(&benchmark.root))?;
     let page = benchmark.root.join(RESULTS_PAGE);
-    for (extension, text) in
-        [("html", results.page(Some(&page))), ("md", results.markdown()), ("csv", results.csv())]
-    {
+    let mut document = results.document(Place::Nowhere);
+    for (extension, text) in [
+        ("html", results.document(Place::File(&page)).page_at(&page)),
+        ("md", document.markdown()),
+        ("csv", results.csv()),
+    ] {
         let path = page.with_extension(extension);
         OutputFile::write(&path, text.as_bytes()).map_err(record::io_error("write", &path))?;
     }
-    print_stdout(format!(
-        "{}page: {}, and beside it results.md and results.csv\n",
-        results.text(),
-        page.display()
-    ));
-    reports::append_markdown(None, |_| results.markdown())?;
+    reports::index::link_back(&benchmark.root);
+    let appended = reports::append_markdown(None, &document);
+    document
+        .next
+        .push(Fact::new("page", Cell::code(page.display()).aside("(beside it: results.md and results.csv)")));
+    edges::streams::print_coloured(document.text(Depth::Brief, ColorMode::Auto));
+    appended?;
     if is_interrupted || benchmark.has_failures() {
         print_stderr(&format!(
             "to measure the rest, repeat the command with --out {}",
             benchmark.root.display()
         ));
     }
-    let worst = benchmark.outcome().max(if is_interrupted { Outcome::Interrupted } else { Outcome::Pass });
-    if let Some(command) = ExplainCommand::new(worst, false, []) {
-        print_stdout(format!("help: {command}\n"));
-    }
-    Ok(worst)
+    Ok(benchmark.outcome().max(if is_interrupted { Outcome::Interrupted } else { Outcome::Pass }))
 }

@@ -20,11 +20,13 @@ use judge::{Answers, Incomplete, Judgement, limit_history};
 use record::answers::Answer;
 use record::{
     Check, CheckName, CheckStatus, Event, EventKind, Function, MISMATCH, Nanos, Observation, Outcome,
-    RecordError, RunFolder, Verdict, with_causes,
+    RecordError, Run, RunFolder, Verdict, with_causes,
 };
 use reports::cli::run_path;
+use reports::detail::Detail;
+use reports::document::Depth;
 use reports::open_output;
-use reports::{ExplainCommand, is_archive, open_run, render_check};
+use reports::{ColorMode, JudgedRun, is_archive, open_run};
 use runner::SCENARIO_FILE;
 use runner::folder::{FACTS_FILE, FolderError, SavedRun, Terms, record_files};
 use scenario::syntax::Span;
@@ -263,18 +265,37 @@ fn check_operations(
     let mut judgement = recorded.unwrap_or_default().conclude(checks, Vec::new(), None, &demands);
     judgement.name_evidence(level);
     judgement.lead_with_loss();
-    print_stdout(if arguments.json {
-        json(&judgement)
-    } else {
-        format_verdict(&judgement.verdict)
-            + &help_line(&judgement.verdict)
-            + &times(history.operations().len(), read, started)
-    });
     let is_exported = arguments.export.as_ref().is_none_or(|file| write_export(&history, file));
-    let name = folder.map_or(arguments.history.as_path(), RunFolder::origin).display().to_string();
-    let page = || render_check(&name, &judgement.verdict, judgement.anomalies.clone());
-    let is_reported = write_report(arguments, report, page);
+    let name = folder.map_or(arguments.history.as_path(), RunFolder::origin);
+    let took = times(history.operations().len(), "operation", read, started);
+    let is_reported = show_history(arguments, name, &judgement, &took, report);
     Ok(exit_code(&judgement.verdict, is_exported && is_reported))
+}
+
+/// Prints the verdict on a history that belongs to no run, and writes its page. Returns false after an error.
+fn show_history(
+    arguments: &CheckArgs,
+    name: &Path,
+    judgement: &Judgement,
+    took: &str,
+    report: Option<Destination>,
+) -> bool {
+    let run = Run {
+        folder: name.display().to_string(),
+        verdict: Some(judgement.verdict.clone()),
+        ..Run::default()
+    };
+    let judged = JudgedRun::of_history(&run, judgement.anomalies.clone());
+    show(arguments, &judged, judgement, took);
+    write_report(arguments, report, || judged.page(&Detail::default()))
+}
+
+fn show(arguments: &CheckArgs, judged: &JudgedRun<'_>, judgement: &Judgement, took: &str) {
+    print_stdout(if arguments.json {
+        json(judgement)
+    } else {
+        judged.document().text(Depth::Full, ColorMode::Never) + took
+    });
 }
 
 fn json(judgement: &Judgement) -> String {
@@ -283,8 +304,8 @@ fn json(judgement: &Judgement) -> String {
 }
 
 /// The last line, for a reading that began at `started` and took `read`.
-fn times(operations: usize, read: Duration, started: Instant) -> String {
-    let (checked, operations) = (started.elapsed() - read, record::format::count(operations, "operation"));
+fn times(operations: usize, noun: &str, read: Duration, started: Instant) -> String {
+    let (checked, operations) = (started.elapsed() - read, record::format::count(operations, noun));
     format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n")
 }
 
@@ -389,42 +410,6 @@ fn load_failed(error: &LoadError) -> ExitCode {
         }
         _ => ExitCode::from(EXIT_USAGE),
     }
-}
-
-/// The verdict as text.
-fn format_verdict(verdict: &Verdict) -> String {
-    let mut text = String::new();
-    let width = verdict.checks.iter().map(|check| check.name.len()).fold(13, usize::max);
-    for check in &verdict.checks {
-        let status = match check.status {
-            CheckStatus::Pass => "pass",
-            CheckStatus::Violation => "VIOLATION",
-            CheckStatus::Liveness => "LIVENESS",
-            CheckStatus::Inconclusive => "inconclusive",
-            CheckStatus::Skipped => "skipped",
-            CheckStatus::NotPromised => "allowed",
-        };
-        text += &format!("{status:12} {:width$}  {}\n", check.name, check.detail);
-        let proving = KINDS.iter().map(|kind| kind.info()).filter(|info| info.proves_in_detail);
-        let is_proved = proving.flat_map(|info| info.checks).any(|(name, _)| check.name == *name);
-        let witness = check.witness.iter().filter(|_| !is_proved);
-        for (invocation, completion) in witness.flat_map(|witness| &witness.operations) {
-            text += &format_operation(invocation, completion.as_ref());
-        }
-    }
-    text
-}
-
-/// The command that explains the verdict of a history; empty for a pass.
-fn help_line(verdict: &Verdict) -> String {
-    ExplainCommand::of(verdict).map_or_else(String::new, |command| format!("help: {command}\n"))
-}
-
-/// An operation of a witness, as JSON lines from the history.
-fn format_operation(invocation: &Event, completion: Option<&Event>) -> String {
-    let json = |event: &Event| serde_json::to_string(event).expect("an event is plain data");
-    let completion = completion.map_or(String::from("never ended"), json);
-    format!("  {} … {completion}\n", json(invocation))
 }
 
 /// The responses beside the history, if `folder` is a run that has them.

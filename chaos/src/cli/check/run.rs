@@ -5,15 +5,15 @@ use std::time::Instant;
 
 use checker::history::History;
 use edges::output::Destination;
-use judge::{CheckOptions, Judgement, limit_history};
-use record::{EventKind, Run, RunFolder, Timeline, with_causes};
+use judge::{CheckOptions, limit_history};
+use record::{EventKind, Run, RunFolder, with_causes};
 use reports::detail::Detail;
 use reports::{JudgedRun, with_periods};
 use runner::folder::SavedRun;
 
-use super::super::{print_stdout, usage_error};
+use super::super::usage_error;
 use super::transactions::NO_TRANSACTIONS;
-use super::{CheckArgs, data_type, exit_code, format_verdict, json, times, write_export, write_report};
+use super::{CheckArgs, data_type, exit_code, show, times, write_export, write_report};
 
 /// Has a run judged, whose reading began at `started`, and shows the verdict.
 pub(super) fn check(
@@ -30,28 +30,25 @@ pub(super) fn check(
     let read = started.elapsed();
     let judgement =
         saved.judge(&CheckOptions { history: arguments.history_options(), isolation: arguments.isolation });
-    let page = report.as_ref().map(|_| page(folder, &mut saved, &judgement));
-    let record = saved.record;
-    print_stdout(if arguments.json {
-        json(&judgement)
-    } else {
-        let invocations = record.events.iter().filter(|event| event.kind == EventKind::Invoke);
-        let took = times(invocations.count(), read, started);
-        let timeline = Timeline {
-            phases: Vec::new(),
-            faults: record.windows,
-            samples: record.samples,
-            final_reads_from: record.final_reads_from,
-            halt: record.halt,
-        };
-        let run =
-            Run { verdict: Some(judgement.verdict.clone()), timeline: Some(timeline), ..Run::default() };
-        let opening = JudgedRun::new(&run, judgement.anomalies.clone()).verdict_text();
-        format!("{opening}\n{}{took}", format_verdict(&judgement.verdict))
-    });
+    let invocations = saved.record.events.iter().filter(|event| event.kind == EventKind::Invoke);
+    let took = times(invocations.count(), "operation", read, started);
+    // Only a page needs the latencies of a run without a load.json, which take a second reading of its history.
+    let mut run =
+        if report.is_some() { Run::read(folder) } else { Run::read_documents(folder) }.unwrap_or_else(
+            |error| Run { folder: folder.name(), notes: vec![with_causes(&error)], ..Run::default() },
+        );
+    run.verdict = Some(judgement.verdict.clone());
+    let judged = JudgedRun::new(&run, judgement.anomalies.clone()).in_folder(folder.origin());
+    let judged = reports::with_costs(
+        judged.with_episodes(saved.record.episodes.clone()),
+        saved.fault_costs(&judgement),
+    );
+    show(arguments, &judged, &judgement, &took);
+    let page =
+        || with_periods(judged, saved.finding_periods(&judgement), folder).page(&Detail::read(folder, &run));
     let is_exported =
         history.zip(arguments.export.as_ref()).is_none_or(|(history, file)| write_export(&history, file));
-    let is_reported = write_report(arguments, report, || page.unwrap_or_default());
+    let is_reported = write_report(arguments, report, page);
     exit_code(&judgement.verdict, is_exported && is_reported)
 }
 
@@ -68,19 +65,4 @@ fn history_for_flags(arguments: &CheckArgs, saved: &SavedRun) -> Result<Option<H
     data_type(arguments, &history)?;
     limit_history(&mut history, &arguments.history_options(), saved.scenario.demands.evidence());
     Ok(Some(history))
-}
-
-/// The page of the run, with this judgement in the place of its own.
-fn page(folder: &RunFolder, saved: &mut SavedRun, judgement: &Judgement) -> String {
-    let mut run = Run::read(folder).unwrap_or_else(|error| Run {
-        folder: folder.name(),
-        notes: vec![with_causes(&error)],
-        ..Run::default()
-    });
-    run.verdict = Some(judgement.verdict.clone());
-    let judged =
-        JudgedRun::new(&run, judgement.anomalies.clone()).with_episodes(saved.record.episodes.clone());
-    let periods = saved.finding_periods(judgement);
-    let costs = saved.fault_costs(judgement);
-    with_periods(reports::with_costs(judged, costs), periods, folder).page(&Detail::read(folder, &run))
 }

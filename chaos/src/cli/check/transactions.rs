@@ -7,11 +7,11 @@ use std::time::Instant;
 use checker::transactions::History;
 use checker::transactions::judge;
 use edges::output::Destination;
-use record::{Anomaly, CheckStatus, Verdict};
-use reports::{proof_lines, render_check};
+use judge::Judgement;
+use record::CheckStatus;
 
-use super::super::{print_stdout, usage_error};
-use super::{CheckArgs, exit_code, format_verdict, help_line, truncated, write_report};
+use super::super::usage_error;
+use super::{CheckArgs, exit_code, show_history, times, truncated};
 
 /// The refusal of `--isolation` for operations on single keys.
 pub(super) const NO_TRANSACTIONS: &str =
@@ -44,23 +44,10 @@ pub(super) fn check_file(
     }
     let read = started.elapsed();
     let judged = judge(&history, arguments.isolation.unwrap_or_default());
-    let checked = started.elapsed() - read;
+    let took = times(history.len(), "transaction", read, started);
     let is_violation = judged.check.status == CheckStatus::Violation;
     let anomalies = Vec::from_iter(judged.to_anomaly().filter(|_| is_violation));
     let verdict = checker::verdict([judged.check].into_iter().chain(is_truncated.then(truncated)).collect());
-    print_stdout(if arguments.json {
-        serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n"
-    } else {
-        let all = record::format::count(history.len(), "transaction");
-        format!("{}{all} read in {read:.2?}, checked in {checked:.2?}\n", text(&verdict, &anomalies))
-    });
-    let page = || render_check(&path.display().to_string(), &verdict, anomalies);
-    exit_code(&verdict, write_report(arguments, report, page))
-}
-
-/// The verdict, and the transactions of its proof.
-fn text(verdict: &Verdict, anomalies: &[Anomaly]) -> String {
-    let proof = anomalies.iter().filter_map(|anomaly| anomaly.proofs.first());
-    let lines = proof.flat_map(proof_lines).map(|line| format!("  {line}\n"));
-    format_verdict(verdict) + &lines.collect::<String>() + &help_line(verdict)
+    let judgement = Judgement { verdict, anomalies };
+    exit_code(&judgement.verdict, show_history(arguments, path, &judgement, &took, report))
 }

@@ -11,7 +11,7 @@ use edges::streams::print_coloured;
 use hunt::hunter::{Admitted, Directory, Options, named_directory};
 use record::format::plural;
 use record::{Hunt, Outcome};
-use reports::Results;
+use reports::document::{Depth, Place};
 use scenario::Span;
 
 use self::progress::Progress;
@@ -98,20 +98,17 @@ fn first_line(time: Span, record: &Hunt, folder: &Directory) -> String {
 
 /// Writes and prints the result. Trouble with the output does not hide a find.
 fn report(arguments: &HuntArgs, record: &Hunt, folder: &Directory) -> Result<Outcome, Box<dyn Error>> {
-    let results = Results::Hunt(record, folder.path());
-    let written = [
-        folder.write(record),
-        arguments.results.update_junit(results),
-        arguments.results.finish_junit(results),
-        arguments.results.append_summary(results).map_err(Into::into),
-    ];
+    let written = folder.write(record);
+    reports::index::link_back(folder.path());
+    let document = reports::hunt_document(record, folder.path(), Place::Nowhere);
+    let written = std::iter::once(written).chain(arguments.results.finish(&document));
     print_coloured(if arguments.json {
         format!("{}\n", serde_json::to_string(record)?)
     } else {
-        reports::hunt_summary(record, folder.path(), arguments.color)
+        document.text(Depth::Brief, arguments.color)
     });
     let mut outcome = record.outcome;
-    for error in written.into_iter().filter_map(Result::err) {
+    for error in written.filter_map(Result::err) {
         print_stderr(&format!("error: {}", record::with_causes(&*error)));
         outcome = outcome.max(Outcome::Error);
     }

@@ -10,7 +10,8 @@ use hunt::hunter::{Event, Observer};
 use indicatif::ProgressBar;
 use record::format::{count, duration, printable};
 use record::{Hunt, Outcome, Reproduction, Verdict};
-use reports::{ResultArgs, Results};
+use reports::document::Place;
+use reports::{ResultArgs, hunt_document};
 
 use super::super::{print_stderr, print_timed, progress_bar};
 
@@ -92,7 +93,7 @@ impl Observer for Progress<'_> {
     }
 
     fn saved(&self, record: &Hunt, folder: &Path) -> Result<(), Box<dyn Error>> {
-        self.results.update_junit(Results::Hunt(record, folder))
+        self.results.update_junit(|| hunt_document(record, folder, Place::Nowhere))
     }
 }
 

@@ -70,19 +70,18 @@ impl Manifest {
         })
     }
 
-    /// The label of the run, followed by what the run has left out because the store file lacks it.
-    pub fn store_with_lacks(&self) -> Option<String> {
+    /// What the run has left out because of the store file, in clauses.
+    pub fn lacks(&self) -> Vec<String> {
         let store = &self.configuration["cluster"]["store"];
-        let mut text = self.store().and(super::Label::of(self))?.to_string();
-        let lacks = store["lacks"].as_array().into_iter().flatten();
-        let lacks: Vec<&str> = lacks.filter_map(serde_json::Value::as_str).collect();
-        if !lacks.is_empty() {
-            text += &format!("; left out, since its store file lacks them: {}", lacks.join(", "));
-        }
-        if store["has_roles"] == false {
-            text += "; it reports no roles, so no fault was aimed at a leader";
-        }
-        Some(text)
+        let lacks = store["lacks"].as_array().into_iter().flatten().filter_map(serde_json::Value::as_str);
+        let lacks = Some(Vec::from_iter(lacks).join(", ")).filter(|lacks| !lacks.is_empty());
+        let roles = (store["has_roles"] == false)
+            .then(|| "faults aimed at a leader, since it reports no roles".to_owned());
+        lacks
+            .map(|lacks| format!("{lacks}, since its store file lacks them"))
+            .into_iter()
+            .chain(roles)
+            .collect()
     }
 }
 

@@ -14,19 +14,18 @@ use crate::view::transactions::{COLUMNS, TRANSACTIONS_MAX, rows};
 /// Maximum number of proofs of one anomaly. A checker makes one for each kind.
 const PROOFS_MAX: usize = 10;
 
-/// The first proof of each anomaly, with the others folded; empty without proofs. `anchor` is a further id for the section.
+/// The first proof of each anomaly, with the others folded; empty without proofs.
 pub(super) fn section(
     anomalies: &[Anomaly],
     faults: &[FaultWindow],
     files: RecordFiles,
-    anchor: Option<&str>,
 ) -> Html {
     let proved = anomalies.iter().filter_map(|anomaly| Some((anomaly, anomaly.proofs.split_first()?)));
     let proved: Vec<_> = proved.collect();
     html! {
         @if !proved.is_empty() {
             section #transactions {
-                h2 id=[anchor] { "What the transactions did" }
+                h2 { "What the transactions did" }
                 @for (anomaly, (first, others)) in proved {
                     div.anomaly.(if anomaly.allowed { "allowed" } else { "bad" }) {
                         h3 { (first.title()) }

@@ -45,7 +45,7 @@ pub(super) fn excerpts(judged: &JudgedRun<'_>, folder: &RunFolder) -> Vec<Excerp
     }
     // Without them, the page says that it has no times.
     let times = LogTimes::read(folder).unwrap_or_default();
-    let course = judged.verdict_view().course;
+    let course = judged.course();
     let excerpts = logs(folder).into_iter().take(NODES_MAX).map(|(node, _)| {
         let (path, growth) = (path_of(&node), times.nodes.get(&node));
         let timed_path = timed_path_of(&node);
@@ -64,24 +64,12 @@ pub(super) fn excerpts(judged: &JudgedRun<'_>, folder: &RunFolder) -> Vec<Excerp
 impl JudgedRun<'_> {
     /// Prepares the links to the logs for a `page` outside the run folder. A stream has no place, and gets no links.
     pub(crate) fn placed_at(mut self, page: Option<&Path>, folder: &RunFolder) -> Self {
-        let way = page.filter(|_| !folder.is_temporary()).and_then(|page| way_from(page, folder.path()));
+        let way = page.filter(|_| !folder.is_temporary()).and_then(|page| crate::document::way_from(page, folder.path()));
         for log in &mut self.logs {
             log.folder.clone_from(&way);
         }
         self
     }
-}
-
-/// The relative path from the directory of a file to another directory.
-pub(crate) fn way_from(file: &Path, to: &Path) -> Option<PathBuf> {
-    let file = std::path::absolute(file).ok()?;
-    // The directory of the file may not exist yet.
-    let mut above = file.ancestors().skip(1).enumerate();
-    let (new, from) = above.find_map(|(new, directory)| Some((new, directory.canonicalize().ok()?)))?;
-    let to = to.canonicalize().ok()?;
-    let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
-    let up = std::iter::repeat_n(std::ffi::OsStr::new(".."), new + from.iter().count() - shared);
-    Some(up.chain(to.iter().skip(shared)).collect())
 }
 
 /// Writes a copy of each log in which every line begins with its time.

@@ -1,0 +1,200 @@
+//! The document of a suite: several scenarios, or several runs of one.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use record::{Ending, Median, Outcome, REPORT_FILE, ScenarioRuns, Suite, SuiteRun, format};
+
+use super::run::{evidence_in, untried_among};
+use crate::document::{Case, Cases, Cell, Column, Depth, Document, Fact, Finding, Headline, Place, Section, Table};
+use crate::row;
+use crate::side_by_side::{Figures, SideBySide};
+use crate::view::{ExplainCommand, repeats};
+
+/// A finding names so many of its further seeds.
+const SEEDS_MAX: usize = 10;
+
+/// A suite, and what its runs add to its index.
+#[derive(Clone, Copy)]
+pub struct SuiteResults<'a> {
+    pub suite: &'a Suite,
+    pub directory: &'a Path,
+    /// The label of the store of some scenarios.
+    pub stores: &'a BTreeMap<String, String>,
+    /// The runs, if they have left their folders.
+    pub runs: Option<&'a SideBySide>,
+}
+
+impl SuiteResults<'_> {
+    /// Runs that have failed in the same way are one finding.
+    pub fn document(self, place: Place<'_>) -> Document {
+        let suite = self.suite;
+        let missing = suite.planned.saturating_sub(suite.runs.len() as u64);
+        let mut reason = format!("{} passed", tally(&Vec::from_iter(&suite.runs), "run"));
+        reason.extend(not_passed(suite.runs.iter()).iter().map(|count| format!(", {count}")));
+        reason.extend((missing > 0).then(|| format!("; {} missing", format::plural(missing, "run"))));
+        let outcome = suite.worst().max(if missing > 0 { Outcome::Interrupted } else { Outcome::Pass });
+        let has_anomaly = suite.runs.iter().any(SuiteRun::is_allowed_anomaly);
+        let mut document = Document::of_ending(&suite.name, &Ending::of_outcome(outcome, has_anomaly, &reason));
+        document.kind = vec!["suite".to_owned(), suite.started_at.clone()];
+        let stores = repeats::grouped(self.stores.values(), |store| *store).into_iter().map(|same| same[0].clone());
+        let stores = self.runs.map(SideBySide::labels).unwrap_or_else(|| stores.collect());
+        document.store = Some(stores.join("; ")).filter(|stores| !stores.is_empty());
+        let failed = suite.runs.iter().filter(|run| !ending(run).is_good());
+        let mut groups = repeats::grouped(failed, |run| {
+            (&run.scenario, run.outcome, Vec::from_iter(run.findings.iter().map(|finding| &finding.check)))
+        });
+        groups.sort_by_key(|same| std::cmp::Reverse(same[0].outcome));
+        document.findings.extend(groups.iter().map(|same| self.finding(same, place)));
+        if groups.is_empty() && !suite.command.is_empty() {
+            document.next.push(Fact::code("rerun", format::command(&suite.command)).at(Depth::Full));
+        }
+        let kinds = self.runs.filter(|_| outcome == Outcome::Pass).map(SideBySide::tried_kinds);
+        document.add(Section::new("untried", "").facts(kinds.and_then(|kinds| untried_among(&kinds))));
+        document.add(self.scenarios());
+        if let Some(runs) = self.runs {
+            // The costs of many scenarios are too long for the end of a command.
+            let (figures, depth) = (Figures::of(runs), if suite.scenarios.len() == 1 { Depth::Brief } else { Depth::Full });
+            document.add(super::side_by_side::costs(&figures, place, depth));
+            document.add(Section::new("notes", "Notes").at(Depth::Full).notes(figures.notes()));
+        }
+        document.sections.extend([recoveries(suite), self.list(place)]);
+        document.sections.extend(self.runs.map(super::side_by_side::method));
+        document.tests.extend(suite.scenarios.iter().map(|scenario| self.tests(scenario)));
+        document.tests.extend((missing > 0).then(|| {
+            let reason = format!("{} missing: the suite ended early", format::plural(missing, "run"));
+            let case = Case::new(&suite.name, "missing runs", Ending::of_outcome(Outcome::Interrupted, false, &reason));
+            Cases { name: suite.name.clone(), cases: vec![case], ..Cases::default() }
+        }));
+        document
+    }
+
+    fn finding(self, same: &[&SuiteRun], place: Place<'_>) -> Finding {
+        let (first, folder) = (same[0], self.directory.join(&same[0].folder));
+        let store = self.stores.get(&first.scenario).filter(|own| self.stores.values().any(|other| other != *own));
+        let store = store.map(|store| format!(" on {store}")).unwrap_or_default();
+        let mut seen = format!("{} run {}{store}, seed {}", first.scenario, first.number, first.seed);
+        if same.len() > 1 {
+            let seeds = Vec::from_iter(same[1..].iter().take(SEEDS_MAX).map(|run| run.seed.to_string())).join(", ");
+            let dots = if same.len() > SEEDS_MAX + 1 { ", …" } else { "" };
+            seen += &format!("; the same checks in {}, with the seeds {seeds}{dots}", format::count(same.len() - 1, "more run"));
+        }
+        let mut facts = vec![Fact::new("seen", seen), Fact::code("rerun", format::command(&first.command))];
+        let page = folder.join(REPORT_FILE);
+        facts.push(Fact::new("page", Cell::code(place.name(&page)).link(place.link(&page))));
+        // Each run has printed its evidence already.
+        let mut evidence = evidence_in(&folder, place, &first.reason);
+        if evidence.is_empty() {
+            evidence = checks(first);
+        }
+        let statements = Fact::lines("details", first.reason.lines().skip(1));
+        facts.extend(statements.into_iter().chain(evidence).map(|fact| fact.at(Depth::Full)));
+        facts.extend(help(first));
+        Finding { headline: Headline::from(&ending(first)), facts, is_folded: false }
+    }
+
+    fn runs_of(&self, scenario: &ScenarioRuns) -> Vec<&SuiteRun> {
+        self.suite.runs.iter().filter(|run| run.scenario == scenario.scenario).collect()
+    }
+
+    fn scenarios(self) -> Section {
+        let rows = self.suite.scenarios.iter().map(|scenario| {
+            let runs = self.runs_of(scenario);
+            row![&scenario.scenario, tally(&runs, ""), not_passed(runs.iter().copied()).join(", ")]
+        });
+        let columns = [Column::text("scenario"), Column::number("passed"), Column::text("not passed")];
+        // With one, the headline has said it all.
+        Section::new("scenarios", "Scenarios").table(Table::new(columns, rows.filter(|_| self.suite.scenarios.len() > 1)))
+    }
+
+    fn list(self, place: Place<'_>) -> Section {
+        let rows = self.suite.runs.iter().map(|run| {
+            let Headline { tone, word, reason } = (&ending(run)).into();
+            let link = place.link(&self.directory.join(&run.folder).join(REPORT_FILE));
+            let name = Cell::from(format!("{} run {}", run.scenario, run.number)).link(link);
+            row![name, run.seed.to_string(), Cell::badge(tone, &word.to_lowercase()).aside(reason)]
+        });
+        let table = Table::new([Column::text("run"), Column::number("seed"), Column::text("verdict")], rows);
+        Section::new("runs", "Runs").at(Depth::Page).table(table)
+    }
+
+    /// A run has the name of its scenario and its number, not of its seed, so that collectors can match it across suites.
+    fn tests(self, scenario: &ScenarioRuns) -> Cases {
+        let runs = self.runs_of(scenario);
+        let case = |run: &&SuiteRun| Case {
+            facts: checks(run).into_iter().chain(help(run)).collect(),
+            output: vec![
+                Fact::new("seed", run.seed.to_string()),
+                Fact::code("folder", run.folder.display()),
+                Fact::code("rerun", format::command(&run.command)),
+            ],
+            time: Some(run.took),
+            ..Case::new(&run.scenario, format!("run {}", run.number), ending(run))
+        };
+        Cases {
+            name: scenario.scenario.clone(),
+            time: runs.iter().map(|run| run.took).sum(),
+            properties: Vec::from_iter(self.stores.get(&scenario.scenario).map(|store| ("store", store.clone()))),
+            cases: runs.iter().map(case).collect(),
+        }
+    }
+}
+
+fn ending(run: &SuiteRun) -> Ending {
+    Ending::of_outcome(run.outcome, run.is_allowed_anomaly(), &run.reason)
+}
+
+/// The checks that have not passed, as far as the reason does not tell of them.
+fn checks(run: &SuiteRun) -> Vec<Fact> {
+    let untold = run.findings.iter().filter(|finding| !run.reason.contains(&finding.detail));
+    untold.map(|finding| Fact::new(&finding.check, &finding.detail)).collect()
+}
+
+fn help(run: &SuiteRun) -> Option<Fact> {
+    let checks = run.findings.iter().map(|finding| finding.check.as_str());
+    Some(Fact::code("help", ExplainCommand::new(run.outcome, run.is_allowed_anomaly(), checks)?))
+}
+
+/// `18 of 20 runs`: those without any anomaly, and all.
+fn tally(runs: &[&SuiteRun], noun: &str) -> String {
+    let passed = runs.iter().filter(|run| ending(run).is_good()).count() as u64;
+    let all = if noun.is_empty() { format::grouped(runs.len() as u64) } else { format::plural(runs.len() as u64, noun) };
+    format!("{} of {all}", format::grouped(passed))
+}
+
+/// `1 violation`, `2 inconclusive`: the most severe first.
+fn not_passed<'a>(runs: impl Iterator<Item = &'a SuiteRun>) -> Vec<String> {
+    let mut groups = repeats::grouped(runs.filter(|run| !ending(run).is_good()), |run| run.outcome);
+    groups.sort_by_key(|same| std::cmp::Reverse(same[0].outcome));
+    let counted = |same: &Vec<&SuiteRun>| match (same[0].outcome, ending(same[0]).kind.word().to_lowercase()) {
+        (Outcome::Inconclusive | Outcome::Interrupted, adjective) => format!("{} {adjective}", same.len()),
+        (_, noun) => format::count(same.len(), &noun),
+    };
+    groups.iter().map(counted).collect()
+}
+
+/// The recovery from each fault, over the runs of its scenario.
+fn recoveries(suite: &Suite) -> Section {
+    let rows = suite.scenarios.iter().flat_map(|scenario| {
+        scenario.faults.iter().map(move |fault| {
+            let cell = |median: Option<Median>, show: fn(u64) -> String| {
+                let Some(median) = median else { return Cell::from("–") };
+                let number = |value: Option<u64>| value.map_or_else(|| "never".to_owned(), show);
+                let interval = median.interval.map(|(low, high)| format!("({}–{})", number(low), number(high)));
+                let mark = if median.runs < scenario.runs() { "*" } else { "" };
+                Cell::from(number(median.value) + mark).aside(interval.unwrap_or_default())
+            };
+            let (recovery, name) = (&fault.recovery, format!("{}: {}", scenario.scenario, fault.fault));
+            let mut row = row![if suite.scenarios.len() > 1 { &name } else { &fault.fault }];
+            let times = [recovery.new_leader, recovery.first_write, recovery.throughput_back];
+            row.cells.extend(times.map(|time| cell(time, format::duration)));
+            row.cells.push(cell(recovery.lost_operations, format::grouped));
+            row
+        })
+    });
+    let columns = ["fault", "new leader", "first write", "90 % throughput", "shortfall"].map(Column::text);
+    let legend = "Times after the fault, and a shortfall in operations. Each is the median of the runs, with its 95 % interval from six \
+                  runs on. never: not by the end, or for throughput by the next fault. *: some runs have no value. –: none has.";
+    let section = Section::new("recoveries", "Recovery").folded("from each fault").at(Depth::Full);
+    section.table(Table::new(columns, rows).grouped()).remarks([legend])
+}
