@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use flate2::read::GzDecoder;
+use record::{Check, CheckStatus, Verdict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -35,6 +36,7 @@ fn judged(record: &Path, phrases: &[String]) -> Summary {
     let json = text(&output.stdout);
     let verdict: Value = serde_json::from_str(&json).unwrap_or_else(|_| panic!("{record:?}: {output:?}"));
     let word = |value: &Value| value.as_str().unwrap().to_owned();
+    assert_has_short_findings(record, &serde_json::from_str(&json).unwrap());
     let mut summary = Summary {
         exit_code: output.status.code(),
         says: phrases.iter().filter(|phrase| json.contains(*phrase)).cloned().collect(),
@@ -49,6 +51,20 @@ fn judged(record: &Path, phrases: &[String]) -> Summary {
         summary.anomalies.push((word(&anomaly["kind"]), count));
     }
     summary
+}
+
+/// The headline is short, each check that has not passed has a sentence, and what follows from another names a cause.
+fn assert_has_short_findings(record: &Path, verdict: &Verdict) {
+    let headline = verdict.reason.lines().next().unwrap();
+    assert!(headline.chars().count() <= 120, "{record:?}: {headline}");
+    let follows = |check: &Check| check.found.as_ref()?.follows_from.clone();
+    for check in &verdict.checks {
+        let has_passed = matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped);
+        assert_eq!(check.found.is_none(), has_passed, "{record:?}: {check:?}");
+        assert!(has_passed || check.headline().chars().count() <= 120, "{record:?}: {check:?}");
+        let cause = verdict.checks.iter().find(|cause| follows(check).as_ref() == Some(&cause.name));
+        assert_eq!(cause.and_then(follows), None, "{record:?}: {check:?}");
+    }
 }
 
 fn all_records() -> Vec<PathBuf> {
@@ -112,6 +128,34 @@ impl Unpacked {
         let output = self.check().args(flags).output();
         let said = printed(&output.unwrap(), code);
         assert!(said.contains(phrase), "{said}");
+    }
+}
+
+#[test]
+fn one_cause_leads_the_checks_that_it_has_failed() {
+    for (name, headline, followers) in [
+        (
+            "zookeeper/empty-log",
+            "no_crashes: n1 ended before it was ready",
+            ["faults_effective", "serves_again"],
+        ),
+        (
+            "shared/damaged-node-is-still-recovering",
+            "recovers_within: no new write was acknowledged for",
+            ["serves_clients", "nodes_serve"],
+        ),
+    ] {
+        let output = chaos(&["check", "--json"]).arg(format!("{RECORDS}/{name}.tar.gz")).output().unwrap();
+        let verdict: Verdict = serde_json::from_slice(&output.stdout).unwrap();
+        assert!(verdict.reason.lines().take(2).any(|line| line.starts_with(headline)), "{verdict:#?}");
+        let found = |name: &str| {
+            verdict.checks.iter().find(|check| check.name == name).unwrap().found.clone().unwrap()
+        };
+        let (cause, _) = headline.split_once(':').unwrap();
+        assert!(found(cause).cause.is_some() && found(cause).time.is_some(), "{verdict:#?}");
+        for follower in followers {
+            assert_eq!(found(follower).follows_from.as_deref(), Some(cause), "{verdict:#?}");
+        }
     }
 }
 

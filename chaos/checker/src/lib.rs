@@ -22,6 +22,7 @@ mod budget;
 mod convergence;
 mod data_type;
 mod earliest;
+pub mod findings;
 mod general;
 mod groups;
 pub mod history;
@@ -194,23 +195,20 @@ pub fn outcome(checks: &[Check]) -> Outcome {
     outcomes.max().unwrap_or(Outcome::Inconclusive)
 }
 
-/// The verdict of all checks. Its reason is the first check with the most severe outcome.
-pub fn verdict(checks: Vec<Check>) -> Verdict {
+/// The verdict of all checks. Its reason is the first check with the most severe outcome that follows from no other.
+pub fn verdict(mut checks: Vec<Check>) -> Verdict {
+    findings::describe(&mut checks);
     let outcome = outcome(&checks);
     let made = checks.iter().filter(|check| check.status != CheckStatus::Skipped);
     let made: Vec<&Check> = made.collect();
     let as_severe = |check: &&&Check| self::outcome(std::slice::from_ref(**check)) == outcome;
-    let reason = match made.iter().find(as_severe) {
+    let reason = match made.iter().filter(as_severe).min_by_key(|check| findings::follows(check).is_some()) {
         None => String::from("no check was run"),
         Some(_) if outcome == Outcome::Pass => {
             let made = record::format::count_all(made.len(), "check");
             format!("{made} passed{}", not_checked(&checks))
         }
-        Some(check) => match &check.witness {
-            Some(witness) if witness.key.is_empty() => format!("{}: {}", check.name, witness.sentence),
-            Some(witness) => format!("{}: {} ({})", check.name, witness.sentence, witness.key),
-            None => format!("{}: {}", check.name, check.detail),
-        },
+        Some(check) => findings::reason(check),
     };
     Verdict { outcome, reason, checks }
 }

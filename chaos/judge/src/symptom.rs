@@ -6,6 +6,7 @@
 use std::fmt;
 use std::ops::AddAssign;
 
+use checker::findings::follows;
 use record::statistics::{Interval, share_interval};
 use record::{CheckName, CheckStatus, Outcome, Verdict};
 use serde::Serialize;
@@ -15,7 +16,7 @@ use serde::Serialize;
 pub struct Symptom {
     /// The outcome of the run.
     pub outcome: Outcome,
-    /// The checks that caused the outcome; empty if all passed or none ran.
+    /// The checks that caused the outcome, the one that leads the verdict first; empty if all passed or none ran.
     pub checks: Vec<String>,
 }
 
@@ -30,8 +31,11 @@ impl Symptom {
         let mut checks: Vec<String> = match status(verdict.outcome) {
             None => Vec::new(),
             Some(status) => {
-                let checks = verdict.checks.iter().filter(|check| check.status == status);
-                checks.map(|check| check.name.clone()).collect()
+                let mut checks = Vec::from_iter(verdict.checks.iter().filter(|check| check.status == status));
+                if let Some(cause) = checks.iter().position(|check| follows(check).is_none()) {
+                    checks[..=cause].rotate_right(1);
+                }
+                checks.iter().map(|check| check.name.clone()).collect()
             }
         };
         if checks.len() > 1 {

@@ -58,7 +58,7 @@ impl Hunter<'_> {
             return Ok(());
         };
         if let Some(crash) = crash(&tried.verdict).cloned() {
-            tried.verdict.reason = format!("{}: {}", crash.name, crash.detail);
+            tried.verdict.reason = crash.headline();
             tried.verdict.checks = vec![crash];
         }
         let is_fast = tried.recorded.scenario.scenario.fast_clock().is_some();

@@ -49,7 +49,7 @@ impl Phases {
 /// Turns the verdict of a run into what a hunt counts until a run alone has failed too.
 pub(super) fn put_in_doubt(verdict: &mut Verdict) {
     verdict.outcome = Outcome::Inconclusive;
-    verdict.reason.insert_str(0, "a deadline was missed beside other clusters: ");
+    verdict.reason.insert_str(0, "a deadline was missed beside other clusters\n");
 }
 
 impl Hunter<'_> {

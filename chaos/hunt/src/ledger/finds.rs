@@ -100,7 +100,7 @@ impl Ended<'_> {
     }
 
     fn find_of_check(&self, outcome: Outcome, check: &Check) -> Find {
-        let reason = format!("{}: {}", check.name, check.detail.lines().next().unwrap_or_default());
+        let reason = check.headline().lines().next().unwrap_or_default().to_owned();
         let proof = check.witness.as_ref().filter(|_| outcome == Outcome::Violation);
         let cause = proof.map(|proof| words(&proof.sentence)).filter(|cause| !cause.is_empty());
         Find { cause, ..self.new_find(outcome, &check.name, reason) }

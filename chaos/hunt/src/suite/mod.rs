@@ -320,5 +320,5 @@ impl Session<'_> {
 
 /// The verdict of a run that could not be completed.
 fn error_verdict(error: &dyn Error) -> Verdict {
-    Verdict { outcome: Outcome::Error, reason: with_causes(error), checks: Vec::new() }
+    Verdict { outcome: Outcome::Error, reason: judge::headed(&with_causes(error)), checks: Vec::new() }
 }

@@ -13,7 +13,7 @@ use record::{Nanos, format};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::{FailedNode, FailureKind};
+use super::{Cause, FailedNode, FailureKind};
 
 /// With less free space than this, a node of the reference store cannot start a new log segment.
 const FREE_BYTES_MIN: u64 = 40 << 20;
@@ -112,8 +112,25 @@ impl RunErrors {
 
     /// The period in which the run has waited for each unexplained late start.
     pub fn waits_for_starts(&self) -> impl Iterator<Item = Range<Nanos>> {
-        let limit = self.start_limit.as_nanos() as Nanos;
-        self.late_starts().map(move |late| late.at.saturating_sub(limit)..late.at)
+        self.late_starts().map(|late| self.beginning(late)..late.at)
+    }
+
+    /// When a failure began: a late start with the wait for it, any other when it was noticed.
+    pub(crate) fn beginning(&self, failed: &FailedNode) -> Nanos {
+        let waited = if failed.kind == FailureKind::LateStart { to_nanos(self.start_limit) } else { 0 };
+        failed.at.saturating_sub(waited)
+    }
+
+    /// The unexplained failures, or without any, those whose cause is uncertain; the earliest first.
+    pub(crate) fn suspicious(&self) -> Vec<&FailedNode> {
+        let mut failures = Vec::from_iter(self.unexplained());
+        if failures.is_empty() {
+            failures.extend(
+                self.failed_nodes.iter().filter(|failed| failed.after.is_some_and(Cause::is_uncertain)),
+            );
+        }
+        failures.sort_by_key(|failed| self.beginning(failed));
+        failures
     }
 
     /// The messages of the unexplained failures, exits first.

@@ -7,7 +7,7 @@ use record::effects::FaultEffect;
 use record::{Anomaly, Check, CheckName, CheckStatus, Outcome, RecordError, RunFolder, RunKind, Verdict};
 use storefile::guarantees::Allows;
 
-use super::{Judgement, Run, limit_checks};
+use super::{Judgement, Run, headed, limit_checks};
 
 /// What stands in for the facts that a folder lacks.
 #[derive(Default)]
@@ -74,7 +74,7 @@ impl Incomplete {
         // The errors of the run may explain why the store did not recover.
         let is_excused = (recorded.outcome, verdict.outcome) == (Outcome::Error, Outcome::Liveness);
         if is_excused || (is_unfinished && recorded.outcome > verdict.outcome) {
-            (verdict.outcome, verdict.reason) = (recorded.outcome, recorded.reason.clone());
+            (verdict.outcome, verdict.reason) = (recorded.outcome, headed(&recorded.reason));
         }
         if !copied.is_empty() {
             let note = format!(

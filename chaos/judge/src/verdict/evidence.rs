@@ -2,7 +2,7 @@
 
 use checker::Options;
 use checker::history::History;
-use record::{Anomaly, Check, CheckName, CheckStatus, EvidenceLevel};
+use record::{Anomaly, Check, CheckName, CheckStatus, EvidenceLevel, Found};
 
 /// Removes the indexes from a history, unless the level includes them: `linearizable` and `lost_writes` would use them too. Returns
 /// the check that is left out then.
@@ -22,7 +22,8 @@ pub(crate) fn limit_checks(checks: &mut [Check], anomalies: &mut Vec<Anomaly>, l
         *check = if check.name == CheckName::Online {
             // The remaining checks have not seen the whole run.
             let detail = format!("the run was stopped early by what `--evidence {level}` leaves out");
-            CheckName::Online.check(CheckStatus::Inconclusive, detail + ": " + &check.detail)
+            let whole = format!("{detail}: {}", check.detail);
+            CheckName::Online.check(CheckStatus::Inconclusive, whole).with(Found::new(detail))
         } else if shows_dead_node(check) {
             check.clone().in_doubt(&format!("`--evidence {level}` does not judge that"))
         } else {

@@ -11,6 +11,7 @@ pub mod crash_states;
 mod deadlines;
 mod evidence;
 mod faults;
+mod findings;
 mod forms;
 mod latency;
 mod liveness;
@@ -38,7 +39,7 @@ use analysis::writes::Writes;
 use checker::Options;
 use checker::history::History;
 use record::transaction::Isolation;
-use record::{Check, CheckName, CheckStatus, Halt, Nanos, Outcome};
+use record::{Check, CheckName, CheckStatus, Found, Halt, Nanos, Outcome};
 
 use self::evidence::limit_checks;
 use self::faults::{on_timeline, with_timeline};
@@ -54,7 +55,7 @@ pub use self::liveness::shards::ShardWait;
 pub use self::nodes::{have_converged, invariants};
 pub use self::observations::has_enough_observations;
 pub use self::periods::finding_periods;
-pub use self::reason::Judgement;
+pub use self::reason::{Judgement, headed};
 pub use self::run_record::{LoadPeriod, RunRecord};
 pub use self::validity::has_judged_safety;
 pub use self::wait::{Round, Wait};
@@ -119,6 +120,8 @@ pub fn judge(
         })
     });
     let ((_, notes, coverage), level) = (shown.into_inner().unwrap_or_default(), brief.demands.evidence());
+    let limit = record::nanos::to_nanos(record.recovery_limit(brief).unwrap_or_default());
+    findings::complete(record, &writes, limit, &mut judged);
     let mut judgement = if let Some(incomplete) = &record.incomplete {
         incomplete.conclude(judged.checks, judged.anomalies, coverage, &brief.demands)
     } else {
@@ -134,6 +137,7 @@ pub fn judge(
     if let Some(panic) = &record.panic {
         judgement.report_panic(panic);
     }
+    judgement.head();
     judgement
 }
 
@@ -201,7 +205,7 @@ fn explain(brief: &Brief, record: &RunRecord, notes: &[String], judgement: &mut 
     }
     if verdict.outcome == Outcome::Inconclusive && validity::has_judged_safety(brief, record, &verdict.checks)
     {
-        verdict.reason.insert_str(0, "no safety violation; deadlines not judged: ");
+        verdict.reason.insert_str(0, "no safety violation; deadlines not judged\n");
     }
     let (_, mut further) = record.node_reads.judge(brief, record);
     further.extend(validity::unsent_load(record, &judgement.verdict.checks));
@@ -320,5 +324,7 @@ fn online_check(halt: &Halt) -> Check {
         Some(CheckName::MessageStorm) => CheckStatus::Liveness,
         _ => CheckStatus::Violation,
     };
-    CheckName::Online.check(status, detail)
+    let broken = halt.invariant.as_deref().unwrap_or(CheckName::Online.as_str());
+    let found = Found::new(checker::findings::sentence(broken, &halt.sentence));
+    CheckName::Online.check(status, detail).with(Found { time: Some(halt.seen), ..found })
 }

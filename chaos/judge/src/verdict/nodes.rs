@@ -1,16 +1,17 @@
 //! The checks of the nodes themselves: their invariants, their convergence and their crashes.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use analysis::history::is_violation;
 use analysis::timeline::{Excuse, Standing, Timeline};
 use checker::{self, Invariants};
-use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
+use record::{Check, CheckName, CheckStatus, Found, Nanos, NodeSample, Role};
 
 use super::{Run, reason, validity};
 use crate::brief::Brief;
-use crate::facts::{Cause, RunErrors, Stall, stalled};
+use crate::facts::{Cause, FailureKind, RunErrors, Stall, stalled};
 
 /// Checks the invariants of Raft. A node that may lose unsynced data may break them across such a loss, but at no other time.
 pub(super) fn invariant_checks(run: Run<'_>) -> Vec<Check> {
@@ -129,7 +130,10 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
     if facts.is_empty() {
         facts.push("no node exited unexpectedly".to_owned());
     }
-    let check = |status| CheckName::NoCrashes.check(status, reason::distinct(&facts).join("; "));
+    let check = |status| Check {
+        found: first_failure(errors).map(Box::new),
+        ..CheckName::NoCrashes.check(status, reason::distinct(&facts).join("; "))
+    };
     match doubt {
         Some(why) => check(CheckStatus::Liveness).in_doubt(&why),
         None if has_failed => check(CheckStatus::Liveness),
@@ -138,6 +142,26 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
         }
         None => check(CheckStatus::Pass),
     }
+}
+
+/// The first failure of a node that no fault is known to explain, with all nodes that have one.
+fn first_failure(errors: &RunErrors) -> Option<Found> {
+    let failures = errors.suspicious();
+    let Some(first) = failures.first() else {
+        let sentence = format!("{} was down at the end of the run", errors.down_at_end.first()?);
+        return Some(Found { nodes: errors.down_at_end.clone(), ..Found::new(sentence) });
+    };
+    let what = match first.kind {
+        FailureKind::Exit => "exited unexpectedly",
+        FailureKind::ExitDuringStart => "ended before it was ready",
+        FailureKind::OutOfMemory => "ran out of memory",
+        FailureKind::LateStart => "was not ready in time",
+        FailureKind::Assertion => "reported a failed assertion",
+    };
+    let nodes = Vec::from_iter(BTreeSet::from_iter(failures.iter().filter_map(|failed| failed.node.clone())));
+    let all = if nodes.len() > 1 { format!("; {} nodes failed in all", nodes.len()) } else { String::new() };
+    let sentence = format!("{} {what}{all}", first.node.as_deref().unwrap_or("a node"));
+    Some(Found { time: Some(errors.beginning(first)), nodes, ..Found::new(sentence) })
 }
 
 /// For how long the machine stalled during late starts, if that was at least a tenth of the time for each.

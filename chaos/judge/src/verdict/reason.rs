@@ -3,7 +3,13 @@
 use std::collections::BTreeSet;
 
 use analysis::history::undecided_loss;
+use checker::findings::{self, follows};
 use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EvidenceLevel, Outcome, Verdict};
+
+/// The most characters in the first line of a reason.
+const HEADLINE_MAX: usize = 120;
+/// The most characters of an error that is its own headline, if it has several clauses.
+const CLAUSE_MAX: usize = 80;
 
 /// A verdict, and the anomalies behind it.
 #[derive(Debug)]
@@ -26,8 +32,7 @@ impl Judgement {
                 first.filter(|first| !first.allowed).map(|first| vec![first.headline()])
             }
             (Outcome::Pass, Some(check)) => {
-                let headline =
-                    first.map_or_else(|| format!("{}: {}", check.name, check.detail), Anomaly::headline);
+                let headline = first.map_or_else(|| findings::reason(check), Anomaly::headline);
                 // After a failover or a crash, writes may have been lost that were overwritten later.
                 let coverage = coverage.filter(|_| first.is_some_and(|first| first.cause.is_none()));
                 Some(
@@ -62,23 +67,15 @@ impl Judgement {
             )
         };
         let Some(loss) = self.anomalies.iter().find(is_loss) else {
-            let first = self.verdict.reason.lines().next().unwrap_or_default();
-            if let Some(loss) =
-                undecided_loss(&self.verdict.checks).filter(|loss| !first.ends_with(&loss.detail))
-            {
-                self.verdict.reason = match self.verdict.outcome {
-                    Outcome::Violation => format!("{}\n{}", self.verdict.reason, loss.detail),
-                    _ => format!("{}\n{}", loss.detail, self.verdict.reason),
-                };
-            }
-            return;
+            return self.tell_undecided_loss();
         };
         let (headline, verdict) = (loss.headline(), &mut self.verdict);
         if verdict.reason.starts_with(&headline) {
             return;
         }
         let first = |status| {
-            verdict.checks.iter().find(|check| check.status == status).map_or("a check", |check| &check.name)
+            let alike = verdict.checks.iter().filter(|check| check.status == status);
+            alike.min_by_key(|check| follows(check).is_some()).map_or("a check", |check| &check.name)
         };
         let besides = match verdict.outcome {
             Outcome::Violation => format!("{} failed", first(CheckStatus::Violation)),
@@ -90,6 +87,28 @@ impl Judgement {
         };
         let allowed = if loss.allowed { " (allowed)" } else { "" };
         verdict.reason = format!("{headline}{allowed}, and {besides}\n{}", verdict.reason);
+    }
+
+    fn tell_undecided_loss(&mut self) {
+        let Verdict { outcome, reason, checks } = &mut self.verdict;
+        let Some(loss) = undecided_loss(checks) else { return };
+        let sentence = loss.found.as_ref().map_or(&loss.detail, |found| &found.sentence);
+        let detail = if reason.contains(&loss.detail) { String::new() } else { format!("\n{}", loss.detail) };
+        let end_of_headline = reason.find('\n').unwrap_or(reason.len());
+        if *outcome == Outcome::Violation {
+            reason.push_str(&detail);
+        } else if reason[..end_of_headline].ends_with(sentence.as_str()) {
+            reason.insert_str(end_of_headline, &detail);
+        } else {
+            *reason = format!("{sentence}{detail}\n{reason}");
+        }
+    }
+
+    /// Gives an error, or a first line that ends with a long list, a headline.
+    pub(super) fn head(&mut self) {
+        if self.verdict.outcome == Outcome::Error || is_too_long(&self.verdict.reason) {
+            self.verdict.reason = headed(&self.verdict.reason);
+        }
     }
 
     /// Adds a line to the reason.
@@ -150,6 +169,29 @@ impl Judgement {
         };
         verdict.outcome = Outcome::Error;
     }
+}
+
+/// A reason with a short first line. An error is only a text, so a long one gets its first clause as a line before it.
+pub fn headed(reason: &str) -> String {
+    let first = reason.lines().next().unwrap_or_default();
+    let Some((end, _)) = first.char_indices().nth(CLAUSE_MAX) else {
+        return reason.to_owned();
+    };
+    let start = &first[..end];
+    let mut clauses = start.match_indices("; ").chain(start.rmatch_indices(": ")).map(|(at, _)| &start[..at]);
+    let is_whole = |clause: &&str| {
+        let count = |mark: char| clause.matches(mark).count();
+        clause.contains(' ') && count('`').is_multiple_of(2) && count('(') == count(')')
+    };
+    let fixed = is_too_long(reason).then_some("the run could not be completed");
+    clauses
+        .find(is_whole)
+        .or(fixed)
+        .map_or_else(|| reason.to_owned(), |headline| format!("{headline}\n{reason}"))
+}
+
+fn is_too_long(reason: &str) -> bool {
+    reason.lines().next().is_some_and(|first| first.chars().count() > HEADLINE_MAX)
 }
 
 /// Each error once: a lost host causes the same one again and again.

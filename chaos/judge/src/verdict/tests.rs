@@ -201,6 +201,19 @@ fn a_node_that_starts_late_is_not_blamed_if_the_machine_stalled() {
 }
 
 #[test]
+fn a_long_error_gets_its_first_clause_as_a_headline() {
+    let log = "x".repeat(200);
+    for (error, headline) in [
+        (format!("n1 ended (exit code 2); from its log: {log}"), "n1 ended (exit code 2)"),
+        (format!("there is no program `a; b`: {log}"), "there is no program `a; b`"),
+        (log, "the run could not be completed"),
+    ] {
+        assert_eq!(reason::headed(&error), format!("{headline}\n{error}"));
+    }
+    assert_eq!(reason::headed("h1 is full; free some space"), "h1 is full; free some space");
+}
+
+#[test]
 fn an_error_that_repeats_is_told_once() {
     let errors = ["h2 is lost", "h1 is full", "h2 is lost"].map(str::to_owned);
     assert_eq!(reason::distinct(&errors), ["h2 is lost", "h1 is full"]);

@@ -99,7 +99,7 @@ impl Unfinished {
     pub fn judgement(&self) -> Judgement {
         let verdict = Verdict {
             outcome: if self.interrupted { Outcome::Interrupted } else { Outcome::Error },
-            reason: self.error.clone(),
+            reason: judge::headed(&self.error),
             checks: Vec::new(),
         };
         Judgement { verdict, anomalies: Vec::new() }

@@ -102,7 +102,11 @@ pub fn refusals(scenario: &Scenario) -> Vec<String> {
 pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
     if let Some(refusal) = admit(scenario, None, Engine::Sim).first() {
         return Simulated {
-            verdict: Verdict { outcome: Outcome::Error, reason: refusal.to_string(), checks: Vec::new() },
+            verdict: Verdict {
+                outcome: Outcome::Error,
+                reason: judge::headed(&refusal.to_string()),
+                checks: Vec::new(),
+            },
             inside: None,
             coverage: Coverage::default(),
             trace: 0,

@@ -48,7 +48,7 @@ fn errors_replace_only_an_outage_that_they_may_explain() {
         add_kill(errors);
         errors.failed_nodes.push(FailedNode::exit(None, 0, "n3 panicked".to_owned()));
     });
-    let expected = format!("no_crashes: n3 panicked\nalso: {killed}");
+    let expected = format!("no_crashes: a node exited unexpectedly\nno_crashes: n3 panicked\nalso: {killed}");
     assert_eq!(crashed_too, (Outcome::Liveness, expected));
 }
 

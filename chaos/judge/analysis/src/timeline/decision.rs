@@ -4,7 +4,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use record::{Anomaly, AnomalyKind, Check, CheckName};
+use record::{Anomaly, AnomalyKind, Check, CheckName, Found};
 
 /// The most causes that a sentence names.
 const CAUSES_MAX: usize = 3;
@@ -148,6 +148,9 @@ pub fn decide(judge: impl Fn(&Assumptions) -> Judged) -> Judged {
             let anomaly = shown.anomalies.iter().find(|one| one.checks.contains(&check.name));
             Check {
                 detail: anomaly.map_or_else(|| check.detail.clone(), Anomaly::headline),
+                found: anomaly
+                    .map(|one| Box::new(Found::new(one.headline())))
+                    .or_else(|| check.found.clone()),
                 // The verdict leads with a loss.
                 witness: check.witness.clone().filter(|_| check.name == CheckName::LostWrites),
                 ..check.clone()

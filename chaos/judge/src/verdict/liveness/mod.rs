@@ -24,7 +24,7 @@ use analysis::attempts::Services;
 use analysis::timeline::{NODES_MIN, Needs, Timeline};
 use analysis::writes::Writes;
 use analysis::{Period, seconds};
-use record::{Check, CheckName, CheckStatus, Nanos, Observation};
+use record::{Check, CheckName, CheckStatus, Found, Nanos, Observation};
 
 use super::{Run, RunRecord, Workloads};
 use crate::brief::Brief;
@@ -67,6 +67,19 @@ impl TimedCheck {
         self
     }
 
+    /// The check. Unanswered requests follow from an `outage` of all writes, if they have not waited for `limit` before or after it.
+    fn following(mut self, outage: Option<Period>, limit: Nanos) -> Check {
+        let of_requests = [CheckName::ServesClients, CheckName::NodesServe, CheckName::RequestsFinish];
+        if let (Some(own), Some(outage), Some(found)) = (self.period, outage, &mut self.check.found)
+            && of_requests.iter().any(|name| self.check.name == *name)
+            && own.overlaps(outage)
+            && outage.from.saturating_sub(own.from).max(own.until.saturating_sub(outage.until)) < limit
+        {
+            found.follows_from = Some(CheckName::RecoversWithin.to_string());
+        }
+        self.check
+    }
+
     /// Ends a liveness violation with the last of `errors` in its period.
     fn with_last_error(mut self, errors: &last_error::Errors<'_>) -> TimedCheck {
         if let Some(period) = self.period.filter(|_| self.check.status == CheckStatus::Liveness) {
@@ -100,7 +113,10 @@ pub(super) fn checks_until(run: Run<'_>, end: Nanos) -> Vec<Check> {
 }
 
 fn every_check(facts: &Facts<'_>) -> Vec<Check> {
-    of_load(facts).map(|timed| timed.check).collect()
+    let checks = Vec::from_iter(of_load(facts));
+    let outage = checks.iter().find(|timed| timed.check.name == CheckName::RecoversWithin);
+    let outage = outage.and_then(|timed| timed.period);
+    checks.into_iter().map(|timed| timed.following(outage, facts.limit)).collect()
 }
 
 /// The period that each liveness violation names, by the name of its check.
@@ -197,16 +213,23 @@ impl<'a> Facts<'a> {
         let last = self.timeline.last_fault(Period { from, until });
         let last = last.map_or_else(String::new, |fault| format!("; the last fault was {fault}"));
         let (length, from) = (seconds(period.length()), seconds(period.from));
-        self.missed(name, period, limit, &format!("{what} for {length} from {from} on, although {met}{last}"))
+        let nodes = match needs {
+            Needs::Node(node) | Needs::Place(node) => vec![node.to_owned()],
+            _ => Vec::new(),
+        };
+        let found = Found { nodes, ..Found::new(format!("{what} for {length}")) };
+        self.missed(name, period, limit, found, &format!(" from {from} on, although {met}{last}"))
     }
 
     /// The result for a deadline that was missed in `period`: inconclusive if the clients could not have seen a service, or if the
-    /// machine never ran for that long without a stall.
-    fn missed(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> TimedCheck {
+    /// machine never ran for that long without a stall. Its detail is the sentence of `found`, continued by `more`.
+    fn missed(&self, name: CheckName, period: Period, limit: Nanos, found: Found, more: &str) -> TimedCheck {
         let deadline = self.record.recovery_deadline(self.brief);
         let origin = deadline.filter(|_| name == CheckName::RecoversWithin);
         let origin = origin.map_or_else(String::new, |deadline| format!("; the deadline is {deadline}"));
-        let check = name.check(CheckStatus::Liveness, format!("{what} (limit {}){origin}", seconds(limit)));
+        let detail = format!("{}{more} (limit {}){origin}", found.sentence, seconds(limit));
+        let check =
+            name.check(CheckStatus::Liveness, detail).with(Found { time: Some(period.from), ..found });
         let after_stalls = self.stalls.iter().map(|stall| stall.to.max(period.from));
         let mut starts = after_stalls.chain([period.from]);
         let has_run =

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use analysis::seconds;
 use analysis::timeline::Needs;
-use record::{Check, CheckName, CheckStatus};
+use record::{Check, CheckName, CheckStatus, Found};
 
 use super::{Facts, TimedCheck};
 use crate::brief::Brief;
@@ -60,8 +60,10 @@ fn final_write(run: Run<'_>) -> Option<Check> {
     let own_limit = record.with_own_deadlines(brief).map(|ran| record.recovery_limit(&ran));
     let is_longer = |limit: &Duration| *limit > waited && own_limit.is_some_and(|own| Some(*limit) > own);
     let doubt = record.recovery_limit(brief).filter(is_longer).map(not_awaited);
-    let what = "the write after the run was not acknowledged, although all faults were over".to_owned();
-    let missed = name.check(CheckStatus::Liveness, what + &super::last_error::of_last_writes(&record.events));
+    let what = "the write after the run was not acknowledged";
+    let error = super::last_error::of_last_writes(&record.events);
+    let detail = format!("{what}, although all faults were over{error}");
+    let missed = name.check(CheckStatus::Liveness, detail).with(Found::new(what));
     Some(TimedCheck::from(missed).unless(doubt.as_deref()).check)
 }
 
@@ -69,10 +71,16 @@ fn final_write(run: Run<'_>) -> Option<Check> {
 pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
     let (name, timeline) = (CheckName::ServesAgain, facts.timeline);
     let damaged = timeline.replicas.iter().find(|node| timeline.damage.covers(node, miss.period.until));
+    let (node, nodes) = (miss.node.as_deref().unwrap_or("a node"), Vec::from_iter(miss.node.clone()));
+    let (time, what) = if miss.is_wrong {
+        (miss.period.until, format!("{node} gave a wrong answer"))
+    } else {
+        (miss.period.from, format!("{} for {}", miss.what(), seconds(miss.period.length())))
+    };
+    let found = Found { time: Some(time), nodes, ..Found::new(what) };
     if miss.is_wrong && damaged.is_none() {
-        let node = miss.node.as_deref().unwrap_or("a node");
-        let at = seconds(miss.period.until);
-        return name.check(CheckStatus::Violation, format!("at {node} at {at}, {}", miss.why)).into();
+        let detail = format!("at {node} at {}, {}", seconds(time), miss.why);
+        return name.check(CheckStatus::Violation, detail).with(found).into();
     }
     let mut due = facts.due(Needs::AllNodes, miss.period);
     let due = due.find(|due| due.length() > miss.limit);
@@ -84,13 +92,16 @@ pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
         (Some(due), None) => {
             let mut missed = facts.overdue(name, &miss.what(), due, Needs::AllNodes, miss.limit);
             missed.check.detail += &format!("; the last attempt: {}", miss.why);
+            if let Some(overdue) = &mut missed.check.found {
+                overdue.nodes = found.nodes;
+            }
             return missed;
         }
     };
     let (length, from) = (seconds(miss.period.length()), seconds(miss.period.from));
     let detail = format!("{} for {length} from {from} on ({})", miss.what(), miss.why);
     let status = if miss.is_wrong { CheckStatus::Violation } else { CheckStatus::Liveness };
-    name.check(status, detail).in_doubt(&doubt).into()
+    name.check(status, detail).with(found).in_doubt(&doubt).into()
 }
 
 /// Whether the miss may be one of a transfer that nobody vouches for.

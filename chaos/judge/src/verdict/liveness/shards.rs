@@ -2,7 +2,7 @@
 
 use analysis::timeline::Needs;
 use analysis::{Period, seconds};
-use record::{CheckName, CheckStatus};
+use record::{CheckName, CheckStatus, Found};
 use serde::{Deserialize, Serialize};
 
 use super::{Facts, TimedCheck};
@@ -30,18 +30,14 @@ pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
     else {
         return whole;
     };
-    let what = format!(
-        "the shard of the key `{}` took no write for {} from {} on",
-        wait.key,
-        seconds(period.length()),
-        seconds(period.from)
-    );
+    let what = format!("the shard of the key `{}` took no write for {}", wait.key, seconds(period.length()));
+    let since = format!(" from {} on", seconds(period.from));
     let overdue = (period.length() > facts.limit).then(|| {
-        let what = format!(
-            "{what}, although no more nodes were away than `shards.tolerated_failures` allows: {}",
+        let more = format!(
+            "{since}, although no more nodes were away than `shards.tolerated_failures` allows: {}",
             wait.error
         );
-        facts.missed(CheckName::RecoversWithin, period, facts.limit, &what)
+        facts.missed(CheckName::RecoversWithin, period, facts.limit, Found::new(what.as_str()), &more)
     });
     match (overdue, whole.check.status) {
         (Some(mut shard), CheckStatus::Liveness) if shard.check.status == CheckStatus::Liveness => {
@@ -52,7 +48,7 @@ pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
         (Some(shard), _) => shard,
         (None, _) => {
             whole.check.detail =
-                format!("at worst, {what}; for the first shard that served: {}", whole.check.detail);
+                format!("at worst, {what}{since}; for the first shard that served: {}", whole.check.detail);
             whole
         }
     }

@@ -4,7 +4,7 @@ use analysis::recovery::Leaders;
 use analysis::timeline::Needs;
 use analysis::{Period, seconds};
 use record::format::count;
-use record::{CheckName, CheckStatus, Nanos};
+use record::{CheckName, CheckStatus, Found, Nanos};
 
 use super::{Facts, TimedCheck};
 use crate::verdict::validity::PHASE_WRITES_MIN;
@@ -28,10 +28,10 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
         }
     }
     if let Some((took, fault)) = slowest.as_ref().filter(|(took, _)| took.length() > limit) {
-        let (length, fault) =
-            cause(facts, &stretches, *took).unwrap_or_else(|| (took.length(), fault.clone()));
-        let what = format!("no new write was acknowledged for {} after {fault}", seconds(length));
-        return facts.missed(name, *took, limit, &what);
+        let (length, cause) = cause(facts, &stretches, *took).unzip();
+        let more = format!(" after {}", cause.as_ref().unwrap_or(fault));
+        let what = format!("no new write was acknowledged for {}", seconds(length.unwrap_or(took.length())));
+        return facts.missed(name, *took, limit, Found { cause, ..Found::new(what) }, &more);
     }
     if let Some(outage) = first_outage(facts, &stretches) {
         return facts.overdue(name, "no write was acknowledged", outage, Needs::Majority, limit);

@@ -31,7 +31,8 @@ fn a_loss_in_doubt_leads_the_verdict() {
     let stuck = CheckName::Converges.check(CheckStatus::Liveness, "n1 is stuck".to_owned());
     let verdict = loss_and_restore(stuck).verdict;
     assert!(analysis::history::undecided_loss(&verdict.checks).is_some());
-    assert!(verdict.reason.starts_with("1 of 2 acknowledged writes lost; but"), "{verdict:?}");
+    let lost = "1 of 2 acknowledged writes lost";
+    assert!(verdict.reason.starts_with(&format!("{lost} (in doubt)\n{lost}; but")), "{verdict:?}");
 }
 
 #[test]

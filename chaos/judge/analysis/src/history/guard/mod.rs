@@ -196,7 +196,6 @@ fn withdraw(judged: &mut Judged) {
 }
 
 fn withdrawn(finding: &Check) -> Check {
-    // A long headline ends at a colon, and has to keep both the condition and the finding.
     let detail = format!("if the adapter is right, {}", finding.detail);
     Check { detail, ..finding.clone().in_doubt("") }
 }
