@@ -194,6 +194,10 @@ impl Log {
                 |next: &usize| matches!(self.lines[*next].severity, Severity::Plain | Severity::Complaint);
             chosen.insert(number);
             chosen.extend((number + 1..self.lines.len()).take(continued).take_while(continues));
+            // Such a line only announces the cause.
+            chosen.extend(
+                (number + 1..self.lines.len()).take(usize::from(self.lines[number].text.ends_with(':'))),
+            );
         }
         chosen
     }
@@ -341,6 +345,11 @@ mod tests {
             "fatal: discovery failed: address already in use |",
         ),
         ("thread 'main' panicked at a.rs:1:1:\nthe term went back", "a.rs:1:1: | the term went back"),
+        (
+            "==== PANIC (internal error) ====\npanicked at system.rs:2:6:\nUnable to read the ID: Corrupt file\n\
+             Please report this error.\nVERSION: 1",
+            "system.rs:2:6: | Unable to read the ID: Corrupt file",
+        ),
         ("\u{1b}[31mERROR\u{1b}[0m no licence", "ERROR no licence"),
     ];
 
