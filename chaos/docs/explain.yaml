@@ -292,7 +292,7 @@
     example: { record: etcd/first-start-cut, about: The power was cut during the first start of etcd 3.7.5. }
     advice:
     - Repeat it with the `chaos replay` command in the verdict, which depends on no timing.
-    - Start the store by hand on a copy of `crash-states/N/data` in the run folder. The verdict names the operation before which the power was cut.
+    - Start the store by hand on a copy of `crash-states/N/data` in the run folder. The verdict names the undone change that matters, if the run has found it.
   - name: recovers_within
     meaning: >-
       The leader is killed, and the two other nodes can reach each other. If no write is acknowledged within the deadline, the check fails,

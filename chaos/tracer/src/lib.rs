@@ -32,8 +32,8 @@ mod protocol;
 pub use client::{TracedArgs, Tracer, TracerArgs, TracerError, check, check_user};
 pub use engine::{exec_traced, serve};
 pub use protocol::{
-    Action, ClockReadings, CrashPoint, CrashState, CrashStates, FastClock, FirstSight, Hits, Loss, Model,
-    Moment, Operation, Report, Request, Rule, RuleId, SeenOperation, Skew, Watch,
+    Action, ChangeId, ClockReadings, CrashPoint, CrashState, CrashStates, FastClock, FirstSight, Hits, Loss,
+    Model, Moment, Operation, Report, Request, Rule, RuleId, SeenOperation, Skew, Undone, Watch,
 };
 
 /// Registers, the numbers of calls and the code for the vDSO are those of x86-64 and aarch64.

@@ -262,10 +262,24 @@ pub enum Request {
     KeepStates(Model),
     /// Kills what is left of the node, keeps no further crash states, and reports them. The seed decides the torn ones.
     ListStates(u64),
-    /// Kills what is left of the node, and builds the crash state with this index: in the place of its data, or at a new path.
-    BuildState(usize, Option<PathBuf>),
+    /// Kills what is left of the node, builds a crash state, and reports what that lacks.
+    BuildState {
+        /// The index of the state in the list.
+        index: usize,
+        /// Takes back all that the state has undone, except for these changes and those that the model loses with them.
+        only: Option<BTreeSet<ChangeId>>,
+        /// A new path for the state. Without one, it replaces the data.
+        into: Option<PathBuf>,
+    },
     /// Kills what is left of the node, and replaces its data with a copy of what is at this path.
     ReplaceData(PathBuf),
+}
+
+impl Request {
+    /// Replaces the data with the crash state that has this index in the list.
+    pub fn state(index: usize) -> Request {
+        Request::BuildState { index, only: None, into: None }
+    }
 }
 
 /// The response to a request. What does not concern the request has its default.
@@ -277,8 +291,10 @@ pub struct Report {
     pub hits: Hits,
     /// Who has read a skewed clock.
     pub readings: ClockReadings,
-    /// What a power cut has lost.
+    /// What a power cut has lost, or a crash state lacks.
     pub loss: Loss,
+    /// All changes that a crash state lacks, the newest first.
+    pub undone: Vec<Undone>,
     /// The bytes of failed syncs that only the page cache had when the request came.
     pub bytes_dropped: u64,
     /// Those of them in files that an earlier process of the node had failed to sync.
@@ -314,6 +330,26 @@ pub struct Loss {
     pub changes_survived: u64,
     /// The newest changes that were undone, each with the sync that it lacked.
     pub undone: Vec<String>,
+}
+
+/// What can be taken back on its own, in the states of one moment and one model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ChangeId {
+    /// The change of a name or a length with this index, the oldest first.
+    Metadata(usize),
+    /// The writes to the file with this device and inode. In a first start, also its resizes.
+    Data((u64, u64)),
+}
+
+/// A change that a crash state lacks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Undone {
+    /// How to take it back.
+    pub id: ChangeId,
+    /// As in `write to wal/1.log (the file was not synced)`.
+    pub shown: String,
+    /// The same for all such changes of a kind of file, as in `write to wal/*.log`.
+    pub kind: String,
 }
 
 /// The crash states of a node.

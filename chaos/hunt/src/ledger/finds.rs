@@ -1,5 +1,6 @@
 //! What a run has found: one find for each cause that its record can tell from the others.
 
+use judge::crash_states::FailedState;
 use judge::facts::{FailedNode, FailureKind};
 use judge::symptom::Symptom;
 use record::nanos::to_nanos;
@@ -123,7 +124,7 @@ impl Ended<'_> {
         Some(match CheckName::parse(&find.check) {
             Some(CheckName::CrashStates) => {
                 let state = self.exploration.crash_states.as_ref().and_then(|states| states.worst());
-                of_state(find, state.map(|state| state.origin.files.clone()))
+                of_state(find, state)
             }
             Some(CheckName::NoCrashes) => {
                 let first = self.exploration.failed_nodes.iter().find(|(failed, _)| failed.after.is_none());
@@ -183,7 +184,7 @@ impl Ended<'_> {
         Some(Find { cause: Some(cause_of(failed, panic)), pattern: self.pattern(outcome, episode), ..find })
     }
 
-    /// The failed crash states, which are told apart by their kinds of files.
+    /// The failed crash states, which are told apart by the changes that matter.
     fn finds_of_states(&self) -> impl Iterator<Item = Find> {
         let states = self.exploration.crash_states.iter().filter(|_| self.find().is_some());
         let failed = states.flat_map(|states| {
@@ -191,16 +192,16 @@ impl Ended<'_> {
         });
         failed.map(|state| {
             let outcome = if state.is_loss() { Outcome::Violation } else { Outcome::Liveness };
-            of_state(
-                self.new_find(outcome, CheckName::CrashStates.as_str(), state.headline()),
-                Some(state.origin.files.clone()),
-            )
+            let check = CheckName::CrashStates.as_str();
+            let reason = format!("{check}: {}", state.found().sentence);
+            of_state(self.new_find(outcome, check, reason), Some(state))
         })
     }
 }
 
 /// The run has kept a crash state, and no timing decides it.
-fn of_state(find: Find, files: Option<String>) -> Find {
+fn of_state(find: Find, state: Option<&FailedState>) -> Find {
     let reproduction = Reproduction::NotTried { why: NotShrunk::CrashState };
-    Find { pattern: files, cause: None, reproduction, avoidable_wait: None, fast_clock: None, ..find }
+    let cause = state.map(|state| state.origin.kind_of_cause());
+    Find { pattern: None, cause, reproduction, avoidable_wait: None, fast_clock: None, ..find }
 }

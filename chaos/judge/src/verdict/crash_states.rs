@@ -4,9 +4,12 @@ use std::collections::BTreeSet;
 
 use analysis::seconds;
 use record::format::{count, plural};
-use record::{Check, CheckName, CheckStatus, Nanos};
+use record::{Check, CheckName, CheckStatus, Found, Nanos};
 use serde::{Deserialize, Serialize};
 use storefile::guarantees::{Allowance, Allows, Ending};
+
+/// The directory of a run with its failed states.
+pub const KEPT: &str = "crash-states";
 
 /// What a user can do about writes that the tracer could not see.
 pub const UNSEEN_ADVICE: &str =
@@ -37,7 +40,7 @@ pub struct TriedStates {
     pub unseen: Vec<String>,
     /// For each node whose states were not tried: how it has failed on its data without any loss.
     pub failed_controls: Vec<String>,
-    /// One for each symptom and kind of file.
+    /// One for each symptom and [cause](Origin::kind_of_cause).
     pub failures: Vec<FailedState>,
     /// For a hunt: the classes of the tried states.
     #[serde(skip)]
@@ -126,6 +129,39 @@ pub struct Origin {
     pub model: String,
     /// The newest changes that the state lacks.
     pub undone: Vec<String>,
+    /// If the state was reduced: the undone changes without any one of which the node does not fail in that way.
+    #[serde(default)]
+    pub causes: Vec<Cause>,
+    /// Why its reduction has not come to an end.
+    pub not_reduced: Option<String>,
+}
+
+/// An undone change that matters.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Cause {
+    /// As in `write to wal/1.log (the file was not synced)`.
+    pub shown: String,
+    /// As in `write to wal/*.log`.
+    pub kind: String,
+}
+
+impl Origin {
+    /// Whether a kill leaves this state.
+    pub fn is_of_kill(&self) -> bool {
+        self.undone.is_empty() && self.causes.is_empty()
+    }
+
+    /// The same for all states that fail for one reason, on any node and in any run.
+    pub fn kind_of_cause(&self) -> String {
+        let kinds = BTreeSet::from_iter(self.causes.iter().map(|cause| cause.kind.as_str()));
+        if self.is_of_kill() {
+            format!("a kill at {}", self.files)
+        } else if kinds.is_empty() {
+            "a power cut that was not reduced to a change".to_owned()
+        } else {
+            format!("an undone {}", Vec::from_iter(kinds).join(" and "))
+        }
+    }
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -146,55 +182,115 @@ pub struct LostKey {
     pub found: Option<String>,
 }
 
+impl StateSymptom {
+    pub fn is_loss(&self) -> bool {
+        matches!(self, StateSymptom::Lost { .. })
+    }
+
+    /// Whether both lack a write of the same key, end with the same exit code or signal, or hang. A log varies with what the node finds.
+    pub fn is_like(&self, other: &StateSymptom) -> bool {
+        fn exit_in(how: &str) -> Option<(&'static str, &str)> {
+            let before_log = how.split("; from ").next()?;
+            ["exit code ", "signal "].into_iter().find_map(|words| {
+                let (_, rest) = before_log.split_once(words)?;
+                Some((words, rest.split(|letter: char| !letter.is_ascii_digit()).next()?))
+            })
+        }
+        match (self, other) {
+            (StateSymptom::NoStart(how), StateSymptom::NoStart(other)) => exit_in(how) == exit_in(other),
+            (StateSymptom::Lost { keys, .. }, StateSymptom::Lost { keys: others, .. }) => {
+                keys.iter().any(|one| others.iter().any(|other| one.key == other.key))
+            }
+            _ => false,
+        }
+    }
+}
+
 impl FailedState {
     pub fn is_loss(&self) -> bool {
-        matches!(self.symptom, StateSymptom::Lost { .. })
+        self.symptom.is_loss()
     }
 
-    pub fn headline(&self) -> String {
-        self.lines().swap_remove(0)
+    /// Where in its run folder the state is kept.
+    pub fn kept(&self) -> Option<String> {
+        let number: usize = self.directory.as_ref()?.rsplit_once('/')?.1.parse().ok()?;
+        Some(format!("{KEPT}/{number}"))
     }
 
-    /// The headline, and what else is known.
-    fn lines(&self) -> Vec<String> {
-        let Origin { node, point, is_first_start, model, undone, .. } = &self.origin;
-        let cut =
-            format!("the power was cut {point}{}", if *is_first_start { " in its first start" } else { "" });
-        let mut lines = match &self.symptom {
-            StateSymptom::NoStart(how) => vec![format!("{node} does not start; {cut}"), how.clone()],
+    fn what(&self) -> String {
+        let node = &self.origin.node;
+        match &self.symptom {
+            StateSymptom::NoStart(_) => format!("{node} does not start"),
             StateSymptom::Lost { read, keys } => {
-                let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "no value".to_owned());
-                let first = keys.first().map(|one| {
-                    let when = one.acknowledged_at.map_or_else(String::new, |at| {
-                        format!(", which was acknowledged at {}", seconds(at))
-                    });
-                    format!(
-                        "{} has {} instead of {}{when}",
-                        one.key,
-                        shown(&one.found),
-                        shown(&one.acknowledged)
-                    )
-                });
-                let lost =
-                    format!("{node} loses {} of {}; {cut}", keys.len(), plural(*read, "acknowledged write"));
-                [lost].into_iter().chain(first).collect()
+                format!("{node} loses {} of {}", keys.len(), plural(*read, "acknowledged write"))
             }
+        }
+    }
+
+    fn cut(&self) -> String {
+        let Origin { point, is_first_start, .. } = &self.origin;
+        format!("the power was cut {point}{}", if *is_first_start { " in its first start" } else { "" })
+    }
+
+    pub fn found(&self) -> Found {
+        let Origin { node, model, causes, .. } = &self.origin;
+        let when = match causes.as_slice() {
+            [] if self.origin.is_of_kill() => "after a kill".to_owned(),
+            [] => "after a power cut".to_owned(),
+            [cause] => format!("if a power cut undoes the {}", cause.kind),
+            all => format!("if a power cut undoes {}", count(all.len(), "change")),
         };
-        let sync = self.last_sync.as_ref().map_or_else(
-            || "no sync was seen before it".to_owned(),
-            |(file, at)| format!("the last sync seen before it was of {file}, at {}", seconds(*at)),
-        );
-        lines.extend(self.cut_at.map(|at| format!("the cut was at {}; {sync}", seconds(at))));
-        lines.push(if undone.is_empty() {
-            "nothing was undone, so a kill there is enough".to_owned()
-        } else {
-            format!("undone in the {model} model: {}", undone.join(", "))
+        let shown = Vec::from_iter(causes.iter().map(|cause| cause.shown.as_str())).join(" and the ");
+        Found {
+            cause: (!causes.is_empty()).then(|| format!("the {shown}, undone in the {model} model")),
+            time: self.cut_at,
+            nodes: vec![node.clone()],
+            replay: self.kept(),
+            ..Found::new(format!("{} {when}", self.what()))
+        }
+    }
+
+    /// What is known beside the [finding](FailedState::found) and the point of the cut.
+    fn evidence(&self) -> Vec<String> {
+        let Origin { model, undone, causes, not_reduced, .. } = &self.origin;
+        let mut lines = Vec::from_iter(match &self.symptom {
+            StateSymptom::NoStart(how) => Some(how.clone()),
+            StateSymptom::Lost { keys, .. } => keys.first().map(|one| {
+                let [found, acknowledged] =
+                    [&one.found, &one.acknowledged].map(|value| value.as_deref().unwrap_or("no value"));
+                let when = one
+                    .acknowledged_at
+                    .map_or_else(String::new, |at| format!(", which was acknowledged at {}", seconds(at)));
+                format!("{} has {found} instead of {acknowledged}{when}", one.key)
+            }),
         });
-        let command = |directory: &String| {
-            record::format::command(&["chaos".to_owned(), "replay".to_owned(), directory.clone()])
-        };
+        lines.extend(self.cut_at.map(|_| match &self.last_sync {
+            Some((file, at)) => {
+                format!("the last sync seen before the cut was of {file}, at {}", seconds(*at))
+            }
+            None => "no sync was seen before the cut".to_owned(),
+        }));
         lines
-            .extend(self.directory.iter().map(|directory| format!("repeat it with: {}", command(directory))));
+            .extend(not_reduced.iter().map(|why| format!("which undone change matters is not known: {why}")));
+        if self.origin.is_of_kill() {
+            lines.push("nothing was undone, so a kill there is enough".to_owned());
+        } else if causes.is_empty() || undone.len() > causes.len() {
+            lines.push(format!("undone in the {model} model: {}", undone.join(", ")));
+        }
+        lines
+    }
+
+    /// All about a failure that is not the finding of the check.
+    fn as_further(&self) -> Vec<String> {
+        let Found { sentence, cause, time, .. } = self.found();
+        let time = time.map_or_else(String::new, |at| format!(", at {}", seconds(at)));
+        let mut lines = vec![format!("also: {sentence}; {}{time}", self.cut())];
+        lines.extend(cause.map(|cause| format!("cause: {cause}")));
+        lines.extend(self.evidence());
+        lines.extend(self.directory.iter().map(|directory| {
+            let words = ["chaos".to_owned(), "replay".to_owned(), directory.clone()];
+            format!("repeat it with: {}", record::format::command(&words))
+        }));
         lines
     }
 }
@@ -250,7 +346,8 @@ impl TriedStates {
         let (status, detail) = match self.worst() {
             Some(failure) => {
                 let status = if failure.is_loss() { CheckStatus::Violation } else { CheckStatus::Liveness };
-                let check = CheckName::CrashStates.check(status, failure.headline());
+                let detail = format!("{}; {}", failure.what(), failure.cut());
+                let check = CheckName::CrashStates.check(status, detail).with(failure.found());
                 return if failure.is_repeated {
                     check
                 } else {
@@ -268,12 +365,12 @@ impl TriedStates {
 
     /// What the reason of a verdict says about the states after its headline, which may be that of the worst failure.
     pub(super) fn statements(&self, has_decided: bool) -> Vec<String> {
-        let failures = self.worst().into_iter().chain(self.further_failures()).enumerate();
-        let lines = failures.flat_map(|(index, failure)| {
-            let also = (index > 0 || !has_decided).then(|| format!("also: {}", failure.headline()));
-            also.into_iter().chain(failure.lines().into_iter().skip(1))
+        let worst = self.worst().into_iter().flat_map(|failure| {
+            let also = (!has_decided).then(|| format!("also: {}", failure.found().sentence));
+            also.into_iter().chain(failure.evidence())
         });
-        lines
+        worst
+            .chain(self.further_failures().flat_map(FailedState::as_further))
             .chain((self.check().status == CheckStatus::Pass).then(|| format!("note: {}", self.summary())))
             .collect()
     }
@@ -342,18 +439,74 @@ mod tests {
             "symptom": { "lost": { "read": 1, "keys": [{ "key": "k1", "acknowledged": "v2" }] } },
             "is_repeated": true,
         });
-        let lines = |written: &serde_json::Value| FailedState::deserialize(written).unwrap().lines();
-        assert_eq!(lines(&written)[1], "k1 has no value instead of v2");
+        let lines = |written: &serde_json::Value| FailedState::deserialize(written).unwrap().evidence();
+        assert_eq!(lines(&written)[0], "k1 has no value instead of v2");
         written["symptom"]["lost"]["keys"][0]["acknowledged_at"] = 1_250_000_000.into();
         written["cut_at"] = 1_500_000_000.into();
         written["last_sync"] = serde_json::json!(["log", 1_000_000_000]);
         assert_eq!(
-            lines(&written)[1..3],
+            lines(&written)[..2],
             [
                 "k1 has no value instead of v2, which was acknowledged at 1.25 s",
-                "the cut was at 1.50 s; the last sync seen before it was of log, at 1.00 s"
+                "the last sync seen before the cut was of log, at 1.00 s"
             ]
         );
+    }
+
+    /// A node that does not start on a state without a write to the file `key1`.
+    fn without_key() -> FailedState {
+        let written = serde_json::json!({
+            "origin": {
+                "node": "n1", "point": "before `sync` of db", "files": "db", "is_first_start": false, "model": "ext4",
+                "undone": ["write to key1 (the file was not synced)"],
+            },
+            "symptom": { "no-start": "it exited with exit code 1" },
+            "is_repeated": true, "directory": "runs/a/crash-states/2", "cut_at": 5,
+        });
+        FailedState::deserialize(&written).unwrap()
+    }
+
+    #[test]
+    fn a_finding_is_named_after_the_change_that_matters_and_not_after_the_cut() {
+        let mut failure = without_key();
+        let shown = failure.origin.undone[0].clone();
+        failure.origin.causes.push(Cause { shown, kind: "write to key*".to_owned() });
+        assert_eq!(failure.origin.kind_of_cause(), "an undone write to key*");
+        let states = TriedStates { failures: vec![failure], ..TriedStates::default() };
+        let found = Found {
+            cause: Some("the write to key1 (the file was not synced), undone in the ext4 model".to_owned()),
+            time: Some(5),
+            nodes: vec!["n1".to_owned()],
+            replay: Some("crash-states/2".to_owned()),
+            ..Found::new("n1 does not start if a power cut undoes the write to key*")
+        };
+        assert_eq!(states.check().found.as_deref(), Some(&found));
+        assert_eq!(
+            states.statements(true),
+            ["it exited with exit code 1", "no sync was seen before the cut"]
+        );
+    }
+
+    #[test]
+    fn a_state_that_was_not_reduced_blames_no_file() {
+        let mut failure = without_key();
+        failure.origin.not_reduced = Some("the run was interrupted".to_owned());
+        let Found { sentence, cause, .. } = failure.found();
+        assert_eq!((sentence.as_str(), cause), ("n1 does not start after a power cut", None));
+        assert_eq!(
+            failure.evidence()[2],
+            "which undone change matters is not known: the run was interrupted"
+        );
+        assert_eq!(failure.origin.kind_of_cause(), "a power cut that was not reduced to a change");
+    }
+
+    #[test]
+    fn a_node_fails_in_the_same_way_if_it_ends_in_the_same_way() {
+        let first =
+            StateSymptom::NoStart("node n1 ended before it was ready (exit code 1); from log: a".into());
+        let is_like = |how: &str| first.is_like(&StateSymptom::NoStart(how.to_owned()));
+        assert!(is_like("node n1 exited with exit code 1; from log: signal 2"));
+        assert!(!is_like("it exited with exit code 101") && !is_like("it was not ready after 20s"));
     }
 
     #[test]

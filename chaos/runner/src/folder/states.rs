@@ -8,8 +8,6 @@ use std::path::{Component, Path};
 
 use serde::{Deserialize, Serialize};
 
-/// The directory of a run with its failed states.
-pub(crate) const KEPT: &str = "crash-states";
 /// The file beside the `data` of a kept state.
 pub(crate) const CRASH_STATE_FILE: &str = "crash-state.json";
 /// The [`Modes`] of a packed state, since an archive has neither permissions nor empty directories.

@@ -5,11 +5,12 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use judge::crash_states::KEPT;
 use record::RunFolder;
 
 use super::mask::Mask;
 use super::{copy_file, size_of_file};
-use crate::folder::states::{CRASH_STATE_FILE, KEPT, MODES_FILE, Mode, Modes, restore_modes};
+use crate::folder::states::{CRASH_STATE_FILE, MODES_FILE, Mode, Modes, restore_modes};
 use crate::folder::{FolderError, SavedRun, Terms};
 
 /// The limits for all states together. They leave room for the record within those of an archive.
@@ -33,12 +34,8 @@ pub(super) fn named(folder: &RunFolder) -> Result<Vec<(String, String)>, FolderE
         return Ok(Vec::new());
     }
     let states = SavedRun::read(folder, Terms::default())?.record.crash_states.unwrap_or_default();
-    let named = states.worst().into_iter().chain(states.further_failures()).filter_map(|state| {
-        let directory = state.directory.clone()?;
-        let number: usize = directory.rsplit_once('/')?.1.parse().ok()?;
-        Some((directory, format!("{KEPT}/{number}")))
-    });
-    Ok(named.collect())
+    let failed = states.worst().into_iter().chain(states.further_failures());
+    Ok(failed.filter_map(|state| state.directory.clone().zip(state.kept())).collect())
 }
 
 /// The states that fit and have nothing to mask. `on_note` gets a line about each other one.

@@ -5,6 +5,7 @@
 * `no-directory-sync`: it does not sync the name of its new checkpoint.
 * `segfaults`: it ends by SIGSEGV after an error.
 * `removes-first`: it removes the old checkpoint before the new one has its name.
+* `unsynced-key`: it writes a file with its key after ten values, never syncs it, and does not start if that is empty.
 """
 
 import json
@@ -22,6 +23,8 @@ CHECKPOINT_RECORDS = 20 if BUG in ("none", "no-directory-sync", "removes-first")
 os.chdir(sys.argv[3])
 log, directory = os.open("log", os.O_RDWR | os.O_CREAT | os.O_APPEND), os.open(".", os.O_RDONLY)
 os.fsync(directory)
+if Path("key").exists() and Path("key").read_text() != "identity":
+    sys.exit("error: corrupt key")
 checkpoint = Path("checkpoint")
 values: dict[str, str] = json.loads(checkpoint.read_text()) if checkpoint.exists() else {}
 
@@ -53,6 +56,9 @@ def put(key: str, value: str) -> None:
             raise
         os.fsync(log)
     values[key] = value
+    if BUG == "unsynced-key" and len(values) >= 10 and not Path("key").exists():
+        Path("new-key").write_text("identity")
+        os.rename("new-key", "key")
     if os.fstat(log).st_size >= CHECKPOINT_RECORDS * RECORD_BYTES:
         save()
 

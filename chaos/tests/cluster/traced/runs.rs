@@ -143,7 +143,7 @@ fn slow_a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() 
     let said = printed(&try_states(&scratch, "removes-first", "{ for: 10m }"), 1);
     let state = scratch.out().join("crash-states/1");
     assert!(said.contains("n1 loses") && said.contains(state.to_str().unwrap()), "{said}");
-    assert!(said.contains("was acknowledged at") && said.contains("the cut was at"), "{said}");
+    assert!(said.contains("was acknowledged at") && said.contains("the last sync seen"), "{said}");
     assert_judged_alike(&scratch.out());
     let again = scratch.path("again");
     let replay =
@@ -158,7 +158,7 @@ fn slow_a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() 
     let (sent, files) = (scratch.path("sent"), std::fs::File::open(&archive).unwrap());
     tar::Archive::new(flate2::read::GzDecoder::new(files)).unpack(&sent).unwrap();
     let read = |name: &str| std::fs::read_to_string(sent.join("run").join(name)).unwrap();
-    assert!(read("verdict.json").contains("chaos replay run/crash-states/1"));
+    assert!(read("verdict.json").contains("\"crash-states/1\""));
     std::fs::write(sent.join("run/scenario.yaml"), read("scenario.yaml").replace("/masked/log.yaml", STORE))
         .unwrap();
     let replay = chaos(&["replay", "run/crash-states/1", "--trust", "--out", "again"])
@@ -170,6 +170,23 @@ fn slow_a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() 
     std::fs::write(state.join("data/conf"), "password=SeCrEt99\n").unwrap();
     let packed = pack();
     assert!(String::from_utf8_lossy(&packed.stderr).contains("crash-states/1 is left out"), "{packed:?}");
+    scratch.wait_until_gone();
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_a_file_that_is_never_synced_is_one_finding_with_its_name() {
+    let scratch = Scratch::new();
+    let said = printed(&try_states(&scratch, "unsynced-key", "{ for: 8s }"), 3);
+    assert!(said.contains("n1 does not start if a power cut undoes the write to key"), "{said}");
+    let (kept, again) = (scratch.out().join("crash-states"), scratch.path("again"));
+    assert_eq!(std::fs::read_dir(&kept).unwrap().count(), 1, "{said}");
+    let state = std::fs::read_to_string(kept.join("1/crash-state.json")).unwrap();
+    assert!(state.contains(r#""undone":["write to key (the file was not synced)"]"#), "{state}");
+    let replay = chaos(&["replay", kept.join("1").to_str().unwrap(), "--out", again.to_str().unwrap()])
+        .output()
+        .unwrap();
+    assert!(printed(&replay, 3).contains("; reproduced"), "{replay:?}");
     scratch.wait_until_gone();
 }
 

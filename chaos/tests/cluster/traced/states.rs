@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tracer::{Model, Request, Watch};
+use tracer::{CrashState, Model, Request, Watch};
 
 use super::{DISKS, Probe};
 
@@ -15,7 +15,7 @@ fn states_of(model: Model, calls: &str) -> BTreeSet<String> {
     let (whole, states) =
         (probe.files(), probe.ask(Request::ListStates(testkit::seed())).crash_states.states);
     let build = |state| {
-        probe.ask(Request::BuildState(state, None));
+        probe.ask(Request::state(state));
         probe.files().replace('\0', "")
     };
     let last = (0..states.len()).filter(|state| states[*state].point == "before `create` of last");
@@ -37,6 +37,27 @@ fn the_states_of_one_moment_are_all_that_its_model_allows() {
         ["a=", "a=new", "a=old"]
     );
     assert_eq!(Vec::from_iter(states_of(Model::Posix, "write('a', 'new'), sync('a')")), ["a=new"]);
+}
+
+#[test]
+fn an_undone_change_can_be_taken_back_as_far_as_the_model_allows() {
+    let probe = Probe::start(Watch { crash_states: Some(Model::Ext4), ..DISKS });
+    probe.run("write('a', 'old'), write('b1', 'old')");
+    probe.ask(Request::SyncAll);
+    probe.run("write('a', 'new'), write('b1', 'new'), os.mkdir('c'), os.mkdir('d')");
+    let states = probe.ask(Request::ListStates(testkit::seed())).crash_states.states;
+    let is_all_lost = |state: &CrashState| state.point == "at the end of the run" && state.undone.len() == 4;
+    let index = states.iter().position(is_all_lost).unwrap();
+    let undone = probe.ask(Request::state(index)).undone;
+    let with_only = |kind: &str| {
+        let only = undone.iter().filter(|change| change.kind == kind).map(|change| change.id).collect();
+        probe.ask(Request::BuildState { index, only: Some(only), into: None });
+        probe.files()
+    };
+    assert_eq!(with_only("nothing"), "a=new b1=new c/ d/");
+    assert_eq!(with_only("creation of d"), "a=new b1=new c/");
+    assert_eq!(with_only("creation of c"), "a=new b1=new", "ext4 keeps the order of names");
+    assert_eq!(with_only("write to *"), "a=new b1=old c/ d/");
 }
 
 #[test]

@@ -196,11 +196,12 @@ impl Engine {
                     .list_states(seed)
                     .map_err(|error| format!("cannot copy the data directory: {error}"))?;
             }
-            Request::BuildState(state, into) => {
+            Request::BuildState { index, only, into } => {
                 self.kill_all();
                 self.disk.journal.forget();
-                let built = self.disk.images.build(state, into.as_deref());
-                built.map_err(|error| format!("cannot build a crash state: {error}"))?;
+                let built = self.disk.images.build(index, only.as_ref(), into.as_deref());
+                (report.loss, report.undone) =
+                    built.map_err(|error| format!("cannot build a crash state: {error}"))?;
             }
             Request::ReplaceData(from) => {
                 self.kill_all();

@@ -1,11 +1,14 @@
+use judge::crash_states::TriedStates;
 use judge::facts::{Cause, FailedNode};
 use record::Witness;
 
 use super::*;
 
+const SCENARIO: &str =
+    "name: a\nduration: 9s\nepisodes: [{ name: one, steps: [kill: { target: n1, for: 1s }] }]";
+
 /// Adds a run whose checks have these proofs, and whose nodes have failed with these last words.
 fn add_failures(ledger: &mut Ledger, proofs: &[(CheckName, &str)], exits: &[(&str, Option<Cause>)]) -> Entry {
-    let text = "name: a\nduration: 9s\nepisodes: [{ name: one, steps: [kill: { target: n1, for: 1s }] }]";
     let violated = |&(name, sentences): &(CheckName, &str)| {
         let mut proofs = sentences.lines().map(|line| Witness {
             key: "k".into(),
@@ -34,7 +37,7 @@ fn add_failures(ledger: &mut Ledger, proofs: &[(CheckName, &str)], exits: &[(&st
     ledger.add(&Ended {
         number,
         seed,
-        scenario: &Scenario::parse("a.yaml", text).unwrap(),
+        scenario: &Scenario::parse("a.yaml", SCENARIO).unwrap(),
         verdict: &Verdict { outcome, reason: "headline".to_owned(), checks },
         exploration: &Exploration {
             suspect: Some(0),
@@ -59,6 +62,40 @@ fn proofs_with_other_words_are_other_finds_and_those_with_other_numbers_are_not(
     // A lost write explains what a watch has missed.
     assert_eq!(new_finds(&[(CheckName::Linearizable, "k4 was lost"), (watches, "it ended early")]), [3]);
     assert_eq!(ledger.progress(false).known, ["one".to_owned()].into());
+}
+
+#[test]
+fn crash_states_are_one_find_if_the_same_change_matters_wherever_the_power_was_cut() {
+    let mut ledger = ledger();
+    let mut new_finds = |files: &str, kind: &str| {
+        let failure = serde_json::json!({
+            "origin": {
+                "node": "n1", "point": "", "files": files, "is_first_start": false, "model": "ext4",
+                "undone": [kind], "causes": [{ "shown": kind, "kind": kind }],
+            },
+            "symptom": { "no-start": "" },
+            "is_repeated": true,
+        });
+        let failures = vec![serde_json::from_value(failure).unwrap()];
+        let crash_states = Some(TriedStates { failures, ..TriedStates::default() });
+        let checks = vec![CheckName::CrashStates.check(CheckStatus::Liveness, String::new())];
+        let (number, seed) = ledger.next_run(ZERO).unwrap();
+        let entry = ledger.add(&Ended {
+            number,
+            seed,
+            scenario: &Scenario::parse("a.yaml", SCENARIO).unwrap(),
+            verdict: &Verdict { outcome: Outcome::Liveness, reason: "headline".to_owned(), checks },
+            exploration: &Exploration { crash_states, ..Exploration::default() },
+            folder: &format!("runs/{number}"),
+            times: HuntTimes::default(),
+            confirmation: Confirmation::NotNeeded,
+            after: SECOND,
+        });
+        entry.new_finds
+    };
+    assert_eq!(new_finds("db", "write to key"), [0]);
+    assert_eq!(new_finds("log", "write to key"), [0; 0]);
+    assert_eq!(new_finds("log", "creation of log"), [1]);
 }
 
 #[test]

@@ -4,15 +4,16 @@
 //! not changed is shared with the image before. So the space grows with the points, and not with their states.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use std::{fs, io};
 
 use super::copy::{Copier, Stamp, remove};
 use super::{Choice, Choices, Inode, State, Strategy, Tree, Unsynced, handle};
+use crate::engine::disk::kind_of;
 use crate::engine::journal::Journal;
-use crate::{CrashState, CrashStates, Model, Operation};
+use crate::{ChangeId, CrashState, CrashStates, Loss, Model, Operation, Undone};
 
 /// The space of the images of a node, on disk and in memory. The first start has a quarter of both limits for itself.
 const BYTES_MAX: u64 = 512 << 20;
@@ -259,12 +260,20 @@ impl Images {
         })
     }
 
-    /// Builds a state of the list at a path, or else in the place of the data.
-    pub(in crate::engine) fn build(&self, state: usize, into: Option<&Path>) -> io::Result<()> {
+    /// Builds a state of the list at a path, or else in the place of the data: whole, or with `only` some of its losses. Returns what it
+    /// lacks.
+    pub(in crate::engine) fn build(
+        &self,
+        state: usize,
+        only: Option<&BTreeSet<ChangeId>>,
+        into: Option<&Path>,
+    ) -> io::Result<(Loss, Vec<Undone>)> {
         let &(index, model, strategy) = self.states.get(state).ok_or(io::ErrorKind::NotFound)?;
         let (image, folder, removed) =
             (&self.images[index], self.folder.join(index.to_string()), self.folder.join("removed"));
-        let (state, mut tree) = (image.state(model, strategy), HashMap::new());
+        let state =
+            only.map_or_else(|| image.state(model, strategy), |only| image.reduced(model, strategy, only));
+        let mut tree = HashMap::new();
         let mut copier = replace(&folder.join("data"), into.unwrap_or(&self.data))?;
         fs::create_dir_all(&removed)?;
         for (number, original) in BTreeSet::from_iter(state.inodes()).into_iter().enumerate() {
@@ -278,7 +287,13 @@ impl Images {
             tree.insert(original, handle(&copier.copied[&key])?);
         }
         let applied = Tree(tree).apply(&state);
-        remove(&removed).and(applied)
+        remove(&removed).and(applied)?;
+        let undone = Vec::from_iter(state.undone.iter().map(|lost| Undone {
+            id: image.id(lost.choice),
+            shown: lost.shown(),
+            kind: kind_of(&lost.what),
+        }));
+        Ok((state.loss, undone))
     }
 
     /// Replaces the data with a copy of another directory or file.
@@ -300,9 +315,41 @@ fn replace(from: &Path, to: &Path) -> io::Result<Copier> {
 
 impl Image {
     fn state(&self, model: Model, strategy: Strategy) -> State {
-        let mut choices = strategy.choices(&self.unsynced, model);
+        self.chosen(model, &mut strategy.choices(&self.unsynced, model))
+    }
+
+    fn id(&self, choice: Choice) -> ChangeId {
+        match choice {
+            Choice::Change(_, Some(file)) if self.point.is_first_start => ChangeId::Data(file),
+            Choice::Change(index, _) => ChangeId::Metadata(index),
+            Choice::Length(file) | Choice::Data(file) => ChangeId::Data(file),
+        }
+    }
+
+    /// The state of a strategy with `only` some of its losses.
+    fn reduced(&self, model: Model, strategy: Strategy, only: &BTreeSet<ChangeId>) -> State {
+        // A torn file has to stay torn in the same places, however many random numbers the others take.
+        let mut original = strategy.choices(&self.unsynced, model);
+        let mut answers = HashMap::<Inode, VecDeque<usize>>::new();
+        self.chosen(model, &mut |choice: Choice, options: usize| {
+            let answer = original.choose(choice, options);
+            if let ChangeId::Data(file) = self.id(choice) {
+                answers.entry(file).or_default().push_back(answer);
+            }
+            answer
+        });
+        self.chosen(model, &mut |choice: Choice, options: usize| match self.id(choice) {
+            id if !only.contains(&id) => options - 1,
+            ChangeId::Metadata(_) => 0,
+            ChangeId::Data(file) => {
+                answers.get_mut(&file).and_then(VecDeque::pop_front).unwrap_or(0).min(options - 1)
+            }
+        })
+    }
+
+    fn chosen(&self, model: Model, choices: &mut dyn Choices) -> State {
         if !self.point.is_first_start {
-            return self.unsynced.state(model, &mut choices);
+            return self.unsynced.state(model, choices);
         }
         // Hardly any store survives a torn file while it creates its first ones, and nothing is acknowledged yet. So each file is either as
         // it was last synced, or whole.

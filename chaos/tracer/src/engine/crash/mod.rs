@@ -108,7 +108,28 @@ pub(super) struct State {
     patches: Vec<Patch>,
     /// The oldest first.
     lost_namings: Vec<Rc<Naming>>,
+    /// The newest first.
+    undone: Vec<Lost>,
     pub(super) loss: Loss,
+}
+
+/// A change that a state lacks.
+struct Lost {
+    at: Sequence,
+    /// What has decided that.
+    choice: Choice,
+    /// For people: `write to a`.
+    what: String,
+    /// The data of a file without a name matters only if it gets one back, which is counted then.
+    is_counted: bool,
+}
+
+impl Lost {
+    fn shown(&self) -> String {
+        let unsynced =
+            if matches!(self.choice, Choice::Change(_, None)) { "its directory" } else { "the file" };
+        format!("{} ({unsynced} was not synced)", self.what)
+    }
 }
 
 impl Unsynced {
@@ -128,51 +149,49 @@ impl Unsynced {
 
     pub(super) fn state(&self, model: Model, choices: &mut dyn Choices) -> State {
         let (mut lost, mut committed, mut loss) = (Vec::<Change<'_>>::new(), self.committed, Loss::default());
+        let (mut undone, mut lost_namings, mut lost_resizes) = (Vec::new(), Vec::new(), BTreeSet::new());
         for (index, change) in self.changes(model).into_iter().enumerate() {
-            let of = match change {
-                Change::Naming(_) => None,
-                Change::Resize(file, _) => Some(file.inode),
+            let choice = match change {
+                Change::Naming(_) => Choice::Change(index, None),
+                Change::Resize(file, _) => Choice::Change(index, Some(file.inode)),
             };
-            if lost.iter().any(|earlier| change.needs(*earlier, model))
-                || choices.choose(Choice::Change(index, of), 2) == 0
-            {
-                lost.push(change);
-            } else {
+            if !lost.iter().any(|earlier| change.needs(*earlier, model)) && choices.choose(choice, 2) > 0 {
                 committed = change.at() + 1;
                 loss.changes_survived += 1;
+                continue;
             }
-        }
-        let (mut undone, mut lost_namings, mut lost_resizes) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for change in lost {
-            match change {
+            lost.push(change);
+            let what = match change {
                 Change::Naming(naming) => {
-                    undone.push((naming.at, format!("{} (its directory was not synced)", naming.shown)));
                     lost_namings.push(Rc::clone(naming));
+                    naming.shown.clone()
                 }
                 Change::Resize(file, length) => {
-                    undone.push((length.at, format!("resize of {} (the file was not synced)", file.name)));
                     lost_resizes.insert(length.at);
+                    format!("resize of {}", file.name)
                 }
-            }
+            };
+            undone.push(Lost { at: change.at(), choice, what, is_counted: true });
         }
         (loss.names, loss.resizes) = (lost_namings.len() as u64, lost_resizes.len() as u64);
         let mut patches = Vec::new();
         for file in &self.files {
             let (patch, fate) = file.patch(model, &lost_resizes, committed, choices);
-            // The data of a file without a name matters only if it gets one back, which is counted then.
             if file.has_name {
                 loss.bytes += fate.lost;
                 loss.bytes_survived += fate.survived;
-                undone.extend(
-                    fate.last_lost_write
-                        .map(|at| (at, format!("write to {} (the file was not synced)", file.name))),
-                );
             }
+            undone.extend(fate.last_lost_write.map(|at| Lost {
+                at,
+                choice: Choice::Data(file.inode),
+                what: format!("write to {}", file.name),
+                is_counted: file.has_name,
+            }));
             patches.extend(patch);
         }
-        undone.sort_unstable_by(|one, other| other.cmp(one));
-        loss.undone = undone.into_iter().map(|(_, what)| what).take(NAMED_MAX).collect();
-        State { patches, lost_namings, loss }
+        undone.sort_unstable_by(|one, other| (other.at, &other.what).cmp(&(one.at, &one.what)));
+        loss.undone = undone.iter().filter(|lost| lost.is_counted).take(NAMED_MAX).map(Lost::shown).collect();
+        State { patches, lost_namings, undone, loss }
     }
 
     /// The memory that it takes, roughly.

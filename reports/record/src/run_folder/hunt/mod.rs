@@ -129,7 +129,8 @@ pub struct Find {
     pub check: String,
     /// The name of the episode. Absent unless the find is a violation, and if no episode had begun.
     pub pattern: Option<String>,
-    /// The words of its proof or its panic, without numbers and names. If it has none, the `pattern` stands for its cause.
+    /// The words of its proof or its panic, without numbers and names; for a crash state, the kind of change that matters, as in
+    /// `an undone write to wal/*.log`. If it has none, the `pattern` stands for its cause.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
     /// The headline of the first run.

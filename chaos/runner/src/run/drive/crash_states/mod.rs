@@ -3,6 +3,7 @@
 //! A failure counts only if the node has passed a control, which is its data without any loss, and if it fails a second time.
 
 mod acknowledged;
+mod reduction;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,7 +14,7 @@ use std::time::{Duration, Instant};
 use engine::ReadBack;
 use engine::workload::Workload;
 use judge::RunRecord;
-use judge::crash_states::{Demand, FailedState, LostKey, Origin, Purpose, StateSymptom, TriedStates};
+use judge::crash_states::{Demand, FailedState, KEPT, LostKey, Origin, Purpose, StateSymptom, TriedStates};
 use judge::facts::Stall;
 use nodes::processes::Processes;
 use record::nanos::to_nanos;
@@ -21,12 +22,12 @@ use record::{Nanos, Outcome, Value};
 use scenario::testbed::{ClusterError, Testbed};
 use scenario::{AskedBy, CrashStates, Reads};
 use serde::{Deserialize, Serialize};
-use tracer::{CrashState, Request};
+use tracer::{ChangeId, CrashState, Request};
 
 use self::acknowledged::{Expected, Writes};
 use super::settle::FinalReadInput;
 use super::{Driver, Failure, RunEvent, client_options, connect_with};
-use crate::folder::states::{CRASH_STATE_FILE, KEPT, restore_modes};
+use crate::folder::states::{CRASH_STATE_FILE, restore_modes};
 
 /// The least time that a node gets to start and to answer. It is also several times what the cluster has taken at first.
 const START_LIMIT_MIN: Duration = Duration::from_secs(20);
@@ -114,7 +115,7 @@ impl Driver<'_> {
             };
             let share = wanted.time.0.saturating_sub(began.elapsed()) / (nodes - node) as u32;
             trials.try_wanted(wanted, states, &writes, share).await?;
-            testbed.ask_tracer(node, Request::BuildState(0, None)).await?;
+            testbed.ask_tracer(node, Request::state(0)).await?;
         }
         result.time = to_nanos(began.elapsed());
         record.interrupted |= *self.run.interrupt.borrow();
@@ -270,8 +271,17 @@ impl Trials<'_> {
         data: &Request,
         expected: &[Expected],
     ) -> Result<Option<StateSymptom>, Failure> {
-        let limit = START_LIMIT_MIN.max(self.driver.start * 3);
         self.testbed.ask_tracer(self.node, data.clone()).await?;
+        self.start(expected).await
+    }
+
+    fn start_limit(&self) -> Duration {
+        START_LIMIT_MIN.max(self.driver.start * 3)
+    }
+
+    /// Starts the node on the data that it has. Returns how it has failed.
+    async fn start(&mut self, expected: &[Expected]) -> Result<Option<StateSymptom>, Failure> {
+        let limit = self.start_limit();
         Ok(
             match self
                 .testbed
@@ -289,30 +299,33 @@ impl Trials<'_> {
         )
     }
 
-    /// Like `try_one`, for a state that counts. A failure that is like an earlier one is left out.
-    async fn try_state(&mut self, data: &Request, state: &KeptState) -> Result<Option<FailedState>, Failure> {
+    /// Like `try_one`, for a state that counts.
+    async fn try_state(
+        &mut self,
+        data: &Request,
+        state: &KeptState,
+    ) -> Result<Option<StateSymptom>, Failure> {
         self.result.tried += 1;
         self.result.reads += state.expected.len() as u64;
-        let Some(symptom) = self.try_one(data, &state.expected).await? else {
-            return Ok(None);
-        };
-        let is_like =
-            |other: &StateSymptom| std::mem::discriminant(other) == std::mem::discriminant(&symptom);
-        if self.result.failures.iter().any(|known| {
-            known.is_repeated && known.origin.files == state.origin.files && is_like(&known.symptom)
-        }) {
-            return Ok(None);
-        }
+        self.try_one(data, &state.expected).await
+    }
+
+    /// Tries a state that has shown a symptom a second time.
+    async fn try_again(
+        &mut self,
+        data: &Request,
+        state: &KeptState,
+        symptom: StateSymptom,
+    ) -> Result<FailedState, Failure> {
         let again = self.try_one(data, &state.expected).await?;
-        let is_repeated = again.as_ref().is_some_and(is_like);
-        Ok(Some(FailedState {
+        Ok(FailedState {
             origin: state.origin.clone(),
+            is_repeated: again.is_some_and(|again| again.is_loss() == symptom.is_loss()),
             symptom,
-            is_repeated,
             directory: None,
             cut_at: None,
             last_sync: None,
-        }))
+        })
     }
 
     /// Whether the node starts alone on data without any loss, and has these writes.
@@ -337,7 +350,7 @@ impl Trials<'_> {
         let (run, name) = (self.driver.run, self.testbed.name(self.node));
         if states.is_empty()
             || self.is_over()
-            || !self.passes_control(&Request::BuildState(0, None), &writes.expected(Nanos::MAX / 2)).await?
+            || !self.passes_control(&Request::state(0), &writes.expected(Nanos::MAX / 2)).await?
         {
             return Ok(());
         }
@@ -351,7 +364,7 @@ impl Trials<'_> {
             if self.is_over() || (is_late && self.result.tried >= STATES_MIN) {
                 break;
             }
-            let data = Request::BuildState(*index, None);
+            let data = Request::state(*index);
             // The data before the first operation is the control of the first start, for which the store may have another command.
             if state.image == 0 && state.is_first_start {
                 tries_first_start = self.try_one(&data, &[]).await?.is_none();
@@ -372,26 +385,42 @@ impl Trials<'_> {
                 is_first_start: state.is_first_start,
                 model: state.model.to_string(),
                 undone: state.undone.clone(),
+                causes: Vec::new(),
+                not_reduced: None,
             };
             let before = |age: Duration| time.saturating_sub(to_nanos(age.saturating_sub(state.age)));
             let last_sync = state.last_sync.clone().map(|(file, age)| (file, before(age)));
             let is_read = self.result.demand.keeps_writes(&state.undone);
             let expected = if is_read { writes.expected(*time) } else { Vec::new() };
-            let mut state = KeptState { format: FORMAT, is_loss: false, origin, expected };
-            if let Some(failure) = self.try_state(&data, &state).await? {
-                state.is_loss = failure.is_loss();
-                let directory = crate::folder::or_warn(self.keep(*index, &state).await);
-                // One failure of a first start is enough, so that those with acknowledged writes get their turn.
-                tries_first_start &= !state.origin.is_first_start;
-                self.result.failures.push(FailedState {
-                    directory,
-                    cut_at: Some(*time),
-                    last_sync,
-                    ..failure
-                });
+            let state = KeptState { format: FORMAT, is_loss: false, origin, expected };
+            let Some(symptom) = self.try_state(&data, &state).await? else {
+                continue;
+            };
+            // Once the time is over, no further reduction begins for a symptom that is known.
+            if (is_late && self.known(&symptom).next().is_some())
+                || self.has_known_cause(*index, &state, &symptom).await?
+            {
+                continue;
             }
+            let mut failure = self.try_again(&data, &state, symptom).await?;
+            let only = self.reduce(*index, &mut failure, &state.expected).await?;
+            let cause = failure.origin.kind_of_cause();
+            if self.known(&failure.symptom).any(|known| known.kind_of_cause() == cause) {
+                continue;
+            }
+            let state = KeptState { is_loss: failure.is_loss(), origin: failure.origin.clone(), ..state };
+            let directory = crate::folder::or_warn(self.keep(*index, only, &state).await);
+            // One failure of a first start is enough, so that those with acknowledged writes get their turn.
+            tries_first_start &= !state.origin.is_first_start;
+            self.result.failures.push(FailedState { directory, cut_at: Some(*time), last_sync, ..failure });
         }
         Ok(())
+    }
+
+    /// The states that have failed twice with such a symptom.
+    fn known(&self, symptom: &StateSymptom) -> impl Iterator<Item = &Origin> {
+        let (failures, is_loss) = (self.result.failures.iter(), symptom.is_loss());
+        failures.filter(move |one| one.is_repeated && one.is_loss() == is_loss).map(|one| &one.origin)
     }
 
     fn is_over(&self) -> bool {
@@ -401,8 +430,13 @@ impl Trials<'_> {
             || failures.iter().any(|one| one.is_repeated && one.is_loss())
     }
 
-    /// Writes a state into the run folder, and returns its directory.
-    async fn keep(&mut self, index: usize, state: &KeptState) -> Result<String, Failure> {
+    /// Writes a state into the run folder, whole or with `only` some of its losses, and returns its directory.
+    async fn keep(
+        &mut self,
+        index: usize,
+        only: Option<BTreeSet<ChangeId>>,
+        state: &KeptState,
+    ) -> Result<String, Failure> {
         let (folder, name) = (self.driver.run.folder, format!("{KEPT}/{}", self.result.failures.len() + 1));
         let directory = folder.file(&name);
         let absolute = std::fs::create_dir_all(&directory).and_then(|()| std::path::absolute(&directory));
@@ -412,8 +446,9 @@ impl Trials<'_> {
             &format!("{name}/{CRASH_STATE_FILE}"),
             &serde_json::to_vec(state).expect("it is plain data"),
         )?;
-        for (index, name) in [(index, "data"), (0, "control")] {
-            self.testbed.ask_tracer(self.node, Request::BuildState(index, Some(absolute.join(name)))).await?;
+        for (index, only, name) in [(index, only, "data"), (0, None, "control")] {
+            let request = Request::BuildState { index, only, into: Some(absolute.join(name)) };
+            self.testbed.ask_tracer(self.node, request).await?;
         }
         Ok(directory.display().to_string())
     }
@@ -438,8 +473,10 @@ impl Trials<'_> {
         let [data, control] = ["data", "control"].map(|name| Request::ReplaceData(directory.join(name)));
         if state.origin.node == self.testbed.name(self.node) && self.passes_control(&control, &[]).await? {
             (self.result.offered, self.result.moments) = (1, 1);
-            let failure = self.try_state(&data, &state).await?;
-            self.result.failures.extend(failure);
+            if let Some(symptom) = self.try_state(&data, &state).await? {
+                let failure = self.try_again(&data, &state, symptom).await?;
+                self.result.failures.push(failure);
+            }
         }
         Ok(())
     }
