@@ -1,4 +1,4 @@
-//! The commands of `chaos`, and the live `screen` of a run.
+//! The commands of `chaos`.
 //!
 //! ```text
 //!  scenario ──► runner ──┬─► nodes    processes here or on other hosts; or the simulator
@@ -7,4 +7,3 @@
 //! ```
 
 pub mod cli;
-mod screen;

@@ -19,4 +19,3 @@ mod session;
 mod threshold;
 
 pub use screen::bar::{is_drawn, progress_bar};
-pub use screen::rate::{LastLine, rounded_rate};

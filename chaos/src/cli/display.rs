@@ -1,20 +1,10 @@
-//! Shows the progress of a run: as a live view or a bar in the foreground of a terminal, and as plain lines elsewhere.
+//! Feeds the events of a run to the live screen.
 
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
 
 use clap::Args;
-use edges::terminal::is_foreground;
-use indicatif::ProgressBar;
-use loadgen::screen::{ColorMode, DisplayMode, DisplayPreferences, Live, ScreenMode, TerminalEnvironment};
-use loadgen::{LastLine, rounded_rate};
-use runner::RunEvent;
-
-use super::{print_stderr, progress_bar};
-use crate::screen::{State, View};
-
-/// Time between progress lines without a terminal.
-const PLAIN_INTERVAL: Duration = Duration::from_secs(10);
+use loadgen::screen::{ColorMode, Display, DisplayPreferences, ScreenMode, Stage};
+use runner::{FaultStep, RunEvent};
 
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Output")]
@@ -38,124 +28,48 @@ impl DisplayArgs {
     }
 }
 
-/// The display of one run.
-pub(super) struct RunDisplay {
-    kind: Mutex<DisplayKind>,
-    printed: Mutex<Printed>,
-}
-
-/// When the progress was last printed as a line, and what it was.
-struct Printed {
-    at: Instant,
-    line: LastLine,
-}
-
-enum DisplayKind {
-    Live(Live<State>, Box<State>),
-    Bar(ProgressBar),
-    Lines,
-}
+/// The display of one run. Dropping it restores the terminal.
+pub(super) struct RunDisplay(Mutex<Display>);
 
 impl RunDisplay {
     pub(super) fn new(arguments: &DisplayArgs, json: bool, title: String) -> RunDisplay {
         let options =
             DisplayPreferences { screen: arguments.screen, color: arguments.color, quiet: false, json };
-        let kind = match DisplayMode::choose(options, TerminalEnvironment::detect()) {
-            DisplayMode::Screen { color } => match Live::on_terminal(View::default(), color) {
-                Ok(live) => DisplayKind::Live(live, Box::new(State::new(title))),
-                Err(error) => {
-                    print_stderr(&format!("no live view: {error}; use --screen off to avoid this message"));
-                    DisplayKind::Bar(progress_bar(0))
-                }
-            },
-            DisplayMode::Bar => DisplayKind::Bar(progress_bar(0)),
-            DisplayMode::Lines | DisplayMode::Silent => DisplayKind::Lines,
-        };
-        RunDisplay {
-            kind: Mutex::new(kind),
-            printed: Mutex::new(Printed { at: Instant::now(), line: LastLine::default() }),
-        }
+        RunDisplay(Mutex::new(Display::new(options, title, Some(Stage::Starting))))
     }
 
     pub(super) fn event(&self, event: RunEvent) {
-        let mut kind = self.kind.lock().unwrap_or_else(PoisonError::into_inner);
-        if let DisplayKind::Live(live, state) = &mut *kind {
-            state.take_in(&event);
-            if live.show(State::clone(state)).is_err() {
-                // The run is being interrupted, and plain lines show better how it ends.
-                finish(std::mem::replace(&mut *kind, DisplayKind::Lines));
-            } else if is_foreground() {
+        let mut display = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (stage, at, what) = match event {
+            RunEvent::Progress(progress) => return display.progress(&progress),
+            RunEvent::Role { at, node, role, term } => {
+                display.state().set_role(at, node, role, term);
                 return;
             }
-        }
-        kind.event(event, &mut self.printed.lock().unwrap_or_else(PoisonError::into_inner));
-    }
-}
-
-/// Restores the terminal.
-impl Drop for RunDisplay {
-    fn drop(&mut self) {
-        let kind = self.kind.get_mut().unwrap_or_else(PoisonError::into_inner);
-        finish(std::mem::replace(kind, DisplayKind::Lines));
-    }
-}
-
-fn finish(kind: DisplayKind) {
-    match kind {
-        DisplayKind::Live(live, _) => live.finish(),
-        DisplayKind::Bar(bar) => bar.finish_and_clear(),
-        DisplayKind::Lines => {}
-    }
-}
-
-impl DisplayKind {
-    fn event(&self, event: RunEvent, printed: &mut Printed) {
-        match event {
-            RunEvent::Host { what } => self.line(format!("  {what}")),
-            RunEvent::Ready { proxy_api: Some(address) } => {
-                self.line(format!("  cluster is up; list its proxies with: toxiproxy-cli -h {address} list"))
+            RunEvent::Host { what } => return display.event(None, &what),
+            RunEvent::Fault { at, number, step, what } => {
+                if matches!(step, FaultStep::Began | FaultStep::Happened) {
+                    display.state().begin_fault(at, number, &what);
+                }
+                if matches!(step, FaultStep::Happened | FaultStep::Ended | FaultStep::Expired) {
+                    display.state().end_fault(at, number);
+                }
+                return display.event(Some(at), &step.describe(&what));
             }
-            RunEvent::Ready { proxy_api: None } => self.line("  cluster is up".to_owned()),
-            RunEvent::Fault { at, step, what, .. } => {
-                self.line(format!("  {:6.2} s  {}", at as f64 / 1e9, step.describe(&what)));
+            RunEvent::Ready { proxy_api } => {
+                let hint = proxy_api
+                    .map(|address| format!("; list its proxies with: toxiproxy-cli -h {address} list"));
+                (Stage::Loading, None, format!("cluster is up{}", hint.unwrap_or_default()))
             }
-            // Too frequent for lines: the observer takes twenty samples a second of every node.
-            RunEvent::Role { .. } => {}
-            RunEvent::Violation { at, what } => self
-                .line(format!("  {:6.2} s  SAFETY VIOLATION: {what}; the load has stopped", at as f64 / 1e9)),
-            RunEvent::Settling => self.line("  load finished; reading every key once more".to_owned()),
-            RunEvent::Judging => self.line("  checking".to_owned()),
-            RunEvent::Progress { elapsed, total, counts, ok_per_second } => {
-                self.progress(elapsed, total, counts.ok, ok_per_second, printed)
+            RunEvent::Violation { at, what } => {
+                (Stage::Violated, Some(at), format!("SAFETY VIOLATION: {what}; the load has stopped"))
             }
-        }
-    }
-
-    fn progress(&self, elapsed: Duration, total: Duration, ok: u64, rate: f64, printed: &mut Printed) {
-        let text = |rate: f64| {
-            let (elapsed, total) = (elapsed.as_secs_f64(), total.as_secs_f64());
-            // `total` is the planned duration, which a run may exceed.
-            let total = total.max(elapsed);
-            format!("{elapsed:.0}/{total:.0} s, {ok} ok, {}/s", rounded_rate(rate))
+            RunEvent::Settling => {
+                (Stage::Settling, None, "load finished; reading every key once more".to_owned())
+            }
+            RunEvent::Judging => (Stage::Judging, None, "checking".to_owned()),
         };
-        match self {
-            DisplayKind::Bar(bar) if is_foreground() => {
-                bar.set_length(total.as_millis() as u64);
-                bar.set_position(elapsed.as_millis() as u64);
-                bar.set_message(text(rate));
-            }
-            _ if printed.at.elapsed() >= PLAIN_INTERVAL => {
-                printed.at = Instant::now();
-                print_stderr(&format!("  {}", text(printed.line.advance(elapsed, ok))));
-            }
-            _ => {}
-        }
-    }
-
-    fn line(&self, text: String) {
-        match self {
-            DisplayKind::Bar(bar) => bar.suspend(|| print_stderr(&text)),
-            _ => print_stderr(&text),
-        }
+        display.state().enter(stage);
+        display.event(at, &what);
     }
 }

@@ -31,7 +31,7 @@ use super::{CommandError, ENVIRONMENT, INTERRUPTED, INVALID, USAGE, cleanup_comm
 use crate::bottleneck::bottleneck_of;
 use crate::export::ndjson;
 use crate::preflight::Work;
-use crate::screen::{Display, DisplayMode, DisplayPreferences, TerminalEnvironment};
+use crate::screen::{Display, DisplayPreferences};
 use crate::session::Session;
 use crate::threshold::{self, PlanCheck, Threshold};
 
@@ -321,11 +321,10 @@ async fn load(
     let measure = Measure::main(config.arrivals.is_open());
     let clock = RunClock::start();
     let sampler = sampler(args, session, clock).await;
-    let mode = DisplayMode::choose(options, TerminalEnvironment::detect());
-    let mut display = Display::new(mode, config.warmup + config.duration);
+    let mut display = Display::new(options, output.name.clone(), None);
     let mut number = 0;
     let mut on_progress = |progress: &Progress| {
-        display.show(progress);
+        display.progress(progress);
         monitor.update(progress);
         for interval in progress.closed.iter().filter(|_| output.stream) {
             edges::streams::print(ndjson::line(interval, number, measure));
@@ -342,7 +341,7 @@ async fn load(
     let measuring = run::measure(load, client, clock, outputs, sampled, &mut on_progress, stopped);
     // Boxed, because the future holds the whole driver.
     let measured = Box::pin(measuring).await;
-    display.finish();
+    drop(display);
     let mut data = measured.map_err(load_error)?;
     data.aborted = data.aborted.or_else(|| monitor.reason());
     let planned = data.load.planned;

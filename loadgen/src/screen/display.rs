@@ -1,195 +1,167 @@
-//! Displays the progress of a run on standard error.
+//! Shows a run on the screen, in a bar or in lines.
 
-use std::io;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use edges::terminal::is_foreground;
-use engine::clock::LENGTH_MAX;
+use engine::clock::{LENGTH_MAX, nanos};
 use engine::run::Progress;
 use indicatif::{ProgressBar, ProgressStyle};
-use ratatui::backend::Backend;
+use record::Nanos;
 
 use super::bar::progress_bar;
 use super::live::Live;
-use super::mode::DisplayMode;
-use super::rate::{LastLine, rounded_rate};
-use super::snapshot::Snapshot;
-use super::view::Picture;
+use super::mode::{DisplayMode, DisplayPreferences, TerminalEnvironment};
+use super::state::{SECOND, Stage, State};
 
-/// Interval of plain progress lines.
-const LINE_EVERY: Duration = Duration::from_secs(10);
+/// Interval of plain progress lines. Each has the rate of that time, because at a low rate most seconds have none.
+const LINE_EVERY: Nanos = 10 * SECOND;
 
 /// Maximum refresh rate of the progress bar, per second.
 const BAR_HZ: u8 = 5;
 
-/// A progress display. Dropping it restores the terminal.
+/// The display of one run. Dropping it restores the terminal.
 #[derive(Debug)]
 pub struct Display {
+    state: Arc<Mutex<State>>,
     kind: Kind,
-    /// Whether the display is on the terminal of this process, whose foreground it needs.
-    is_on_terminal: bool,
-    /// When the next plain line is due.
-    next_line: Duration,
-    last_line: LastLine,
+    /// When the next plain progress line is due.
+    next_line: Nanos,
 }
 
 #[derive(Debug)]
 enum Kind {
     Silent,
-    Screen(Live<Snapshot>),
+    Screen(Live),
     Bar(ProgressBar),
     Lines,
 }
 
 impl Display {
-    /// Starts a display for a run that starts operations for `total`. If the live screen is not available, a progress
-    /// bar replaces it.
-    pub fn new(mode: DisplayMode, total: Duration) -> Display {
-        let kind = match mode {
+    /// Starts the best display that the terminal allows. A run that is only a load has no `stage`.
+    pub fn new(preferences: DisplayPreferences, title: String, stage: Option<Stage>) -> Display {
+        let state = Arc::new(Mutex::new(State { title, stage, ..State::default() }));
+        let kind = match DisplayMode::choose(preferences, TerminalEnvironment::detect()) {
             DisplayMode::Silent => Kind::Silent,
             DisplayMode::Lines => Kind::Lines,
-            DisplayMode::Bar => Kind::Bar(bar(total)),
-            DisplayMode::Screen { color } => match Live::on_terminal(Picture::default(), color) {
+            DisplayMode::Bar => Kind::Bar(bar()),
+            DisplayMode::Screen { color } => match Live::start(Arc::clone(&state), color) {
                 Ok(live) => Kind::Screen(live),
                 Err(error) => {
                     edges::say!("no live screen: {error}; use --screen off to avoid this message");
-                    Kind::Bar(bar(total))
+                    Kind::Bar(bar())
                 }
             },
         };
-        Display { kind, is_on_terminal: true, next_line: LINE_EVERY, last_line: LastLine::default() }
+        Display { state, kind, next_line: LINE_EVERY }
     }
 
-    /// Starts the live screen on any backend, without keys and signals, for example for benchmarks.
-    pub fn on_backend<B: Backend + Send + 'static>(backend: B, color: bool) -> io::Result<Display> {
-        Ok(Display {
-            kind: Kind::Screen(Live::on_backend(Picture::default(), backend, color)?),
-            is_on_terminal: false,
-            next_line: LINE_EVERY,
-            last_line: LastLine::default(),
-        })
+    /// The state, for what only the screen shows.
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Shows a report without blocking: the live screen drops it if too many are pending.
-    pub fn show(&mut self, progress: &Progress) {
+    /// Shows a report of the load.
+    pub fn progress(&mut self, progress: &Progress) {
+        self.state().advance(progress);
+        if let Kind::Bar(bar) = &self.kind {
+            let message = line(&self.state(), SECOND);
+            bar.set_length(progress.total.as_millis() as u64);
+            bar.set_position(progress.elapsed.min(progress.total).as_millis() as u64);
+            bar.set_message(message);
+        }
+        let now = nanos(progress.elapsed);
+        if now >= self.next_line {
+            self.next_line = (now / LINE_EVERY + 1) * LINE_EVERY;
+            if self.prints_lines() {
+                let text = line(&self.state(), LINE_EVERY);
+                self.say(&text);
+            }
+        }
+    }
+
+    /// Shows an event, with its time in the run if it has one: in its pane, above the bar, or as a line.
+    pub fn event(&self, at: Option<Nanos>, what: &str) {
+        let time = at.map(|at| format!("{:6.2} s  ", at as f64 / 1e9)).unwrap_or_default();
+        let text = format!("{time}{what}");
         match &self.kind {
-            Kind::Silent => return,
-            Kind::Screen(live) => {
-                if live.show(Snapshot::from(progress)).is_err() {
-                    // The user has stopped the run. Continue with lines, so that messages about that stay readable.
-                    self.replace(Kind::Lines);
-                    self.next_line = progress.elapsed;
-                }
-            }
-            Kind::Bar(bar) => {
-                bar.set_length(progress.total.as_millis() as u64);
-                bar.set_position(progress.elapsed.min(progress.total).as_millis() as u64);
-                bar.set_message(line(progress, progress.ok_per_second));
-            }
-            Kind::Lines => {}
+            Kind::Bar(bar) => bar.suspend(|| self.say(&text)),
+            _ if self.prints_lines() => self.say(&text),
+            _ => {}
         }
-        if progress.elapsed < self.next_line {
-            return;
-        }
-        let rate = self.last_line.advance(progress.elapsed, progress.counts.ok);
-        if matches!(self.kind, Kind::Lines) || self.is_on_terminal && !is_foreground() {
-            edges::say!("{}", line(progress, rate));
-        }
-        while self.next_line <= progress.elapsed {
-            self.next_line += LINE_EVERY;
+        self.state().add_event(text);
+    }
+
+    /// Whether plain lines have to show the run now.
+    fn prints_lines(&self) -> bool {
+        match &self.kind {
+            Kind::Silent => false,
+            Kind::Screen(live) => live.is_closed() || !is_foreground(),
+            Kind::Bar(_) => !is_foreground(),
+            Kind::Lines => true,
         }
     }
 
-    /// Ends the display and restores the terminal.
-    pub fn finish(self) {}
-
-    fn replace(&mut self, kind: Kind) {
-        match std::mem::replace(&mut self.kind, kind) {
-            Kind::Silent | Kind::Lines => {}
-            Kind::Screen(live) => live.finish(),
-            Kind::Bar(bar) => bar.finish_and_clear(),
-        }
+    /// The lines of a run with stages stand below the line that names it.
+    fn say(&self, text: &str) {
+        let indent = if self.state().stage.is_some() { "  " } else { "" };
+        edges::say!("{indent}{text}");
     }
 }
 
 impl Drop for Display {
     fn drop(&mut self) {
-        self.replace(Kind::Silent);
+        if let Kind::Bar(bar) = &self.kind {
+            bar.finish_and_clear();
+        }
     }
 }
 
-fn bar(total: Duration) -> ProgressBar {
-    let bar = progress_bar(Some(total.as_millis() as u64), BAR_HZ);
+fn bar() -> ProgressBar {
     let style = ProgressStyle::with_template("{wide_bar} {msg}");
-    bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
-    bar
+    progress_bar(None, BAR_HZ).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
 }
 
-fn line(progress: &Progress, rate: f64) -> String {
-    let rate = rounded_rate(rate);
-    let counts = progress.counts;
-    let mut text = format!(
-        "{}{}s  {} ok, {} failed, {} unknown  {rate} ok/s  {} in flight",
-        progress.elapsed.as_secs(),
-        if progress.total < LENGTH_MAX { format!("/{}", progress.total.as_secs()) } else { String::new() },
+/// The progress in one line, with the rate of the last `span`.
+fn line(state: &State, span: Nanos) -> String {
+    let Progress { elapsed, total, counts, in_flight, queued, .. } = state.progress;
+    format!(
+        "{}{}s  {} ok, {} failed, {} unknown  {}  {in_flight} in flight{}",
+        elapsed.as_secs(),
+        if total < LENGTH_MAX { format!("/{}", total.as_secs()) } else { String::new() },
         counts.ok,
         counts.failed,
         counts.unknown,
-        progress.in_flight
-    );
-    if progress.queued > 0 {
-        text += &format!(", {} queued", progress.queued);
-    }
-    text
+        state.recent_rate(span),
+        if queued > 0 { format!(", {queued} queued") } else { String::new() },
+    )
 }
 
 #[cfg(test)]
 mod tests {
-    use ratatui::backend::TestBackend;
+    use std::time::Duration;
+
     use record::Counts;
 
     use super::*;
 
-    fn progress() -> Progress {
-        Progress {
-            elapsed: Duration::from_millis(12_300),
-            total: Duration::from_secs(30),
-            planned: 100,
-            counts: Counts { ok: 70, failed: 1, unknown: 2, unsent: 0 },
-            in_flight: 7,
-            queued: 20,
-            ok_per_second: 5.6,
-            interval: None,
-            closed: Vec::new(),
+    #[test]
+    fn a_line_names_every_count_and_has_the_rate_since_the_line_before() {
+        let quiet = DisplayPreferences { quiet: true, ..DisplayPreferences::default() };
+        let mut display = Display::new(quiet, String::new(), None);
+        for (seconds, ok, rate) in [(10, 24, "2"), (20, 27, "0.3"), (30, 27, "0")] {
+            display.progress(&Progress {
+                elapsed: Duration::from_secs(seconds),
+                total: Duration::from_secs(30),
+                counts: Counts { ok, failed: 1, unknown: 2, unsent: 0 },
+                in_flight: 7,
+                queued: 20,
+                ..Progress::default()
+            });
+            assert_eq!(
+                line(&display.state(), LINE_EVERY),
+                format!("{seconds}/30s  {ok} ok, 1 failed, 2 unknown  {rate} ok/s  7 in flight, 20 queued")
+            );
+            assert_eq!(display.next_line, seconds * SECOND + LINE_EVERY);
         }
-    }
-
-    #[test]
-    fn a_line_names_every_count() {
-        assert_eq!(
-            line(&progress(), 5.6),
-            "12/30s  70 ok, 1 failed, 2 unknown  6 ok/s  7 in flight, 20 queued"
-        );
-    }
-
-    #[test]
-    fn lines_are_printed_periodically() {
-        let mut display = Display::new(DisplayMode::Lines, Duration::from_secs(30));
-        display.show(&progress());
-        assert_eq!(display.next_line, Duration::from_secs(20));
-        display.finish();
-    }
-
-    #[test]
-    fn a_closed_screen_is_replaced_by_lines() {
-        // A backend of size zero draws nothing. Replace its thread with one that has ended.
-        let mut display = Display::on_backend(TestBackend::new(0, 0), false).unwrap();
-        display.show(&progress());
-        assert!(matches!(display.kind, Kind::Screen(_)));
-        let gone = Live::closed();
-        display.kind = Kind::Screen(gone);
-        display.show(&progress());
-        assert!(matches!(display.kind, Kind::Lines));
-        display.finish();
     }
 }

@@ -1,149 +1,85 @@
-//! The drawing thread.
-//!
-//! The thread polls reports, keys and signals ten times a second and draws at most four frames a second. Reports come through a channel of
-//! [`REPORTS_MAX`] entries. If the channel is full, the sender drops the report; the next one contains everything.
+//! The drawing thread. It looks for keys and signals ten times a second, and draws at most four frames a second.
 
 use std::io;
-use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use edges::signals::{Signal, Signals, interrupt_this_process};
+use ratatui::Terminal;
 use ratatui::backend::Backend;
-use ratatui::{Frame, Terminal};
 use tokio::runtime::Runtime;
 
 use super::keys::{Key, Keyboard};
+use super::state::State;
 use super::terminal::{Tty, never_stop_for_terminal};
+use super::view;
 
-/// Capacity of the report channel.
-pub(super) const REPORTS_MAX: usize = 4;
-
-/// Polling interval for reports and keys.
+/// Polling interval for keys.
 const WAKE_EVERY: Duration = Duration::from_millis(100);
 
 /// Minimum time between two frames.
 const FRAME_EVERY: Duration = Duration::from_millis(250);
 
-/// Content of the live screen: receives reports and draws itself.
-pub trait Picture: Clone + Send + 'static {
-    /// The complete state at one moment. Reports may be dropped, so they must not be incremental.
-    type Report: Send + 'static;
-
-    /// Updates the content with the latest report.
-    fn update(&mut self, report: Self::Report);
-
-    /// Marks this copy as paused; it will not be updated.
-    fn pause(&mut self);
-
-    /// Draws the content; must support any size, even zero.
-    fn draw(&self, frame: &mut Frame<'_>, color: bool);
-}
-
-/// A live screen with its own drawing thread.
+/// A live screen. Dropping it ends its thread, and waits until the terminal is restored.
 #[derive(Debug)]
-pub struct Live<R> {
-    reports: SyncSender<R>,
-    thread: JoinHandle<()>,
+pub(super) struct Live {
+    /// Set by whichever side ends first.
+    closed: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
 }
 
-/// The thread has ended because the user stops the run.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Closed;
-
-impl<R: Send + 'static> Live<R> {
+impl Live {
     /// Takes control of the terminal on standard error, whenever this process is in its foreground.
-    pub fn on_terminal(picture: impl Picture<Report = R>, color: bool) -> io::Result<Live<R>> {
-        let (reports, receiver) = sync_channel(REPORTS_MAX);
+    pub(super) fn start(state: Arc<Mutex<State>>, color: bool) -> io::Result<Live> {
         let tty = Tty::claim()?;
+        let closed = Arc::new(AtomicBool::new(false));
+        let shared = Arc::clone(&closed);
         let thread = thread::Builder::new().name("screen".into()).spawn(move || {
+            let screen = Screen { state, paused: None, next_frame: Instant::now(), color };
             // This restores the terminal before any signal is sent.
-            let stop = on_terminal(tty, &receiver, Screen::new(picture, color));
-            drop(receiver);
-            if stop == Some(Stop::SendInterrupt) {
+            let must_interrupt = show(tty, screen, &shared);
+            shared.store(true, Ordering::SeqCst);
+            if must_interrupt {
                 // The terminal in raw mode does not turn Ctrl-C into a signal.
                 interrupt_this_process();
             }
         })?;
-        Ok(Live { reports, thread })
+        Ok(Live { closed, thread: Some(thread) })
     }
 
-    /// Draws on any backend, without keys and signals.
-    pub fn on_backend<B>(picture: impl Picture<Report = R>, backend: B, color: bool) -> io::Result<Live<R>>
-    where
-        B: Backend + Send + 'static,
-    {
-        let (reports, receiver) = sync_channel(REPORTS_MAX);
-        let mut terminal = Terminal::new(backend).map_err(|error| io::Error::other(error.to_string()))?;
-        let thread = thread::Builder::new().name("screen".into()).spawn(move || {
-            let mut screen = Screen::new(picture, color);
-            loop {
-                match screen.take_in(&receiver) {
-                    Ok(()) => {}
-                    Err(Closed) => return,
-                }
-                if screen.draw_if_due(&mut terminal, Instant::now()).is_err() {
-                    return;
-                }
-                thread::sleep(WAKE_EVERY);
-            }
-        })?;
-        Ok(Live { reports, thread })
+    /// Whether the screen has left the terminal for good, because the run is being stopped or drawing has failed.
+    pub(super) fn is_closed(&self) -> bool {
+        self.closed.load(Ordering::SeqCst) || self.thread.as_ref().is_none_or(JoinHandle::is_finished)
     }
+}
 
-    /// Sends a report, or drops it if too many are pending.
-    pub fn show(&self, report: R) -> Result<(), Closed> {
-        match self.reports.try_send(report) {
-            Ok(()) | Err(TrySendError::Full(_)) => Ok(()),
-            Err(TrySendError::Disconnected(_)) => Err(Closed),
+impl Drop for Live {
+    fn drop(&mut self) {
+        self.closed.store(true, Ordering::SeqCst);
+        if let Some(thread) = self.thread.take() {
+            // A panic has already been printed, and the run does not depend on the screen.
+            let _ = thread.join();
         }
     }
-
-    /// A screen whose thread has ended.
-    #[cfg(test)]
-    pub(super) fn closed() -> Live<R> {
-        Live { reports: sync_channel(REPORTS_MAX).0, thread: thread::spawn(|| {}) }
-    }
-
-    /// Ends the thread and waits until the terminal is restored.
-    pub fn finish(self) {
-        drop(self.reports);
-        // A panic has already been printed, and the run does not depend on the screen.
-        let _ = self.thread.join();
-    }
 }
 
-/// Why the screen closes before the end of the run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stop {
-    /// The user pressed a key, so the process must still be signalled.
-    SendInterrupt,
-    /// The process has received a signal, or the terminal does not work.
-    AlreadySignalled,
-}
-
-/// Draws until the reports end or the user stops the run.
-fn on_terminal<P: Picture>(
-    mut tty: Tty,
-    reports: &Receiver<P::Report>,
-    mut screen: Screen<P>,
-) -> Option<Stop> {
+/// Draws until the run ends or the user stops it. Returns whether the run has yet to be told to stop.
+fn show(mut tty: Tty, mut screen: Screen, closed: &AtomicBool) -> bool {
     never_stop_for_terminal();
     let (mut signals, mut keyboard) = (ScreenSignals::start(), Keyboard::open());
-    loop {
-        if screen.take_in(reports).is_err() {
-            return None;
-        }
+    while !closed.load(Ordering::SeqCst) {
         let keys = tty.canvas().and_then(|canvas| match canvas {
-            Some(canvas) => screen.draw_if_due(canvas, Instant::now()).map(|_| keyboard.pressed()),
+            Some(canvas) => screen.draw_if_due(canvas, Instant::now()).map(|()| keyboard.pressed()),
             None => Ok(Vec::new()),
         });
         let Ok(keys) = keys else {
-            return Some(Stop::AlreadySignalled);
+            return false;
         };
         for key in keys {
             match key {
-                Key::Stop => return Some(Stop::SendInterrupt),
+                Key::Stop => return true,
                 Key::Pause => screen.toggle_pause(),
                 Key::Suspend => tty.suspend(),
             }
@@ -151,10 +87,11 @@ fn on_terminal<P: Picture>(
         match signals.wait(WAKE_EVERY) {
             None => {}
             Some(Signal::SIGCONT) => tty.continued(),
-            Some(Signal::SIGINT | Signal::SIGTERM) => return Some(Stop::AlreadySignalled),
-            Some(_) => return Some(Stop::SendInterrupt),
+            Some(Signal::SIGINT | Signal::SIGTERM) => return false,
+            Some(_) => return true,
         }
     }
+    false
 }
 
 /// Handlers of SIGCONT and of the signals that end a run. They also prevent signals without another handler from ending the process
@@ -185,54 +122,32 @@ impl ScreenSignals {
 }
 
 /// The content and the time of the next frame.
-struct Screen<P> {
-    present: P,
-    /// The content to draw while paused.
-    paused: Option<P>,
+struct Screen {
+    state: Arc<Mutex<State>>,
+    /// What to draw while paused.
+    paused: Option<State>,
     next_frame: Instant,
     color: bool,
 }
 
-impl<P: Picture> Screen<P> {
-    fn new(picture: P, color: bool) -> Screen<P> {
-        Screen { present: picture, paused: None, next_frame: Instant::now(), color }
-    }
-
-    /// Processes the pending reports. Fails when the sender is gone.
-    fn take_in(&mut self, reports: &Receiver<P::Report>) -> Result<(), Closed> {
-        loop {
-            match reports.try_recv() {
-                Ok(report) => self.present.update(report),
-                Err(TryRecvError::Empty) => return Ok(()),
-                Err(TryRecvError::Disconnected) => return Err(Closed),
-            }
-        }
+impl Screen {
+    /// A copy, so that a slow terminal does not hold up the run.
+    fn present(&self) -> State {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn toggle_pause(&mut self) {
-        self.paused = match self.paused.take() {
-            Some(_) => None,
-            None => {
-                let mut paused = self.present.clone();
-                paused.pause();
-                Some(paused)
-            }
-        };
+        self.paused = self.paused.is_none().then(|| self.present());
         self.next_frame = Instant::now();
     }
 
-    fn draw_if_due<B: Backend>(
-        &mut self,
-        terminal: &mut Terminal<B>,
-        now: Instant,
-    ) -> Result<bool, B::Error> {
-        if now < self.next_frame {
-            return Ok(false);
+    fn draw_if_due<B: Backend>(&mut self, terminal: &mut Terminal<B>, now: Instant) -> Result<(), B::Error> {
+        if now >= self.next_frame {
+            self.next_frame = now + FRAME_EVERY;
+            let state = self.paused.clone().unwrap_or_else(|| self.present());
+            terminal.draw(|frame| view::draw(frame, &state, self.color, self.paused.is_some()))?;
         }
-        self.next_frame = now + FRAME_EVERY;
-        let picture = self.paused.as_ref().unwrap_or(&self.present);
-        terminal.draw(|frame| picture.draw(frame, self.color))?;
-        Ok(true)
+        Ok(())
     }
 }
 
@@ -241,79 +156,24 @@ mod tests {
     use ratatui::backend::TestBackend;
 
     use super::*;
-    use crate::screen::snapshot::Snapshot;
-    use crate::screen::view;
-
-    fn snapshot(ok: u64) -> Snapshot {
-        let mut snapshot = Snapshot {
-            elapsed: Duration::from_secs(ok),
-            total: Duration::from_secs(100),
-            ..Snapshot::default()
-        };
-        snapshot.counts.ok = ok;
-        snapshot
-    }
-
-    fn shown(terminal: &Terminal<TestBackend>) -> String {
-        terminal.backend().to_string()
-    }
 
     #[test]
-    fn reports_are_dropped_if_the_channel_is_full() {
-        let (reports, receiver) = sync_channel(REPORTS_MAX);
-        let live = Live { reports, thread: thread::spawn(|| {}) };
-        for number in 0..1000 {
-            assert_eq!(live.show(snapshot(number)), Ok(()));
-        }
-        assert_eq!(receiver.try_iter().count(), REPORTS_MAX);
-        drop(receiver);
-        assert_eq!(live.show(snapshot(0)), Err(Closed));
-        live.finish();
-    }
-
-    #[test]
-    fn at_most_four_frames_are_drawn_per_second() {
+    fn a_frame_changes_only_when_it_is_due_and_not_while_paused() {
         let mut terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
-        let mut screen = Screen::new(view::Picture::default(), false);
-        let start = screen.next_frame;
-        let drawn = (0..100)
-            .filter(|step| {
-                let now = start + Duration::from_millis(10) * *step;
-                screen.draw_if_due(&mut terminal, now).unwrap()
-            })
-            .count();
-        assert_eq!(drawn, 4);
-    }
-
-    #[test]
-    fn a_paused_display_resumes_at_the_current_state() {
-        let mut terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
-        let (reports, receiver) = sync_channel(REPORTS_MAX);
-        let mut screen = Screen::new(view::Picture::default(), false);
-        let mut show = |screen: &mut Screen<view::Picture>, ok| {
-            reports.try_send(snapshot(ok)).unwrap();
-            screen.take_in(&receiver).unwrap();
-            screen.next_frame = Instant::now();
-            screen.draw_if_due(&mut terminal, screen.next_frame).unwrap();
-            shown(&terminal)
+        let start = Instant::now();
+        let mut screen = Screen { state: Arc::default(), paused: None, next_frame: start, color: false };
+        let mut show = |screen: &mut Screen, ok: u64, now: Instant| {
+            screen.state.lock().unwrap().progress.counts.ok = ok;
+            screen.draw_if_due(&mut terminal, now).unwrap();
+            terminal.backend().to_string()
         };
-        assert!(show(&mut screen, 11).contains("11 ok"));
+        assert!(show(&mut screen, 10, start).contains("10 ok"));
+        assert!(show(&mut screen, 11, start + WAKE_EVERY).contains("10 ok"));
         screen.toggle_pause();
-        let paused = show(&mut screen, 12);
+        let paused = show(&mut screen, 12, Instant::now());
         assert!(paused.contains("11 ok") && paused.contains("paused"));
         screen.toggle_pause();
-        let again = show(&mut screen, 13);
+        let again = show(&mut screen, 13, Instant::now());
         assert!(again.contains("13 ok") && !again.contains("paused"));
-        // The charts include the seconds of the pause.
-        assert_eq!(screen.present.history.last(usize::MAX).count(), 13);
-        drop(reports);
-        assert_eq!(screen.take_in(&receiver), Err(Closed));
-    }
-
-    #[test]
-    fn the_thread_ends_on_finish() {
-        let live = Live::on_backend(view::Picture::default(), TestBackend::new(80, 24), true).unwrap();
-        assert_eq!(live.show(snapshot(5)), Ok(()));
-        live.finish();
     }
 }

@@ -1,29 +1,24 @@
-//! The live screen of a run, with a progress bar or plain lines where it is not available.
+//! The live screen of `loadgen` and `chaos`, with a progress bar or plain lines where it would not be seen.
 //!
-//! Guarantees: a report costs the caller one small copy and one message, which is dropped if the drawing thread is
-//! behind. The thread draws at most four frames a second. The terminal is restored however the run ends, even by a
-//! panic or a signal. The screen is off where it would not be seen ([`DisplayMode::choose`]). All output goes to
-//! standard error, so results can be piped. The screen does not control the run: its stop key sends this process the
-//! same signal as Ctrl-C.
+//! ```text
+//!  the run ──► Display ──► State ──► screen (a thread of its own), bar or lines
+//! ```
 //!
-//! [`Live`] shows any [`Picture`]; this crate's picture shows a [`Snapshot`] and is wrapped by [`Display`].
+//! The run never waits for the screen to be drawn, only for a copy of the [`State`]. The terminal is restored however the run ends, even
+//! by a panic or a signal. All output goes to standard error, so results can be piped.
 //!
-//! Keys: `q` and Ctrl-C stop the run; `p` pauses the display; Ctrl-Z suspends the process. When the run is being stopped, plain lines
-//! replace the screen, so that messages stay readable. They also do while the process is in the background.
+//! Keys: `q` and Ctrl-C send this process the signal that stops the run; `p` pauses the display; Ctrl-Z suspends the process. While the
+//! run is being stopped, and in the background, plain lines replace the screen.
 
 pub(crate) mod bar;
 mod display;
-mod history;
 mod keys;
 mod live;
 mod mode;
-pub(crate) mod rate;
-mod snapshot;
+mod state;
 mod terminal;
-pub mod text;
 mod view;
 
 pub use display::Display;
-pub use live::{Closed, Live, Picture};
-pub use mode::{ColorMode, DisplayMode, DisplayPreferences, ScreenMode, TerminalEnvironment};
-pub use snapshot::{EndpointRow, LagRow, LatencyRow, OperationRow, OutcomeRow, Snapshot};
+pub use mode::{ColorMode, DisplayPreferences, ScreenMode};
+pub use state::{Stage, State};

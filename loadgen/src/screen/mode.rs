@@ -33,22 +33,22 @@ pub struct DisplayPreferences {
 
 /// The terminal environment of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TerminalEnvironment {
+pub(super) struct TerminalEnvironment {
     /// Standard output is a terminal.
-    pub stdout_is_terminal: bool,
+    stdout_is_terminal: bool,
     /// Standard error is a terminal.
-    pub stderr_is_terminal: bool,
+    stderr_is_terminal: bool,
     /// `TERM` is `dumb` or empty: the terminal has no cursor control.
-    pub dumb: bool,
+    dumb: bool,
     /// `CI` is set, and neither empty nor `false`.
-    pub ci: bool,
+    ci: bool,
     /// `NO_COLOR` is set and not empty (no-color.org).
-    pub no_color: bool,
+    no_color: bool,
 }
 
 impl TerminalEnvironment {
     /// Detects the environment.
-    pub fn detect() -> TerminalEnvironment {
+    pub(super) fn detect() -> TerminalEnvironment {
         let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
         TerminalEnvironment {
             stdout_is_terminal: io::stdout().is_terminal(),
@@ -58,20 +58,11 @@ impl TerminalEnvironment {
             no_color: variable("NO_COLOR").is_some(),
         }
     }
-
-    /// Whether to colour output; `is_terminal` applies to its destination.
-    pub fn color(&self, mode: ColorMode, is_terminal: bool) -> bool {
-        match mode {
-            ColorMode::Always => true,
-            ColorMode::Never => false,
-            ColorMode::Auto => is_terminal && !self.no_color && !self.dumb,
-        }
-    }
 }
 
 /// The type of display.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DisplayMode {
+pub(super) enum DisplayMode {
     /// No output.
     Silent,
     /// The live screen.
@@ -88,7 +79,7 @@ pub enum DisplayMode {
 impl DisplayMode {
     /// Selects the best available display. `--quiet` has priority. `--screen on` ignores `CI`, `--json` and a
     /// redirected standard output, but needs a terminal with cursor control on standard error.
-    pub fn choose(options: DisplayPreferences, environment: TerminalEnvironment) -> DisplayMode {
+    pub(super) fn choose(options: DisplayPreferences, environment: TerminalEnvironment) -> DisplayMode {
         if options.quiet {
             return DisplayMode::Silent;
         }
@@ -101,8 +92,12 @@ impl DisplayMode {
             ScreenMode::On => !environment.dumb,
             ScreenMode::Auto => !environment.dumb && convenient,
         };
+        let color = match options.color {
+            ColorMode::Auto => !environment.no_color,
+            chosen => chosen == ColorMode::Always,
+        };
         match screen {
-            true => DisplayMode::Screen { color: environment.color(options.color, true) },
+            true => DisplayMode::Screen { color },
             false if environment.dumb => DisplayMode::Lines,
             false => DisplayMode::Bar,
         }
@@ -161,11 +156,11 @@ mod tests {
     }
 
     #[test]
-    fn colours_depend_on_the_flag_the_variable_and_the_terminal() {
-        let no_color = TerminalEnvironment { no_color: true, ..TERMINAL };
-        assert!(TERMINAL.color(ColorMode::Auto, true) && !TERMINAL.color(ColorMode::Auto, false));
-        assert!(!no_color.color(ColorMode::Auto, true));
-        assert!(no_color.color(ColorMode::Always, false) && !TERMINAL.color(ColorMode::Never, true));
+    fn colours_depend_on_the_flag_and_the_variable() {
+        let always = |options: &mut DisplayPreferences, environment: &mut TerminalEnvironment| {
+            (options.color, environment.no_color) = (ColorMode::Always, true);
+        };
+        check(ScreenMode::Auto, always, SCREEN);
         let plain = DisplayMode::Screen { color: false };
         check(ScreenMode::Auto, |_, environment| environment.no_color = true, plain);
         check(ScreenMode::Auto, |options, _| options.color = ColorMode::Never, plain);

@@ -228,7 +228,8 @@ impl<'a> TrialRunner<'a> {
             }
         };
         let on_event = |event| {
-            if let RunEvent::Progress { elapsed, total, .. } = event {
+            if let RunEvent::Progress(progress) = event {
+                let (elapsed, total) = (progress.elapsed, progress.total);
                 self.tell(Event::Progress { run: self.runs, elapsed, total });
             }
         };

@@ -1,9 +1,9 @@
 //! What happens during a run.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use record::{Counts, Nanos, Role};
+use engine::run::Progress;
+use record::{Nanos, Role};
 use scenario::fault::FaultStep;
 
 /// Progress of a run.
@@ -20,17 +20,8 @@ pub enum RunEvent {
         /// Address of the proxies' HTTP API, if it is served.
         proxy_api: Option<SocketAddr>,
     },
-    /// Progress of the load.
-    Progress {
-        /// Time since the start of the load.
-        elapsed: Duration,
-        /// Planned duration of the load.
-        total: Duration,
-        /// Operations by outcome.
-        counts: Counts,
-        /// Recent rate of acknowledged operations.
-        ok_per_second: f64,
-    },
+    /// Progress of the load. Its `total` is the planned duration, as far as that is known.
+    Progress(Box<Progress>),
     /// A node changed its role or term.
     Role {
         /// Time of the run.

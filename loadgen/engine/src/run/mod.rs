@@ -184,7 +184,7 @@ pub enum Overflow {
 }
 
 /// Progress of a run.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Progress {
     /// Time since the start of the load.
     pub elapsed: Duration,

@@ -1,330 +1,283 @@
-//! Draws a snapshot. The output depends only on the snapshot and the size.
+//! Draws one frame: throughput, latency, the roles of the nodes and the faults, on one time axis.
 //!
-//! Any size is supported, even zero. If there is not enough space, the least important parts are left out: endpoints
-//! and outcomes first, then operations, then charts.
+//! Any size works, even zero. If there is too little room, the least important parts are left out first: events, then faults, charts
+//! and nodes.
 
+use engine::clock::{LENGTH_MAX, nanos};
 use ratatui::Frame;
-use ratatui::layout::{Alignment, Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
-use ratatui::widgets::{Block, Borders, LineGauge, Paragraph, Row, Sparkline, SparklineBar, Table};
+use ratatui::widgets::Paragraph;
+use record::format::{duration, grouped, printable};
 use record::statistic::{self, Output};
+use record::{Nanos, Role};
 
-use super::history::{History, Second};
-use super::live;
-use super::snapshot::{LatencyRow, Snapshot};
-use super::text::{count, name, time};
+use super::state::{Fault, SECOND, Stage, State};
 
-/// Minimum height of a chart with its frame, and the maximum if there is space left.
-const CHART_ROWS: u16 = 6;
-const CHART_ROWS_MAX: u16 = 16;
-/// Minimum height of a list with its frame.
-const LIST_ROWS_MIN: u16 = 3;
-/// Maximum height of the lists at the bottom, with their frames.
-const LIST_ROWS_MAX: u16 = 9;
-/// Maximum number of operations in the table.
-const OPERATIONS_MAX: usize = 8;
+/// Width of the labels to the left of the time axis.
+const LABEL_COLUMNS: usize = 26;
+/// A longer title would push the status out of its line.
+const TITLE_CHARS_MAX: usize = 60;
+/// Each step is an eighth of a row.
+const BAR_STEPS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// The content of the live screen.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Picture {
-    /// The latest report, if any.
-    pub(super) snapshot: Option<Snapshot>,
-    /// The preceding seconds.
-    pub(super) history: History,
-    /// The display is paused.
-    pub(super) paused: bool,
+pub(super) fn draw(frame: &mut Frame<'_>, state: &State, color: bool, is_paused: bool) {
+    let area = frame.area();
+    let canvas = Canvas::new(state, usize::from(area.width).saturating_sub(LABEL_COLUMNS), color);
+    frame.render_widget(Paragraph::new(canvas.lines(usize::from(area.height), is_paused)), area);
 }
 
-impl live::Picture for Picture {
-    type Report = Snapshot;
+/// A state and its time axis.
+struct Canvas<'a> {
+    state: &'a State,
+    color: bool,
+    columns: usize,
+    start: Nanos,
+    length: Nanos,
+    /// Whether the axis has only the last seconds, one in each column. Otherwise it has the whole run.
+    scrolls: bool,
+}
 
-    fn update(&mut self, snapshot: Snapshot) {
-        self.history.push(&snapshot);
-        self.snapshot = Some(snapshot);
+impl<'a> Canvas<'a> {
+    fn new(state: &'a State, columns: usize, color: bool) -> Canvas<'a> {
+        let (total, window) = (nanos(state.progress.total), columns as u64 * SECOND);
+        let scrolls = state.stage.is_none() && total > window;
+        let start = if scrolls { (state.now() / SECOND * SECOND).saturating_sub(window) } else { 0 };
+        Canvas { state, color, columns, start, length: if scrolls { window } else { total }, scrolls }
     }
 
-    fn pause(&mut self) {
-        self.paused = true;
-    }
-
-    fn draw(&self, frame: &mut Frame<'_>, color: bool) {
-        draw(frame, self, Palette(color));
-    }
-}
-
-/// Colours, if enabled.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Palette(pub(super) bool);
-
-impl Palette {
-    fn of(self, color: Color) -> Style {
-        if self.0 { Style::new().fg(color) } else { Style::new() }
-    }
-
-    fn count(self, number: u64, color: Color) -> Style {
-        match number {
-            0 => Style::new(),
-            _ => self.of(color),
-        }
-    }
-}
-
-fn draw(frame: &mut Frame<'_>, picture: &Picture, palette: Palette) {
-    let Some(snapshot) = &picture.snapshot else {
-        let text = Paragraph::new("whitewater: no data yet").alignment(Alignment::Center);
-        frame.render_widget(text, frame.area());
-        return;
-    };
-    let rows = Rows::plan(frame.area().height, snapshot);
-    let areas: [Rect; 7] = Layout::vertical([
-        Constraint::Length(rows.head),
-        Constraint::Length(rows.gauge),
-        Constraint::Length(rows.counts),
-        Constraint::Length(rows.charts),
-        Constraint::Length(rows.operations),
-        Constraint::Length(rows.lists),
-        Constraint::Length(rows.keys),
-    ])
-    .areas(frame.area());
-    let [head_area, gauge_area, counts_area, charts_area, operations_area, lists_area, keys_area] = areas;
-    head(frame, head_area, snapshot, picture.paused, palette);
-    gauge(frame, gauge_area, snapshot, palette);
-    frame.render_widget(counts_line(snapshot, palette), counts_area);
-    charts(frame, charts_area, &picture.history, palette);
-    operations(frame, operations_area, snapshot);
-    lists(frame, lists_area, snapshot, palette);
-    let keys = "q stop   p pause";
-    frame.render_widget(Line::from(keys).style(Style::new().add_modifier(Modifier::DIM)), keys_area);
-}
-
-/// Height of each part.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Rows {
-    head: u16,
-    gauge: u16,
-    counts: u16,
-    charts: u16,
-    operations: u16,
-    lists: u16,
-    keys: u16,
-}
-
-impl Rows {
-    /// Allocates space in order of importance. Only lists may be truncated.
-    fn plan(height: u16, snapshot: &Snapshot) -> Rows {
-        let mut left = height;
-        let mut take = |wanted: u16, least: u16| {
-            let given = if left >= least { wanted.min(left) } else { 0 };
-            left -= given;
-            given
-        };
-        let operations = snapshot.operations.len().clamp(1, OPERATIONS_MAX) as u16;
-        let longest_list = snapshot.outcomes.len().max(snapshot.endpoints.len()).max(2);
-        let lists = u16::try_from(longest_list + 2).unwrap_or(u16::MAX).min(LIST_ROWS_MAX);
-        let mut rows = Rows {
-            head: take(1, 1),
-            gauge: take(1, 1),
-            counts: take(1, 1),
-            keys: take(1, 1),
-            charts: take(CHART_ROWS, CHART_ROWS),
-            // The frame takes two rows, the header one.
-            operations: take(operations + 3, 4),
-            lists: take(lists, LIST_ROWS_MIN),
-        };
-        if rows.charts > 0 {
-            rows.charts = rows.charts.saturating_add(left).min(CHART_ROWS_MAX);
-        }
-        rows
-    }
-}
-
-fn head(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot, paused: bool, palette: Palette) {
-    let counts = snapshot.counts;
-    let (verdict, color) = match &snapshot.verdict {
-        Some(verdict) => (name(verdict), Color::Yellow),
-        None if counts.failed + counts.unknown > 0 => {
-            ("so far: not all operations succeeded".into(), Color::Yellow)
-        }
-        None if counts.ok > 0 => ("so far: all operations succeeded".into(), Color::Green),
-        None => ("so far: no response".into(), Color::Yellow),
-    };
-    let mut line = vec![
-        Span::styled("whitewater", Style::new().add_modifier(Modifier::BOLD)),
-        Span::raw("  "),
-        Span::styled(verdict, palette.of(color)),
-    ];
-    if paused {
-        let style = Style::new().add_modifier(Modifier::REVERSED);
-        line.push(Span::raw("  "));
-        line.push(Span::styled("paused", style));
-    }
-    frame.render_widget(Line::from(line), area);
-}
-
-fn gauge(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot, palette: Palette) {
-    let (elapsed, total) = (snapshot.elapsed.as_secs_f64(), snapshot.total.as_secs_f64());
-    let ratio = if total > 0.0 { (elapsed / total).clamp(0.0, 1.0) } else { 0.0 };
-    let draining = if elapsed > total { ", waiting for operations in flight" } else { "" };
-    let label = if snapshot.total < engine::clock::LENGTH_MAX {
-        format!("{} of {} s{draining}", snapshot.elapsed.as_secs(), snapshot.total.as_secs())
-    } else {
-        format!("{} s, until it is stopped", snapshot.elapsed.as_secs())
-    };
-    let gauge = LineGauge::default()
-        .ratio(ratio)
-        .label(label)
-        .filled_style(palette.of(Color::Cyan).add_modifier(Modifier::BOLD))
-        .unfilled_style(Style::new().add_modifier(Modifier::DIM))
-        .filled_symbol("━")
-        .unfilled_symbol("─");
-    frame.render_widget(gauge, area);
-}
-
-fn counts_line(snapshot: &Snapshot, palette: Palette) -> Line<'static> {
-    let counts = snapshot.counts;
-    let mut parts = vec![
-        Span::raw(format!("{} planned  ", count(snapshot.planned))),
-        Span::styled(format!("{} ok", count(counts.ok)), palette.count(counts.ok, Color::Green)),
-        Span::raw("  "),
-        Span::styled(format!("{} failed", count(counts.failed)), palette.count(counts.failed, Color::Red)),
-        Span::raw("  "),
-        Span::styled(
-            format!("{} unknown", count(counts.unknown)),
-            palette.count(counts.unknown, Color::Yellow),
-        ),
-        Span::raw(format!("  {} in flight", count(snapshot.in_flight))),
-    ];
-    if snapshot.queued > 0 {
-        let text = format!("  {} queued", count(snapshot.queued));
-        parts.push(Span::styled(text, palette.of(Color::Yellow)));
-    }
-    Line::from(parts)
-}
-
-fn charts(frame: &mut Frame<'_>, area: Rect, history: &History, palette: Palette) {
-    let [left, right] = Layout::horizontal([Constraint::Ratio(1, 2); 2]).areas(area);
-    let rate = |second: &Second| second.ok_per_second.map(|rate| rate.round() as u64);
-    chart(frame, left, history, palette.of(Color::Green), "ok/s", rate, count);
-    let p99 = |second: &Second| second.p99;
-    chart(frame, right, history, palette.of(Color::Magenta), "p99", p99, |nanos| time(Some(nanos)));
-}
-
-/// One column per complete second, with the latest one on the right.
-fn chart(
-    frame: &mut Frame<'_>,
-    area: Rect,
-    history: &History,
-    style: Style,
-    title: &str,
-    value: impl Fn(&Second) -> Option<u64>,
-    show: impl Fn(u64) -> String,
-) {
-    let columns = usize::from(area.width.saturating_sub(2));
-    let values: Vec<Option<u64>> = history.last(columns).map(value).collect();
-    let newest = values.last().copied().flatten();
-    let highest = values.iter().copied().flatten().max();
-    let title = match (newest, highest) {
-        (Some(newest), Some(highest)) => format!(" {title} {}, max {} ", show(newest), show(highest)),
-        (None, Some(highest)) => format!(" {title} -, max {} ", show(highest)),
-        _ => format!(" {title}: no data yet "),
-    };
-    let bars: Vec<SparklineBar> = values.into_iter().map(SparklineBar::from).collect();
-    let sparkline =
-        Sparkline::default().block(framed(title)).data(bars).style(style).absent_value_symbol(" ");
-    frame.render_widget(sparkline, area);
-}
-
-fn framed(title: String) -> Block<'static> {
-    Block::new().borders(Borders::ALL).title(title)
-}
-
-fn operations(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot) {
-    let cells = |title: String, ok: String, latency: &LatencyRow| {
-        let times = statistic::latencies(Output::Screen).map(|(_, point)| time(latency.at(point)));
-        let right = |text: String| Line::from(text).alignment(Alignment::Right);
-        let mut row = vec![Line::from(title), right(ok)];
-        row.extend(times.map(right));
-        Row::new(row)
-    };
-    let mut rows: Vec<Row<'_>> = snapshot
-        .operations
-        .iter()
-        .take(OPERATIONS_MAX)
-        .map(|row| cells(name(&row.name), count(row.ok), &row.latency))
-        .collect();
-    if rows.is_empty() {
-        // Without data by operation, show the totals.
-        let latency = snapshot.latency.clone().unwrap_or_default();
-        rows.push(cells("all".into(), count(snapshot.counts.ok), &latency));
-    }
-    let labels = statistic::latencies(Output::Screen).map(|(statistic, _)| statistic.label);
-    let titles = ["operation", "ok"].into_iter().chain(labels);
-    let mut widths = vec![Constraint::Min(9), Constraint::Length(12)];
-    widths.extend(titles.clone().skip(2).map(|_| Constraint::Length(8)));
-    let header = titles.enumerate().map(|(index, title)| {
-        let alignment = if index == 0 { Alignment::Left } else { Alignment::Right };
-        Line::from(title).alignment(alignment)
-    });
-    let table = Table::new(rows, widths)
-        .header(Row::new(header).style(Style::new().add_modifier(Modifier::BOLD)))
-        .block(framed(" operations ".into()));
-    frame.render_widget(table, area);
-}
-
-fn lists(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot, palette: Palette) {
-    let [left, middle, right] =
-        Layout::horizontal([Constraint::Ratio(1, 3), Constraint::Ratio(1, 3), Constraint::Fill(1)])
-            .areas(area);
-    let outcomes = snapshot.outcomes.iter().map(|row| {
-        let style = if row.has_failures() { palette.of(Color::Yellow) } else { Style::new() };
-        (name(&row.name), count(row.count), style)
-    });
-    list(frame, left, " outcomes ", outcomes.collect());
-    let lag = match snapshot.lag {
-        Some(lag) => vec![
-            ("pacer p99".into(), time(lag.pacer_p99), Style::new()),
-            ("queue p99".into(), time(lag.queue_p99), Style::new()),
-        ],
-        None => vec![("not reported".into(), String::new(), Style::new())],
-    };
-    list(frame, middle, " lag ", lag);
-    let mut endpoints: Vec<(String, String, Style)> = snapshot
-        .endpoints
-        .iter()
-        .map(|row| {
-            let style = if row.ok < row.attempts { palette.of(Color::Yellow) } else { Style::new() };
-            (name(&row.name), format!("{} of {}", count(row.ok), count(row.attempts)), style)
-        })
-        .collect();
-    if endpoints.is_empty() {
-        endpoints.push(("not reported".into(), String::new(), Style::new()));
-    }
-    list(frame, right, " endpoints, ok of sent ", endpoints);
-}
-
-/// Each line has a name on the left and a number on the right. The last line counts those that do not fit.
-fn list(frame: &mut Frame<'_>, area: Rect, title: &str, mut lines: Vec<(String, String, Style)>) {
-    let room = usize::from(area.height.saturating_sub(2));
-    let width = usize::from(area.width.saturating_sub(2));
-    if lines.len() > room && room > 0 {
-        let hidden = lines.len() - room + 1;
-        lines.truncate(room - 1);
-        lines.push((format!("and {hidden} more"), String::new(), Style::new()));
-    }
-    let lines: Vec<Line<'_>> = lines
-        .into_iter()
-        .map(|(name, number, style)| {
-            let room = width.saturating_sub(number.chars().count() + 1);
-            let mut shown = name;
-            while Line::from(shown.as_str()).width() > room {
-                shown.pop();
+    /// The frame; the lines after `rows` are not seen.
+    fn lines(&self, rows: usize, is_paused: bool) -> Vec<Line<'static>> {
+        let state = self.state;
+        let mut lines = vec![self.head(is_paused), self.gauge(), self.counts(), self.speed()];
+        let mut free_rows = rows.saturating_sub(lines.len() + 1);
+        // A pane is shown whole, below an empty line, or not at all.
+        let mut fitted = |mut pane: Vec<Line<'static>>| {
+            if pane.is_empty() || pane.len() >= free_rows {
+                return Vec::new();
             }
-            let gap = width.saturating_sub(Line::from(shown.as_str()).width() + number.chars().count());
-            Line::styled(format!("{shown}{}{number}", " ".repeat(gap)), style)
-        })
-        .collect();
-    frame.render_widget(Paragraph::new(lines).block(framed(title.into())), area);
+            pane.insert(0, Line::default());
+            free_rows -= pane.len();
+            pane
+        };
+        let nodes = fitted(state.nodes.iter().map(|(name, changes)| self.node(name, changes)).collect());
+        let height = if state.stage.is_none() { rows.saturating_sub(7) / 2 } else { rows / 6 };
+        let height = height.clamp(4, 14);
+        lines.extend(fitted(self.chart("ok/s", &self.rates(), grouped, Color::Green, height)));
+        // A latency is known only some time later, so beside faults it would stand in the wrong place.
+        if state.stage.is_none() {
+            let p99 = self.periods().map(|(_, to)| state.points_around(to).0.p99.unwrap_or(0));
+            lines.extend(fitted(self.chart(
+                "p99",
+                &p99.collect::<Vec<_>>(),
+                duration,
+                Color::Magenta,
+                height,
+            )));
+        }
+        lines.extend(nodes);
+        // The newest faults and events share the rest.
+        let faults = state.faults.len().min(free_rows / 2);
+        lines.extend(state.faults[state.faults.len() - faults..].iter().map(|fault| self.fault(fault)));
+        let events = state.events.len().min((free_rows - faults).saturating_sub(1));
+        if events > 0 {
+            lines.push(Line::default());
+            let newest = state.events.iter().skip(state.events.len() - events);
+            lines.extend(newest.map(|event| Line::from(printable(event))));
+        }
+        lines.push(Line::styled("q stop   p pause the display", Style::new().add_modifier(Modifier::DIM)));
+        lines
+    }
+
+    fn span(&self, text: String, color: Color) -> Span<'static> {
+        Span::styled(text, if self.color { Style::new().fg(color) } else { Style::new() })
+    }
+
+    fn head(&self, is_paused: bool) -> Line<'static> {
+        let (stage, progress) = (self.state.stage, &self.state.progress);
+        let (status, color) = match stage {
+            Some(Stage::Starting) => ("starting the cluster", Color::Yellow),
+            Some(Stage::Loading) => ("", Color::Reset),
+            Some(Stage::Violated) => ("SAFETY VIOLATION; the load has stopped", Color::Red),
+            Some(Stage::Settling) => ("load finished; reading every key once more", Color::Cyan),
+            Some(Stage::Judging) => ("checking the results", Color::Cyan),
+            None if progress.counts.failed + progress.counts.unknown > 0 => {
+                ("so far: not all operations succeeded", Color::Yellow)
+            }
+            None if progress.counts.ok > 0 => ("so far: all operations succeeded", Color::Green),
+            None => ("so far: no response", Color::Yellow),
+        };
+        let is_draining = stage.is_none() && progress.elapsed > progress.total;
+        let draining = if is_draining { "; waiting for operations in flight" } else { "" };
+        let title: String = printable(&self.state.title).chars().take(TITLE_CHARS_MAX).collect();
+        Line::from(vec![
+            Span::styled(title, Style::new().add_modifier(Modifier::BOLD)),
+            self.span(format!("  {status}{draining}  "), color),
+            Span::styled(
+                if is_paused { "paused" } else { "" },
+                Style::new().add_modifier(Modifier::REVERSED),
+            ),
+        ])
+    }
+
+    fn gauge(&self) -> Line<'static> {
+        let (elapsed, total) = (self.state.progress.elapsed, self.state.progress.total);
+        if total >= LENGTH_MAX {
+            return Line::from(format!("{} s, until it is stopped", elapsed.as_secs()));
+        }
+        let done = self.share(self.state.now(), nanos(total));
+        Line::from(vec![
+            label(&format!("{} of {} s", elapsed.as_secs(), total.as_secs())),
+            self.span("━".repeat(done), Color::Cyan),
+            Span::raw("─".repeat(self.columns - done)),
+        ])
+    }
+
+    fn counts(&self) -> Line<'static> {
+        let progress = &self.state.progress;
+        let span = |number: u64, word: &str, color: Color| {
+            self.span(format!("{} {word}  ", grouped(number)), if number > 0 { color } else { Color::Reset })
+        };
+        let mut spans = vec![
+            span(progress.planned, "planned", Color::Reset),
+            span(progress.counts.ok, "ok", Color::Green),
+            span(progress.counts.failed, "failed", Color::Red),
+            span(progress.counts.unknown, "unknown", Color::Yellow),
+        ];
+        spans.extend(
+            (progress.counts.unsent > 0).then(|| span(progress.counts.unsent, "unsent", Color::Yellow)),
+        );
+        spans.push(span(progress.in_flight as u64, "in flight", Color::Reset));
+        spans.extend((progress.queued > 0).then(|| span(progress.queued, "queued", Color::Yellow)));
+        Line::from(spans)
+    }
+
+    /// The throughput of the last second, and the latency of the latest complete interval.
+    fn speed(&self) -> Line<'static> {
+        let mut parts = vec![self.state.recent_rate(SECOND)];
+        if let Some(interval) = &self.state.progress.interval {
+            parts.extend(statistic::latencies(Output::Screen).map(|(statistic, point)| {
+                let time = interval.latency.at(point).map_or_else(|| "-".to_owned(), duration);
+                format!("{} {time}", statistic.label)
+            }));
+        }
+        Line::from(parts.join("  "))
+    }
+
+    /// The number of columns that a part of a whole fills.
+    fn share(&self, part: Nanos, whole: Nanos) -> usize {
+        (u128::from(part.min(whole)) * self.columns as u128 / u128::from(whole.max(1))) as usize
+    }
+
+    /// The column of a time; the number of columns for times after the end.
+    fn column(&self, at: Nanos) -> usize {
+        self.share(at.saturating_sub(self.start), self.length)
+    }
+
+    /// When each completed column begins and ends.
+    fn periods(&self) -> impl Iterator<Item = (Nanos, Nanos)> {
+        let (start, length, columns) = (self.start, u128::from(self.length), self.columns as u128);
+        let time = move |column: usize| start + (column as u128 * length / columns) as Nanos;
+        (0..self.column(self.state.now())).map(move |column| (time(column), time(column + 1)))
+    }
+
+    fn rates(&self) -> Vec<u64> {
+        self.periods().map(|(from, to)| self.state.rate(from, to).round() as u64).collect()
+    }
+
+    fn chart(
+        &self,
+        title: &str,
+        values: &[u64],
+        show: fn(u64) -> String,
+        color: Color,
+        height: usize,
+    ) -> Vec<Line<'static>> {
+        let highest = values.iter().copied().max().unwrap_or(0);
+        let row = |row: usize| {
+            // The part of the bar in this row, in eighths, rounded up so that a small value stays visible.
+            let part = |value: &u64| {
+                let eighths = value.saturating_mul(8 * height as u64).div_ceil(highest.max(1)) as usize;
+                BAR_STEPS[eighths.saturating_sub(8 * (height - 1 - row)).min(8)]
+            };
+            let text = match row {
+                0 if highest == 0 => title.to_owned(),
+                0 => format!("{title}, up to {}", show(highest)),
+                1 if self.scrolls => "a column for each second".to_owned(),
+                _ => String::new(),
+            };
+            Line::from(vec![label(&text), self.span(values.iter().map(part).collect(), color)])
+        };
+        (0..height).map(row).collect()
+    }
+
+    fn node(&self, name: &str, changes: &[(Nanos, Role, u64)]) -> Line<'static> {
+        let (role, term) = changes.last().map_or((Role::Unreachable, 0), |(_, role, term)| (*role, *term));
+        let text = format!("{name}  {}, term {term}", role_name(role));
+        let mut spans = vec![label(&text)];
+        // Write the term at the start of each leadership.
+        let mut digits = String::new();
+        let mut shown = None;
+        for (from, to) in self.periods() {
+            let (role, term) = Canvas::main_role(changes, from, to);
+            if role == Some(Role::Leader) && shown != Some(term) {
+                (digits, shown) = (term.to_string().chars().rev().collect(), Some(term));
+            }
+            let (symbol, color) = match role {
+                Some(Role::Leader) => (digits.pop().unwrap_or('█'), Color::Green),
+                Some(Role::Candidate | Role::PreCandidate) => ('?', Color::Yellow),
+                Some(Role::Follower) => ('─', Color::Reset),
+                Some(Role::Down) => ('x', Color::Red),
+                Some(Role::Unreachable) => ('·', Color::Red),
+                None => (' ', Color::Reset),
+            };
+            spans.push(self.span(symbol.to_string(), color));
+        }
+        Line::from(spans)
+    }
+
+    /// The most significant role of a node during a column: leader, then down, then candidate.
+    fn main_role(changes: &[(Nanos, Role, u64)], from: Nanos, to: Nanos) -> (Option<Role>, u64) {
+        let first = changes.partition_point(|(at, ..)| *at <= from).saturating_sub(1);
+        let inside = changes[first..].iter().take_while(|(at, ..)| *at < to);
+        let rank = |role: Role| match role {
+            Role::Leader => 4,
+            Role::Down => 3,
+            Role::Candidate | Role::PreCandidate => 2,
+            Role::Unreachable => 1,
+            Role::Follower => 0,
+        };
+        let most = inside.max_by_key(|(_, role, _)| rank(*role));
+        most.map_or((None, 0), |(_, role, term)| (Some(*role), *term))
+    }
+
+    fn fault(&self, fault: &Fault) -> Line<'static> {
+        let begin = self.column(fault.from);
+        let end = self.column(fault.until.unwrap_or(self.state.now()));
+        // A short fault still takes one column.
+        let length = end.saturating_sub(begin).max(1).min(self.columns - begin);
+        Line::from(vec![
+            label(&fault.label),
+            Span::raw(" ".repeat(begin)),
+            self.span("▒".repeat(length), Color::Red),
+        ])
+    }
+}
+
+/// A label in its width, with a space at the end.
+fn label(text: &str) -> Span<'static> {
+    let text: String = printable(text).chars().take(LABEL_COLUMNS - 1).collect();
+    Span::raw(format!("{text:<LABEL_COLUMNS$}"))
+}
+
+fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Follower => "follower",
+        Role::PreCandidate | Role::Candidate => "candidate",
+        Role::Leader => "LEADER",
+        Role::Down => "down",
+        Role::Unreachable => "silent",
+    }
 }
 
 #[cfg(test)]

@@ -1,192 +1,153 @@
-//! Golden screens, and tests of extreme sizes and hostile names.
+//! Golden screens, and extreme sizes and names.
 
 use std::path::Path;
 use std::time::Duration;
 
+use engine::run::Progress;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
-use ratatui::style::Color;
-use record::Counts;
+use ratatui::buffer::Buffer;
+use record::{Counts, Interval, Percentiles};
 
 use super::*;
-use crate::screen::snapshot::{EndpointRow, LagRow, OperationRow, OutcomeRow};
+use crate::screen::state::POINTS_MAX;
 
-const MS: u64 = 1_000_000;
+const MS: Nanos = 1_000_000;
 
-fn latency(p50: u64) -> LatencyRow {
-    LatencyRow {
-        p50: Some(p50),
-        p90: Some(p50 * 2),
-        p99: Some(p50 * 5),
-        max: Some(p50 * 30),
-        ..LatencyRow::default()
-    }
-}
-
-fn snapshot(second: u64) -> Snapshot {
-    let ok = second * 1000 + (second % 7) * 150;
-    let operation = |name: &str, ok, p50| OperationRow { name: name.into(), ok, latency: latency(p50) };
-    let outcome = |name: &str, count| OutcomeRow { name: name.into(), count };
-    let endpoint = |name: &str, attempts, ok| EndpointRow { name: name.into(), attempts, ok };
-    Snapshot {
-        elapsed: Duration::from_secs(second),
-        total: Duration::from_secs(60),
-        planned: ok + 40,
-        counts: Counts { ok, failed: 3, unknown: 12, unsent: 0 },
+fn progress(ms: u64, total: u64, ok: u64) -> Progress {
+    let counts = Counts { ok, failed: 3, ..Counts::default() };
+    let p99 = Some((5 + ms / 1000 % 5) * MS);
+    let latency = Percentiles { p50: Some(MS), p99, max: Some(30 * MS), ..Percentiles::default() };
+    Progress {
+        elapsed: Duration::from_millis(ms),
+        total: Duration::from_secs(total),
+        planned: ok + 32,
+        counts,
         in_flight: 25,
         queued: 4,
-        ok_per_second: 1000.0,
-        verdict: None,
-        latency: Some(latency(MS + (second % 5) * MS / 2)),
-        operations: vec![
-            operation("get", ok / 2, MS / 2),
-            operation("put", ok / 2, 3 * MS),
-            operation("cas", 77, 4 * MS),
-        ],
-        outcomes: vec![
-            outcome("ok", ok),
-            outcome("no answer before the deadline", 12),
-            outcome("rejected", 3),
-        ],
-        lag: Some(LagRow { pacer_p99: Some(70_000), queue_p99: Some(0) }),
-        endpoints: vec![
-            endpoint("node1", 20_400, 20_385),
-            endpoint("node2", 12, 12),
-            endpoint("127.0.0.1:50053", 0, 0),
-        ],
+        interval: Some(Interval { start: 0, end: SECOND, planned: 0, counts, latency }),
+        ..Progress::default()
     }
 }
 
-/// A run in its 42nd second, without reports from the 20th to the 22nd.
-fn running() -> Picture {
-    let mut picture = Picture::default();
-    for second in (0..=42).filter(|second| !(20..=22).contains(second)) {
-        let snapshot = snapshot(second);
-        picture.history.push(&snapshot);
-        picture.snapshot = Some(snapshot);
-    }
-    picture
+/// A load of 100 operations a second.
+fn running(seconds: u64, total: u64) -> State {
+    let mut state = State { title: "load".into(), ..State::default() };
+    (0..=seconds).for_each(|second| state.advance(&progress(second * 1000, total, second * 100)));
+    state
 }
 
-fn drawn(picture: &Picture, width: u16, height: u16, palette: Palette) -> Terminal<TestBackend> {
+/// A run of 30 s after 20 s: n1 led and was killed, n2 took over and was isolated, n3 leads now.
+fn healing() -> State {
+    let mut state = State { title: "leader-kill, seed 8".into(), ..State::default() };
+    state.enter(Stage::Loading);
+    for (ms, node, role, term) in [
+        (0, "n1", Role::Leader, 1),
+        (0, "n3", Role::Follower, 1),
+        (0, "n2", Role::Follower, 1),
+        (5020, "n1", Role::Down, 1),
+        (5600, "n2", Role::Candidate, 2),
+        (5700, "n2", Role::Leader, 2),
+        (7300, "n1", Role::Follower, 2),
+        (13_000, "n3", Role::Leader, 13),
+    ] {
+        state.set_role(ms * MS, node.into(), role, term);
+    }
+    state.begin_fault(5 * SECOND, 0, "kill leader n1");
+    state.begin_fault(12 * SECOND, 1, "isolate leader n2 (drop)");
+    state.end_fault(7 * SECOND, 0);
+    state.add_event(" 12.00 s  injected: isolate leader n2 (drop)".into());
+    let mut ok = 0;
+    for ms in (0..=20_000).step_by(100) {
+        ok += if (5000..5800).contains(&ms) || (12_000..13_200).contains(&ms) { 0 } else { 40 };
+        state.advance(&progress(ms, 30, ok));
+    }
+    state
+}
+
+fn drawn(state: &State, width: u16, height: u16, color: bool) -> Buffer {
     let mut terminal = Terminal::new(TestBackend::new(width, height)).unwrap();
-    terminal.draw(|frame| draw(frame, picture, palette)).unwrap();
-    terminal
+    terminal.draw(|frame| draw(frame, state, color, false)).unwrap();
+    terminal.backend().buffer().clone()
 }
 
-fn text(picture: &Picture, width: u16, height: u16) -> String {
-    let terminal = drawn(picture, width, height, Palette(false));
-    let buffer = terminal.backend().buffer();
-    let line = |y| {
-        let cells = (0..width).map(|x| buffer[(x, y)].symbol());
+fn text(state: &State, height: u16) -> String {
+    let buffer = drawn(state, 80, height, false);
+    let line = |y: u16| {
+        let cells = (0..80_u16).map(|x| buffer[(x, y)].symbol());
         format!("{}\n", cells.collect::<String>().trim_end())
     };
     (0..height).map(line).collect()
 }
 
-fn golden(name: &str, found: &str) {
-    testkit::golden(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/screen/golden").join(name), found);
+#[test]
+fn the_screens_of_a_load_and_of_a_run_with_faults() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/screen/golden");
+    testkit::golden(folder.join("running-80x24.txt"), &text(&running(42, 60), 24));
+    testkit::golden(folder.join("healing-80x24.txt"), &text(&healing(), 24));
 }
 
 #[test]
-fn the_usual_terminal() {
-    golden("running-80x24.txt", &text(&running(), 80, 24));
-}
-
-#[test]
-fn every_statistic_for_the_screen_has_a_column() {
-    let text = text(&running(), 80, 24);
-    let titles = text.lines().find(|line| line.starts_with("│operation ")).unwrap();
-    let labels: Vec<&str> = titles.trim_matches(['│', ' ']).split_whitespace().skip(2).collect();
-    let listed: Vec<&str> =
-        statistic::latencies(Output::Screen).map(|(statistic, _)| statistic.label).collect();
-    assert_eq!(labels, listed);
-}
-
-#[test]
-fn a_large_terminal() {
-    golden("running-120x40.txt", &text(&running(), 120, 40));
-}
-
-#[test]
-fn the_first_report_has_empty_charts() {
-    let mut picture = Picture {
-        snapshot: Some(Snapshot { total: Duration::from_secs(60), ..Snapshot::default() }),
-        ..Picture::default()
-    };
-    golden("first-80x24.txt", &text(&picture, 80, 24));
-    picture.snapshot = None;
-    assert!(text(&picture, 80, 24).contains("no data yet"));
-}
-
-#[test]
-fn a_run_drains_after_its_planned_time() {
-    let mut picture = running();
-    let snapshot = picture.snapshot.as_mut().unwrap();
-    snapshot.elapsed = Duration::from_secs(61);
-    snapshot.verdict = Some("generator-bound".into());
-    let text = text(&picture, 80, 24);
-    assert!(text.contains("61 of 60 s, waiting for operations in flight"));
-    assert!(text.contains("whitewater  generator-bound"));
-}
-
-#[test]
-fn no_size_is_too_small() {
-    let (running, none) = (running(), Picture::default());
-    for height in 0..=26 {
-        for width in [0, 1, 2, 3, 8, 21, 79, 80, 200] {
-            drawn(&running, width, height, Palette(true));
-            drawn(&none, width, height, Palette(true));
-        }
+fn the_title_line_says_how_the_run_stands() {
+    let mut violated = healing();
+    violated.enter(Stage::Violated);
+    violated.enter(Stage::Judging);
+    for (state, status) in [
+        (violated, "SAFETY VIOLATION"),
+        (State::default(), "so far: no response"),
+        (running(61, 60), "not all operations succeeded; waiting for operations in flight"),
+    ] {
+        assert!(text(&state, 1).contains(status), "{status}");
     }
-    drawn(&running, 1, u16::MAX / 64, Palette(true));
-    drawn(&running, u16::MAX / 64, 1, Palette(true));
 }
 
 #[test]
 fn the_least_important_parts_are_left_out_first() {
-    let picture = running();
     for (height, there, gone) in [
-        (19, "outcomes", "none of that"),
-        (16, "┌ operations", "outcomes"),
-        (10, "ok/s", "┌ operations"),
-        (9, "q stop", "ok/s"),
-        (3, "in flight", "q stop"),
-        (2, "42 of 60 s", "in flight"),
-        (1, "whitewater", "42 of 60 s"),
+        (16, "isolate leader", "injected"),
+        (14, "up to", "isolate leader"),
+        (9, "term", "up to"),
+        (5, "q stop", "term"),
     ] {
-        let text = text(&picture, 80, height);
+        let text = text(&healing(), height);
         assert!(text.contains(there) && !text.contains(gone), "{height}:\n{text}");
     }
 }
 
 #[test]
-fn external_names_are_sanitised() {
-    let mut picture = running();
-    let snapshot = picture.snapshot.as_mut().unwrap();
-    let hostile = "\u{1b}[2J\u{1b}]0;owned\u{7}\u{202e}\r\n漢字🦀".repeat(50);
-    snapshot.verdict = Some(hostile.clone());
-    snapshot.endpoints.iter_mut().for_each(|row| row.name = hostile.clone());
-    snapshot.operations.iter_mut().for_each(|row| row.name = hostile.clone());
-    snapshot.outcomes = vec![OutcomeRow { name: hostile, count: u64::MAX }; 500];
-    for (width, height) in [(80, 24), (120, 40), (20, 24), (7, 24)] {
-        let terminal = drawn(&picture, width, height, Palette(true));
-        for cell in terminal.backend().buffer().content() {
-            let harmless = |character: char| !character.is_control() && character != '\u{202e}';
-            assert!(cell.symbol().chars().all(harmless), "{:?}", cell.symbol());
+fn any_size_and_any_name_can_be_drawn() {
+    let mut odd = healing();
+    let name = "\u{1b}[2J\u{1b}]0;title\u{7}\u{202e}\r\n漢字🦀".repeat(50);
+    odd.set_role(MS, name.clone(), Role::Leader, u64::MAX);
+    odd.begin_fault(31 * SECOND, 7, &name);
+    odd.add_event(name.clone());
+    odd.title = name;
+    let is_hidden = |character: char| character.is_control() || character == '\u{202e}';
+    for state in [State::default(), running(99, LENGTH_MAX.as_secs()), odd] {
+        for height in 0..=26 {
+            for width in [0, 1, 2, 25, 26, 27, 80, 200] {
+                let buffer = drawn(&state, width, height, true);
+                assert!(!buffer.content().iter().any(|cell| cell.symbol().contains(is_hidden)));
+            }
         }
     }
-    assert!(text(&picture, 120, 40).contains("and 494 more"));
 }
 
 #[test]
 fn colours_can_be_turned_off() {
-    let picture = running();
-    let colours = |palette| {
-        let terminal = drawn(&picture, 120, 40, palette);
-        let cells = terminal.backend().buffer().content().to_vec();
-        cells.iter().filter(|cell| cell.fg != Color::Reset || cell.bg != Color::Reset).count()
-    };
-    assert_eq!(colours(Palette(false)), 0);
-    assert!(colours(Palette(true)) > 0);
+    for color in [false, true] {
+        let buffer = drawn(&healing(), 120, 40, color);
+        assert_eq!(buffer.content().iter().any(|cell| cell.fg != Color::Reset), color);
+    }
+}
+
+#[test]
+fn a_long_run_keeps_its_rates_in_bounded_memory() {
+    let mut state = running(50_000, 50_000);
+    assert!(state.points.len() <= POINTS_MAX);
+    for (stage, start) in [(None, 49_950 * SECOND), (Some(Stage::Loading), 0)] {
+        state.stage = stage;
+        let canvas = Canvas::new(&state, 50, false);
+        assert_eq!((canvas.start, canvas.rates()), (start, vec![100; 50]));
+    }
 }

@@ -74,8 +74,7 @@ impl Driver<'_> {
         let mut roles = RoleTracker::default();
         let mut progress = |progress: &engine::run::Progress| {
             roles.changes(&self.monitor).into_iter().for_each(on_event);
-            on_event(RunEvent::Progress {
-                elapsed: progress.elapsed,
+            on_event(RunEvent::Progress(Box::new(engine::run::Progress {
                 total: match &self.pacer {
                     Some(pacer) => {
                         progress.elapsed.max(scenario.duration.0 + Duration::from_nanos(pacer.delay()))
@@ -83,9 +82,8 @@ impl Driver<'_> {
                     None if !scenario.has_steps() => progress.total,
                     None => progress.elapsed.max(scenario.duration.0),
                 },
-                counts: progress.counts,
-                ok_per_second: progress.ok_per_second,
-            });
+                ..progress.clone()
+            })));
         };
         let online = self.online.clone();
         let abort = self.abort.clone();
