@@ -155,6 +155,11 @@ impl Target for Postgres {
         })
     }
 
+    /// The time of the server's start, which a promotion does not change.
+    fn incarnation(&self, body: &[u8]) -> Option<String> {
+        sql::value(body)?.lines().nth(4).map(str::to_owned)
+    }
+
     fn launch(&self) -> Option<Box<dyn Launch>> {
         Some(FileLaunch::of_client(*super::FILE, &self.servers, true))
     }
@@ -196,6 +201,16 @@ mod tests {
         assert_eq!(probed("10.0.0.2:5432\n15.14\nt").leader, "");
         let without_log = probed("10.0.0.1:5432\n15.14\nf");
         assert!(without_log.node == without_log.leader && without_log.node.contains("10.0.0.1:5432"));
+    }
+
+    #[test]
+    fn a_promotion_is_no_restart() {
+        let incarnation = |role_and_start: &str| {
+            let text = format!("10.0.0.2:5432\n15.14\n{role_and_start}");
+            Postgres::DEFAULT.incarnation(&Returned::Value(Some(text.as_str().into())).into_body()).unwrap()
+        };
+        assert_eq!(incarnation("t\n\n1700000000.25"), incarnation("f\n2\n1700000000.25"));
+        assert_ne!(incarnation("f\n2\n1700000000.25"), incarnation("f\n2\n1700000060.5"));
     }
 
     #[test]

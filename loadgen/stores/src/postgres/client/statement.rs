@@ -4,22 +4,25 @@ use crate::call::Call;
 use crate::target::sql::Step;
 use crate::wire::Request;
 
-/// The node's address, its version, whether it is a standby, and the timeline it writes or receives. It has no address for a pooler that
-/// uses its Unix socket.
+/// The node's address, its version, whether it is a standby, the timeline it writes or receives, and the time of its start. It has no
+/// address for a pooler that uses its Unix socket.
 const STATUS: &str = "SELECT concat_ws(E'\\n', \
      coalesce(host(inet_server_addr()) || ':' || inet_server_port(), ''), \
      current_setting('server_version'), \
      pg_is_in_recovery(), \
-     CASE WHEN pg_is_in_recovery() \
+     coalesce(CASE WHEN pg_is_in_recovery() \
      THEN (SELECT upper(to_hex(received_tli)) FROM pg_stat_wal_receiver WHERE status = 'streaming') \
-     ELSE ltrim(left(pg_walfile_name(pg_current_wal_lsn()), 8), '0') END)";
+     ELSE ltrim(left(pg_walfile_name(pg_current_wal_lsn()), 8), '0') END, ''), \
+     extract(epoch FROM pg_postmaster_start_time()))";
 
 /// The same without the timeline, for a server whose functions about the log give errors, as those of Aurora do. Behind one address,
 /// the time of their start tells servers apart.
 const STATUS_WITHOUT_LOG: &str = "SELECT concat_ws(E'\\n', \
      concat_ws(' ', host(inet_server_addr()) || ':' || inet_server_port(), extract(epoch FROM pg_postmaster_start_time())), \
      current_setting('server_version'), \
-     pg_is_in_recovery())";
+     pg_is_in_recovery(), \
+     '', \
+     extract(epoch FROM pg_postmaster_start_time()))";
 
 /// Queries the backend PID of a session, and the lowest severity of the messages that it sends.
 pub(super) const ABOUT_SESSION: &str =
