@@ -10,7 +10,7 @@ use crate::{FaultWindow, Nanos};
 pub struct FaultCost {
     /// The fault as the scenario has it, such as `kill leader at 5s for 2s`. It is the same in every run, whichever node was hit.
     pub planned_fault: String,
-    /// The sum of the times in which clients waited for a write, and got none acknowledged that lasted. If only some writes
+    /// The sum of the [outages](crate::outage) of writes, in which only an acknowledgement counts that lasted. If only some writes
     /// fail, each adds the time until the next one began.
     pub time_without_write: Option<Nanos>,
     /// The part of `time_without_write` that began with the healing or after it, as when a returning node causes an election.

@@ -51,6 +51,7 @@ pub mod hlog;
 mod member_names;
 pub mod nanos;
 mod observation;
+pub mod outage;
 #[cfg(feature = "runs")]
 pub mod percentiles;
 #[cfg(feature = "runs")]

@@ -123,7 +123,7 @@ pub struct Recovery {
     pub first_write: Option<Nanos>,
     /// Time from the healing until every node had applied what was committed by then.
     pub converged: Option<Nanos>,
-    /// Longest gap between acknowledged writes from this injection to the next (or the end).
+    /// Longest gap between acknowledged writes from this injection to the next (or the end). Absent if that came within 0.1 s.
     pub longest_write_gap: Option<Nanos>,
     /// Whether the cluster should have stayed available: the active faults left a majority of the nodes alive, connected
     /// at full speed, and reachable by clients.

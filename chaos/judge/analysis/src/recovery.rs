@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use record::outage::OUTAGE_MIN;
 use record::{Event, FaultWindow, Nanos, NodeSample, Recovery, Role};
 
 use super::Period;
@@ -31,7 +32,7 @@ pub fn measure(
             new_leader: leader.map(|leader| leader.at - from),
             first_write: writes.first_ack_from(from).map(|at| at - from),
             converged: window.healed.and_then(|healed| progress.converged(healed).map(|at| at - healed)),
-            longest_write_gap: writes.longest_gap(from, until),
+            longest_write_gap: writes.longest_gap(from, until).filter(|_| until >= from + OUTAGE_MIN),
             progress_required: availability.requires_progress(window),
             throughput_before: loss.map(|loss| loss.before as u64),
             throughput_back: loss.and_then(|loss| loss.recovered_after),
@@ -41,7 +42,7 @@ pub fn measure(
         for outage in shard_outages.iter().filter(|outage| outage.until > from && outage.from < until) {
             recovery.first_write = recovery.first_write.map(|first| first.max(outage.until - from));
             let gap = outage.within(Period { from, until }).length();
-            recovery.longest_write_gap = recovery.longest_write_gap.max(Some(gap));
+            recovery.longest_write_gap = recovery.longest_write_gap.map(|longest| longest.max(gap));
         }
     }
 }

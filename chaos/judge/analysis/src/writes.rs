@@ -36,8 +36,7 @@ impl Writes {
         Writes::of(events, |event| matches!(event.f, Function::Write | Function::Cas))
     }
 
-    /// The operations whose events are meant, which may be reads too.
-    pub(super) fn of(events: &[Event], is_meant: impl Fn(&Event) -> bool) -> Writes {
+    fn of(events: &[Event], is_meant: impl Fn(&Event) -> bool) -> Writes {
         let mut open: HashMap<u64, Nanos, FixedState> = HashMap::default();
         let mut writes = Writes::default();
         for event in events.iter().filter(|event| is_meant(event)) {

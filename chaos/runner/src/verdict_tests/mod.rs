@@ -4,6 +4,7 @@ mod excuses;
 mod histories;
 mod liveness;
 mod locks;
+mod outages;
 mod records;
 mod requests;
 mod transactions;

@@ -1,14 +1,14 @@
-//! Tracks the gaps in writes: from a write that is due to the next acknowledgement.
+//! Tracks the gaps in writes, by the rule of [`record::outage`].
 //!
-//! A failed write does not end a gap. In a closed loop a write is always due, because its clients may all be waiting for reads. The
-//! longest gap is exact. Of the others, those of at least [`GAP_MIN`] are kept, up to [`GAPS_MAX`].
+//! In a closed loop a write is always due, because its clients may all be waiting for reads.
 
 use record::Nanos;
+use record::outage::{End, OUTAGE_MIN, Outages, Waits};
 
 use super::{Class, Ended};
 
 /// Shortest gap that is listed.
-pub const GAP_MIN: Nanos = 100_000_000;
+pub const GAP_MIN: Nanos = OUTAGE_MIN;
 /// Most gaps listed.
 pub const GAPS_MAX: usize = 10_000;
 
@@ -16,91 +16,61 @@ pub const GAPS_MAX: usize = 10_000;
 #[derive(Debug)]
 pub(super) struct WriteGapTracker {
     open_loop: bool,
+    waits: Waits,
     /// When the last write was acknowledged.
     acknowledged: Nanos,
-    /// When the last gap ended.
-    closed: Nanos,
-    /// Start of the current gap, if there is one.
-    due: Option<Nanos>,
-    /// Writes that were sent and have not ended.
-    pending: u64,
-    /// Whether a write has failed in the current gap.
-    has_failed: bool,
-    /// Length and start of the longest gap.
-    pub(super) longest: (Nanos, Nanos),
-    /// Start and length of the listed gaps.
-    pub(super) gaps: Vec<(Nanos, Nanos)>,
-    /// Like `gaps`, from one acknowledgement to the next, whether a write was due or not.
-    pub(super) silences: Vec<(Nanos, Nanos)>,
+    /// Start and length of the times from one acknowledgement to the next, whether a write was due or not.
+    silences: Vec<(Nanos, Nanos)>,
 }
 
 impl WriteGapTracker {
     /// No gap starts before `begins`.
     pub(super) fn since(open_loop: bool, begins: Nanos) -> WriteGapTracker {
-        WriteGapTracker {
-            open_loop,
-            acknowledged: begins,
-            closed: begins,
-            due: (!open_loop).then_some(begins),
-            pending: 0,
-            has_failed: false,
-            longest: (0, begins),
-            gaps: Vec::new(),
-            silences: Vec::new(),
-        }
+        let waits = Waits::since(begins, !open_loop, GAPS_MAX);
+        WriteGapTracker { open_loop, waits, acknowledged: begins, silences: Vec::new() }
     }
 
     /// Adds a write that was due at `planned` and is sent now.
     pub(super) fn sent(&mut self, planned: Nanos) {
-        self.pending += 1;
-        self.due_at(planned);
+        self.waits.sent(planned);
     }
 
     /// Notes an operation that has ended, sent or not.
     pub(super) fn ended(&mut self, ended: &Ended) {
-        if !ended.acknowledged_write && !ended.operation.is_write() {
-            return;
-        }
-        self.pending = self.pending.saturating_sub(u64::from(ended.class != Class::Unsent));
-        self.due_at(ended.planned);
-        self.has_failed |= ended.class != Class::Ok && ended.done >= self.closed;
-        if ended.acknowledged_write {
-            self.until(ended.done);
-        } else if self.open_loop && self.pending == 0 && !self.has_failed {
-            // Such as a compare-and-swap that found another value: nothing is left to write.
-            self.close(ended.done);
-        }
-    }
-
-    /// Ends a gap at `time`, because a write was acknowledged or the load ended.
-    pub(super) fn until(&mut self, time: Nanos) {
-        list(&mut self.silences, self.acknowledged, time.saturating_sub(self.acknowledged));
-        self.acknowledged = self.acknowledged.max(time);
-        self.close(time);
-    }
-
-    fn due_at(&mut self, planned: Nanos) {
-        let from = planned.max(self.closed);
-        self.due = Some(self.due.map_or(from, |due| due.min(from)));
-    }
-
-    fn close(&mut self, time: Nanos) {
-        if let Some(due) = self.due {
-            let length = time.saturating_sub(due);
-            if length > self.longest.0 {
-                self.longest = (length, due);
+        let end = if ended.acknowledged_write {
+            self.silent_until(ended.done);
+            if ended.retries > 0 {
+                self.waits.refused();
             }
-            list(&mut self.gaps, due, length);
+            End::Acknowledged
+        } else if !ended.operation.is_write() {
+            if !self.open_loop && ended.class == Class::Ok {
+                self.waits.answered(ended.done);
+            }
+            return;
+        } else if ended.class == Class::Ok {
+            End::Declined
+        } else {
+            End::Failed
+        };
+        if ended.class == Class::Unsent {
+            self.waits.sent(ended.planned);
         }
-        self.closed = self.closed.max(time);
-        self.has_failed = false;
-        self.due = (!self.open_loop || self.pending > 0).then_some(self.closed);
+        self.waits.ended(ended.planned, ended.first, ended.done, end);
     }
-}
 
-fn list(periods: &mut Vec<(Nanos, Nanos)>, start: Nanos, length: Nanos) {
-    if length >= GAP_MIN && periods.len() < GAPS_MAX {
-        periods.push((start, length));
+    /// The gaps and the silences of a load that has ended at this time.
+    pub(super) fn finish(mut self, end: Nanos) -> (Outages, Vec<(Nanos, Nanos)>) {
+        self.silent_until(end);
+        (self.waits.finish(end), self.silences)
+    }
+
+    fn silent_until(&mut self, time: Nanos) {
+        let length = time.saturating_sub(self.acknowledged);
+        if length >= GAP_MIN && self.silences.len() < GAPS_MAX {
+            self.silences.push((self.acknowledged, length));
+        }
+        self.acknowledged = self.acknowledged.max(time);
     }
 }
 
@@ -127,8 +97,7 @@ mod tests {
             }
             tracker.ended(operation);
         }
-        tracker.until(10 * S);
-        tracker.gaps
+        tracker.finish(10 * S).0.listed
     }
 
     #[test]
@@ -151,8 +120,20 @@ mod tests {
         tracker.sent(3 * S);
         tracker.ended(&ended(3 * S, 3 * S, 4 * S, OutcomeKind::Ok));
         tracker.ended(&ended(S, S, 5 * S, OutcomeKind::Ok));
-        tracker.until(10 * S);
-        assert_eq!(tracker.gaps, [(S, 3 * S), (4 * S, S)]);
+        assert_eq!(tracker.finish(10 * S).0.listed, [(S, 3 * S), (4 * S, S)]);
+    }
+
+    #[test]
+    fn slow_answers_are_no_gaps_in_any_loop() {
+        let operations = Vec::from_iter((0..50).map(|n| {
+            let write = ended(n * 200 * MS, n * 200 * MS, (n + 1) * 200 * MS, OutcomeKind::Ok);
+            if n % 5 == 0 {
+                write
+            } else {
+                Ended { operation: Operation::Get, acknowledged_write: false, ..write }
+            }
+        }));
+        assert!(gaps(true, &operations).is_empty() && gaps(false, &operations).is_empty());
     }
 
     #[test]

@@ -311,7 +311,6 @@ impl Recorder {
 
     /// Computes the results. The load ended at `load_end`, the last operation at `now`.
     pub fn finish(mut self, load_end: Nanos, now: Nanos) -> Totals {
-        self.gap.until(load_end);
         // Include trailing intervals without any operation.
         let _ = self.open_at(now.saturating_sub(1).max(self.begins));
         let mut histograms = Vec::new();
@@ -328,6 +327,7 @@ impl Recorder {
         );
         let latency_totals = LatencyTotals::new(self.aggregates, self.pacer, self.queue, ess_ratios);
         let longest_stall = self.stall.finish(load_end);
+        let (gaps, write_silences) = self.gap.finish(load_end);
         Totals {
             planned: self.planned,
             counts: self.counts,
@@ -343,9 +343,9 @@ impl Recorder {
             redirects: self.redirects,
             retries: self.retries,
             integrity_errors: self.integrity_errors,
-            longest_write_gap: self.gap.longest,
-            write_gaps: self.gap.gaps,
-            write_silences: self.gap.silences,
+            longest_write_gap: gaps.longest,
+            write_gaps: gaps.listed,
+            write_silences,
         }
     }
 

@@ -55,7 +55,7 @@ pub struct Load {
     pub phases: Vec<LoadPhase>,
     /// CPU time of the generator's process, in nanoseconds.
     pub client_cpu: Option<Nanos>,
-    /// Duration and start of the longest gap from a write that is due to the next acknowledged one.
+    /// Duration and start of the longest gap from a write that is due to the next acknowledged one. A slow answer is no gap.
     pub longest_write_gap: Option<(Nanos, Nanos)>,
     /// Upper bound of the longest gap, if it is unknown because there were several generators.
     #[serde(default, skip_serializing_if = "Option::is_none")]

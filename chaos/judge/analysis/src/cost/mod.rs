@@ -4,16 +4,15 @@ use std::collections::{HashMap, HashSet};
 
 use record::cost::FaultCost;
 use record::hlog::IntervalLog;
+use record::outage::{self, End, OUTAGE_MIN, Waits};
 use record::statistics::{percentile_rank, supported_rank};
 use record::{Event, EventKind, FIRST_AUXILIARY_PROCESS, FaultWindow, Function, Measure, Nanos, Tag, Value};
 
 use super::Period;
 use super::idle_gaps::IdleGaps;
 use super::invocations::is_unserved;
-use super::writes::{AckedWrite, Writes};
+use super::writes::AckedWrite;
 
-/// A shorter wait is latency, and no outage.
-const OUTAGE_MIN: Nanos = 100_000_000;
 /// Lost writes that were acknowledged at most this far apart belong to one period.
 pub const LOSS_GAP_MAX: Nanos = 500_000_000;
 const P99: u32 = 990_000;
@@ -62,18 +61,27 @@ impl Observed<'_> {
             let lost = losses.iter().zip(&blamed).filter(|(_, blamed)| **blamed == number);
             // A fault may lose writes that were acknowledged before it.
             let from = lost.clone().map(|(loss, _)| loss.write.started).fold(own.from, Nanos::min);
-            let lasted = |write: &AckedWrite| undone.get(write) != Some(&number);
+            let lasting = blamed
+                .contains(&number)
+                .then(|| writes.outages_if(|write| undone.get(write) != Some(&number)));
+            let waits = writes.within(lasting.as_ref().unwrap_or(&writes.outages), Period { from, ..own });
             // While all clients wait for answers to one kind of request, none of the other kind is even sent.
-            let silences = all.as_ref().and_then(|all| all.outages(own, |_| true));
-            let waits = writes.with(writes.outages(Period { from, ..own }, lasted), silences.as_deref());
+            let silences = all.as_ref().and_then(|all| all.within(&all.outages, own));
+            let waits = writes.with(waits, silences.as_deref());
             let is_unended = waits.iter().flatten().any(|outage| outage.until == own.until);
             let shares = failed.as_ref().map(|failed| failed.shares(own));
             let with_shares = writes.with(waits.clone(), shares.as_deref());
             // Every fault may cost the few writes that are in flight.
             let adds_outage =
                 total(with_shares.iter().flatten()) >= total(waits.iter().flatten()) + OUTAGE_MIN;
+            // An outage had no time to show. The next fault has its cost.
+            let is_cut_short = fault.injected.is_some_and(|at| own.until < at + OUTAGE_MIN);
+            let is_measured = |outages: &Vec<Period>| !(is_cut_short && outages.is_empty());
+            let failed_writes = waits.as_ref().and(failed.as_ref()).map(|failed| failed.count(reach));
             let without_write = if adds_outage { with_shares } else { waits };
-            let without_read = reads.with(reads.outages(own, |_| true), silences.as_deref());
+            let without_write = without_write.filter(is_measured);
+            let without_read =
+                reads.with(reads.within(&reads.outages, own), silences.as_deref()).filter(is_measured);
             let of_shards = Vec::from_iter(self.shard_outages.iter().map(|outage| outage.within(own)));
             let longest_of_shard = of_shards.iter().map(|outage| outage.length()).max().unwrap_or(0);
             let is_at_return = |outage: &&Period| fault.healing.is_some_and(|at| outage.from >= at);
@@ -86,7 +94,7 @@ impl Observed<'_> {
                     .map(|all| total(all.iter().filter(is_at_return))),
                 is_lower_bound: is_unended || self.losses.is_none(),
                 lost_writes: self.losses.map(|_| lost.count() as u64),
-                failed_writes: without_write.as_ref().and(failed.as_ref()).map(|failed| failed.count(reach)),
+                failed_writes,
                 time_without_read: without_read.as_ref().map(total),
                 p99: p99.filter(|p99| *p99 < Nanos::MAX),
                 is_p99_infinite: p99 == Some(Nanos::MAX),
@@ -273,9 +281,23 @@ fn retries(invocation: &Event, refused: &Event) -> bool {
     (invocation.f, &invocation.key) == (refused.f, &refused.key) && content(invocation).is_none_or(is_renewed)
 }
 
+/// The start or the end of a request.
+struct Step {
+    time: Nanos,
+    /// For an end: when the request began, and how it has ended.
+    end: Option<(Nanos, End)>,
+    /// Whether any request is pending after this step.
+    is_pending: bool,
+}
+
 /// Some requests of the load, such as its writes.
 struct Requests<'a> {
-    times: Writes,
+    /// In order.
+    steps: Vec<Step>,
+    /// The end of the load.
+    end: Nanos,
+    /// If every acknowledgement counts.
+    outages: Vec<Period>,
     /// Set if the load has groups of clients.
     idle_gaps: Option<IdleGaps<'a>>,
 }
@@ -283,20 +305,45 @@ struct Requests<'a> {
 impl<'a> Requests<'a> {
     fn of(observed: &Observed<'a>, is_of_kind: fn(Function) -> bool) -> Requests<'a> {
         // Auxiliary clients and probes may ask a node that the load cannot use.
-        let is_meant = |event: &Event| event.process < FIRST_AUXILIARY_PROCESS && is_of_kind(event.f);
-        let of_load = observed.events.iter().filter(|event| is_meant(event));
-        let before_final_reads =
-            of_load.filter(|event| observed.final_reads_from.is_none_or(|from| event.time < from));
-        Requests {
-            times: Writes::of(observed.events, is_meant),
-            idle_gaps: observed.has_groups.then(|| IdleGaps::of(before_final_reads, OUTAGE_MIN)),
+        let is_meant = |event: &&Event| event.process < FIRST_AUXILIARY_PROCESS && is_of_kind(event.f);
+        let mut events: Vec<&'a Event> = observed.events.iter().filter(is_meant).collect();
+        events.sort_by_key(|event| event.time);
+        let (mut open, mut steps) = (HashMap::<u64, Nanos>::new(), Vec::<Step>::new());
+        for event in &events {
+            let end = match event.kind {
+                EventKind::Invoke => None,
+                EventKind::Ok => Some(End::Acknowledged),
+                EventKind::Fail if !is_unserved(event) => Some(End::Declined),
+                _ => Some(End::Failed),
+            };
+            let began = open.remove(&event.process);
+            if end.is_none() {
+                open.insert(event.process, event.time);
+            }
+            if end.is_none() || began.is_some() {
+                steps.push(Step { time: event.time, end: began.zip(end), is_pending: !open.is_empty() });
+            }
         }
+        let idle_gaps = observed.has_groups.then(|| {
+            let latencies = steps.iter().filter_map(|step| match step.end {
+                Some((began, End::Acknowledged)) => Some(step.time - began),
+                _ => None,
+            });
+            let mut latencies = Vec::from_iter(latencies);
+            latencies.sort_unstable();
+            let slow = outage::limit(latencies.get(latencies.len() / 2).copied().unwrap_or(0));
+            let is_of_load = |event: &&Event| observed.final_reads_from.is_none_or(|from| event.time < from);
+            IdleGaps::of(events.iter().copied().filter(is_of_load), slow)
+        });
+        let mut requests = Requests { steps, end: observed.end, outages: Vec::new(), idle_gaps };
+        requests.outages = requests.outages_if(|_| true);
+        requests
     }
 
     /// The union of the outages of these requests and further times without service.
     fn with(&self, own: Option<Vec<Period>>, further: Option<&[Period]>) -> Option<Vec<Period>> {
         let further = further.unwrap_or_default();
-        if self.times.started.is_empty() || further.is_empty() {
+        if self.steps.is_empty() || further.is_empty() {
             return own;
         }
         let mut periods = [&own.unwrap_or_default(), further].concat();
@@ -311,22 +358,34 @@ impl<'a> Requests<'a> {
         Some(periods)
     }
 
-    /// The parts of a period from a pending request to the next acknowledgement that `counts`; `None` if no request was pending in it.
-    fn outages(&self, period: Period, counts: impl Fn(&AckedWrite) -> bool) -> Option<Vec<Period>> {
-        let times = &self.times;
-        times.first_pending_from(period.from).filter(|at| *at < period.until)?;
-        let later = &times.acked[times.acked.partition_point(|one| one.acked < period.from)..];
-        let served = later.iter().take_while(|one| one.acked < period.until).filter(|one| counts(one));
+    /// The outages of the whole load, if an acknowledgement is a failure unless it `counts`.
+    fn outages_if(&self, counts: impl Fn(&AckedWrite) -> bool) -> Vec<Period> {
+        let mut waits = Waits::since(0, false, usize::MAX);
+        for step in &self.steps {
+            match step.end {
+                None => waits.sent(step.time),
+                Some((started, end)) => {
+                    let is_undone =
+                        end == End::Acknowledged && !counts(&AckedWrite { started, acked: step.time });
+                    waits.ended(started, started, step.time, if is_undone { End::Failed } else { end });
+                }
+            }
+        }
+        let listed = waits.finish(self.end).listed;
+        listed.into_iter().map(|(from, length)| Period { from, until: from + length }).collect()
+    }
+
+    /// The parts of these outages that lie in a period; `None` if no request was pending in it.
+    fn within(&self, outages: &[Period], period: Period) -> Option<Vec<Period>> {
+        let (earlier, later) =
+            self.steps.split_at(self.steps.partition_point(|step| step.time <= period.from));
+        let was_pending = earlier.last().is_some_and(|step| step.is_pending)
+            || later.first().is_some_and(|step| step.time < period.until);
         let is_outage = |wait: &Period| {
             wait.length() >= OUTAGE_MIN && !self.idle_gaps.as_ref().is_some_and(|gaps| gaps.explains(*wait))
         };
-        let (mut outages, mut last) = (Vec::new(), period.from);
-        for until in served.map(|one| one.acked).chain([period.until]) {
-            outages
-                .extend(times.first_pending_from(last).map(|from| Period { from, until }).filter(is_outage));
-            last = until;
-        }
-        Some(outages)
+        let parts = outages.iter().map(|outage| outage.within(period)).filter(is_outage);
+        (was_pending && period.length() > 0).then(|| parts.collect())
     }
 }
 
@@ -335,197 +394,4 @@ fn total<'a>(periods: impl IntoIterator<Item = &'a Period>) -> Nanos {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::ops::Range;
-
-    use record::Recovery;
-
-    use super::*;
-
-    const MS: Nanos = 1_000_000;
-    const END: u64 = 20_000;
-
-    /// What a store does with the write that begins in this millisecond.
-    #[derive(Clone, Copy, PartialEq)]
-    enum Fate {
-        ReadBack,
-        Overwritten,
-        Lost,
-        Refused,
-        Mismatched,
-        TimedOut,
-    }
-
-    /// The costs of faults in these milliseconds, with a write every `step` milliseconds.
-    fn costs(faults: &[Range<u64>], step: usize, fate: impl Fn(u64) -> Fate) -> Vec<FaultCost> {
-        let (mut events, mut reads, mut losses) = (Vec::new(), Vec::new(), Vec::new());
-        for at in (0..END).step_by(step) {
-            let event =
-                |kind, f, time| Event::bare(at, kind, f, format!("k{at}"), Value::One("v".into()), time);
-            let write = AckedWrite { started: at * MS, acked: (at + 1) * MS };
-            let (outcome, error) = match fate(at) {
-                Fate::Refused => (EventKind::Fail, Some("unavailable".into())),
-                Fate::Mismatched => (EventKind::Fail, Some(record::MISMATCH.into())),
-                Fate::TimedOut => (EventKind::Info, Some("timeout".into())),
-                _ => (EventKind::Ok, None),
-            };
-            events.push(event(EventKind::Invoke, Function::Write, write.started));
-            events.push(Event { error, ..event(outcome, Function::Write, write.acked) });
-            reads
-                .extend((fate(at) == Fate::ReadBack).then(|| event(EventKind::Ok, Function::Read, END * MS)));
-            losses.extend((fate(at) == Fate::Lost).then_some(Loss { process: at, write, allowed_at: None }));
-        }
-        observe(faults, &[events, reads].concat(), &losses, false)
-    }
-
-    fn observe(faults: &[Range<u64>], events: &[Event], losses: &[Loss], has_groups: bool) -> Vec<FaultCost> {
-        let window = |fault: &Range<u64>| FaultWindow {
-            kind: "kill".into(),
-            label: "kill n1".into(),
-            targets: Vec::new(),
-            injecting: fault.start * MS,
-            injected: Some(fault.start * MS),
-            healing: Some(fault.end * MS),
-            healed: Some(fault.end * MS),
-            lacks_heal: false,
-            evidence: Vec::new(),
-            recovery: Recovery::default(),
-        };
-        let observed = Observed {
-            faults: &Vec::from_iter(faults.iter().map(window)),
-            events,
-            losses: Some(losses),
-            final_reads_from: Some(END * MS),
-            shard_outages: &[],
-            latencies: None,
-            has_groups,
-            end: END * MS,
-        };
-        observed.costs()
-    }
-
-    /// Milliseconds without a write, and lost writes.
-    fn two_numbers(costs: &[FaultCost]) -> Vec<(Option<u64>, Option<u64>)> {
-        let numbers = |cost: &FaultCost| (cost.time_without_write.map(|time| time / MS), cost.lost_writes);
-        costs.iter().map(numbers).collect()
-    }
-
-    const FAULTS: [Range<u64>; 2] = [3000..5000, 12_000..14_000];
-
-    #[test]
-    fn every_outage_until_the_next_fault_counts_and_so_does_the_return() {
-        let is_down = |at| [3000..4000, 6000..10_000, 19_000..END].iter().any(|down| down.contains(&at));
-        let costs = costs(&FAULTS, 10, |at| if is_down(at) { Fate::Refused } else { Fate::ReadBack });
-        assert_eq!(two_numbers(&costs), [(Some(5002), Some(0)), (Some(1000), Some(0))]);
-        assert_eq!(costs[0].time_without_write_at_return, Some(4001 * MS));
-        assert_eq!((costs[0].is_lower_bound, costs[1].is_lower_bound), (false, true));
-        assert_eq!(costs[0].time_without_read, None, "nobody has read");
-    }
-
-    #[test]
-    fn a_write_that_is_lost_later_was_no_service_and_neither_were_the_overwritten_ones_beside_it() {
-        let fate = |at| match at {
-            3000..=5000 if at % 20 == 0 => Fate::Lost,
-            _ if at % 20 == 0 => Fate::ReadBack,
-            _ => Fate::Overwritten,
-        };
-        assert_eq!(two_numbers(&costs(&FAULTS, 10, fate)), [(Some(2011), Some(101)), (Some(0), Some(0))]);
-    }
-
-    #[test]
-    fn single_losses_among_writes_that_last_are_no_outage() {
-        let fate = |at| {
-            if (3000..5000).contains(&at) && at % 50 == 0 { Fate::Lost } else { Fate::ReadBack }
-        };
-        assert_eq!(two_numbers(&costs(&FAULTS, 10, fate))[0], (Some(0), Some(40)));
-    }
-
-    #[test]
-    fn writes_from_before_a_fault_count_for_the_fault_that_loses_them() {
-        let fate = |at| {
-            if (11_000..12_000).contains(&at) { Fate::Lost } else { Fate::ReadBack }
-        };
-        assert_eq!(two_numbers(&costs(&FAULTS, 10, fate)), [(Some(0), Some(0)), (Some(1001), Some(100))]);
-    }
-
-    #[test]
-    fn with_groups_the_refusals_of_a_follower_are_no_outage_and_those_of_the_next_leader_are() {
-        // The follower is asked every 10 ms, and the leader every 200 ms. That refuses the writes at 3 s and 3.2 s.
-        let requests = (0..END).step_by(10).map(|at| (at, "n1", false));
-        let requests =
-            requests.chain((0..END).step_by(200).map(|at| (at + 5, "n2", !(3000..3400).contains(&at))));
-        let events = requests.flat_map(|(at, node, is_served)| {
-            let event = |kind, time| {
-                Event::bare(at, kind, Function::Write, "k".into(), Value::One("v".into()), time * MS)
-            };
-            let end = Event {
-                node: Some(node.into()),
-                error: (!is_served).then(|| "not the leader".into()),
-                ..event(if is_served { EventKind::Ok } else { EventKind::Fail }, at + 1)
-            };
-            [event(EventKind::Invoke, at), end]
-        });
-        let costs = observe(&FAULTS, &Vec::from_iter(events), &[], true);
-        assert_eq!(two_numbers(&costs), [(Some(406), Some(0)), (Some(0), Some(0))]);
-    }
-
-    #[test]
-    fn an_outage_in_which_the_only_client_waits_for_a_read_has_no_write_either() {
-        let requests =
-            [(Function::Write, 2900, 2901), (Function::Read, 3000, 5000), (Function::Write, 5001, 5002)];
-        let events = requests.into_iter().flat_map(|(f, from, until)| {
-            let event = |kind, time| Event::bare(0, kind, f, "k".into(), Value::One("v".into()), time * MS);
-            [event(EventKind::Invoke, from), event(EventKind::Ok, until)]
-        });
-        let costs = observe(&FAULTS[..1], &Vec::from_iter(events), &[], false);
-        assert_eq!(two_numbers(&costs), [(Some(2000), Some(0))]);
-    }
-
-    #[test]
-    fn writes_that_are_lost_after_a_return_count_for_that_fault_if_later_ones_have_survived() {
-        let fate = |at| {
-            if (6000..7000).contains(&at) { Fate::Lost } else { Fate::ReadBack }
-        };
-        assert_eq!(two_numbers(&costs(&FAULTS, 10, fate)), [(Some(1001), Some(100)), (Some(0), Some(0))]);
-    }
-
-    #[test]
-    fn writes_that_fail_among_others_cost_their_share_of_the_time() {
-        for (fate, period, millis, failed) in [
-            (Fate::Refused, 3000..11_000, 4000, 400),
-            (Fate::TimedOut, 3000..11_000, 4000, 400),
-            (Fate::Mismatched, 3000..11_000, 0, 0),
-            (Fate::Refused, 3000..3060, 0, 3),
-            (Fate::Refused, 0..3000, 0, 0),
-        ] {
-            let fate = |at| if period.contains(&at) && at % 20 == 0 { fate } else { Fate::ReadBack };
-            let costs = costs(&FAULTS, 10, fate);
-            assert_eq!(two_numbers(&costs), [(Some(millis), Some(0)), (Some(0), Some(0))]);
-            assert_eq!([costs[0].failed_writes, costs[1].failed_writes], [Some(failed), Some(0)]);
-        }
-    }
-
-    #[test]
-    fn a_refusal_is_no_failed_write_if_its_retry_succeeds() {
-        for (second, end, failed) in
-            [("vr1-7", EventKind::Ok, 0), ("vr1-7", EventKind::Info, 1), ("v8", EventKind::Info, 2)]
-        {
-            let attempts = [(4000, "v7", EventKind::Fail), (4002, second, end)];
-            let events = attempts.into_iter().flat_map(|(at, value, end)| {
-                let event = |kind, at| {
-                    Event::bare(0, kind, Function::Write, "k".into(), Value::One(value.into()), at * MS)
-                };
-                [
-                    event(EventKind::Invoke, at),
-                    Event { error: (end != EventKind::Ok).then(|| "no".into()), ..event(end, at + 1) },
-                ]
-            });
-            assert_eq!(observe(&FAULTS, &Vec::from_iter(events), &[], false)[0].failed_writes, Some(failed));
-        }
-    }
-
-    #[test]
-    fn a_slow_load_is_no_outage() {
-        assert_eq!(two_numbers(&costs(&FAULTS, 700, |_| Fate::ReadBack)), [(Some(0), Some(0)); 2]);
-    }
-}
+mod tests;
