@@ -41,6 +41,9 @@ fn slow_a_correct_store_survives_repeated_leader_kills() {
     assert!(lost.max() > Some(Some(0)), "{:#?}", timeline.faults);
     let page = scratch.read("report.html");
     assert!(page.contains("leader-kill") && !page.contains("src=\"http"));
+    let nodes = folder.read_resources().unwrap().unwrap().processes;
+    assert!(nodes.iter().any(|node| node.pids.len() > 1), "restarts are followed: {nodes:#?}");
+    assert!(page.contains("id=\"processors\"") && page.contains("id=\"memory\""));
 }
 
 /// Watches, scans and sessions made observations without a violation, also when their node was killed.

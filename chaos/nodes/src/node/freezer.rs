@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use engine::sampling::CurrentPid;
 use hosts::proc::ProcessStat;
 use hosts::process::Processes;
 use nix::sys::signal::Signal;
@@ -102,6 +103,12 @@ impl SharedPid {
     /// All processes of the node on this machine; empty if the node is down.
     pub fn processes(&self) -> Vec<i32> {
         self.local().map(Processes::pids).unwrap_or_default()
+    }
+}
+
+impl CurrentPid for SharedPid {
+    fn current_pid(&self) -> Option<u32> {
+        Some(self.local()?.root.as_raw().cast_unsigned())
     }
 }
 

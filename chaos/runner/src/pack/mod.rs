@@ -13,8 +13,8 @@ use edges::output::Destination;
 use judge::Judgement;
 use record::periods::PERIODS_FILE;
 use record::{
-    LATENCY_FILE, LOAD_FILE, LOG_FILE, LogTimes, MESSAGES_FILE, RecordError, RunFolder, VERDICT_FILE,
-    io_error,
+    LATENCY_FILE, LOAD_FILE, LOG_FILE, LogTimes, MESSAGES_FILE, RESOURCES_FILE, RecordError, RunFolder,
+    VERDICT_FILE, io_error,
 };
 use reports::{private_directory, write_archive};
 
@@ -23,7 +23,8 @@ use crate::folder::{judge_folder, record_files};
 use self::mask::Mask;
 
 /// What `reports` shows beside the record.
-const RESULT_FILES: [&str; 5] = [VERDICT_FILE, PERIODS_FILE, LOAD_FILE, LATENCY_FILE, MESSAGES_FILE];
+const RESULT_FILES: [&str; 6] =
+    [VERDICT_FILE, PERIODS_FILE, LOAD_FILE, LATENCY_FILE, MESSAGES_FILE, RESOURCES_FILE];
 /// A larger log is left out.
 const LOG_BYTES_MAX: u64 = 16 << 20;
 
@@ -53,7 +54,8 @@ pub fn pack(
                 state.copy(folder, &copy, &mask).map_err(io_error("copy a crash state of", folder.path()))?,
             );
         }
-        if !judge_folder(copy.path()).is_ok_and(|again| is_alike(judgement, &again)) {
+        let has_lost_resources = copy.read_resources().is_err() && folder.read_resources().is_ok();
+        if has_lost_resources || !judge_folder(copy.path()).is_ok_and(|again| is_alike(judgement, &again)) {
             continue;
         }
         if keeps_single_words {

@@ -225,8 +225,9 @@ fn write_measurements(
     costs
 }
 
-/// Adds the samples, the load and the messages to the results, and returns the details for their page.
+/// Adds the samples, the load, the messages and the resource usage to the results, and returns the details for their page.
 fn add_observed(results: &mut record::Run, folder: &RunFolder, record: Option<RunRecord>) -> Detail {
+    results.resources = or_warn(folder.read_resources()).flatten();
     let Some(record) = record else {
         // If the run failed during its load, only its files have what happened until then. The details say if they are unreadable.
         let history = folder.history_reader().ok().flatten();

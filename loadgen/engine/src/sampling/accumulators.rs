@@ -163,6 +163,13 @@ impl Accumulators {
     /// Searches for a process that has not been found, or has ended.
     fn search(&mut self, index: usize, time: Nanos) {
         let entry = &mut self.entries[index];
+        if let Some(owner) = &entry.watched.owner {
+            if let Some(pid) = owner.current_pid() {
+                // The owner may not yet know that the process has ended. The samples show the gap.
+                let _ = entry.process.attach(&mut self.reader, pid, self.since);
+            }
+            return;
+        }
         if time < entry.search_after {
             return;
         }

@@ -11,7 +11,7 @@ mod scrape;
 mod watched;
 
 pub use sampler::{PERIOD_MAX, PERIOD_MIN, Sampler, WATCHED_MAX};
-pub use watched::Watched;
+pub use watched::{CurrentPid, Watched};
 
 #[cfg(target_os = "linux")]
 #[cfg(test)]

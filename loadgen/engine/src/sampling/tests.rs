@@ -3,13 +3,13 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use testkit::Program;
 
 use super::accumulators::Accumulators;
 use super::sampler::Pages;
-use super::watched::Watched;
+use super::watched::{CurrentPid, Watched};
 
 const S: u64 = 1_000_000_000;
 
@@ -140,6 +140,32 @@ fn a_process_without_a_port_is_not_searched_again() {
     let resources = accumulators.close(S, 0);
     assert_eq!(resources.processes[0].pids.len(), 1);
     assert!(resources.samples[1..].iter().all(|sample| sample.processes == [None]));
+    assert_eq!(resources.notes, Vec::<String>::new());
+}
+
+impl CurrentPid for Mutex<Option<u32>> {
+    fn current_pid(&self) -> Option<u32> {
+        *self.lock().unwrap()
+    }
+}
+
+#[test]
+fn a_server_with_an_owner_is_followed_through_a_restart_at_once() {
+    let program = Program::new(listen);
+    let one = Server::start(&program, "127.0.0.1:0");
+    let first_pid = one.child.id();
+    let owner = Arc::new(Mutex::new(Some(first_pid)));
+    let mut accumulators = open(vec![Watched::owned("n1", owner.clone())]);
+    accumulators.sample(0);
+    drop(one);
+    accumulators.sample(1);
+    accumulators.sample(2);
+    let two = Server::start(&program, "127.0.0.1:0");
+    *owner.lock().unwrap() = Some(two.child.id());
+    accumulators.sample(3);
+    let resources = accumulators.close(S, 0);
+    let pids = resources.samples.iter().map(|sample| Some(sample.processes[0].as_ref()?.pid));
+    assert_eq!(Vec::from_iter(pids), [Some(first_pid), None, None, Some(two.child.id())]);
     assert_eq!(resources.notes, Vec::<String>::new());
 }
 

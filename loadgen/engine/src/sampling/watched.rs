@@ -1,18 +1,28 @@
 //! The processes to sample.
 
+use std::fmt::Debug;
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
 
 use hosts::sockets::is_local;
 use record::ProcessRole;
 use stores::target::Target;
 
-/// A process to sample. It is identified by `pid` or `listens`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Knows the process of a server that is started and ended on purpose.
+pub trait CurrentPid: Debug + Send + Sync {
+    /// `None` while the server has no process on this machine.
+    fn current_pid(&self) -> Option<u32>;
+}
+
+/// A process to sample. It is identified by `owner`, `pid` or `listens`.
+#[derive(Debug, Clone)]
 pub struct Watched {
     /// Name in the record.
     pub name: String,
     /// Process ID. Without one, the process is searched by `listens`.
     pub pid: Option<u32>,
+    /// Names the process, also after a restart, so that it needs no search.
+    pub owner: Option<Arc<dyn CurrentPid>>,
     /// Client or server.
     pub role: ProcessRole,
     /// Local address at which the process accepts clients. The address serves to find the process, also after a restart.
@@ -28,6 +38,7 @@ impl Watched {
         Watched {
             name: "loadgen".into(),
             pid: Some(std::process::id()),
+            owner: None,
             role: ProcessRole::Client,
             listens: None,
             metrics: None,
@@ -54,15 +65,28 @@ impl Watched {
         Watched {
             name: name.into(),
             pid: None,
+            owner: None,
             role: ProcessRole::Server,
             listens: addresses.into_iter().find(|address| is_local(address.ip())),
             metrics: None,
         }
     }
 
+    /// The server whose process `owner` knows.
+    pub fn owned(name: impl Into<String>, owner: Arc<dyn CurrentPid>) -> Watched {
+        Watched {
+            name: name.into(),
+            pid: None,
+            owner: Some(owner),
+            role: ProcessRole::Server,
+            listens: None,
+            metrics: None,
+        }
+    }
+
     /// Whether the process is on this machine, as far as that is known.
     pub(super) fn is_on_this_machine(&self) -> bool {
-        self.pid.is_some() || self.listens.is_some()
+        self.owner.is_some() || self.pid.is_some() || self.listens.is_some()
     }
 }
 

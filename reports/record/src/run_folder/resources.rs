@@ -34,7 +34,7 @@ pub struct Resources {
     pub samples_taken: u64,
     /// CPU time of the sampling itself, in nanoseconds.
     pub sampling_cpu: Option<Nanos>,
-    /// Successful operations, for CPU time per operation.
+    /// Successful operations, for CPU time per operation; 0 in a chaos run, which has none.
     pub ok_operations: u64,
     /// Total usage by process.
     pub processes: Vec<ProcessUse>,

@@ -15,6 +15,7 @@ mod node_reads;
 mod pacing;
 mod preparation;
 mod probe_writes;
+mod resources;
 mod services;
 mod settings;
 mod settle;
@@ -206,6 +207,7 @@ impl Driver<'_> {
             // The nodes do not use the disk here.
             _ => None,
         };
+        let sampler = resources::start(testbed, self.clock);
         let mut clients = self.start_clients();
         let plan = scenario.workloads();
         let mut workloads = workloads::Clients::start(&workloads::Start {
@@ -284,6 +286,9 @@ impl Driver<'_> {
         record.answers = self.recorder.take_answers();
         record.answers.extend(self.monitor.log().requests().calls().answers());
         (record.events, record.observations) = self.recorder.clone().finish()?;
+        if let Some(sampler) = sampler {
+            resources::write(sampler, self.run.folder);
+        }
         self.try_crash_states(testbed, &final_read_input, &mut record).await?;
         Ok(Observed { record, histories, ..Observed::default() })
     }
