@@ -99,8 +99,9 @@ impl Scenario {
         let has_fresh_keys = groups.iter().any(Group::writes_fresh_keys);
         groups.retain(|group| group.mix.total() > 0 && (has_fresh_keys || group.keys.shared().is_some()));
         self.workload.groups = groups;
-        if self.note_on_roles().is_some() {
-            let addition = "In this run, random nodes stand in for the leader and the followers.";
+        let addition = "In this run, random nodes stand in for the leader and the followers.";
+        // The steps of episodes keep their roles, and a recorded scenario is fitted again.
+        if self.note_on_roles().is_some() && !self.about.contains(addition) {
             self.about = format!("{} {addition}", self.about).trim_start().to_owned();
         }
         if self.ignores_roles()
@@ -196,7 +197,9 @@ mod tests {
         let lacks = ["cas", "create", "delete", "watches", "scans", "sessions"];
         assert_eq!(scenario.lacks_of_load(), lacks);
         assert!(scenario.note_on_roles().unwrap().starts_with("bare reports no roles"));
-        assert!(scenario.fitted().about.contains("random nodes stand in"));
+        let about = scenario.clone().fitted().about;
+        assert!(about.contains("random nodes stand in"));
+        assert_eq!(Scenario { about: about.clone(), ..scenario }.fitted().about, about);
         for (rest, why) in [
             ("workload: { mix: { cas: 1 } }", "bare has none of the operations in the mix"),
             (
