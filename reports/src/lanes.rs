@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use record::{FaultWindow, Nanos, NodeInfo, NodeSample, Role};
+use record::{CheckName, CheckStatus, FaultWindow, Nanos, NodeInfo, NodeSample, Role, Verdict, format};
 
 /// Maximum rows of the fault lane, so that the other charts stay on the screen.
 const ROWS_MAX: usize = 24;
@@ -62,6 +62,45 @@ pub(crate) struct Segment {
     pub(crate) role: Role,
     pub(crate) term: u64,
     pub(crate) incarnation: Option<String>,
+}
+
+impl Segment {
+    pub(crate) fn is_answer(&self) -> bool {
+        !matches!(self.role, Role::Down | Role::Unreachable)
+    }
+}
+
+/// What a store reports of its nodes. The samples have a role and a term even if it reports neither.
+#[derive(Clone, Copy)]
+pub(crate) struct Reported {
+    pub(crate) has_roles: bool,
+    pub(crate) has_terms: bool,
+}
+
+impl Reported {
+    pub(crate) fn of(samples: &[NodeSample], verdict: Option<&Verdict>) -> Reported {
+        let mut checks = verdict.iter().flat_map(|verdict| &verdict.checks);
+        let lacks_terms = checks
+            .any(|check| check.name == CheckName::OneLeaderPerTerm && check.status == CheckStatus::Skipped);
+        let has_terms = !lacks_terms && samples.iter().any(|sample| sample.term > 0);
+        let has_role =
+            |sample: &NodeSample| matches!(sample.role, Role::Leader | Role::Candidate | Role::PreCandidate);
+        Reported { has_roles: has_terms || samples.iter().any(has_role), has_terms }
+    }
+
+    pub(crate) fn role(self, role: Role) -> &'static str {
+        if role == Role::Follower && !self.has_roles { "up" } else { format::role(role) }
+    }
+
+    pub(crate) fn term(self, segment: &Segment) -> Option<u64> {
+        (self.has_terms && segment.is_answer()).then_some(segment.term)
+    }
+
+    /// `leader, term 2`, `up`, `down`.
+    pub(crate) fn describe(self, segment: &Segment) -> String {
+        let role = self.role(segment.role);
+        self.term(segment).map_or_else(|| role.to_owned(), |term| format!("{role}, term {term}"))
+    }
 }
 
 /// Role segments by node, in the order of the manifest; nodes that are only in the samples come last.

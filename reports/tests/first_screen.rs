@@ -128,6 +128,14 @@ fn a_store_without_roles_and_terms_is_drawn_with_neither() {
     }
     let page = page(&run);
     assert!(page.contains("<title>up, ") && !page.contains("follower t0") && !page.contains("term 0"));
+    let mut trace = Vec::new();
+    reports::formats::trace::write(&run, None, &mut trace).unwrap();
+    let trace = String::from_utf8(trace).unwrap();
+    assert!(
+        trace.contains(r#""name":"up""#)
+            && !trace.contains(r#""role":"follower""#)
+            && !trace.contains("term 0")
+    );
 }
 
 #[test]

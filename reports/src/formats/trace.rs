@@ -10,12 +10,12 @@ use std::collections::HashMap;
 use std::io::{self, Write};
 
 use record::statistic::{self, Output};
-use record::{Event, EventKind, HistoryReader, Nanos, RecordError, Run, Timeline, format};
+use record::{Event, EventKind, HistoryReader, Nanos, RecordError, Run, Timeline};
 use serde_json::{Value, json};
 
 use super::header::Header;
 use super::{FinishedRun, Format, FormatError};
-use crate::lanes::{all_fault_rows, role_segments};
+use crate::lanes::{Reported, all_fault_rows, role_segments};
 use crate::view::Traffic;
 
 /// Trace events for Perfetto.
@@ -133,13 +133,15 @@ impl<W: Write> Events<W> {
 
     fn nodes(&mut self, run: &Run, timeline: &Timeline) -> io::Result<()> {
         let known = run.manifest.as_ref().map_or(&[][..], |manifest| &manifest.nodes);
+        let reported = Reported::of(&timeline.samples, run.verdict.as_ref());
         for (index, (node, segments)) in role_segments(&timeline.samples, known).iter().enumerate() {
             let row_index = index as u64;
             self.name("thread_name", NODES, row_index, node)?;
             for segment in segments {
-                let name = format!("{}, term {}", format::role(segment.role), segment.term);
+                let name = reported.describe(segment);
+                let role = (reported.has_roles || !segment.is_answer()).then_some(segment.role);
                 let arguments =
-                    json!({"role": segment.role, "term": segment.term, "incarnation": segment.incarnation});
+                    json!({"role": role, "term": reported.term(segment), "incarnation": segment.incarnation});
                 self.complete(NODES, row_index, &name, segment.from, segment.to, arguments)?;
             }
         }

@@ -3,39 +3,16 @@
 //! Only times with a sample are coloured.
 
 use maud::{Html, html};
-use record::{CheckName, CheckStatus, NodeInfo, NodeSample, Role, Timeline, Verdict, format};
+use record::{NodeInfo, NodeSample, Role, Timeline, Verdict, format};
 
 use super::axis::{TimeAxis, px};
 use super::chart::{self, Column, Figure, Spanned, Table};
 use super::rows::{BAR, ROW, TOP, row_name, text_width};
-use crate::lanes::{Segment, role_segments};
+use crate::lanes::{Reported, Segment, role_segments};
 use crate::view::conflicting_leaders;
 
 /// Maximum number of rows in the data table.
 const TABLE_ROWS_MAX: usize = 2000;
-
-/// What a store reports of its nodes. The samples have a role and a term even if it reports neither.
-#[derive(Clone, Copy)]
-struct Reported {
-    has_roles: bool,
-    has_terms: bool,
-}
-
-impl Reported {
-    fn of(samples: &[NodeSample], verdict: Option<&Verdict>) -> Reported {
-        let mut checks = verdict.iter().flat_map(|verdict| &verdict.checks);
-        let lacks_terms = checks
-            .any(|check| check.name == CheckName::OneLeaderPerTerm && check.status == CheckStatus::Skipped);
-        let has_terms = !lacks_terms && samples.iter().any(|sample| sample.term > 0);
-        let has_role =
-            |sample: &NodeSample| matches!(sample.role, Role::Leader | Role::Candidate | Role::PreCandidate);
-        Reported { has_roles: has_terms || samples.iter().any(has_role), has_terms }
-    }
-
-    fn role(self, role: Role) -> &'static str {
-        if role == Role::Follower && !self.has_roles { "up" } else { format::role(role) }
-    }
-}
 
 /// One row per node; `None` without samples.
 pub(super) fn figure(
@@ -99,8 +76,7 @@ fn role_bar(
 ) -> Html {
     let before = earlier.last();
     let span = Spanned::new(time, segment.from, segment.to);
-    let responded = !matches!(segment.role, Role::Down | Role::Unreachable);
-    let term_changed = responded && before.is_none_or(|b| b.term != segment.term || is_unresponsive(b));
+    let term_changed = segment.is_answer() && before.is_none_or(|b| b.term != segment.term || !b.is_answer());
     let is_change =
         term_changed || (segment.role == Role::Leader && before.is_none_or(|b| b.role != Role::Leader));
     let role = reported.role(segment.role);
@@ -120,7 +96,7 @@ fn role_bar(
         g data-long=[is_change.then_some(&long)] data-short=[is_change.then_some(&short)]
             data-on=[is_change.then(|| format!("on-{}", role_class(segment.role)))] {
             title {
-                (role) @if responded && reported.has_terms { ", term " (segment.term) }
+                (reported.describe(segment))
                 ", " (format::timestamp(segment.from)) " to " (format::timestamp(segment.to))
             }
             (span.bar(role_class(segment.role), top, BAR, html! {}))
@@ -133,10 +109,6 @@ fn role_bar(
     }
 }
 
-fn is_unresponsive(segment: &Segment) -> bool {
-    matches!(segment.role, Role::Down | Role::Unreachable)
-}
-
 fn table(role_segments: &[(String, Vec<Segment>)], reported: Reported) -> Table {
     let mut all: Vec<(&String, &Segment)> =
         role_segments.iter().flat_map(|(n, s)| s.iter().map(move |s| (n, s))).collect();
@@ -144,7 +116,7 @@ fn table(role_segments: &[(String, Vec<Segment>)], reported: Reported) -> Table 
     let hidden = all.len().saturating_sub(TABLE_ROWS_MAX);
     let columns = if reported.has_terms { 5 } else { 4 };
     let rows = all.into_iter().take(TABLE_ROWS_MAX).map(|(node, s)| {
-        let term = if is_unresponsive(s) { "–".into() } else { s.term.to_string() };
+        let term = chart::or_dash(reported.term(s), |term| term.to_string());
         let times = [format::timestamp(s.from), format::timestamp(s.to)];
         let rest = [node.clone(), reported.role(s.role).to_owned(), term];
         ((s.from, s.to), times.into_iter().chain(rest).take(columns).collect())
