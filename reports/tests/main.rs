@@ -7,6 +7,7 @@
 mod allowed;
 mod browser;
 mod captions;
+mod charts;
 mod commands;
 mod common;
 mod endings;

@@ -39,8 +39,8 @@ pub(super) fn figure(slices: &Slices, faults: &[FaultWindow], time: &TimeAxis) -
         id: "heat",
         heading: "Latency heat map",
         summary: format!(
-            "Distribution of {} {measure} times from {} to {}.",
-            format::grouped(all.count()),
+            "Distribution of the {measure} times of {}, from {} to {}.",
+            format::plural(all.count(), "successful operation"),
             format::duration(low),
             format::duration(high)
         ),

@@ -13,11 +13,21 @@ const ROW: f64 = 9.0;
 /// Minimum and maximum height of the chart.
 const HEIGHT: (f64, f64) = (60.0, 420.0);
 
-/// The canvas with the data for the script.
-pub(super) fn figure(operations: &Operations, time: &TimeAxis, files: RecordFiles) -> Html {
+/// The canvas with the data for the script. The other charts count `of_load` operations.
+pub(super) fn figure(
+    operations: &Operations,
+    of_load: Option<u64>,
+    time: &TimeAxis,
+    files: RecordFiles,
+) -> Html {
     let height = (f64::from(operations.rows) * ROW).clamp(HEIGHT.0, HEIGHT.1);
     let names = |all: &[String]| serde_json::to_string(all).unwrap_or_default();
     let functions: Vec<&str> = Function::ALL.iter().map(|f| f.as_str()).collect();
+    let mut summary = summary(operations);
+    if of_load.is_some_and(|of_load| operations.total > of_load) {
+        summary +=
+            " Unlike the other charts, this one includes operations before, beside and after the load.";
+    }
     let legend = html! {
         div.legend {
             (chart::key("op-ok", "ok")) (chart::key("failed", "failed")) (chart::key("unknown", "unknown"))
@@ -27,11 +37,11 @@ pub(super) fn figure(operations: &Operations, time: &TimeAxis, files: RecordFile
         figure #operations data-packed=(operations.packed()) data-keys=(names(&operations.keys))
             data-nodes=(names(&operations.nodes)) data-functions=(functions.join(" ")) data-rows=(operations.rows)
             data-axis=(time.end / 1000) data-complete[operations.is_complete()] {
-            (chart::caption("Operations", &summary(operations), &legend))
+            (chart::caption("Operations", &summary, &legend))
             div.filters hidden {}
             // Without a height in its style, the canvas would shrink when it is drawn, and move the target of a link.
             canvas.scripted hidden height=(height as u32) style=(format!("height: {}px", height as u32))
-                tabindex="0" role="img" aria-label=(summary(operations)) {}
+                tabindex="0" role="img" aria-label=(summary) {}
             p.unscripted.muted {
                 "This chart needs JavaScript." (files.mention(" All operations are in history.jsonl."))
             }

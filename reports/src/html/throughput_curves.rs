@@ -50,7 +50,8 @@ pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Html>
     let (low, high) =
         (latencies().map(|one| one.low).reduce(f64::min)?, latencies().map(|one| one.high).reduce(f64::max)?);
     let axis = ValueAxis::log_duration(TOP, HEIGHT, low as Nanos, high as Nanos);
-    let peaks = figures.speeds.iter().filter_map(|speed| Some(speed.peak?.median));
+    let drawn = figures.speeds.iter().zip(&lines).filter(|(_, points)| !points.is_empty());
+    let peaks = drawn.filter_map(|(speed, _)| Some(speed.peak?.median));
     let served = Vec::from_iter(
         lines
             .iter()
@@ -65,7 +66,11 @@ pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Html>
     };
     let class = |number: usize| format!("store-{}", number % COLOURS);
     let legend = html! {
-        div.legend { @for (number, column) in figures.columns.iter().enumerate() { (chart::line_key(&class(number), &column.name)) } }
+        div.legend {
+            @for (number, (column, points)) in figures.columns.iter().zip(&lines).enumerate() {
+                @if !points.is_empty() { (chart::line_key(&class(number), &column.name)) }
+            }
+        }
     };
     let heading = format!("Latency ({percentile}) against throughput");
     let summary = "Lower and further right is better. A dashed line marks the most that a store has served.";
@@ -83,7 +88,7 @@ pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Html>
                     }
                 }
                 @for (number, (speed, points)) in figures.speeds.iter().zip(&lines).enumerate() {
-                    g.(class(number)) { (line(speed, points, &rates, &axis, links)) }
+                    @if !points.is_empty() { g.(class(number)) { (line(speed, points, &rates, &axis, links)) } }
                 }
             }
         } } }
@@ -113,7 +118,7 @@ fn line(
     let path = String::from_iter(steps);
     let limit = speed.peak.filter(|peak| !peak.is_lower_bound && peak.median > 0.0);
     html! {
-        @if !points.is_empty() { path d=(path) {} }
+        path d=(path) {}
         @if let Some(peak) = limit {
             path.limit d=(format!("M{} {}V{}", px(rates.x(peak.median)), px(TOP), px(BOTTOM))) { title { "at most " (peak.text()) } }
         }

@@ -3,12 +3,13 @@
 use maud::{Html, html};
 use record::statistic::{self, Output, Point};
 use record::statistics::QUANTILE_SCALE;
-use record::{CheckName, Timeline};
+use record::{CheckName, LoadPhase, Timeline};
 
-use super::axis::TimeAxis;
-use super::chart::Figure;
+use super::axis::{TimeAxis, px};
+use super::chart::{self, Figure, Spanned};
 use super::load_charts::{self, Slots};
 use super::record_files::RecordFiles;
+use super::rows::{BAR, text_width};
 use super::{availability, fault_lane, finding_lane, heat, machine, node_lane, operations};
 use crate::detail::{Detail, Series, Slices};
 use crate::view::{self, JudgedRun, Traffic};
@@ -28,6 +29,7 @@ pub(super) fn section(
     let lost = judged.periods.of(CheckName::LostWrites.as_str());
     let known = run.manifest.as_ref().map_or(&[][..], |m| &m.nodes);
     let faults = &timeline.faults;
+    let of_load = traffic.map(|traffic| traffic.counts.total());
     let mut figures: Vec<Figure> = Vec::new();
     if !faults.is_empty() {
         figures.push(fault_lane::figure(timeline, &time, files));
@@ -42,8 +44,10 @@ pub(super) fn section(
     }
     figures.extend(detail.latencies.as_ref().and_then(|slices| heat::figure(slices, faults, &time)));
     figures.extend(node_lane::figure(timeline, known, run.verdict.as_ref(), &time));
-    figures.extend(run.resources.as_ref().and_then(|resources| machine::figure(resources, faults, &time)));
+    figures.extend(run.resources.iter().flat_map(|resources| machine::figures(resources, faults, &time)));
+    let stages = run.load.as_ref().map_or(&[][..], |load| &load.phases);
     for figure in &mut figures {
+        mark_stages(figure, stages, &time);
         finding_lane::overlay(figure, &marks, &time);
     }
     html! {
@@ -58,14 +62,36 @@ pub(super) fn section(
                 div.timeline { div.wide {
                     @if let Some(findings) = finding_lane::figure(&marks, &time) { (findings.markup(&time)) }
                     @for figure in &figures { (figure.markup(&time)) }
-                    @if let Some(operations) = &detail.operations { (operations::figure(operations, &time, files)) }
+                    @if let Some(operations) = &detail.operations { (operations::figure(operations, of_load, &time, files)) }
                 } }
             }
         }
     }
 }
 
-/// Zoom buttons and the latencies of the visible range, both filled in by the script.
+/// Draws a line between the stages of a load, and names them in the chart of throughput.
+fn mark_stages(figure: &mut Figure, stages: &[LoadPhase], time: &TimeAxis) {
+    if stages.len() < 2 {
+        return;
+    }
+    let (top, bottom) = figure.plot;
+    let named: &[LoadPhase] = if figure.id == "throughput" { stages } else { &[] };
+    figure.content = html! {
+        (figure.content)
+        @for stage in &stages[1..] { (chart::mark("stage-start", time, stage.start, top, bottom)) }
+        @for stage in named {
+            @let span = Spanned::new(time, stage.start, stage.end);
+            g data-long=(stage.name) data-on="stage-name" {
+                (span.bar("stage-span", top, BAR, html! {}))
+                @if text_width(&stage.name) + 8.0 < span.width {
+                    text.stage-name x=(px(span.x + 4.0)) y=(px(top + 12.5)) { (stage.name) }
+                }
+            }
+        }
+    };
+}
+
+/// Zoom buttons and the figures of the visible range, both filled in by the script.
 fn zoom_controls(latencies: Option<&Slices>) -> Html {
     let names = |slices: &Slices| slices.series.iter().map(Series::name).collect::<Vec<_>>().join("|");
     html! {

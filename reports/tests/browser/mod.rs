@@ -125,6 +125,36 @@ fn charts_of_a_long_run_can_be_zoomed() {
 
 #[test]
 #[ignore = "needs a browser (Debian: chromium)"]
+fn the_zoom_follows_the_url_and_the_lines_of_a_chart() {
+    let mut browser = Browser::start();
+    let (_folder, page) = ten_minute_page();
+    let shows = |text: &str| format!("document.querySelector('#zoom .now').textContent.startsWith('{text}')");
+    browser.open(&page, "");
+    browser.value("location.hash = '#t=100-110'");
+    browser.until(&shows("100.000 s to 110.000 s"));
+    browser.until("document.querySelector('.measured details[open]')?.textContent.includes('/s')");
+
+    // From just before the line at 105 s.
+    let (_, y) = browser.middle("#throughput svg.plot");
+    let line = "document.querySelectorAll('#throughput .ticks line')[5].getBoundingClientRect().left";
+    let x = browser.value(line).as_f64().unwrap();
+    browser.drag((x - 2.0, y), (x + 150.0, y));
+    browser.until(&shows("105.000 s to"));
+
+    let is_left_to_the_browser = "document.querySelector('#throughput svg.plot')\
+        .dispatchEvent(new KeyboardEvent('keydown', { key: '+', ctrlKey: true, cancelable: true }))";
+    assert_eq!(browser.value(is_left_to_the_browser), json!(true));
+    browser.value("history.back(); true");
+    browser.until(&shows("Drag over a chart"));
+
+    browser.size(390, 800);
+    browser.open(&page, "#t=100-110");
+    browser.until("document.querySelector('.measured details')?.open === false");
+    assert_eq!(browser.problems, [""; 0]);
+}
+
+#[test]
+#[ignore = "needs a browser (Debian: chromium)"]
 fn lines_can_be_hidden() {
     let mut browser = Browser::start();
     let (_folder, page) = rendered_fixture("chaos-pass");

@@ -52,7 +52,7 @@ const addCursor = (svg) => {
   svg.addEventListener("keydown", (event) => {
     const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
     if (event.key === "Escape") hideTooltip();
-    if (!step) return;
+    if (!step || hasModifier(event)) return;
     event.preventDefault();
     const frame = svg.getBoundingClientRect();
     const time = now + (step * (visible.to - visible.from)) / 100;

@@ -1,4 +1,4 @@
-// Latencies of the visible range. Nothing is averaged: percentiles come from single operations, and from the histograms of
+// Throughput and latencies of the visible range. Nothing is averaged: percentiles come from single operations, and from the histograms of
 // `detail::buckets`, which include response times. Time slices are only used as a whole, and the page says which.
 let allOperations = null;
 const DOUBLING = 6;
@@ -25,13 +25,18 @@ const readSlices = (next, names) => {
   };
   return { bounds, series: names.map((name) => ({ name, slices: bounds.map(slice) })) };
 };
-const isVisible = ([from, to]) => from < visible.to && to > visible.from;
-const sumOfVisible = ({ bounds, series }, of) => {
+// The numbers of the slices that lie mostly in the visible range, or else of those that touch it.
+const visibleSlices = ({ bounds }) => {
+  const touching = [...bounds.keys()].filter((n) => bounds[n][0] < visible.to && bounds[n][1] > visible.from);
+  const middle = (n) => (bounds[n][0] + bounds[n][1]) / 2;
+  const inside = touching.filter((n) => middle(n) >= visible.from && middle(n) < visible.to);
+  return inside.length ? inside : touching;
+};
+const sumOfVisible = (slices, of) => {
   const sum = new Map();
-  bounds.forEach((bound, n) => {
-    if (!isVisible(bound)) return;
-    for (const [index, count] of series[of].slices[n]) sum.set(index, (sum.get(index) || 0) + count);
-  });
+  for (const n of visibleSlices(slices)) {
+    for (const [index, count] of slices.series[of].slices[n]) sum.set(index, (sum.get(index) || 0) + count);
+  }
   return [...sum].sort((a, b) => a[0] - b[0]);
 };
 const countOf = (buckets) => buckets.reduce((sum, [, count]) => sum + count, 0);
@@ -57,11 +62,15 @@ const showLatencies = async (panel) => {
   const next = await unpacked(panel);
   const slices = next && readSlices(next, names);
   const place = document.querySelector(".measured");
+  const fold = newElement("details");
+  const summary = newElement("summary", "Throughput and latency of this range");
+  // On a phone, the table would push the charts off the screen.
+  fold.open = !window.matchMedia("(max-width: 640px)").matches;
   const plot = document.querySelector("svg.curve");
   const line = plot && slices && plot.appendChild(newSvgElement("path", { class: "of-window" }));
-  const row = (name, all, valueAt) => {
+  const row = (name, all, length, valueAt) => {
     const at = (share) => (all * (1 - share) < 10 ? "–" : duration(valueAt(Math.ceil(all * share))));
-    const cells = [name, grouped(all), ...percentiles.map(([, share]) => at(share)), all ? duration(valueAt(all)) : "–"];
+    const cells = [name, grouped(all), rate((all * 1e6) / length), ...percentiles.map(([, share]) => at(share)), all ? duration(valueAt(all)) : "–"];
     const element = newElement("tr");
     element.append(...cells.map((text, n) => newElement("td", text, n ? "number" : "text")));
     return element;
@@ -74,7 +83,7 @@ const showLatencies = async (panel) => {
       if (within && allOperations.kind[n] % 4 === 0) lengths.push(allOperations.to[n] - allOperations.from[n]);
     }
     const sorted = Float64Array.from(lengths).sort();
-    return row("started in this range, service", sorted.length, (rank) => sorted[rank - 1]);
+    return row("started in this range, service", sorted.length, visible.to - visible.from, (rank) => sorted[rank - 1]);
   };
   const measure = () => {
     panel.querySelector(".now").textContent = isWholeRun()
@@ -85,20 +94,21 @@ const showLatencies = async (panel) => {
     const table = newElement("table", undefined, "data");
     const head = (text) => {
       const element = newElement("tr");
-      const heads = [text, "samples", ...percentiles.map(([name]) => name), "max"];
+      const heads = [text, "ok", "throughput", ...percentiles.map(([name]) => name), "max"];
       element.append(...heads.map((text, n) => newElement("th", text, n ? "number" : "text")));
       return element;
     };
-    if (allOperations) table.append(head("operations"), exact());
-    const slicesUsed = slices ? slices.bounds.filter(isVisible) : [];
+    if (allOperations) table.append(head("all clients, also beside the load"), exact());
+    const slicesUsed = slices ? visibleSlices(slices).map((n) => slices.bounds[n]) : [];
     if (slicesUsed.length) {
       const [from, to] = [slicesUsed[0][0], slicesUsed[slicesUsed.length - 1][1]];
-      table.append(head(`planned from ${timestamp(from)} to ${timestamp(to)}`), ...slices.series.map(({ name }, n) => {
+      table.append(head(`the load alone, planned from ${timestamp(from)} to ${timestamp(to)}`), ...slices.series.map(({ name }, n) => {
         const buckets = sumOfVisible(slices, n);
-        return row(name, countOf(buckets), (rank) => valueAtRank(buckets, rank));
+        return row(name, countOf(buckets), to - from, (rank) => valueAtRank(buckets, rank));
       }));
     }
-    place.replaceChildren(table, newElement("p", "Time slices are not split; their latencies are accurate to 1 %. –: too few samples.", "muted"));
+    fold.replaceChildren(summary, table, newElement("p", "Time slices are not split; their latencies are accurate to 1 %. –: too few samples.", "muted"));
+    place.replaceChildren(fold);
   };
   zoomListeners.push(measure);
   measure();

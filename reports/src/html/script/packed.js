@@ -28,6 +28,7 @@ const newElement = (name, text, className) => {
 // Three significant digits, as in the rest of the page.
 const digits = (value) => value.toFixed(value >= 99.95 || value === 0 ? 0 : value >= 9.995 ? 1 : value >= 0.9995 ? 2 : 3);
 const grouped = (value) => String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ",");
+const rate = (perSecond) => (perSecond >= 1000 ? grouped(perSecond) : digits(perSecond)) + "/s";
 const duration = (us) => {
   if (us < 1) return Math.round(us * 1000) + " ns";
   if (us < 999.5) return digits(us) + " µs";

@@ -12,8 +12,8 @@ if (runLength > 0) {
   const panel = document.getElementById("zoom");
   panel.hidden = false;
   for (const button of panel.querySelectorAll("button")) button.addEventListener("click", actions[button.dataset.do]);
-  const asked = /^#t=([\d.]+)-([\d.]+)$/.exec(window.location.hash);
-  if (asked) showRange(asked[1] * 1e6, asked[2] * 1e6);
+  showRangeOfUrl();
+  window.addEventListener("hashchange", showRangeOfUrl);
   showLatencies(panel);
   const operations = document.getElementById("operations");
   if (operations) showOperations(operations);

@@ -2,6 +2,7 @@
 const LEFT = 84, RIGHT = 984;
 const WIDTH = RIGHT - LEFT;
 const LENGTH_MIN = 50;
+const SNAP_PIXELS = 4;
 const plots = [...document.querySelectorAll("svg[data-axis]")];
 const runLength = plots.length ? Number(plots[0].dataset.axis) : 0;
 const visible = { from: 0, to: runLength };
@@ -11,12 +12,18 @@ const xOf = (time) => LEFT + ((time - visible.from) / (visible.to - visible.from
 const timeAt = (place) => visible.from + ((place - LEFT) / WIDTH) * (visible.to - visible.from);
 
 const showRange = (from, to) => {
-  const length = Math.min(Math.max(to - from, LENGTH_MIN), runLength);
-  visible.from = Math.min(Math.max(from, 0), runLength - length);
+  const length = Math.min(Math.max(Math.round(to) - Math.round(from), LENGTH_MIN), runLength);
+  visible.from = Math.min(Math.max(Math.round(from), 0), runLength - length);
   visible.to = visible.from + length;
   const part = "#t=" + visible.from / 1e6 + "-" + visible.to / 1e6;
   window.history.replaceState(null, "", isWholeRun() ? "#" : part);
   for (const listener of zoomListeners) listener();
+};
+// A link to a section leaves the range as it is.
+const showRangeOfUrl = () => {
+  const asked = /^#t=(\d*\.?\d+)-(\d*\.?\d+)$/.exec(window.location.hash);
+  if (asked) showRange(asked[1] * 1e6, asked[2] * 1e6);
+  else if (!window.location.hash && !isWholeRun()) showRange(0, runLength);
 };
 const zoomBy = (factor, middle = (visible.from + visible.to) / 2) => {
   const part = (middle - visible.from) / (visible.to - visible.from);
@@ -125,6 +132,18 @@ const zoomableChart = (svg) => {
   };
 };
 
+// The time at a place of a chart, or that of a line close to it. The lines of stages, faults and findings go before those of the grid.
+const snappedTimeAt = (surface, place) => {
+  const reach = (SNAP_PIXELS * 1000) / surface.getBoundingClientRect().width;
+  const distance = (time) => Math.abs(xOf(time) - place);
+  const nearest = (times) => times.filter((time) => distance(time) <= reach).sort((a, b) => distance(a) - distance(b))[0];
+  const marks = [...surface.querySelectorAll(".placed line[data-a]")].map((line) => Number(line.dataset.a));
+  return nearest(marks) ?? nearest(ticks().map(([time]) => time)) ?? timeAt(place);
+};
+
+// Such keys are the browser's: they zoom the page, or go back.
+const hasModifier = (event) => event.ctrlKey || event.metaKey || event.altKey;
+
 // Drag over a chart to zoom in. On touch screens dragging scrolls; use the buttons there.
 const addDragZoom = (surface, xInPlot) => {
   let begun = null;
@@ -149,14 +168,17 @@ const addDragZoom = (surface, xInPlot) => {
     const moved = Math.abs(event.clientX - begun.x) >= 5;
     begun = null;
     band.remove();
-    if (moved && b > a) showRange(timeAt(a), timeAt(b));
+    if (!moved || b <= a) return;
+    const [from, to] = [a, b].map((place) => snappedTimeAt(surface, place));
+    if (to > from) showRange(from, to);
+    else showRange(timeAt(a), timeAt(b));
   });
   surface.addEventListener("pointercancel", () => { begun = null; band.remove(); });
   surface.addEventListener("dblclick", actions.all);
   surface.addEventListener("keydown", (event) => {
     const step = { "+": "in", "=": "in", "-": "out", 0: "all" }[event.key]
       || (event.shiftKey && { ArrowLeft: "earlier", ArrowRight: "later" }[event.key]);
-    if (!step) return;
+    if (!step || hasModifier(event)) return;
     event.preventDefault();
     event.stopImmediatePropagation();
     actions[step]();
