@@ -53,8 +53,8 @@ fn an_index_keeps_stores_apart_and_has_the_outage_of_the_page() {
     output_of(folder.path(), "index .");
     let page = fs::read_to_string(folder.path().join("index.html")).unwrap();
     for store in ["etcd", "redis"] {
-        assert!(page.contains(&format!("<td>{store}</td><td class=\"number\">2</td>")), "a trend of {store}");
-        assert!(page.contains(&format!("data-words=\"leader-kill {store} 42 ")), "a filter for {store}");
+        assert!(page.contains(&format!(">{store}</td><td class=\"number\">2</td>")), "a trend of {store}");
+        assert!(page.contains(&format!("data-words=\"leader-kill {store} seed=42 ")), "a filter for {store}");
     }
     assert!(page.contains(">4.66 s<") && output_of(folder.path(), "render a --out -").contains(">4.66 s<"));
     assert!(page.contains(&format!("<h1>{}</h1>", folder.path().file_name().unwrap().display())));
@@ -69,9 +69,36 @@ fn an_index_links_to_the_pages_that_it_finds() {
     }
     output_of(folder.path(), "index runs");
     let page = fs::read_to_string(folder.path().join("runs/index.html")).unwrap();
-    for (path, kind) in [("rates/results.html", "sweep"), ("rates/1/comparison.html", "comparison")] {
-        assert!(page.contains(&format!("href=\"./{path}\">{path}</a></th><td>{kind}</td>")), "{path}");
+    for (path, kind) in [("rates/results.html", "Sweep"), ("rates/1/comparison.html", "Comparison")] {
+        let row =
+            format!("href=\"./{path}\" rel=\"noreferrer\">{path}</a></td><td class=\"text\">{kind}</td>");
+        assert!(page.contains(&row), "{path}");
     }
+}
+
+#[test]
+fn a_page_leads_back_to_the_pages_that_exist() {
+    let folder = tempfile::tempdir().unwrap();
+    let runs = folder.path().join("runs");
+    copied(&runs.join("rates/1"), "load");
+    let links_after = |command: &str| {
+        output_of(folder.path(), command);
+        let page = fs::read_to_string(runs.join("rates/1/report.html")).unwrap();
+        let links = page.split_once("<nav>").and_then(|(_, rest)| rest.split_once("</nav>"));
+        let urls = links.unwrap_or_default().0.split('"').skip(1).step_by(2);
+        Vec::from_iter(urls).join(" ")
+    };
+    fs::write(runs.join("rates/sweep.json"), "").unwrap();
+    fs::write(runs.join("index.html"), "<title>Runs: not ours</title>").unwrap();
+    assert_eq!(links_after("render runs/rates/1"), "");
+    assert_eq!(links_after("index runs"), "./../../index.html");
+    fs::write(runs.join("rates/results.html"), "<main>not ours</main>").unwrap();
+    for command in ["index runs", "render runs/rates/1"] {
+        assert_eq!(links_after(command), "./../../index.html ./../results.html");
+    }
+    assert_eq!(fs::read_to_string(runs.join("rates/results.html")).unwrap(), "<main>not ours</main>");
+    fs::remove_file(runs.join("rates/results.html")).unwrap();
+    assert_eq!(links_after("index runs"), "./../../index.html");
 }
 
 #[test]

@@ -12,8 +12,8 @@ use edges::text::{Colours, for_terminal};
 use record::format::{self, printable};
 use record::statistic::{self, Output};
 use record::{
-    DEFAULT_RUNS_ROOT, Hunt, HuntEnd, Load, Manifest, Nanos, Percentiles, RecordError, Run, RunFolder,
-    with_causes,
+    DEFAULT_RUNS_ROOT, EndingKind, Hunt, HuntEnd, Load, Manifest, Nanos, Percentiles, RecordError, Run,
+    RunFolder, with_causes,
 };
 use serde::Serialize;
 
@@ -139,7 +139,9 @@ fn row(path: &Path, notes: &mut Vec<String>) -> Result<Row, RecordError> {
         None
     });
     let run = Run { manifest, load, verdict, ..Run::default() };
-    let headline = view::headline(&run);
+    let kind = run.ending().kind;
+    let is_partial =
+        kind == EndingKind::NoVerdict || (kind == EndingKind::Interrupted && run.verdict.is_none());
     let (manifest, load) = (run.manifest.as_ref(), run.load.as_ref());
     let latencies = load.and_then(latencies);
     Ok(Row {
@@ -156,18 +158,21 @@ fn row(path: &Path, notes: &mut Vec<String>) -> Result<Row, RecordError> {
         latencies: statistic::latencies(Output::List)
             .map(|(statistic, point)| (statistic.name, latencies.and_then(|all| all.at(point))))
             .collect(),
-        verdict: headline.name,
-        allowed_anomaly: headline.tone == view::Tone::Allowed,
-        headline: headline.word,
-        partial: match headline.name {
-            "partial" => Some(true),
-            _ => manifest.map(|manifest| manifest.partial),
-        },
+        verdict: if is_partial { "partial" } else { verdict_name(kind) },
+        allowed_anomaly: kind == EndingKind::AllowedAnomaly,
+        headline: kind.word(),
+        partial: is_partial.then_some(true).or(manifest.map(|manifest| manifest.partial)),
     })
 }
 
+/// The name of an ending in the JSON, where an allowed anomaly has a field of its own.
+fn verdict_name(kind: EndingKind) -> &'static str {
+    if kind == EndingKind::AllowedAnomaly { EndingKind::Pass.name() } else { kind.name() }
+}
+
 fn row_of_hunt(path: &Path, hunt: &Hunt) -> Row {
-    let (headline, _) = view::hunt::headline(hunt);
+    let kind =
+        if view::hunt::is_unfinished(hunt) { EndingKind::Interrupted } else { view::hunt::ending(hunt).kind };
     let latencies = statistic::latencies(Output::List);
     Row {
         folder: path.to_string_lossy().into_owned(),
@@ -178,9 +183,9 @@ fn row_of_hunt(path: &Path, hunt: &Hunt) -> Row {
         rate: None,
         ok_per_second: None,
         latencies: latencies.map(|(statistic, _)| (statistic.name, None)).collect(),
-        verdict: headline.name,
-        allowed_anomaly: headline.tone == view::Tone::Allowed,
-        headline: headline.word,
+        verdict: verdict_name(kind),
+        allowed_anomaly: kind == EndingKind::AllowedAnomaly,
+        headline: view::hunt::headline(hunt).word,
         partial: Some(matches!(hunt.end, HuntEnd::Unfinished | HuntEnd::Interrupted)),
     }
 }

@@ -28,7 +28,7 @@ use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, OutputFile, REPORT_FILE, Run, i
 use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
 use crate::html::{Links, hunt_page, index_page};
-use crate::index::{Index, benchmarks};
+use crate::index::{INDEX_PAGE, Index, benchmarks, link_back};
 use crate::side_by_side::{RESULTS_PAGE, SideBySide};
 use crate::view::logs::way_from;
 use crate::{JudgedRun, Manual, write_report};
@@ -197,12 +197,13 @@ fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), Comma
         return print_path(&site::write(site, runs, index, hunts)?);
     }
     // The page links to the runs' pages by relative paths.
-    let out = runs.join("index.html");
+    let out = runs.join(INDEX_PAGE);
     index.criterion_report = way_from(&out, &criterion.join("report/index.html"));
     // `.` and `..` are no names.
     let whole = runs.canonicalize().ok().filter(|_| runs.file_name().is_none());
     let name = whole.as_deref().and_then(Path::file_name).map_or(runs, Path::new);
     write_page(&out, &index_page(&index, &hunts, &name.display().to_string()))?;
+    link_back(runs);
     print_path(&out)
 }
 

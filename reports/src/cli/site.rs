@@ -15,11 +15,10 @@ use record::{OutputFile, RecordError, Run, RunFolder, format, io_error};
 use super::{CommandError, note};
 use crate::JudgedRun;
 use crate::detail::Detail;
-use crate::html::{Links, hunt_page, index_page, render_in_site};
-use crate::index::{Index, IndexedHunt, IndexedRun};
+use crate::document::{Document, Place};
+use crate::html::{RecordFiles, index_page};
+use crate::index::{INDEX_PAGE, Index, IndexedHunt, TO_INDEX};
 
-/// Name of every page, because hosts show it for the URL of its directory.
-const PAGE_FILE: &str = "index.html";
 /// The list of the files, as relative URLs.
 const SITE_FILE: &str = "site.json";
 /// Without this file, GitHub Pages leaves out directories whose names begin with an underscore.
@@ -44,24 +43,25 @@ pub(super) fn write(
     }
     let pages = index.runs.iter().map(|run| &run.page);
     let pages = pages.chain(hunts.iter().map(|hunt| &hunt.page)).filter_map(Option::as_deref);
-    let others = [PAGE_FILE, SITE_FILE, NO_JEKYLL_FILE].map(Path::new);
+    let others = [INDEX_PAGE, SITE_FILE, NO_JEKYLL_FILE].map(Path::new);
     let files: BTreeSet<String> = pages.chain(others).map(format::relative_url).collect();
     // The list is written first, so that an interrupted call leaves nothing that the next one would refuse.
     write_list(site, listed.union(&files))?;
     for run in &index.runs {
-        write_file(&site.join(page_of(&run.folder)), report(runs, run)?.as_bytes())?;
+        let folder = RunFolder::open(runs.join(&run.folder))?;
+        let record = Run::read(&folder)?;
+        let (judged, detail) = (JudgedRun::read(&folder, &record), Detail::read(&folder, &record));
+        write_page(site, &run.folder, judged.page_document(&detail, RecordFiles::Unpublished))?;
     }
     for IndexedHunt { folder, hunt, .. } in &hunts {
-        let (index, page) = (&way_to_index(folder), PAGE_FILE);
-        write_file(
-            &site.join(page_of(folder)),
-            hunt_page(hunt, Some(&runs.join(folder)), &Links::Site { index, page }).as_bytes(),
-        )?;
+        let directory = &runs.join(folder);
+        let place = Place::Site { directory, page: INDEX_PAGE };
+        write_page(site, folder, crate::hunt_document(hunt, directory, place))?;
     }
     // The site has none of these pages: they name directories of this machine.
     index.pages.clear();
     hide_paths(&mut index.notes);
-    let path = site.join(PAGE_FILE);
+    let path = site.join(INDEX_PAGE);
     write_file(&path, index_page(&index, &hunts, "Whitewater").as_bytes())?;
     write_file(&site.join(NO_JEKYLL_FILE), b"")?;
     for file in present {
@@ -75,22 +75,14 @@ pub(super) fn write(
 
 /// Where the report of a run is in the site. This only depends on the run folder, so that links stay valid.
 fn page_of(folder: &Path) -> PathBuf {
-    Path::new("runs").join(folder).join(PAGE_FILE)
+    Path::new("runs").join(folder).join(INDEX_PAGE)
 }
 
-/// The index as a URL relative to the page of a run or hunt.
-fn way_to_index(folder: &Path) -> String {
-    "../".repeat(page_of(folder).components().count() - 1) + PAGE_FILE
-}
-
-fn report(runs: &Path, run: &IndexedRun) -> Result<String, CommandError> {
-    let folder = RunFolder::open(runs.join(&run.folder))?;
-    let record = Run::read(&folder)?;
-    Ok(render_in_site(
-        &JudgedRun::read(&folder, &record),
-        &Detail::read(&folder, &record),
-        &way_to_index(&run.folder),
-    ))
+/// Writes the page of the run or hunt in a folder, with the way to the index.
+fn write_page(site: &Path, folder: &Path, mut document: Document) -> Result<(), CommandError> {
+    let page = page_of(folder);
+    document.above.push((TO_INDEX, "../".repeat(page.components().count() - 1) + INDEX_PAGE));
+    write_file(&site.join(page), document.page().as_bytes())
 }
 
 /// Prints the notes, which name directories of this machine, and replaces them in the page with their count.

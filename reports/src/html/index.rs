@@ -1,6 +1,6 @@
 //! The index page: all runs, trends by scenario and store, and benchmarks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use maud::{Html, html};
@@ -11,8 +11,11 @@ use super::chart::{
     self,
     Column::{Number, Text},
 };
-use super::{caveats, mutants, shell, tone_class};
-use crate::index::{Benchmark, Index, IndexedHunt, IndexedRun};
+use super::document::{badge, class, section};
+use super::shell;
+use crate::document::{Cell, Column, Fact, Section, Table};
+use crate::index::{Benchmark, COMPARISON_PAGE, Index, IndexedHunt, IndexedRun, mutants};
+use crate::row;
 use crate::view::hunt as view;
 
 const SCRIPT: &str = include_str!("script/index.js");
@@ -26,6 +29,10 @@ const SPAN_MIN: f64 = 0.2;
 
 /// Renders the index page, with relative links to the pages of the runs.
 pub(crate) fn index_page(index: &Index, all_hunts: &[IndexedHunt], name: &str) -> String {
+    let notes = Section::new("notes", "Read this first").notes(index.notes.clone());
+    let mut sections = vec![notes, hunts(all_hunts), pages(index), trends(&index.runs), runs(&index.runs)];
+    sections.extend(index.mutants.iter().flat_map(mutants::sections));
+    sections.push(benchmarks(&index.benchmarks, index.criterion_report.as_deref()));
     let body = html! {
         header {
             p.kind { "Runs" }
@@ -39,65 +46,50 @@ pub(crate) fn index_page(index: &Index, all_hunts: &[IndexedHunt], name: &str) -
                  report of a run explains its result."
             }
         }
-        (caveats(&index.notes))
-        @if !all_hunts.is_empty() { (hunts(all_hunts)) }
-        @if !index.pages.is_empty() { (pages(&index.pages)) }
-        (trends(&index.runs))
-        @if !index.runs.is_empty() { (runs(&index.runs)) }
-        @if let Some(score) = &index.mutants { (mutants::section(score)) }
-        (benchmarks(&index.benchmarks, index.criterion_report.as_deref()))
+        @for one in &sections { (section(one)) }
     };
     shell::page(&format!("Runs: {name}"), &body, SCRIPT)
 }
 
-fn hunts(hunts: &[IndexedHunt]) -> Html {
-    let columns = [
-        Text("hunt"),
-        Text("result"),
-        Text("started"),
-        Number("time"),
-        Number("runs"),
-        Number("finds"),
-        Number("situations"),
-    ];
-    html! {
-        section id="hunts" {
-            h2 { "Hunts, newest first" }
-            (chart::table("data", &columns, &html! {
-                @for IndexedHunt { page, hunt, .. } in hunts {
-                    @let (headline, _) = view::headline(hunt);
-                    tr {
-                        th scope="row" {
-                            @if let Some(page) = page { a href=(format::relative_url(page)) { (view::name(hunt)) } } @else { (view::name(hunt)) }
-                            @if let Some(shards) = view::counted_shards(hunt) { div.muted { "merged from " (shards) " shards" } }
-                        }
-                        td { span.badge.(tone_class(headline.tone)) { (headline.word) } }
-                        td.nowrap { (hunt.started_at) }
-                        td.number { (format::duration(hunt.duration)) }
-                        td.number { (format::grouped(hunt.counts.runs())) }
-                        td.number { (hunt.finds.len()) }
-                        td.number { (view::situations(hunt)) }
-                    }
-                }
-            }))
-        }
-    }
+fn hunts(hunts: &[IndexedHunt]) -> Section {
+    let (texts, numbers) = (["hunt", "result", "started"], ["time", "runs", "finds", "situations"]);
+    let columns = texts.map(Column::text).into_iter().chain(numbers.map(Column::number));
+    let rows = hunts.iter().map(|IndexedHunt { page, hunt, .. }| {
+        let headline = view::headline(hunt);
+        let shards = view::counted_shards(hunt).map(|shards| format!("merged from {shards} shards"));
+        row![
+            Cell::from(view::name(hunt))
+                .link(page.as_deref().map(format::relative_url))
+                .aside(shards.unwrap_or_default()),
+            Cell::badge(headline.tone, headline.word),
+            &hunt.started_at,
+            format::duration(hunt.duration),
+            format::grouped(hunt.counts.runs()),
+            hunt.finds.len().to_string(),
+            view::situations(hunt),
+        ]
+    });
+    Section::new("hunts", "Hunts, newest first").table(Table::new(columns, rows))
 }
 
-fn pages(pages: &[(PathBuf, &str)]) -> Html {
-    html! {
-        section id="pages" {
-            h2 { "Pages about several runs" }
-            (chart::table("data", &[Text("page"), Text("kind")], &html! {
-                @for (page, kind) in pages {
-                    tr {
-                        th scope="row" { a href=(format::relative_url(page)) { (page.display().to_string()) } }
-                        td { (kind) }
-                    }
-                }
-            }))
-        }
-    }
+fn pages(index: &Index) -> Section {
+    let stores = |page: &PathBuf| {
+        // A comparison is not about the runs beside it.
+        let folder = page.parent().filter(|_| !page.ends_with(COMPARISON_PAGE));
+        let runs =
+            index.runs.iter().filter(|run| folder.is_some_and(|folder| run.folder.starts_with(folder)));
+        let stores = BTreeSet::from_iter(runs.filter_map(|run| Some(run.label.as_ref()?.store.as_str())));
+        Vec::from_iter(stores).join("; ")
+    };
+    let rows = index.pages.iter().map(|(page, kind)| {
+        row![
+            Cell::from(page.display().to_string()).link(Some(format::relative_url(page))),
+            *kind,
+            stores(page)
+        ]
+    });
+    let columns = ["page", "kind", "stores"].map(Column::text);
+    Section::new("pages", "Pages about several runs").table(Table::new(columns, rows))
 }
 
 /// The name of a store, with its settings below.
@@ -110,24 +102,26 @@ fn store(label: Option<&Label>) -> Html {
     }
 }
 
-fn runs(runs: &[IndexedRun]) -> Html {
-    html! {
-        section id="runs" {
-            h2 { "All runs, newest first" }
-            p hidden { label { "Filter " input #filter type="search" placeholder="name, store, seed, commit …"; } " " span #found.muted {} }
+/// Unlike a table of a document, this one has all its rows, each with the words for the filter.
+fn runs(runs: &[IndexedRun]) -> Section {
+    let table = html! {
+        @if !runs.is_empty() {
+            p hidden { label { "Filter " input #filter type="search" placeholder="name, store, commit, seed=7 …"; } " " span #found.muted {} }
             (chart::table("data", &[
                 Text("run"), Text("store"), Text("result"), Text("started"), Text("commit"), Number("seed"), Number("ok/s"),
-                Number("p99"), Number("without a write"),
+                Number("p99"), Number("without a write"), Number("writes lost"),
             ], &html! {
-                @for run in runs { (row(run)) }
+                @for run in runs { (run_row(run)) }
             }))
-            p.muted { "Without a write: for the costliest fault of the run, the time without a write that lasted. ≥: it may be \
-                longer. –: not measured." }
         }
-    }
+    };
+    Section::new("runs", "All runs, newest first").drawing(table).remarks([
+        "The last two columns are the cost of the costliest fault of the run. A write that was lost does not end the time without a \
+         write. ≥: it may be longer. –: not measured.",
+    ])
 }
 
-fn row(run: &IndexedRun) -> Html {
+fn run_row(run: &IndexedRun) -> Html {
     let manifest = &run.manifest;
     let commit = manifest.commit.as_deref().unwrap_or("–");
     let short: String = commit.chars().take(10).collect();
@@ -136,7 +130,7 @@ fn row(run: &IndexedRun) -> Html {
         RunKind::Chaos => "chaos",
     };
     let words = format!(
-        "{} {} {} {} {kind} {commit} {} {}",
+        "{} {} seed={} {} {kind} {commit} {} {}",
         manifest.name,
         run.label.as_ref().map(Label::to_string).unwrap_or_default(),
         manifest.seed,
@@ -150,19 +144,19 @@ fn row(run: &IndexedRun) -> Html {
                 @if let Some(page) = &run.page { a href=(format::relative_url(page)) { (manifest.name) } } @else { (manifest.name) }
             }
             td { (store(run.label.as_ref())) }
-            td { span.badge.(tone_class(run.tone)) { (run.word) } }
+            td { (badge(run.tone, &run.word)) }
             td.nowrap { (manifest.started_at) }
             td { code { (short) } }
             td.number { (manifest.seed) }
             td.number { (chart::or_dash(run.ok_rate, format::rate)) }
             td.number { (chart::or_dash(run.p99, format::duration)) }
-            td.number { (run.without_write.as_deref().unwrap_or("–")) }
+            @for measure in 0..2 { td.number { (chart::or_dash(run.cost.as_ref(), |cost| cost[measure].clone())) } }
         }
     }
 }
 
 /// Trends of each scenario on each store, from the oldest run to the newest.
-fn trends(runs: &[IndexedRun]) -> Html {
+fn trends(runs: &[IndexedRun]) -> Section {
     let mut by_name: BTreeMap<(&str, Option<&Label>), Vec<&IndexedRun>> = BTreeMap::new();
     for run in runs {
         let of_name = by_name.entry((run.manifest.name.as_str(), run.label.as_ref())).or_default();
@@ -174,29 +168,22 @@ fn trends(runs: &[IndexedRun]) -> Html {
         of_name.reverse();
     }
     by_name.retain(|_, of_name| of_name.len() > 1);
-    html! {
-        @if !by_name.is_empty() {
-            section id="trends" {
-                h2 { "Trends" }
-                (chart::table("data", &[
-                    Text("name"), Text("store"), Number("runs"), Text("results"), Text("ok/s"), Text("p99"),
-                ], &html! {
-                    @for ((name, label), of_name) in &by_name {
-                        tr {
-                            th scope="row" { (name) }
-                            td { (store(*label)) }
-                            td.number { (of_name.len()) }
-                            td { (results(of_name)) }
-                            td { (trend(of_name, |run| run.ok_rate, format::rate)) }
-                            td { (trend(of_name, |run| run.p99.map(|p99| p99 as f64), |p99| format::duration(p99 as u64))) }
-                        }
-                    }
-                }))
-                p.muted { "Oldest to newest of at most " (TREND_MAX) " runs. Lines break where machine, target \
-                    or options changed; each point shows its commit." }
-            }
-        }
-    }
+    let drawn = |drawing| Cell::default().drawn(drawing);
+    let rows = by_name.iter().map(|((name, label), of_name)| {
+        row![
+            *name,
+            drawn(store(*label)),
+            of_name.len().to_string(),
+            drawn(results(of_name)),
+            drawn(trend(of_name, |run| run.ok_rate, format::rate)),
+            drawn(trend(of_name, |run| run.p99.map(|p99| p99 as f64), |p99| format::duration(p99 as u64))),
+        ]
+    });
+    let first = [Column::text("name"), Column::text("store"), Column::number("runs")];
+    let columns = first.into_iter().chain(["results", "ok/s", "p99"].map(Column::text));
+    Section::new("trends", "Trends").table(Table::new(columns, rows)).remarks([format!(
+        "Oldest to newest of at most {TREND_MAX} runs. Lines break where machine, target or options changed; each point shows its commit."
+    )])
 }
 
 fn results(runs: &[&IndexedRun]) -> Html {
@@ -205,7 +192,7 @@ fn results(runs: &[&IndexedRun]) -> Html {
         svg.trend display="none" viewBox=(format!("0 0 {} {}", px(CELL.0), px(CELL.1))) role="img"
             aria-label=(runs.iter().map(|run| run.word.as_str()).collect::<Vec<_>>().join(", ")) {
             @for (place, run) in runs.iter().enumerate() {
-                rect.(format!("result-{}", tone_class(run.tone))) x=(px(place as f64 * width)) y="5" width=(px((width - 1.5).max(1.0)))
+                rect.(format!("result-{}", class(run.tone))) x=(px(place as f64 * width)) y="5" width=(px((width - 1.5).max(1.0)))
                     height="20" { title { (commit_and_time(run)) ": " (run.word) } }
             }
         }
@@ -287,30 +274,21 @@ fn time(nanos: f64) -> String {
     }
 }
 
-fn benchmarks(all: &[Benchmark], report: Option<&Path>) -> Html {
+fn benchmarks(all: &[Benchmark], report: Option<&Path>) -> Section {
     let percent = |part: f64| format!("{:+.1} %", part * 100.0);
-    html! {
-        @if !all.is_empty() {
-            section id="benchmarks" {
-                h2 { "Benchmarks" }
-                @if let Some(report) = report {
-                    p { a href=(format::relative_url(report)) { "Criterion’s report" } " has the charts and the throughput." }
-                }
-                (chart::table("data", &[
-                    Text("benchmark"), Number("mean"), Text("95 % interval"), Number("change"), Text("95 % interval of change"),
-                ], &html! {
-                    @for benchmark in all {
-                        @let (mean, (low, high)) = benchmark.mean;
-                        tr {
-                            th scope="row" { (benchmark.name) }
-                            td.number { (time(mean)) }
-                            td.text { (time(low)) " to " (time(high)) }
-                            td.number { (chart::or_dash(benchmark.change, |(change, _)| percent(change))) }
-                            td.text { @if let Some((_, (low, high))) = benchmark.change { (percent(low)) " to " (percent(high)) } }
-                        }
-                    }
-                }))
-            }
-        }
-    }
+    let rows = all.iter().map(|Benchmark { name, mean: (mean, (low, high)), change }| {
+        row![
+            name,
+            time(*mean),
+            format!("{} to {}", time(*low), time(*high)),
+            Cell::measured(*change, |(change, _)| percent(change)),
+            Cell::measured(*change, |(_, (low, high))| format!("{} to {}", percent(low), percent(high))),
+        ]
+    });
+    let numbers = ["mean", "95 % interval", "change", "95 % interval of change"].map(Column::number);
+    let report =
+        report.map(|report| Cell::from("Criterion’s report").link(Some(format::relative_url(report))));
+    Section::new("benchmarks", "Benchmarks")
+        .facts(report.map(|report| Fact::new("charts and throughput", report)))
+        .table(Table::new([Column::text("benchmark")].into_iter().chain(numbers), rows))
 }

@@ -2,29 +2,62 @@
 //!
 //! Unreadable directories are skipped with a note. Symbolic links are not followed, so `latest` counts once.
 
+mod above;
 mod criterion;
+pub mod mutants;
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-pub use criterion::{Benchmark, benchmarks};
+pub use self::above::link_back;
+pub(crate) use self::above::{TO_INDEX, above, navigation};
+pub use self::criterion::{Benchmark, benchmarks};
 
 use record::{
-    HUNT_PAGE, Hunt, Label, MANIFEST_FILE, Manifest, MutantScore, Nanos, REPORT_FILE, Run, RunFolder,
-    SUITE_FILE, with_causes,
+    GALLERY_FILE, GALLERY_PAGE, HUNT_FILE, HUNT_PAGE, Hunt, Label, MANIFEST_FILE, Manifest, MutantScore,
+    Nanos, REPORT_FILE, Run, RunFolder, SUITE_FILE, with_causes,
 };
 
 use crate::compare::{differing_options, options};
+use crate::document::Tone;
 use crate::side_by_side::{BENCH_FILE, RESULTS_PAGE};
-use crate::view::{self, JudgedRun, Tone, Traffic, cost};
+use crate::view::{self, JudgedRun, Traffic, cost};
 
+/// The page of an index, and every page of a site: hosts show it for the URL of its directory.
+pub(crate) const INDEX_PAGE: &str = "index.html";
+/// The default name of the page of a comparison.
+pub(crate) const COMPARISON_PAGE: &str = "comparison.html";
 /// Maximum depth of run folders: suite, scenario, run.
 const DEPTH_MAX: usize = 4;
 /// Depth of the runs in a hunt, whose page links to them: `shrunk`, the find, `example`.
 const HUNT_DEPTH: usize = 3;
-/// The files that tell what the [`RESULTS_PAGE`] beside them is about.
-const KINDS: [(&str, &str); 4] =
-    [(BENCH_FILE, "benchmark"), (SUITE_FILE, "suite"), ("sweep.json", "sweep"), ("search.json", "search")];
+/// What consists of runs: its name, the record that tells it, and its page.
+pub(crate) const WHOLES: [(&str, &str, &str); 6] = [
+    ("Benchmark", BENCH_FILE, RESULTS_PAGE),
+    ("Gallery", GALLERY_FILE, GALLERY_PAGE),
+    ("Hunt", HUNT_FILE, HUNT_PAGE),
+    ("Search", "search.json", RESULTS_PAGE),
+    ("Suite", SUITE_FILE, RESULTS_PAGE),
+    ("Sweep", "sweep.json", RESULTS_PAGE),
+];
+
+/// The name and the page of each of the [`WHOLES`] that has its page in a directory.
+fn wholes_in(directory: &Path) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let has = move |file: &str| directory.join(file).is_file();
+    WHOLES
+        .into_iter()
+        .filter(move |(_, record, page)| has(record) && has(page))
+        .map(|(name, _, page)| (name, page))
+}
+
+/// The directories in one, without symbolic links.
+fn folders_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(directory)?.flatten();
+    Ok(entries
+        .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
+        .map(|entry| entry.path())
+        .collect())
+}
 
 /// The content of an index.
 #[derive(Debug, Default)]
@@ -48,8 +81,6 @@ pub struct Index {
 pub struct IndexedRun {
     /// The run's directory, relative to the index.
     pub folder: PathBuf,
-    /// Whether the run's directory has a report.
-    pub has_page: bool,
     /// The run's report, relative to the index; absent if it has none.
     pub page: Option<PathBuf>,
     pub manifest: Manifest,
@@ -62,8 +93,8 @@ pub struct IndexedRun {
     pub ok_rate: Option<f64>,
     /// p99 of all operations; in older records, of the operation with the most traffic.
     pub p99: Option<Nanos>,
-    /// The time without a write of the costliest fault, as the run's page shows it.
-    pub(crate) without_write: Option<String>,
+    /// The time without a write and the lost writes of the costliest fault, as the run's page shows them.
+    pub(crate) cost: Option<[String; 2]>,
 }
 
 /// A hunt. The runs that it has kept are among the others.
@@ -92,10 +123,9 @@ impl Index {
     fn collect(&mut self, root: &Path, folder: &Path, mut depth: usize, hunts: &mut Vec<IndexedHunt>) {
         let relative = folder.strip_prefix(root).unwrap_or(folder);
         let has = |file: &str| folder.join(file).is_file();
-        let kind = KINDS.into_iter().find(|(file, _)| has(file)).map_or("results", |(_, kind)| kind);
-        for (page, kind) in [(RESULTS_PAGE, kind), ("comparison.html", "comparison")] {
-            self.pages.extend(has(page).then(|| (relative.join(page), kind)));
-        }
+        let comparison = has(COMPARISON_PAGE).then_some(("Comparison", COMPARISON_PAGE));
+        let pages = wholes_in(folder).filter(|(_, page)| *page != HUNT_PAGE).chain(comparison);
+        self.pages.extend(pages.map(|(kind, page)| (relative.join(page), kind)));
         if has(MANIFEST_FILE) {
             match IndexedRun::read(root, folder) {
                 Ok(run) => self.runs.push(run),
@@ -120,15 +150,12 @@ impl Index {
             Ok(None) => {}
             Err(error) => self.notes.push(format!("skipped: {}", with_causes(&error))),
         }
-        let entries = match fs::read_dir(folder) {
-            Ok(entries) => entries,
-            Err(error) => {
-                return self.notes.push(format!("{} was skipped: {error}", folder.display()));
+        match folders_in(folder) {
+            Ok(folders) if depth > 0 => {
+                folders.iter().for_each(|one| self.collect(root, one, depth - 1, hunts))
             }
-        };
-        let folders = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-        for entry in folders.filter(|_| depth > 0) {
-            self.collect(root, &entry.path(), depth - 1, hunts);
+            Ok(_) => {}
+            Err(error) => self.notes.push(format!("{} was skipped: {error}", folder.display())),
         }
     }
 
@@ -146,21 +173,20 @@ impl IndexedRun {
         let run = Run::read(&record).map_err(|error| with_causes(&error))?;
         let headline = view::headline(&run);
         let traffic = Traffic::of(&run);
-        let without_write = JudgedRun::of(&run)
+        let cost = JudgedRun::of(&run)
             .with_costs(record.read_costs().unwrap_or_default())
             .costliest_fault()
-            .map(|(_, costliest)| cost::cells(costliest)[cost::WITHOUT_WRITE].clone());
+            .map(|(_, costliest)| cost::cells(costliest))
+            .map(|cells| [cost::WITHOUT_WRITE, cost::LOST_WRITES].map(|measure| cells[measure].clone()));
         let folder = folder.strip_prefix(root).unwrap_or(folder);
-        let has_page = record.file(REPORT_FILE).is_file();
         Ok(IndexedRun {
             folder: folder.to_owned(),
-            has_page,
-            page: has_page.then(|| folder.join(REPORT_FILE)),
+            page: record.file(REPORT_FILE).is_file().then(|| folder.join(REPORT_FILE)),
             word: headline.word.to_owned(),
             tone: headline.tone,
             ok_rate: traffic.as_ref().and_then(Traffic::ok_rate),
             p99: traffic.as_ref().and_then(|traffic| traffic.main_latency()?.1.p99),
-            without_write,
+            cost,
             label: run.manifest.as_ref().and_then(Label::of),
             manifest: run.manifest.ok_or("its manifest is damaged")?,
         })

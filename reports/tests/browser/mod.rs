@@ -200,8 +200,10 @@ fn an_index_can_be_filtered() {
     }
     assert_eq!(browser.value(rows), json!(1));
     assert_eq!(browser.value("document.querySelector('#found').textContent"), json!("1 of 5"));
-    browser.open(&page, "#load%20valid");
+    browser.open(&page, "#filter=load%20valid");
     assert_eq!(browser.value(rows), json!(1));
+    browser.open(&page, "#filter=seed=4");
+    assert_eq!(browser.value(rows), json!(0));
     browser.open(&page, "#trends");
     assert_eq!((browser.value(rows), browser.value("location.hash")), (json!(5), json!("#trends")));
     assert_eq!(browser.problems, [""; 0]);

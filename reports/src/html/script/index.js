@@ -9,22 +9,18 @@
     const words = field.value.toLowerCase().split(/\s+/).filter((word) => word);
     let found = 0;
     for (const row of rows) {
-      row.hidden = !words.every((word) => row.dataset.words.includes(word));
+      // `seed=7` does not find seed 70.
+      row.hidden = !words.every((word) => row.dataset.words.includes(/^seed=./.test(word) ? word + " " : word));
       if (!row.hidden) found += 1;
     }
     count.textContent = found === rows.length ? "" : `${found} of ${rows.length}`;
     return words.join(" ");
   };
-  try {
-    const hash = decodeURIComponent(window.location.hash.slice(1));
-    if (!document.getElementById(hash)) field.value = hash;
-  } catch {
-    // The hash was not written by this page.
-  }
-  field.addEventListener("input", () => {
-    const text = applyFilter();
-    // A space tells a filter from the section of the same name.
-    window.history.replaceState(null, "", "#" + encodeURIComponent(document.getElementById(text) ? text + " " : text));
-  });
-  applyFilter();
+  const readUrl = () => {
+    field.value = new URLSearchParams(window.location.hash.slice(1)).get("filter") ?? "";
+    applyFilter();
+  };
+  field.addEventListener("input", () => window.history.replaceState(null, "", "#filter=" + encodeURIComponent(applyFilter())));
+  window.addEventListener("hashchange", readUrl);
+  readUrl();
 })();
