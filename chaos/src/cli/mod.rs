@@ -7,6 +7,7 @@ mod display;
 mod doctor;
 mod drill;
 mod evidence;
+mod expectation;
 mod explain;
 mod gallery;
 mod heal;

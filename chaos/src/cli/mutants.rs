@@ -7,16 +7,18 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use edges::output::OutputFile;
+use edges::streams::print_coloured;
 use hunt::directory::folder_error;
 use hunt::mutants::{Card, Event, Options, Results, cards, measure, page, select_mutants, select_scenarios};
 use hunt::seeds::Threads;
 use hunt::selection::SelectedScenario;
 use record::{EvidenceLevel, MUTANTS_FILE, Outcome};
-use reports::open_output;
+use reports::document::{Depth, Section};
+use reports::{ColorMode, open_output};
 use server::mutants::Mutant;
 
 use super::meter::meter;
-use super::{print_stderr, print_stdout, usage_error};
+use super::{expectation, print_stderr, print_stdout, usage_error};
 
 /// A part of the score.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -173,20 +175,29 @@ fn run(
             Event::RunFailed { folder, reason } => format!("{}: {reason}", folder.display()),
         });
     })?;
-    publish(arguments, &results)?;
+    publish(arguments, &results, outcome)?;
     Ok(outcome)
 }
 
-fn publish(arguments: &MutantArgs, results: &Results) -> Result<(), Box<dyn Error>> {
+fn publish(arguments: &MutantArgs, results: &Results, outcome: Outcome) -> Result<(), Box<dyn Error>> {
     let document = serde_json::to_string_pretty(results)? + "\n";
     OutputFile::write(&arguments.out.join(MUTANTS_FILE), document.as_bytes())?;
     if let Some(file) = &arguments.table {
         OutputFile::write(file, page(results, &cards()).as_bytes())?;
     }
-    print_stdout(if arguments.json {
-        serde_json::to_string(results)? + "\n"
-    } else {
-        results.summary() + &results.shortcomings()
-    });
+    if arguments.json {
+        print_stdout(serde_json::to_string(results)? + "\n");
+        return Ok(());
+    }
+    let reason = match outcome {
+        Outcome::Pass => "no false alarm, and no scenario has missed a bug that it has to find",
+        Outcome::Violation => "a false alarm, or a bug that was not found as its card says",
+        _ => "not all runs were made, or none without a bug",
+    };
+    let mut document = expectation::document("Planted bugs", outcome, reason);
+    document.statements.extend(results.summary().lines().map(str::to_owned));
+    document.sections.extend(reports::index::mutants::sections(&results.scenarios));
+    document.add(Section::default().notes(results.shortcomings().lines().map(str::to_owned)));
+    print_coloured(document.text(Depth::Full, ColorMode::Auto));
     Ok(())
 }

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
+use edges::streams::print_coloured;
 use hunt::flags::RunFlags;
 use hunt::scheduler::Jobs;
 use hunt::seeds::{Sweep, Tally, Threads};
 use hunt::selection::SelectedScenario;
-use record::{Outcome, REPORT_FILE};
+use record::{Ending, Outcome, REPORT_FILE, format};
+use reports::ExplainCommand;
+use reports::document::{Depth, Document, Fact, Finding, Headline};
 use serde_json::json;
 
 use super::meter::meter;
@@ -29,18 +32,22 @@ pub(super) fn run(
     for selected in selected {
         let one = Sweep { selected, flags, seed: arguments.seed, seeds, fail_fast: arguments.fail_fast };
         let tally = one.run(&threads);
+        let least = if threads.is_interrupted() { Outcome::Interrupted } else { Outcome::Pass };
+        let outcome = tally.outcome(selected.scenario.has_random_faults()).max(least);
         // Printed first, in case recording fails.
-        print_stdout(if arguments.json {
-            format!("{}\n", to_json(selected, &tally))
+        if arguments.json {
+            print_stdout(format!("{}\n", to_json(selected, &tally)));
         } else {
-            format_tally(flags, selected, &tally)
-        });
+            print_coloured(
+                document(flags, selected, &tally, outcome).text(Depth::Full, arguments.show.color),
+            );
+        }
         if let Some((seed, folder)) =
             one.record_failure(&tally, arguments.out.as_deref(), threads.interruptible)?
         {
             print_stderr(&format!("recorded seed {seed}: {}/{REPORT_FILE}", folder.display()));
         }
-        worst = worst.max(tally.outcome(selected.scenario.has_random_faults()));
+        worst = worst.max(outcome);
         if threads.is_interrupted() {
             return Ok(worst.max(Outcome::Interrupted));
         }
@@ -69,33 +76,33 @@ fn to_json(selected: &SelectedScenario, tally: &Tally) -> serde_json::Value {
     })
 }
 
-fn format_tally(flags: &RunFlags, selected: &SelectedScenario, tally: &Tally) -> String {
-    let (first, took) = (tally.first_seed, tally.took);
-    let counted = tally
-        .outcomes
-        .iter()
-        .map(|(outcome, count)| format!("{} {}", record::format::grouped(*count), outcome.name()));
+fn document(flags: &RunFlags, selected: &SelectedScenario, tally: &Tally, outcome: Outcome) -> Document {
+    let headline =
+        |outcome: Outcome, reason: &str| Headline::from(&Ending::of_outcome(outcome, false, reason));
+    let counted =
+        tally.outcomes.iter().map(|(one, count)| format!("{} {}", format::grouped(*count), one.name()));
+    let (label, seeds, counted) =
+        (&selected.label, format::plural(tally.seeds, "seed"), Vec::from_iter(counted).join(", "));
     let generator = selected.scenario.generator_version().map(|version| format!(", generator {version}"));
-    let generator = generator.unwrap_or_default();
-    let mut text = format!(
-        "{}: {} from {first}{generator}: {}\n  {} acknowledged in {:.0} s of simulated time, in {:.1} s of real time: {:.0} times \
-         as fast\n  reached: {}\n",
-        selected.label,
-        record::format::plural(tally.seeds, "seed"),
-        counted.collect::<Vec<_>>().join(", "),
-        record::format::plural(tally.acknowledged, "operation"),
-        tally.simulated.as_secs_f64(),
-        took.as_secs_f64(),
-        tally.simulated.as_secs_f64() / took.as_secs_f64(),
-        tally.coverage,
+    let reason =
+        format!("{label}: {seeds} from {}{}: {counted}", tally.first_seed, generator.unwrap_or_default());
+    let mut document = Document::new(label, headline(outcome, &reason));
+    document.store = Some(format!("{}, simulated", selected.scenario.cluster.target.value));
+    let (simulated, took) = (tally.simulated.as_secs_f64(), tally.took.as_secs_f64());
+    let (operations, speed) = (format::plural(tally.acknowledged, "operation"), simulated / took);
+    let load = format!(
+        "{operations} acknowledged in {simulated:.0} s of simulated time, in {took:.1} s of real time: {speed:.0} times as fast"
     );
+    document.evidence = vec![Fact::new("load", load), Fact::new("reached", tally.coverage.to_string())];
     for (outcome, found) in tally.found.iter().rev() {
-        for (seed, reason) in found {
-            let command = flags.command(&selected.source, *seed);
-            text += &format!("  {}: {reason}\n    {}\n", outcome.name(), record::format::command(&command));
-        }
-        let help = reports::ExplainCommand::new(*outcome, false, []);
-        text.extend(help.map(|command| format!("  help: {command}\n")));
+        document.findings.extend(found.iter().map(|(seed, reason)| Finding {
+            headline: headline(*outcome, reason),
+            facts: vec![Fact::code("repeat", format::command(&flags.command(&selected.source, *seed)))],
+            is_folded: false,
+        }));
+        document
+            .next
+            .extend(ExplainCommand::new(*outcome, false, []).map(|command| Fact::code("help", command)));
     }
-    text
+    document
 }

@@ -59,13 +59,13 @@ Results are kept, and held to the table as it is now.
     "format": 1,
   $ bash cell
   not run   mine       stopped-in-order    cannot use run/mine/stopped-in-order: cell.json has format 2, and this version of `chaos` reads format 1; remove it, or name another --out
-  1 cell: 0 matched, 0 mismatched, 1 not run
+  ERROR  1 cell: 0 matched, 0 mismatched, 1 not run
     results: run
   runs: 3
   [5]
   $ echo { >run/mine/stopped-in-order/cell.json; bash cell
   not run   mine       stopped-in-order    cannot use run/mine/stopped-in-order: EOF while parsing an object at line 2 column 0; remove it, or name another --out
-  1 cell: 0 matched, 0 mismatched, 1 not run
+  ERROR  1 cell: 0 matched, 0 mismatched, 1 not run
     results: run
   runs: 3
   [5]
@@ -76,10 +76,10 @@ Kept records are judged again without their store.
   error: run has no run of these cells; name the directory of earlier controls with --out
   [2]
   $ bash cell >/dev/null 2>&1 && rm -r run/mine/stopped-in-order/1 node && chaos controls --table table.yaml --out run --rejudge
-  1 run: 1 unchanged, 0 changed, 0 not judged; 0 cells mismatched
+  AS EXPECTED  1 run: 1 unchanged, 0 changed, 0 not judged; 0 cells mismatched
   $ bash table $PWD/node; chaos controls --table table.yaml --out run --rejudge
   ...
-  1 run: 1 unchanged, 0 changed, 0 not judged; 1 cell mismatched
+  NOT AS EXPECTED  1 run: 1 unchanged, 0 changed, 0 not judged; 1 cell mismatched
   [1]
   $ bash table another; chaos controls --table table.yaml --out run --rejudge
   [..]not held to the table[..]
@@ -93,7 +93,7 @@ A change counts even if the table accepts both verdicts.
   CHANGED   mine       stopped-in-order    pass
     was:      error
   ...
-  1 run: 0 unchanged, 1 changed, 0 not judged; 0 cells mismatched
+  NOT AS EXPECTED  1 run: 0 unchanged, 1 changed, 0 not judged; 0 cells mismatched
   [1]
   $ echo no archive >run/mine/stopped-in-order/1.tar.gz; chaos controls --table table.yaml --out run --rejudge
   [..]damaged[..]

@@ -4,11 +4,10 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use record::{GalleryCell, RunFolder, Suite, Verdict};
-use reports::GalleryJudgement;
 use runner::Finished;
 use scenario::{Scenario, Store};
 
-use super::{ENTRIES, Entry, GalleryRun};
+use super::{ENTRIES, Entry, GalleryJudgement, GalleryRun};
 use crate::controls::Signature;
 
 /// An entry with its parsed scenario and the version of the installed store.

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use record::statistics::median;
 use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome, Verdict};
-use reports::GalleryJudgement;
 use scenario::{Included, OF_WORKLOADS, ON_REQUEST, Scenario, ScenarioError};
+use serde::Serialize;
 
 use crate::controls::{Pattern, Signature, Versions};
 
@@ -15,6 +15,17 @@ pub use self::exhibit::{Exhibit, name_errors, select};
 
 /// A problem that has not shown in so many runs is not as expected.
 const TRIES_MAX: u64 = 3;
+
+/// How the whole verdicts of a cell compare with the expected ones.
+#[derive(Debug, Default, Serialize)]
+pub struct GalleryJudgement {
+    /// Whether the verdicts are as expected; `None` without runs.
+    pub as_expected: Option<bool>,
+    /// The first verdict that is neither the problem nor its absence, and the expected one.
+    pub mismatch: Option<String>,
+    /// Runs that were added because the problem had not occurred.
+    pub retries: u32,
+}
 
 /// A scenario of the gallery.
 #[derive(Debug)]

@@ -15,7 +15,7 @@ use super::levels::{BugRuns, LevelScore, Set};
 pub struct Results {
     /// The score of the random mix and the designed scenarios.
     #[serde(flatten)]
-    pub(super) scenarios: MutantScore,
+    pub scenarios: MutantScore,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) episodes: Option<LevelScore>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -37,7 +37,7 @@ pub(super) struct ProcessRuns {
 }
 
 impl Results {
-    /// The scores in a few lines, with the headline first.
+    /// The scores of episodes in a few lines, with the headline first.
     pub fn summary(&self) -> String {
         let mut text = self.episodes.as_ref().map(LevelScore::summary).unwrap_or_default();
         if !self.processes.is_empty() {
@@ -48,9 +48,6 @@ impl Results {
             let bugs: Vec<String> = self.processes.iter().map(told).collect();
             let _ =
                 writeln!(text, "Found by episodes on real processes, evidence service: {}.", bugs.join(", "));
-        }
-        if !self.scenarios.mutants.is_empty() || self.scenarios.controls > 0 {
-            text += &super::table::summary(&self.scenarios);
         }
         text
     }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use record::statistics::{share_interval, told_share};
+use record::statistics::told_share;
 use record::{Aim, EvidenceLevel, MutantRuns, MutantScore, MutantTrials};
 use server::mutants::Mutant;
 
@@ -41,6 +41,8 @@ pub fn page(results: &Results, cards: &[Card]) -> String {
         command.join(" "),
         results.summary().replace('\n', "  \n")
     );
+    let lines = reports::index::mutants::summary(score).into_iter();
+    text.extend(lines.map(|(label, share)| format!("{label}: {share}.  \n")));
     text.extend(results.episodes.as_ref().map(by_level));
     if !score.mutants.is_empty() {
         text += &by_scenario(score, cards);
@@ -179,28 +181,6 @@ fn performance(cards: &[Card]) -> String {
         let _ = writeln!(text, "| {} | {bug} | `{}` | {} |", card.id, card.load, card.measured);
     }
     text
-}
-
-/// The score in a few lines.
-pub(super) fn summary(score: &MutantScore) -> String {
-    let part = |aim| {
-        let (caught, all) = score.caught(aim);
-        told_share(caught, all)
-    };
-    let runs = record::format::count(score.seeds, "run");
-    let highest = share_interval(score.alarms as f64, score.controls as f64).map_or(1.0, |share| share.high);
-    format!(
-        "Found by the random mix: {}, {} of them in the first {runs}.\nFound by scenarios designed for them: {}, {} of them in the first \
-         {runs}.\nFound by the random mix as a black box, in {runs}: {}.\nFalse alarms: {} in {} without a bug (at most {:.1} %).\n",
-        part(Aim::Generic),
-        score.caught_at_first(Aim::Generic),
-        part(Aim::Aimed),
-        score.caught_at_first(Aim::Aimed),
-        part(Aim::Outside),
-        score.alarms,
-        record::format::plural(score.controls, "run"),
-        highest * 100.0
-    )
 }
 
 fn aimed(runs: &MutantRuns) -> String {

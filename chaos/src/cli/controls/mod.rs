@@ -143,9 +143,8 @@ fn run(arguments: &ControlArgs, cells: Vec<Cell<'_>>) -> Result<Outcome, Box<dyn
         &|cell, visit| locked().add(cell, visit, options),
         &print_stderr,
     )?;
-    let outcome = locked().finish(out);
-    let is_interrupted = *interruptible.interrupt.borrow() && outcome <= Outcome::Inconclusive;
-    Ok(if is_interrupted { Outcome::Interrupted } else { outcome })
+    let is_interrupted = *interruptible.interrupt.borrow();
+    Ok(locked().finish(out, is_interrupted))
 }
 
 fn parse_shard(text: &str) -> Result<(usize, usize), String> {

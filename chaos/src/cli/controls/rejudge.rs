@@ -3,13 +3,16 @@
 use std::path::Path;
 use std::process::ExitCode;
 
+use edges::streams::print_coloured;
 use hunt::controls::{Cell, Rejudged, rejudge};
 use hunt::headline;
 use record::Outcome;
 use record::format::count;
+use reports::ColorMode;
+use reports::document::Depth;
 
 use super::report::line;
-use crate::cli::{print_stdout, usage_error};
+use crate::cli::{expectation, print_stdout, usage_error};
 
 /// The numbers of runs, and those of `mismatched` and `uncompared` cells.
 #[derive(Default)]
@@ -35,14 +38,20 @@ pub(super) fn main(cells: Vec<Cell<'_>>, out: &Path) -> ExitCode {
             out.display()
         ));
     }
-    print_stdout(format!(
-        "{}: {} unchanged, {} changed, {not_judged} not judged; {} mismatched\n",
-        count(runs, "run"),
-        tally.unchanged,
-        tally.changed,
-        count(tally.mismatched, "cell"),
-    ));
-    ExitCode::from(tally.outcome().exit_code())
+    let Tally { unchanged, changed, .. } = tally;
+    let outcome =
+        match (changed + tally.mismatched, tally.unreadable, tally.without_record + tally.uncompared) {
+            (0, 0, 0) => Outcome::Pass,
+            (0, 0, _) => Outcome::Inconclusive,
+            (0, _, _) => Outcome::Error,
+            _ => Outcome::Violation,
+        };
+    let (runs, cells) = (count(runs, "run"), count(tally.mismatched, "cell"));
+    let reason = format!(
+        "{runs}: {unchanged} unchanged, {changed} changed, {not_judged} not judged; {cells} mismatched"
+    );
+    print_coloured(expectation::document("Controls", outcome, &reason).text(Depth::Full, ColorMode::Auto));
+    ExitCode::from(outcome.exit_code())
 }
 
 impl Tally {
@@ -77,16 +86,6 @@ impl Tally {
                 let line = line(cell, format!("{}  [run {}]", run.verdict, run.number));
                 print_stdout(format!("MISMATCH  {line}  expected: {}\n", cell.expected));
             }
-        }
-    }
-
-    /// The outcome that has the exit code of the command.
-    fn outcome(&self) -> Outcome {
-        match (self.changed + self.mismatched, self.unreadable, self.without_record + self.uncompared) {
-            (0, 0, 0) => Outcome::Pass,
-            (0, 0, _) => Outcome::Inconclusive,
-            (0, _, _) => Outcome::Error,
-            _ => Outcome::Violation,
         }
     }
 }

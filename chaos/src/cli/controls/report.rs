@@ -3,11 +3,14 @@
 use std::fmt::Display;
 use std::path::Path;
 
+use edges::streams::print_coloured;
 use hunt::controls::{Cell, CellRun, Decision, Options, Standing, Visit};
 use record::Outcome;
 use record::format::count;
+use reports::ColorMode;
+use reports::document::{Depth, Fact};
 
-use crate::cli::print_stdout;
+use crate::cli::{expectation, print_stdout};
 
 /// The cells that have been printed.
 #[derive(Default)]
@@ -85,14 +88,21 @@ impl Report {
     }
 
     /// Prints the summary, and returns the outcome that has the exit code of the command.
-    pub(super) fn finish(&self, out: &Path) -> Outcome {
+    pub(super) fn finish(&self, out: &Path, is_interrupted: bool) -> Outcome {
         let (mismatches, not_run) = (self.mismatches.len(), self.not_run + self.left);
         let cells = count(
             self.matches + mismatches + not_run + self.undecided + self.known_bugs.len() + self.refused,
             "cell",
         );
-        let mut text =
-            format!("{cells}: {} matched, {mismatches} mismatched, {not_run} not run\n", self.matches);
+        let outcome = match (mismatches, not_run + self.undecided) {
+            (0, _) if self.has_error => Outcome::Error,
+            (0, _) if is_interrupted => Outcome::Interrupted,
+            (0, 0) => Outcome::Pass,
+            (0, _) => Outcome::Inconclusive,
+            _ => Outcome::Violation,
+        };
+        let reason = format!("{cells}: {} matched, {mismatches} mismatched, {not_run} not run", self.matches);
+        let mut document = expectation::document("Controls", outcome, &reason);
         for (cells, note) in [
             (mismatches, format!("mismatched: {}", self.mismatches.join(" ")).as_str()),
             (self.known_bugs.len(), format!("showed a known bug: {}", self.known_bugs.join(" ")).as_str()),
@@ -108,20 +118,13 @@ impl Report {
             (self.of_other_builds, "kept from another build; `--again other-builds` runs them"),
             (self.left, "not started or not finished; repeat the command to go on"),
         ] {
-            if cells > 0 {
-                text += &format!("  {cells} {note}\n");
-            }
+            document.statements.extend((cells > 0).then(|| format!("{cells} {note}")));
         }
-        if mismatches > 0 {
-            text += "  help: `chaos explain NAME` says what a verdict or a check means\n";
-        }
-        print_stdout(format!("{text}  results: {}\n", out.display()));
-        match (mismatches, not_run + self.undecided) {
-            (0, _) if self.has_error => Outcome::Error,
-            (0, 0) => Outcome::Pass,
-            (0, _) => Outcome::Inconclusive,
-            _ => Outcome::Violation,
-        }
+        let help = "`chaos explain NAME` says what a verdict or a check means";
+        document.next.extend((mismatches > 0).then(|| Fact::new("help", help)));
+        document.next.push(Fact::code("results", out.display()));
+        print_coloured(document.text(Depth::Full, ColorMode::Auto));
+        outcome
     }
 }
 

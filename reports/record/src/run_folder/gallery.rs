@@ -12,15 +12,6 @@ pub const GALLERY_FILE: &str = "gallery.json";
 /// File name of the gallery's page.
 pub const GALLERY_PAGE: &str = "gallery.html";
 
-/// All results.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Gallery {
-    /// Start time, RFC 3339 in UTC.
-    pub started_at: String,
-    /// The results, two for each known problem: with the settings that show it, and with those that prevent it.
-    pub cells: Vec<GalleryCell>,
-}
-
 /// The runs of one scenario.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct GalleryCell {

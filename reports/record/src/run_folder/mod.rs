@@ -36,7 +36,7 @@ pub use folder::{
     DEFAULT_RUNS_ROOT, HISTORY_FILE, LATENCY_FILE, LOAD_FILE, MANIFEST_FILE, OBSERVATIONS_FILE, REPORT_FILE,
     RunFolder, TIMELINE_FILE, VERDICT_FILE, default_run_path, read_document,
 };
-pub use gallery::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell};
+pub use gallery::{GALLERY_FILE, GALLERY_PAGE, GalleryCell};
 pub use hunt::{
     Checkpoint, CrashPointCount, FastClockFind, Find, HUNT_FILE, HUNT_PAGE, Hunt, HuntCounts, HuntEnd,
     HuntRun, HuntTimes, MergedShard, NotShrunk, Reproduction, Shard, ShardState, Shrunk, SituationCount,
