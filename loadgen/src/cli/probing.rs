@@ -8,7 +8,9 @@ use std::time::Duration;
 use clap::Args;
 use engine::run::{self, LoadConfig, LoadError};
 use engine::workload::Workload;
-use record::{RunFolder, ThresholdUnit, drawn_seed, unix_time_ms};
+use record::{EndingKind, Label, RunFolder, ThresholdUnit, drawn_seed, unix_time_ms};
+use reports::ColorMode;
+use reports::document::{Depth, Document, Headline, Section, Tone};
 use serde_json::json;
 use tokio::runtime::Builder;
 
@@ -16,7 +18,7 @@ use super::args::{TargetArgs, WorkArgs, check_limit};
 use super::base36::base36;
 use super::probe_records::{ProbeRecords, RecordedProber};
 use super::tally::Tally;
-use super::{CommandError, ENVIRONMENT, session, summary, units};
+use super::{CommandError, ENVIRONMENT, INVALID, session, summary, units};
 use crate::preflight::Work;
 use crate::search::{Limits, LoadProber, ProbeRecord, ProbeVerdict, Purpose, SLICE, Step};
 use crate::session::Session;
@@ -62,6 +64,7 @@ pub(super) struct Probing {
     pub(super) prober: RecordedProber,
     pub(super) session: Session,
     pub(super) seed: u64,
+    store: Option<Label>,
 }
 
 impl ProbeArgs {
@@ -116,7 +119,10 @@ impl ProbeArgs {
             }
         };
         let records = folder.map(|folder| ProbeRecords::new(folder, &self.target, &config, &session));
+        let configuration = json!({ "store": session.label(&self.target.node_arguments) });
+        let name = configuration["store"]["name"].as_str();
         Ok(Probing {
+            store: name.map(|name| Label::with_settings(name.to_owned(), &configuration)),
             prober: RecordedProber {
                 prober: LoadProber::new(session.client.clone(), config).with_objectives(objectives.to_vec()),
                 prewarm: Some(self.prewarm).filter(|length| !length.is_zero()),
@@ -160,6 +166,7 @@ pub(super) struct Probed<T> {
     pub(super) seed: u64,
     /// The successes and errors of all probes.
     pub(super) tally: Tally,
+    store: Option<Label>,
     command: &'static str,
     records: Option<ProbeRecords>,
     /// The local cluster could not be stopped.
@@ -186,6 +193,7 @@ impl Probing {
                     result,
                     seed,
                     tally: self.prober.tally,
+                    store: self.store,
                     command,
                     records,
                     left_cluster: closed.is_err(),
@@ -213,6 +221,17 @@ impl<T> Probed<T> {
             Some(records) => records.finish(&result_file(self.command), document, code),
             None => code,
         }
+    }
+
+    /// Prints the result of a command that ends with `code`. If no operation has succeeded, the headline says that instead.
+    pub(super) fn print(&self, code: u8, headline: Headline, section: Section) {
+        let failure = self.tally.failure(&format!("the {}", self.command)).filter(|_| code == INVALID);
+        let failure = failure.map(|reason| Headline::new(Tone::Bad, EndingKind::Failures.word(), reason));
+        let mut document = Document::new(self.command, failure.unwrap_or(headline));
+        document.store = self.store.as_ref().map(Label::to_string);
+        document.statements = self.tally.errors.lines();
+        document.add(section);
+        edges::streams::print_coloured(document.text(Depth::Full, ColorMode::Auto));
     }
 }
 

@@ -9,6 +9,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use record::format::printable;
 use reports::compare::{Doubt, Trial};
+use reports::document::{Cell, Column, Depth, Document, Fact, Headline, Row, Section, Table, Tone};
+use reports::{ColorMode, row};
 use serde_json::{Value, json};
 
 use super::compare_command::{Percent, percent};
@@ -121,27 +123,20 @@ impl RatioArgs {
     }
 
     fn compared(&self, path: &Path, recorded: &Ratios, judgement: Judgement) -> RatioResult {
-        let (word, code) = match judgement.verdict {
-            RatiosVerdict::Held => ("OK", 0),
-            RatiosVerdict::Regression => ("REGRESSION", REGRESSION),
-            RatiosVerdict::Damaged => ("DATA CORRUPTION", REGRESSION),
-            RatiosVerdict::NoConclusion => ("NO CONCLUSION", INVALID),
+        let (tone, word, code) = match judgement.verdict {
+            RatiosVerdict::Held => (Tone::Good, "OK", 0),
+            RatiosVerdict::Regression => (Tone::Bad, "Regression", REGRESSION),
+            RatiosVerdict::Damaged => (Tone::Bad, "Data corruption", REGRESSION),
+            RatiosVerdict::NoConclusion => (Tone::Warning, "No conclusion", INVALID),
         };
-        let mut lines = vec![
-            format!(
-                "{word}: {} against {} (tolerance {})",
-                recorded.pair(),
-                display_path(path),
-                self.tolerance
-            ),
-            format!("  {:<25} {:>9} {:>9}  {:<24} verdict", "ratio", "recorded", "measured", "interval"),
-        ];
-        lines.extend(judgement.ratios.iter().map(ratio_line));
-        lines.extend(judgement.reasons.iter().map(|reason| labelled("because", reason)));
-        lines.extend(judgement.notes.iter().map(|note| labelled("note", note)));
+        let reason = format!("{} against {} (tolerance {})", recorded.pair(), path.display(), self.tolerance);
+        let (left, right) = (Column::text, Column::number);
+        let columns =
+            [left("ratio"), right("recorded"), right("measured"), left("interval"), left("verdict")];
+        let table = Table::new(columns, judgement.ratios.iter().map(judged_row));
         RatioResult {
             code,
-            text: lines.join("\n") + "\n",
+            text: text(Headline::new(tone, word, reason), table, &judgement.reasons, judgement.notes.clone()),
             json: json!({
                 "pair": recorded.pair(),
                 "tolerance": self.tolerance.0,
@@ -218,27 +213,18 @@ fn record(
         .map(|gate| format!("no {gate} was measured in all trials, so --recorded will skip it"))
         .collect();
     let damaged = doubts.iter().any(|(_, doubt)| matches!(doubt, Doubt::Damaged(_)));
-    let (headline, code) = match (reasons.is_empty(), damaged) {
-        (true, _) => {
-            now.write(path).map_err(ratios_error)?;
-            (format!("RECORDED: {} in {}", now.pair(), display_path(path)), 0)
-        }
-        (false, damaged) => {
-            let headline = format!("NOT RECORDED: {}, {} is unchanged", now.pair(), display_path(path));
-            (headline, if damaged { REGRESSION } else { INVALID })
-        }
+    let (headline, code) = if reasons.is_empty() {
+        now.write(path).map_err(ratios_error)?;
+        (Headline::new(Tone::Good, "Recorded", format!("{} in {}", now.pair(), path.display())), 0)
+    } else {
+        let reason = format!("{}, {} is unchanged", now.pair(), path.display());
+        (Headline::new(Tone::Bad, "Not recorded", reason), if damaged { REGRESSION } else { INVALID })
     };
-    let mut lines = vec![headline];
-    lines.extend(now.ratios.iter().map(|ratio| {
-        let name = ratio.quantity.to_string();
-        format!("  {name:<25} {:>9}  {}", number(ratio.ratio), interval(ratio))
-    }));
-    lines.extend(reasons.iter().map(|reason| labelled("because", reason)));
-    lines.extend(warnings.iter().map(|warning| labelled("warning", warning)));
-    lines.extend(notes.iter().map(|note| labelled("note", note)));
+    let columns = [Column::text("ratio"), Column::number("measured"), Column::text("interval")];
+    let rows = now.ratios.iter().map(|one| row![one.quantity.to_string(), number(one.ratio), interval(one)]);
     Ok(RatioResult {
         code,
-        text: lines.join("\n") + "\n",
+        text: text(headline, Table::new(columns, rows), &reasons, [&warnings[..], &notes[..]].concat()),
         json: json!({
             "pair": now.pair(),
             "written": reasons.is_empty(),
@@ -250,7 +236,14 @@ fn record(
     })
 }
 
-fn ratio_line(line: &Judged) -> String {
+fn text(headline: Headline, ratios: Table, reasons: &[String], notes: Vec<String>) -> String {
+    let reasons = reasons.iter().map(|reason| Fact::new("because", reason));
+    let mut document = Document::new("Ratios", headline);
+    document.add(Section::default().table(ratios).facts(reasons).notes(notes));
+    document.text(Depth::Full, ColorMode::Never)
+}
+
+fn judged_row(line: &Judged) -> Row {
     let word = match line.verdict {
         RatioVerdict::Ok => "ok",
         RatioVerdict::Better => "better",
@@ -258,16 +251,13 @@ fn ratio_line(line: &Judged) -> String {
         RatioVerdict::Unsure => "unsure: use more trials",
         RatioVerdict::Missing => "missing",
     };
-    let (measured, interval) = match &line.measured {
-        Some(ratio) => (number(ratio.ratio), interval(ratio)),
-        None => ("n/a".into(), "n/a".into()),
-    };
-    let only = if line.decides { "" } else { " (only shown)" };
-    format!(
-        "  {:<25} {:>9} {measured:>9}  {interval:<24} {word}{only}",
+    row![
         line.quantity.to_string(),
         number(line.recorded),
-    )
+        Cell::measured(line.measured.as_ref(), |ratio| number(ratio.ratio)),
+        Cell::measured(line.measured.as_ref(), interval),
+        Cell::from(word).aside(if line.decides { "" } else { "(only shown)" }),
+    ]
 }
 
 fn interval(ratio: &Ratio) -> String {
@@ -284,10 +274,6 @@ fn number(ratio: f64) -> String {
         0.01..0.1 => format!("{ratio:.4}"),
         _ => format!("{ratio:.2e}"),
     }
-}
-
-fn labelled(kind: &str, what: &str) -> String {
-    format!("  {kind}: {}", printable(what))
 }
 
 fn indented(lines: &[String]) -> String {

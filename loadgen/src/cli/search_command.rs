@@ -7,12 +7,13 @@ use std::time::Duration;
 use clap::Args;
 use engine::run::stop_signal;
 use engine::schedule::Rate;
+use reports::document::{Fact, Headline, Section, Tone};
 use serde_json::json;
 
 use super::interrupt::first_interrupt;
 use super::probing::{ProbeArgs, block_on, fraction, objective, probe_line};
 use super::{CommandError, INTERRUPTED, INVALID, units};
-use crate::search::{Capacity, ProbeRecord, Purpose, SearchConfig, SearchResult, Unknown, search_until};
+use crate::search::{Capacity, ProbeRecord, Purpose, SearchConfig, Unknown, search_until};
 use crate::threshold::Threshold;
 
 const EXAMPLES: &str = "\
@@ -105,12 +106,17 @@ pub(super) fn run(args: &SearchArgs) -> Result<u8, CommandError> {
         json!({"slo": objectives, "seed": seed, "search": result, "errors": probed.tally.errors.texts()})
     );
     let code = probed.record(&document, exit_code(&result.capacity));
-    let text = if args.probes.json {
-        document
-    } else {
-        text(result, &objectives.join(", "), seed, args.max_probes) + &probed.tally.error_lines()
-    };
-    edges::streams::print_wrapped(text);
+    if args.probes.json {
+        edges::streams::print_wrapped(document);
+        return Ok(code);
+    }
+    let reason = format!("{} within {}", capacity(&result.capacity), objectives.join(", "));
+    let sustained =
+        result.sustained.as_ref().map(|probe| format!("{}/s planned, {}", probe.rate, probe_line(probe)));
+    let mut facts = Fact::lines("sustained (90 %)", sustained);
+    facts.push(Fact::new("search", format!("{}, seed {seed}", probe_count(&result.probes, args.max_probes))));
+    let headline = Headline::new(if code == 0 { Tone::Good } else { Tone::Warning }, "Capacity", reason);
+    probed.print(code, headline, Section::default().facts(facts).notes(result.notes.clone()));
     Ok(code)
 }
 
@@ -124,16 +130,6 @@ fn exit_code(capacity: &Capacity) -> u8 {
         Capacity::Exactly { .. } | Capacity::Between { .. } | Capacity::AtLeast { .. } => 0,
         Capacity::Below { .. } | Capacity::Unknown { .. } => INVALID,
     }
-}
-
-fn text(result: &SearchResult, objectives: &str, seed: u64, probes_max: u64) -> String {
-    let mut lines = vec![format!("{} within {objectives}", capacity(&result.capacity))];
-    if let Some(sustained) = &result.sustained {
-        lines.push(format!("  sustained (90 %): {}/s planned, {}", sustained.rate, probe_line(sustained)));
-    }
-    lines.push(format!("  {}, seed {seed}", probe_count(&result.probes, probes_max)));
-    lines.extend(result.notes.iter().map(|note| format!("  note: {note}")));
-    lines.join("\n") + "\n"
 }
 
 /// The number of probes by purpose.

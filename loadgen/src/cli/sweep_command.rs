@@ -1,17 +1,18 @@
 //! `loadgen sweep`: measures latency at several rates.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
 use engine::run::stop_signal;
 use record::OutputFile;
 use record::statistic::{self, Output};
+use reports::document::{Cell, Column, Fact, Headline, Place, Row, Section, Table, Tone};
 use reports::{RESULTS_PAGE, SideBySide};
 use serde_json::{Value, json};
 
 use super::interrupt::first_interrupt;
-use super::probing::{ProbeArgs, block_on, format_nanos, objective, verdict_name};
+use super::probing::{ProbeArgs, block_on, format_nanos, format_rate, objective, verdict_name};
 use super::{CommandError, INTERRUPTED, units};
 use crate::search::{ProbeVerdict, RATES_MAX, Sweep, geometric, is_below_saturation, order, sweep_while};
 use crate::threshold::Threshold;
@@ -83,27 +84,33 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
     let code = if result.interrupted { INTERRUPTED } else { 0 };
     let code = probed.record(&document, code);
     let page = args.probes.out.as_deref().and_then(write_page);
-    let text = if args.probes.json {
-        document
-    } else {
-        text(result, seed, limits.objectives.is_empty(), args.ascending)
-            + &probed.tally.error_lines()
-            + &page.unwrap_or_default()
-    };
-    edges::streams::print_wrapped(text);
+    if args.probes.json {
+        edges::streams::print_wrapped(document);
+        return Ok(code);
+    }
+    let order = if args.ascending { "ascending" } else { "shuffled" };
+    let probes =
+        format!("{} in {order} order, seed {seed}", record::format::count(result.probes.len(), "probe"));
+    let facts =
+        [Fact::new("sweep", probes)].into_iter().chain(page.map(|page| Fact::code("page", page.display())));
+    let section = Section::default().table(curve(result, limits.objectives.is_empty())).facts(facts);
+    probed.print(code, headline(result), section);
     Ok(code)
 }
 
-/// Writes the page of a recorded sweep, and returns the line that names it. The record stands without the page.
-fn write_page(record: &Path) -> Option<String> {
+/// Writes the page of a recorded sweep, and returns its path. The record stands without the page.
+fn write_page(record: &Path) -> Option<PathBuf> {
     let page = record.join(RESULTS_PAGE);
     let written = SideBySide::read(&[record.to_owned()]).and_then(|sweep| {
         sweep.render_runs()?;
-        OutputFile::write(&page, sweep.page(Some(&page)).as_bytes()).map_err(record::io_error("write", &page))
+        let text = sweep.document(Place::File(&page)).page();
+        OutputFile::write(&page, text.as_bytes()).map_err(record::io_error("write", &page))
     });
-    let written = written
-        .inspect_err(|error| edges::say!("warning: the sweep has no page: {}", record::with_causes(error)));
-    written.ok().map(|()| format!("page: {}\n", page.display()))
+    written
+        .inspect_err(|error| edges::say!("warning: the sweep has no page: {}", record::with_causes(error)))
+        .ok()?;
+    reports::index::link_back(record);
+    Some(page)
 }
 
 /// Each point has all percentiles that a summary in JSON has.
@@ -117,41 +124,33 @@ fn sweep_json(sweep: &Sweep) -> Value {
     document
 }
 
-fn text(sweep: &Sweep, seed: u64, without_objective: bool, is_ascending: bool) -> String {
-    let columns = || statistic::percentiles_in(Output::Terminal);
-    let cell = |text: &str| format!(" {text:>9}");
-    let labels: String = columns().map(|(statistic, _)| cell(statistic.label)).collect();
-    let mut lines = vec![format!("{:>10} {:>10}{labels}  verdict", "rate", "achieved")];
-    for point in &sweep.points {
+fn curve(sweep: &Sweep, without_objective: bool) -> Table {
+    let percentiles = || statistic::percentiles_in(Output::Terminal);
+    let numbers = ["rate", "achieved"].into_iter().chain(percentiles().map(|(statistic, _)| statistic.label));
+    let rows = sweep.points.iter().map(|point| {
+        let rates = [point.rate, point.achieved_rate].map(|rate| format!("{rate:.1}"));
+        let latencies = percentiles().map(|(_, at)| format_nanos(sweep.latency(point.rate, at)));
         let reason = point.reasons.first().map_or_else(String::new, |reason| format!(": {reason}"));
-        let knee = if sweep.knee == Some(point.rate) { "  <- knee" } else { "" };
-        let latencies = columns().map(|(_, at)| cell(&format_nanos(sweep.latency(point.rate, at))));
-        lines.push(format!(
-            "{:>10.1} {:>10.1}{}  {}{reason}{knee}",
-            point.rate,
-            point.achieved_rate,
-            latencies.collect::<String>(),
-            verdict_name(point.verdict, without_objective),
-        ));
-    }
+        let verdict = Cell::from(format!("{}{reason}", verdict_name(point.verdict, without_objective)));
+        let verdict = verdict.aside(if sweep.knee == Some(point.rate) { "<- knee" } else { "" });
+        Row::from_iter(rates.into_iter().chain(latencies).map(Cell::from).chain([verdict]))
+    });
+    Table::new(numbers.map(Column::number).chain([Column::text("verdict")]), rows)
+}
+
+fn headline(sweep: &Sweep) -> Headline {
     let points = sweep.points.iter();
     let usable =
         points.filter(|point| point.p99.is_some() && point.verdict != ProbeVerdict::GeneratorBound).count();
-    match sweep.knee {
-        Some(_) => {}
-        None if sweep.interrupted => lines.push("no knee found before the interruption".into()),
-        None if usable < KNEE_POINTS_MIN => lines.push(format!(
+    let reason = match sweep.knee {
+        Some(rate) => format!("the knee of the latency curve is at {}/s", format_rate(rate)),
+        None if sweep.interrupted => "no knee found before the interruption".into(),
+        None if usable < KNEE_POINTS_MIN => format!(
             "no knee can be found: that needs {KNEE_POINTS_MIN} rates with a p99 that the load generator has not limited, and this sweep has {usable}"
-        )),
-        None => lines.push("no knee within these rates".into()),
-    }
-    let suffix = if sweep.interrupted { ", interrupted before the end" } else { "" };
-    lines.push(format!(
-        "{} in {} order, seed {seed}{suffix}",
-        record::format::count(sweep.probes.len(), "probe"),
-        if is_ascending { "ascending" } else { "shuffled" }
-    ));
-    lines.join("\n") + "\n"
+        ),
+        None => "no knee within these rates".into(),
+    };
+    Headline::new(Tone::Neutral, if sweep.interrupted { "Interrupted" } else { "Measured" }, reason)
 }
 
 fn rates(text: &str) -> Result<Rates, String> {

@@ -23,12 +23,6 @@ impl Tally {
         self.errors.extend(operations.flat_map(|operation| &operation.errors));
     }
 
-    /// The most frequent errors, as lines of a summary.
-    pub(super) fn error_lines(&self) -> String {
-        let lines = self.errors.lines().into_iter();
-        lines.map(|line| format!("  {line}\n")).collect()
-    }
-
     /// The error if nothing has succeeded. `subject` names the loads, as in `the run`.
     pub(super) fn failure(&self, subject: &str) -> Option<String> {
         (self.ok == 0).then(|| match self.errors.most_frequent() {

@@ -30,7 +30,7 @@ mod simulated;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use algorithm::{SearchResult, Step, search_until};
+pub(crate) use algorithm::{Step, search_until};
 pub(crate) use capacity::{Capacity, Unknown};
 pub(crate) use config::SearchConfig;
 pub(crate) use live::{LoadProber, SLICE};

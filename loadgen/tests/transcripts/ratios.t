@@ -2,7 +2,7 @@ The ratios of two targets are recorded, without addresses and disks. `runs` of `
 
   $ runs raft count=2 target='raft://: 1 node, data on ext4' slower=200; runs echo count=2 target=echo://far.example:1
   $ loadgen compare raft echo --record ratios/puts.json
-  RECORDED: raft / echo in ratios/puts.json
+  RECORDED  raft / echo in ratios/puts.json
     throughput                    0.500  0.499 to 0.501 (67 %)
     response p50                   2.00  2.00 to 2.00 (67 %)
     response p99                   2.00  2.00 to 2.00 (67 %)
@@ -22,7 +22,7 @@ A machine that is half as fast has the same ratios. The two targets are not comp
 
   $ runs raft count=2 target=raft:// slower=400; runs echo count=2 target=echo:// slower=200
   $ loadgen compare raft echo --recorded ratios/puts.json
-  OK: raft / echo against ratios/puts.json (tolerance 25%)
+  OK  raft / echo against ratios/puts.json (tolerance 25%)
     ratio                      recorded  measured  interval                 verdict
     throughput                    0.500     0.500  0.499 to 0.501 (67 %)    ok
     response p50                   2.00      2.00  2.00 to 2.00 (67 %)      ok
@@ -33,7 +33,7 @@ A machine that is half as fast has the same ratios. The two targets are not comp
 Later changes are reported.
 
   $ runs slow count=2 target=raft:// slower=540; loadgen compare slow echo --recorded ratios/puts.json
-  REGRESSION: raft / echo against ratios/puts.json (tolerance 25%)
+  REGRESSION  raft / echo against ratios/puts.json (tolerance 25%)
     ratio                      recorded  measured  interval                 verdict
     throughput                    0.500     0.370  0.370 to 0.371 (67 %)    regression
     response p50                   2.00      2.70  2.69 to 2.71 (67 %)      regression
@@ -42,7 +42,7 @@ Later changes are reported.
     not the same: target: raft:// and echo:// (in echo/0)
   [1]
   $ loadgen compare slow echo --recorded ratios/puts.json --tolerance 40% | sed -n 1p
-  OK: raft / echo against ratios/puts.json (tolerance 40%)
+  OK  raft / echo against ratios/puts.json (tolerance 40%)
   $ loadgen compare slow echo --recorded ratios/puts.json --json |
   >   fields 'comparison.*' 'ratios.judgement.(verdict|ratios.0.quantity|ratios.0.verdict|ratios.2.decides)'
   ratios.judgement.ratios.0.quantity: "throughput"
@@ -51,20 +51,20 @@ Later changes are reported.
   ratios.judgement.verdict: "regression"
   [1]
   $ runs fast count=2 target=raft:// slower=200; loadgen compare fast echo --recorded ratios/puts.json | grep -e ^OK -e throughput
-  OK: raft / echo against ratios/puts.json (tolerance 25%)
+  OK  raft / echo against ratios/puts.json (tolerance 25%)
     throughput                    0.500      1.00  0.998 to 1.00 (67 %)     better
   $ runs tail count=2 target=raft:// slower=400 p99=15000000
   $ loadgen compare tail echo --recorded ratios/puts.json | grep -e ^OK -e p99
-  OK: raft / echo against ratios/puts.json (tolerance 25%)
+  OK  raft / echo against ratios/puts.json (tolerance 25%)
     response p99                   2.00      6.00  5.99 to 6.01 (67 %)      regression (only shown)
   $ loadgen compare tail echo --recorded ratios/puts.json --gate p99 | sed -n 1p
-  REGRESSION: raft / echo against ratios/puts.json (tolerance 25%)
+  REGRESSION  raft / echo against ratios/puts.json (tolerance 25%)
   [1]
 
 A worse estimate with a wide interval is unsure: one run is as recorded, and one takes twice as long.
 
   $ runs twice count=1 target=raft:// slower=800; loadgen compare --base raft/0,twice/0 --new echo --recorded ratios/puts.json
-  NO CONCLUSION: raft / echo against ratios/puts.json (tolerance 25%)
+  NO CONCLUSION  raft / echo against ratios/puts.json (tolerance 25%)
     ratio                      recorded  measured  interval                 verdict
     throughput                    0.500     0.354  0.250 to 0.501 (67 %)    unsure: use more trials
     response p50                   2.00      2.83  2.00 to 4.00 (67 %)      unsure: use more trials
@@ -83,10 +83,10 @@ A worse estimate with a wide interval is unsure: one run is as recorded, and one
 Missing ratios are reported, and cannot be gated.
 
   $ runs blind count=2 target=raft:// slower=400 p50= p99=; loadgen compare blind echo --record few.json | grep -e RECORDED -e 'no p50'
-  RECORDED: raft / echo in few.json
-    warning: no p50 was measured in all trials, so --recorded will skip it
+  RECORDED  raft / echo in few.json
+    note: no p50 was measured in all trials, so --recorded will skip it
   $ loadgen compare blind echo --recorded few.json | grep -e ^OK -e 'no p50'
-  OK: raft / echo against few.json (tolerance 25%)
+  OK  raft / echo against few.json (tolerance 25%)
     note: no p50 is recorded: record it again to compare it
   $ refusal loadgen compare blind echo --recorded few.json --gate p99
   error: few.json has no p99 ratio for --gate: record it, or leave it out
@@ -104,26 +104,26 @@ Invalid trials do not pass, and are not recorded.
 
   $ runs thin count=2 target=raft:// slower=400 verdict='"is": "too-thin", "because": "3 operations"'
   $ loadgen compare thin echo --record thin.json | grep -e RECORDED -e thin
-  NOT RECORDED: raft / echo, thin.json is unchanged
+  NOT RECORDED  raft / echo, thin.json is unchanged
     because: thin/0 is too thin: 3 operations
     because: thin/1 is too thin: 3 operations
   [98]
   $ test ! -e thin.json
   $ loadgen compare thin echo --recorded ratios/puts.json | grep -e ^NO -e thin
-  NO CONCLUSION: raft / echo against ratios/puts.json (tolerance 25%)
+  NO CONCLUSION  raft / echo against ratios/puts.json (tolerance 25%)
     because: thin/0 is too thin: 3 operations
     because: thin/1 is too thin: 3 operations
   [98]
   $ runs bound count=2 target=echo:// slower=200 verdict='"is": "generator-bound", "because": "busy"'
   $ loadgen compare raft bound --recorded ratios/puts.json | grep -e ^NO -e busy
-  NO CONCLUSION: raft / echo against ratios/puts.json (tolerance 25%)
+  NO CONCLUSION  raft / echo against ratios/puts.json (tolerance 25%)
     because: bound/0 was limited by the load generator: busy
     because: bound/1 was limited by the load generator: busy
   [98]
   $ runs damaged count=2 target=raft:// slower=400 corrupt=2
   $ loadgen compare damaged echo --recorded ratios/puts.json | grep -e ^DATA -e damaged
   CORRUPT: the store returned values that were never written in 2 of 4 runs, first in damaged/0
-  DATA CORRUPTION: raft / echo against ratios/puts.json (tolerance 25%)
+  DATA CORRUPTION  raft / echo against ratios/puts.json (tolerance 25%)
     because: damaged/0 returned 2 damaged values
     because: damaged/1 returned 2 damaged values
   [1]
@@ -131,11 +131,11 @@ Invalid trials do not pass, and are not recorded.
 If the generator is always the limit of a target, the file says so.
 
   $ loadgen compare raft bound --record bound.json | grep -e RECORDED -e generator
-  RECORDED: raft / echo in bound.json
+  RECORDED  raft / echo in bound.json
     note: bound/0 was limited by the load generator: busy (the file says so)
     note: bound/1 was limited by the load generator: busy (the file says so)
   $ loadgen compare raft bound --recorded bound.json | grep -e ^OK -e generator
-  OK: raft / echo against bound.json (tolerance 25%)
+  OK  raft / echo against bound.json (tolerance 25%)
     note: bound/0 was limited by the load generator: busy (as when it was recorded)
     note: bound/1 was limited by the load generator: busy (as when it was recorded)
 

@@ -11,3 +11,10 @@ One with too few operations for its objective still gives a curve.
   >   fields 'sweep.points.[0-9]+.rate'
   sweep.points.0.rate: 10.0
   sweep.points.1.rate: 50.0
+
+The result begins with the ending and the store, and each probe leads back to the curve.
+
+  $ loadgen sweep --target null:// --rates 1k --repetitions 1 --duration 200ms --warmup 10ms --out curve 2>warned | sed -n 1,2p
+  MEASURED  no knee can be found[..]
+    store:[..]null[..]
+  $ has 'href="./../results.html"' <curve/01-1000/report.html

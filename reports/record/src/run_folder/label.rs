@@ -44,6 +44,12 @@ impl Label {
         } else if manifest.is_external() {
             store += ", external cluster";
         }
+        Some(Label::with_settings(store, configuration))
+    }
+
+    /// A store with the settings that the configuration of a run has.
+    pub fn with_settings(store: String, configuration: &Value) -> Label {
+        let (cluster, of_load) = (&configuration["cluster"], &configuration["store"]);
         let recorded = cluster["store"]["settings"].as_array().or(of_load["settings"].as_array());
         let mut settings: Vec<String> = match recorded {
             Some(settings) => settings.iter().map(text).collect(),
@@ -57,7 +63,7 @@ impl Label {
         settings.extend(
             nodes.filter(|nodes| *nodes != USUAL_NODES).map(|nodes| crate::format::count(nodes, "node")),
         );
-        Some(Label { store, settings })
+        Label { store, settings }
     }
 }
 
