@@ -30,7 +30,7 @@ use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
 use crate::document::{Place, way_from};
 use crate::html::index_page;
-use crate::index::{Index, benchmarks};
+use crate::index::{Index, benchmarks, link_back};
 use crate::side_by_side::SideBySide;
 use crate::{JudgedRun, Manual, write_report};
 
@@ -149,7 +149,7 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
         let out = out.unwrap_or_else(|| path.join(several.page_name()));
         several.columns().map(SideBySide::render_runs).transpose()?;
         write_page(&out, &several.document(&path, place_of(&out)).page_at(&out))?;
-        crate::index::link_back(&path);
+        link_back(&path);
         return print_path(&out);
     }
     let folder = recorded::open(run)?;
@@ -188,12 +188,13 @@ fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), Comma
         return print_path(&site::write(site, runs, index, hunts)?);
     }
     // The page links to the runs' pages by relative paths.
-    let out = runs.join("index.html");
+    let out = runs.join(INDEX_PAGE);
     index.criterion_report = way_from(&out, &criterion.join("report/index.html"));
     // `.` and `..` are no names.
     let whole = runs.canonicalize().ok().filter(|_| runs.file_name().is_none());
     let name = whole.as_deref().and_then(Path::file_name).map_or(runs, Path::new);
     write_page(&out, &index_page(&index, &hunts, &name.display().to_string()))?;
+    link_back(runs);
     print_path(&out)
 }
 

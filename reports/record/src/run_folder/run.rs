@@ -32,6 +32,17 @@ pub struct Run {
 impl Run {
     /// Reads a run folder.
     pub fn read(folder: &RunFolder) -> Result<Run, RecordError> {
+        let mut run = Run::read_documents(folder)?;
+        if run.load.is_none()
+            && let Some(reader) = folder.history_reader()?
+        {
+            run.history = Some(HistoryDigest::read(reader, run.timeline.as_ref())?);
+        }
+        Ok(run)
+    }
+
+    /// Reads all but the history, which may be long.
+    pub fn read_documents(folder: &RunFolder) -> Result<Run, RecordError> {
         let mut run = Run { folder: folder.name(), ..Run::default() };
         run.manifest = or_note(folder.read_manifest(), &mut run.notes)?;
         run.load = or_note(folder.read_load(), &mut run.notes)?;
@@ -39,11 +50,6 @@ impl Run {
         run.verdict = or_note(folder.read_verdict(), &mut run.notes)?;
         run.resources = or_note(folder.read_resources(), &mut run.notes)?;
         run.messages = or_note(folder.read_messages(), &mut run.notes)?;
-        if run.load.is_none()
-            && let Some(reader) = folder.history_reader()?
-        {
-            run.history = Some(HistoryDigest::read(reader, run.timeline.as_ref())?);
-        }
         Ok(run)
     }
 
