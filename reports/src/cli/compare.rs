@@ -44,7 +44,13 @@ impl CompareArgs {
             findings.extend(findings_between(&sides, comparison, [&base, &new], NOISE));
         }
         findings.sort_by_key(|finding| finding.kind);
-        let compared = Compared { sides: &sides, differences: &differences, comparison: comparison.as_ref(), noise: NOISE, findings: &findings };
+        let compared = Compared {
+            sides: &sides,
+            differences: &differences,
+            comparison: comparison.as_ref(),
+            noise: NOISE,
+            findings: &findings,
+        };
         write_page(&out, &compared.page(place_of(&out)))?;
         let document = compared.document(place_of(&out));
         let headline = document.headline();
@@ -76,7 +82,9 @@ impl CompareArgs {
         if self.json {
             return Ok(print(format!("{:#}\n", columns.json()))?);
         }
-        edges::streams::say_whole(columns.document(place_of(&out)).text(Depth::Brief, ColorMode::Never).trim_end());
+        edges::streams::say_whole(
+            columns.document(place_of(&out)).text(Depth::Brief, ColorMode::Never).trim_end(),
+        );
         print_path(&out)
     }
 }

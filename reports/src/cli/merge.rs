@@ -17,7 +17,7 @@ use record::{
     io_error, rfc3339, unix_time_ms, with_causes,
 };
 
-use super::results::{ResultArgs};
+use super::results::ResultArgs;
 use super::{CommandError, note, recorded};
 use crate::document::{Depth, Place};
 use crate::hunt::merge::{Merged, Source, merge};

@@ -27,8 +27,8 @@ use record::format::printable;
 use record::{DEFAULT_RUNS_ROOT, OutputFile, REPORT_FILE, Run, io_error, with_causes};
 
 use crate::detail::Detail;
-use crate::formats::{FinishedRun, Selection, named};
 use crate::document::{Place, way_from};
+use crate::formats::{FinishedRun, Selection, named};
 use crate::html::index_page;
 use crate::index::{Index, benchmarks, link_back};
 use crate::side_by_side::SideBySide;
@@ -168,7 +168,11 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
 
 /// The place from which the links of a page start; none if it goes to standard output.
 fn place_of(page: &Path) -> Place<'_> {
-    if Destination::of(page).is_ok_and(|written| written.is_stdout()) { Place::Nowhere } else { Place::File(page) }
+    if Destination::of(page).is_ok_and(|written| written.is_stdout()) {
+        Place::Nowhere
+    } else {
+        Place::File(page)
+    }
 }
 
 fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), CommandError> {

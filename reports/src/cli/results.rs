@@ -56,7 +56,11 @@ impl ResultArgs {
 
     /// Replaces a regular file by the results so far, in case the command is killed.
     pub fn update_junit(&self, document: impl FnOnce() -> Document) -> Result<(), Box<dyn Error>> {
-        if self.opened_junit.as_ref().is_some_and(Destination::is_file) { self.write_junit(&document()) } else { Ok(()) }
+        if self.opened_junit.as_ref().is_some_and(Destination::is_file) {
+            self.write_junit(&document())
+        } else {
+            Ok(())
+        }
     }
 
     /// Writes the final results to each file. One that cannot be written does not keep them from the other.
@@ -80,10 +84,7 @@ fn step_summary() -> Option<PathBuf> {
 }
 
 /// Appends Markdown to an opened file, or else to the summary of a step on GitHub.
-pub fn append_markdown(
-    opened: Option<(&Path, &Destination)>,
-    document: &Document,
-) -> Result<(), String> {
+pub fn append_markdown(opened: Option<(&Path, &Destination)>, document: &Document) -> Result<(), String> {
     let step_summary = step_summary();
     let step_summary = step_summary.as_deref();
     let Some(path) = opened.map(|(path, _)| path).or(step_summary) else {

@@ -46,7 +46,8 @@ impl Several {
         match self {
             Several::Hunt(hunt) => hunt_document(hunt, directory, place),
             Several::Suite(suite, runs) => {
-                SuiteResults { suite, directory, stores: &BTreeMap::new(), runs: runs.as_ref() }.document(place)
+                SuiteResults { suite, directory, stores: &BTreeMap::new(), runs: runs.as_ref() }
+                    .document(place)
             }
             Several::Columns(columns) => columns.document(place),
         }
@@ -56,7 +57,9 @@ impl Several {
     pub(super) fn export(&self, directory: &Path, format: &dyn Format) -> Result<Vec<u8>, CommandError> {
         let text = match (self, format.name(), self.columns()) {
             (Several::Columns(_), "junit", _) => return Err(self.refusal(directory, format)),
-            _ if let Some(writer) = Writer::of(format) => writer.text(&self.document(directory, Place::Nowhere))?,
+            _ if let Some(writer) = Writer::of(format) => {
+                writer.text(&self.document(directory, Place::Nowhere))?
+            }
             (_, "csv", Some(columns)) => columns.csv(),
             (Several::Suite(suite, _), ..) => {
                 let mut text = Vec::new();
@@ -64,7 +67,9 @@ impl Several {
                 return Ok(text);
             }
             (Several::Hunt(hunt), "summary" | "json", _) => {
-                serde_json::to_string_pretty(hunt).map_err(|error| FormatError::from(io::Error::from(error)))? + "\n"
+                serde_json::to_string_pretty(hunt)
+                    .map_err(|error| FormatError::from(io::Error::from(error)))?
+                    + "\n"
             }
             (Several::Columns(columns), "summary" | "json", _) => format!("{:#}\n", columns.json()),
             _ => return Err(self.refusal(directory, format)),
@@ -73,7 +78,11 @@ impl Several {
     }
 
     fn refusal(&self, directory: &Path, format: &dyn Format) -> CommandError {
-        let (runs, own) = if self.columns().is_some() { (directory.to_owned(), "csv") } else { (directory.join("runs"), "junit") };
+        let (runs, own) = if self.columns().is_some() {
+            (directory.to_owned(), "csv")
+        } else {
+            (directory.join("runs"), "junit")
+        };
         CommandError::usage(format!(
             "`{}` is a format of single runs; choose one in {}, or one of these formats: {own}, html, json, markdown, text",
             format.name(),

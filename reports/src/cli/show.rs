@@ -49,7 +49,10 @@ impl ShowArgs {
                 }
                 let (mut document, page) = (run.judged().document(), run.folder.file(record::REPORT_FILE));
                 document.next.push(Fact::code("record", run.folder.origin().display()));
-                document.next.extend((page.is_file() && !run.folder.is_temporary()).then(|| Fact::code("page", page.display())));
+                document.next.extend(
+                    (page.is_file() && !run.folder.is_temporary())
+                        .then(|| Fact::code("page", page.display())),
+                );
                 document
             }
         };

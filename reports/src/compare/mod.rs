@@ -19,8 +19,8 @@ pub(crate) mod trial;
 #[cfg(test)]
 mod tests;
 
-pub use checks::{CheckComparison, Tally, checks, found_in_new};
 pub(crate) use checks::deciding_checks;
+pub use checks::{CheckComparison, Tally, checks, found_in_new};
 pub use conditions::{
     Difference, UNREACHABLE_OPTIONS, all_differences, differences, differing_options, options,
 };

@@ -35,14 +35,22 @@ pub struct Case {
 
 impl Case {
     pub fn new(class: &str, name: impl Into<String>, ending: Ending) -> Case {
-        Case { class: class.to_owned(), name: name.into(), ending, facts: Vec::new(), output: Vec::new(), time: None }
+        Case {
+            class: class.to_owned(),
+            name: name.into(),
+            ending,
+            facts: Vec::new(),
+            output: Vec::new(),
+            time: None,
+        }
     }
 
     /// What is neither good nor wrong, such as an allowed anomaly or an inconclusive run, is *skipped*: JUnit has no other result that
     /// neither fails a job nor is green.
     fn written(&self) -> TestCase {
         let ending = &self.ending;
-        let is_one_of = |outcomes: &[Outcome]| outcomes.iter().any(|one| Some(one.exit_code()) == ending.exit_code);
+        let is_one_of =
+            |outcomes: &[Outcome]| outcomes.iter().any(|one| Some(one.exit_code()) == ending.exit_code);
         let mut status = if ending.is_good() {
             TestCaseStatus::success()
         } else if is_one_of(&[Outcome::Pass, Outcome::Inconclusive, Outcome::Interrupted]) {

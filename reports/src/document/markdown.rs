@@ -95,7 +95,9 @@ fn table(table: &Table) -> String {
 
 fn cell(cell: &Cell) -> String {
     let text = match cell.style {
-        _ if cell.link.as_ref() == Some(&cell.text) && format::is_link(&cell.text) => format!("<{}>", cell.text),
+        _ if cell.link.as_ref() == Some(&cell.text) && format::is_link(&cell.text) => {
+            format!("<{}>", cell.text)
+        }
         Style::Code => code(&cell.text),
         Style::Badge(Tone::Bad | Tone::Warning | Tone::Allowed) => format!("**{}**", escaped(&cell.text)),
         Style::Badge(_) | Style::Prose => escaped(&cell.text),

@@ -24,9 +24,11 @@ impl<'a> Place<'a> {
     pub fn link(self, file: &Path) -> Option<String> {
         let way = match self {
             Place::File(page) => way_from(page, file)?,
-            Place::Site { directory, page } => {
-                file.strip_prefix(directory).ok().filter(|way| way.ends_with(REPORT_FILE))?.with_file_name(page)
-            }
+            Place::Site { directory, page } => file
+                .strip_prefix(directory)
+                .ok()
+                .filter(|way| way.ends_with(REPORT_FILE))?
+                .with_file_name(page),
             Place::Nowhere => return None,
         };
         Some(format::relative_url(&way))

@@ -6,16 +6,28 @@ use crate::{ColorMode, row};
 /// A document with this text in every place.
 fn filled_with(text: &str) -> Document {
     let ending = Ending::of_outcome(Outcome::Violation, false, &format!("{text}\n{text}"));
-    let table = Table::new([Column::text(text), Column::number(text)], [row![Cell::code(text), Cell::badge(Tone::Bad, text).aside(text)]]);
+    let table = Table::new(
+        [Column::text(text), Column::number(text)],
+        [row![Cell::code(text), Cell::badge(Tone::Bad, text).aside(text)]],
+    );
     let facts = vec![Fact::new(text, text).with_table(table.clone()), Fact::code(text, text)];
     let mut document = Document::of_ending(text, &ending);
     (document.kind, document.store, document.about) = (vec![text.into()], Some(text.into()), text.into());
     (document.evidence, document.next) = (facts.clone(), facts.clone());
-    document.findings.push(Finding { headline: Headline::from(&ending), facts: facts.clone(), is_folded: false });
+    document.findings.push(Finding {
+        headline: Headline::from(&ending),
+        facts: facts.clone(),
+        is_folded: false,
+    });
     let section = Section::new("id", text).folded(text).numbers(facts.clone()).table(table.grouped());
     document.add(section.notes([text.to_owned()]).remarks([text]));
     let case = Case { facts: facts.clone(), output: facts, ..Case::new(text, text, ending) };
-    document.tests.push(Cases { name: text.into(), properties: vec![("store", text.into())], cases: vec![case], time: 0 });
+    document.tests.push(Cases {
+        name: text.into(),
+        properties: vec![("store", text.into())],
+        cases: vec![case],
+        time: 0,
+    });
     document
 }
 
@@ -40,7 +52,12 @@ fn example() -> Document {
     document.store = Some("etcd 3.5.5".into());
     document.evidence = vec![Fact::new("cause", "kill n1"), Fact::new("time", "2.000 s").at(Depth::Full)];
     document.next = vec![Fact::code("rerun", "chaos run kills")];
-    let columns = [Column::text("fault"), Column::number("lost"), Column::number("never"), Column::number("p99").at(Depth::Page)];
+    let columns = [
+        Column::text("fault"),
+        Column::number("lost"),
+        Column::number("never"),
+        Column::number("p99").at(Depth::Page),
+    ];
     let table = Table::new(columns, [row!["kill n1", "1", "–", "1 ms"], row!["pause n2", "100", "", "2 ms"]]);
     document.add(Section::new("costs", "Costs").at(Depth::Full).table(table));
     document.add(Section::new("empty", "Empty").table(Table::default()).remarks(["About nothing."]));
@@ -69,9 +86,19 @@ fn colours_change_no_word_and_no_column() {
 #[test]
 fn markdown_keeps_its_ending_and_its_commands_and_counts_what_does_not_fit() {
     let mut document = example();
-    let finding = Finding { headline: Headline::new(Tone::Bad, "Violation", "x".repeat(100)), facts: Vec::new(), is_folded: true };
+    let finding = Finding {
+        headline: Headline::new(Tone::Bad, "Violation", "x".repeat(100)),
+        facts: Vec::new(),
+        is_folded: true,
+    };
     document.findings = vec![finding; 100];
     let markdown = document.markdown_within(1000);
-    assert!(markdown.len() <= 1000 && markdown.starts_with("### kills on etcd 3.5.5: violation\n"), "{markdown}");
-    assert!(markdown.contains("… and 94 more findings.") && markdown.contains("`chaos run kills`"), "{markdown}");
+    assert!(
+        markdown.len() <= 1000 && markdown.starts_with("### kills on etcd 3.5.5: violation\n"),
+        "{markdown}"
+    );
+    assert!(
+        markdown.contains("… and 94 more findings.") && markdown.contains("`chaos run kills`"),
+        "{markdown}"
+    );
 }

@@ -112,7 +112,10 @@ impl Writer {
     fn finding(&mut self, finding: &Finding) {
         let Headline { tone, word, reason } = &finding.headline;
         self.gap_if(!finding.is_folded);
-        self.line(2, &format!("{}: {}", self.painted(&word.to_lowercase(), colour(*tone)), printable(reason)));
+        self.line(
+            2,
+            &format!("{}: {}", self.painted(&word.to_lowercase(), colour(*tone)), printable(reason)),
+        );
         if !finding.is_folded || self.depth > Depth::Brief {
             self.facts(4, &finding.facts);
         }
@@ -151,20 +154,24 @@ impl Writer {
         let (table, omission) = table.shown(self.depth, ROWS_MAX);
         let skipped = usize::from(table.is_grouped);
         let titles = Vec::from_iter(table.columns.iter().map(|column| Cell::from(&column.title)));
-        let rows = table.has_titles().then_some(&titles).into_iter().chain(table.rows.iter().map(|row| &row.cells));
+        let rows =
+            table.has_titles().then_some(&titles).into_iter().chain(table.rows.iter().map(|row| &row.cells));
         let rows = Vec::from_iter(rows);
         let texts = |cells: &&Vec<Cell>| cells.iter().map(|cell| printable(&cell.whole())).collect();
         let widths = format::column_widths(&Vec::from_iter(rows.iter().map(texts)));
         let (mut lines, mut group) = (Vec::new(), titles.first().map(Cell::whole));
         for cells in rows {
-            if let Some(first) = cells.first().filter(|first| table.is_grouped && Some(first.whole()) != group) {
+            if let Some(first) =
+                cells.first().filter(|first| table.is_grouped && Some(first.whole()) != group)
+            {
                 lines.push(self.cell(first));
                 group = Some(first.whole());
             }
-            let padded = cells.iter().zip(&table.columns).zip(&widths).skip(skipped).map(|((cell, column), width)| {
-                let padding = " ".repeat(width - printable(&cell.whole()).chars().count());
-                if column.is_number { padding + &self.cell(cell) } else { self.cell(cell) + &padding }
-            });
+            let padded =
+                cells.iter().zip(&table.columns).zip(&widths).skip(skipped).map(|((cell, column), width)| {
+                    let padding = " ".repeat(width - printable(&cell.whole()).chars().count());
+                    if column.is_number { padding + &self.cell(cell) } else { self.cell(cell) + &padding }
+                });
             lines.push("  ".repeat(skipped) + &Vec::from_iter(padded).join("  "));
         }
         lines.extend(omission);

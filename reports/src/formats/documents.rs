@@ -20,12 +20,16 @@ pub(crate) enum Writer {
 impl Writer {
     /// The writer that a format is, if it is one.
     pub(crate) fn of(format: &dyn Format) -> Option<Writer> {
-        [Writer::Text, Writer::Markdown, Writer::Junit, Writer::Html].into_iter().find(|one| one.name() == format.name())
+        [Writer::Text, Writer::Markdown, Writer::Junit, Writer::Html]
+            .into_iter()
+            .find(|one| one.name() == format.name())
     }
 
     pub(crate) fn text(self, document: &Document) -> Result<String, FormatError> {
         Ok(match self {
-            Writer::Text => for_terminal(&document.text(Depth::Full, ColorMode::Never), Colours::Escaped).to_string(),
+            Writer::Text => {
+                for_terminal(&document.text(Depth::Full, ColorMode::Never), Colours::Escaped).to_string()
+            }
             Writer::Markdown => document.markdown().trim_end().to_owned() + "\n",
             Writer::Junit => document.junit().map_err(io::Error::other)?,
             Writer::Html => document.page(),
@@ -47,7 +51,9 @@ impl Format for Writer {
         match self {
             Writer::Text => "Summary, as printed by `show`",
             Writer::Markdown => "Summary for a CI job or a review comment",
-            Writer::Junit => "The run, its checks and its thresholds as test cases in JUnit's XML, for GitLab, Jenkins and GitHub Actions",
+            Writer::Junit => {
+                "The run, its checks and its thresholds as test cases in JUnit's XML, for GitLab, Jenkins and GitHub Actions"
+            }
             Writer::Html => "HTML report in one file that works offline",
         }
     }

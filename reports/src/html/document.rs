@@ -11,7 +11,8 @@ impl Document {
     /// One self-contained file.
     pub fn page(&self) -> String {
         let Headline { tone, word, reason } = &self.headline;
-        let has_more = self.statements.len() + self.evidence.len() + self.findings.len() + self.next.len() > 0;
+        let has_more =
+            self.statements.len() + self.evidence.len() + self.findings.len() + self.next.len() > 0;
         let body = html! {
             (crate::index::navigation(&self.above))
             header {
@@ -131,7 +132,8 @@ fn facts(facts: &[Fact]) -> Html {
 
 pub(super) fn table(table: &Table) -> Html {
     let (table, omission) = table.shown(Depth::Page, ROWS_MAX);
-    let classes = Vec::from_iter(table.columns.iter().map(|one| if one.is_number { "number" } else { "text" }));
+    let classes =
+        Vec::from_iter(table.columns.iter().map(|one| if one.is_number { "number" } else { "text" }));
     html! {
         div.scroll { table.(table.class) {
             @if table.has_titles() {

@@ -6,8 +6,8 @@ use record::{CheckStatus, Nanos, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
 use super::chart::{self, Column, Figure, Spanned, Table};
-use super::rows::{BAR, ROW, TOP, place_label, row_name};
 use super::document::class as tone_class;
+use super::rows::{BAR, ROW, TOP, place_label, row_name};
 use crate::view::marks::Mark;
 
 /// Maximum number of rows; the table has all findings.

@@ -95,12 +95,21 @@ impl JudgedRun<'_> {
         };
         document.draw_before("untried", evidence);
         // Without a finding, the numbers are the result, and else its place in time is.
-        let charts = self.has_clock.then(|| timeline::section(self, detail, files, traffic.as_ref(), timeline)).unwrap_or_default();
+        let charts = self
+            .has_clock
+            .then(|| timeline::section(self, detail, files, traffic.as_ref(), timeline))
+            .unwrap_or_default();
         let unread = document::section(&Section::new("unread", "Not drawn").notes(detail.notes.clone()));
-        document.draw_before(if leading.is_some() { "notes" } else { "explanation" }, html! { (charts) (unread) });
+        document.draw_before(
+            if leading.is_some() { "notes" } else { "explanation" },
+            html! { (charts) (unread) },
+        );
         if let Some(slices) = &detail.latencies {
             let phases = phases::section(&timeline.phases, slices).map(|one| document::section(&one));
-            document.draw_before("latencies", html! { (curve::section(slices).unwrap_or_default()) (phases.unwrap_or_default()) });
+            document.draw_before(
+                "latencies",
+                html! { (curve::section(slices).unwrap_or_default()) (phases.unwrap_or_default()) },
+            );
         }
         document.script = SCRIPT;
         document

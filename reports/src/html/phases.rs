@@ -17,13 +17,25 @@ pub(super) fn section(phases: &[Phase], slices: &Slices) -> Option<Section> {
         _ => None,
     });
     let rows = rows.map(|(phase, values)| {
-        let mut row = row![&phase.name, format::timestamp(phase.start), format::timestamp(phase.end), format::grouped(values.count())];
+        let mut row = row![
+            &phase.name,
+            format::timestamp(phase.start),
+            format::timestamp(phase.end),
+            format::grouped(values.count())
+        ];
         row.cells.extend(percentiles.clone().map(|(_, millionths)| percentile(&values, millionths).into()));
         row
     });
     let numbers = ["from", "to", "samples"].into_iter().chain(percentiles.clone().map(|(label, _)| label));
     let table = Table::new([Column::text("phase")].into_iter().chain(numbers.map(Column::number)), rows);
     let measure = series.measure.as_str();
-    let legend = format!("Latencies of successful operations, {measure} time, from the intervals whose midpoint lies in the phase. –: too few samples.");
-    Some(Section::new("phases", "Before, during and after the faults").at(Depth::Page).table(table).remarks([legend]))
+    let legend = format!(
+        "Latencies of successful operations, {measure} time, from the intervals whose midpoint lies in the phase. –: too few samples."
+    );
+    Some(
+        Section::new("phases", "Before, during and after the faults")
+            .at(Depth::Page)
+            .table(table)
+            .remarks([legend]),
+    )
 }

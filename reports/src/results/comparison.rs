@@ -32,23 +32,40 @@ impl Compared<'_> {
     pub fn document(&self, place: Place<'_>) -> Document {
         let (sides, columns, checks) = (self.sides, columns_of(self.sides), deciding_checks_of(self.sides));
         let broken = Some(found_in_new(&checks, |tally| tally.broken)).filter(|checks| !checks.is_empty());
-        let broken = broken.map(|checks| Headline::new(Tone::Bad, "Broken", format!("the new runs have violations: {checks}")));
+        let broken = broken.map(|checks| {
+            Headline::new(Tone::Bad, "Broken", format!("the new runs have violations: {checks}"))
+        });
         let findings = self.findings.iter().map(|finding| {
             let tone = if finding.kind == FindingKind::NoConclusion { Tone::Warning } else { Tone::Bad };
             Headline::new(tone, finding.word(), &finding.reason)
         });
-        let undecided = Some(found_in_new(&checks, |tally| tally.undecided)).filter(|checks| !checks.is_empty());
+        let undecided =
+            Some(found_in_new(&checks, |tally| tally.undecided)).filter(|checks| !checks.is_empty());
         let undecided = undecided.map(|checks| {
-            Headline::new(Tone::Warning, "Inconclusive", format!("some checks of the new runs are inconclusive: {checks}"))
+            Headline::new(
+                Tone::Warning,
+                "Inconclusive",
+                format!("some checks of the new runs are inconclusive: {checks}"),
+            )
         });
-        let mut all = Vec::from_iter(broken.into_iter().chain(findings).chain(undecided).chain([self.performance()]));
+        let mut all =
+            Vec::from_iter(broken.into_iter().chain(findings).chain(undecided).chain([self.performance()]));
         all.sort_by_key(|headline| headline.tone != Tone::Bad);
         let mut document = Document::new(columns.title(), all.remove(0));
         document.kind.push("comparison".to_owned());
-        for ((side, runs), column) in [("base", &sides.base), ("new", &sides.new)].into_iter().zip(&columns.columns) {
-            document.evidence.push(Fact::new(side, Cell::from(column.label.to_string()).aside(format!("({})", names(runs)))));
+        for ((side, runs), column) in
+            [("base", &sides.base), ("new", &sides.new)].into_iter().zip(&columns.columns)
+        {
+            document.evidence.push(Fact::new(
+                side,
+                Cell::from(column.label.to_string()).aside(format!("({})", names(runs))),
+            ));
         }
-        let others = all.into_iter().map(|headline| document::Finding { headline, facts: Vec::new(), is_folded: true });
+        let others = all.into_iter().map(|headline| document::Finding {
+            headline,
+            facts: Vec::new(),
+            is_folded: true,
+        });
         document.findings.extend(others);
         if let Some(comparison) = self.comparison.map(|comparison| for_people(sides, comparison)) {
             document.add(metrics(&comparison, self.noise));
@@ -79,15 +96,22 @@ impl Compared<'_> {
     fn performance(&self) -> Headline {
         let Some(comparison) = self.comparison else {
             let blocking = self.differences.iter().filter(|(_, difference)| difference.blocks);
-            let conditions = Vec::from_iter(blocking.map(|(_, difference)| difference.to_string())).join("; ");
-            return Headline::new(Tone::Warning, "Not comparable", format!("the runs have different conditions: {conditions}"));
+            let conditions =
+                Vec::from_iter(blocking.map(|(_, difference)| difference.to_string())).join("; ");
+            return Headline::new(
+                Tone::Warning,
+                "Not comparable",
+                format!("the runs have different conditions: {conditions}"),
+            );
         };
-        let changes = [("worse", Change::Regressed), ("better", Change::Improved), ("undecided", Change::Undecided)];
+        let changes =
+            [("worse", Change::Regressed), ("better", Change::Improved), ("undecided", Change::Undecided)];
         let changes = changes.into_iter().filter_map(|(word, change)| {
             let metrics = comparison.metrics.iter().filter(|metric| metric.change == change);
             let names = Vec::from_iter(metrics.map(|metric| metric.metric.to_string()));
             // Beside a regression, what is undecided matters little.
-            let is_told = !(names.is_empty() || change == Change::Undecided && comparison.verdict.is_regression());
+            let is_told =
+                !(names.is_empty() || change == Change::Undecided && comparison.verdict.is_regression());
             is_told.then(|| format!("{word}: {}", names.join(", ")))
         });
         let changes = Vec::from_iter(changes).join("; ");
@@ -95,10 +119,17 @@ impl Compared<'_> {
             (ComparisonVerdict::Improved, _) => Headline::new(Tone::Good, "Improved", changes),
             (ComparisonVerdict::Regressed, _) => Headline::new(Tone::Bad, "Regressed", changes),
             (ComparisonVerdict::Mixed, _) => Headline::new(Tone::Bad, "Mixed", changes),
-            (ComparisonVerdict::Unchanged, _) => Headline::new(Tone::Neutral, "Unchanged", "no change beyond noise"),
+            (ComparisonVerdict::Unchanged, _) => {
+                Headline::new(Tone::Neutral, "Unchanged", "no change beyond noise")
+            }
             (ComparisonVerdict::Undecided, doubt) => {
-                let advice = if doubt.is_some() { "a run is in doubt, as the notes say" } else { "use more runs" };
-                Headline::new(Tone::Warning, "Undecided", format!("the data neither shows nor excludes a change; {advice}"))
+                let advice =
+                    if doubt.is_some() { "a run is in doubt, as the notes say" } else { "use more runs" };
+                Headline::new(
+                    Tone::Warning,
+                    "Undecided",
+                    format!("the data neither shows nor excludes a change; {advice}"),
+                )
             }
             (ComparisonVerdict::NotComparable, _) => {
                 Headline::new(Tone::Warning, "Not comparable", "the runs have no metric in common")
@@ -131,7 +162,8 @@ fn names(runs: &[RecordedRun]) -> String {
 fn metrics(comparison: &Comparison, noise: f64) -> Section {
     let scale = Scale::of(comparison, noise);
     let row = |metric: &MetricComparison| {
-        let interval = metric.interval.map(|interval| format!("{} to {}", ratio(interval.low), ratio(interval.high)));
+        let interval =
+            metric.interval.map(|interval| format!("{} to {}", ratio(interval.low), ratio(interval.high)));
         let interval = interval.unwrap_or_else(|| "n/a".to_owned());
         let result = match metric.change {
             Change::Improved => Cell::badge(Tone::Good, "improved"),
@@ -141,10 +173,20 @@ fn metrics(comparison: &Comparison, noise: f64) -> Section {
         };
         let [base, new] = [metric.base, metric.new].map(|value| quantity(value, metric.metric.unit()));
         let drawing = scale.drawing(metric, &interval);
-        row![metric.metric.to_string(), base, new, ratio(metric.ratio), Cell::from(interval).drawn(drawing), result]
+        row![
+            metric.metric.to_string(),
+            base,
+            new,
+            ratio(metric.ratio),
+            Cell::from(interval).drawn(drawing),
+            result
+        ]
     };
     let columns = [Column::text("metric")].into_iter().chain(["base", "new", "ratio"].map(Column::number));
-    let table = Table::new(columns.chain(["95 % interval", "result"].map(Column::text)), comparison.metrics.iter().map(row));
+    let table = Table::new(
+        columns.chain(["95 % interval", "result"].map(Column::text)),
+        comparison.metrics.iter().map(row),
+    );
     let method = format!(
         "The ratio is new divided by base (Hodges-Lehmann); the shaded band is noise, up to {:.1} %. A metric has changed if the \
          difference is significant (Mann-Whitney, with Holm’s correction) and the whole interval lies outside the band. It is unchanged \
@@ -167,5 +209,7 @@ fn check_table(all: &[CheckComparison]) -> Section {
         Cell::badge(tone, word).aside(format!("in {number} of {}", format::plural(tally.runs(), "run")))
     };
     let rows = all.iter().map(|check| row![&check.name, cell(&check.base), cell(&check.new)]);
-    Section::new("checks", "Checks").at(Depth::Page).table(Table::new(["check", "base", "new"].map(Column::text), rows))
+    Section::new("checks", "Checks")
+        .at(Depth::Page)
+        .table(Table::new(["check", "base", "new"].map(Column::text), rows))
 }

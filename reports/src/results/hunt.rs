@@ -51,7 +51,9 @@ pub fn hunt_document(hunt: &Hunt, directory: &Path, place: Place<'_>) -> Documen
     let seeds = view::counted_shards(hunt).map_or(format!("seed {}", hunt.seed), |shards| shards + " shards");
     document.kind = vec![time, seeds, hunt.started_at.clone()];
     document.kind.extend(hunt.shard.map(|shard| format!("shard {shard}")));
-    document.kind.extend((hunt.counts.resumed > 0).then(|| format!("resumed {}", format::plural(hunt.counts.resumed, "time"))));
+    document.kind.extend(
+        (hunt.counts.resumed > 0).then(|| format!("resumed {}", format::plural(hunt.counts.resumed, "time"))),
+    );
     document.findings.extend(hunt.finds.iter().map(|one| find(one, files)));
     document.next.extend(view::explain(hunt).map(|command| Fact::code("help", command)));
     let resume = view::resume_command(hunt, Path::new(&place.name(directory)));
@@ -59,14 +61,17 @@ pub fn hunt_document(hunt: &Hunt, directory: &Path, place: Place<'_>) -> Documen
     if hunt.finds.is_empty() && document.next.is_empty() {
         document.next.push(Fact::code("rerun", format::command(&hunt.command)).at(Depth::Full));
     }
-    document.next.extend(matches!(place, Place::Nowhere).then(|| Fact::code("page", files.name(record::HUNT_PAGE))));
+    document
+        .next
+        .extend(matches!(place, Place::Nowhere).then(|| Fact::code("page", files.name(record::HUNT_PAGE))));
     document.add(Section::new("numbers", "").numbers(numbers(hunt)).facts(pace(hunt).chain(gaps(hunt))));
     document.add(shards(hunt));
     // What a hunt has not reached limits a pass, and takes nothing from a find.
     let coverage = [situations(hunt), cells(hunt), crash_points(hunt)];
     document.sections.extend(coverage.map(|one| if hunt.finds.is_empty() { one } else { one.folded("") }));
     document.add(runs(hunt, files));
-    let options = format!("engine `{}`, evidence `{}`, `episodes: {}`", hunt.engine, hunt.evidence, hunt.generator);
+    let options =
+        format!("engine `{}`, evidence `{}`, `episodes: {}`", hunt.engine, hunt.evidence, hunt.generator);
     let command = [Fact::code("command", format::command(&hunt.command)), Fact::new("options", options)];
     let title = if hunt.is_merged() { "The first shard" } else { "Set-up" };
     document.add(Section::new("command", title).at(Depth::Page).facts(command));
@@ -84,7 +89,8 @@ fn find(find: &Find, files: Files<'_>) -> Finding {
     facts.extend(Fact::lines("clock", view::clock(find).map(Cell::from).into_iter().chain(on_other_clock)));
     facts.extend(view::reproduction(find).map(|text| Fact::new("scenario", text)));
     if let Reproduction::Shrunk(shrunk) = &find.reproduction {
-        let scenario = Cell::code(files.name(&shrunk.scenario)).link(files.place.link(&files.directory.join(&shrunk.scenario)));
+        let scenario = Cell::code(files.name(&shrunk.scenario))
+            .link(files.place.link(&files.directory.join(&shrunk.scenario)));
         facts.extend(Fact::lines("steps", &shrunk.steps).into_iter().map(|fact| fact.at(Depth::Full)));
         let both = [scenario].into_iter().chain(shrunk.example.as_ref().map(|run| files.page_of(run)));
         facts.extend(Fact::lines("files", both).into_iter().map(|fact| fact.at(Depth::Page)));
@@ -100,11 +106,15 @@ fn numbers(hunt: &Hunt) -> Vec<Fact> {
     let counts = &hunt.counts;
     let operations = format!("with {}", format::plural(counts.acknowledged, "acknowledged operation"));
     let mut numbers = vec![
-        Fact::new("runs", Cell::from(format::grouped(counts.runs())).aside(format!("({})", view::outcomes(hunt)))),
+        Fact::new(
+            "runs",
+            Cell::from(format::grouped(counts.runs())).aside(format!("({})", view::outcomes(hunt))),
+        ),
         Fact::new("episodes", Cell::from(format::grouped(counts.episodes)).aside(operations)),
     ];
     numbers.retain(|_| counts.runs() > 0);
-    let times = view::failover_times(hunt).map(|times| Cell::from(times).aside("(T, the unit of time in episodes)"));
+    let times =
+        view::failover_times(hunt).map(|times| Cell::from(times).aside("(T, the unit of time in episodes)"));
     numbers.extend(times.map(|times| Fact::new("failover time", times)));
     numbers.push(Fact::new("situations", Cell::from(view::situations(hunt)).aside("reached")));
     numbers
@@ -128,7 +138,10 @@ fn gaps(hunt: &Hunt) -> Vec<Fact> {
     // If no situation was reached, a list of the missed ones is uninformative.
     let missed = counts.missed().filter(|_| counts.reached().next().is_some());
     let mut facts = Fact::lines("never reached", missed.map(|one| &one.about));
-    facts.extend(Fact::lines("not possible", counts.unreachable().map(|(one, why)| format!("{} ({why})", one.about))));
+    facts.extend(Fact::lines(
+        "not possible",
+        counts.unreachable().map(|(one, why)| format!("{} ({why})", one.about)),
+    ));
     facts.extend(rows.first().map(|_| Fact::new("cells", format!("{} reached", view::cells(&rows)))));
     let never = view::never_hit(&rows);
     let (named, others) = never.split_at(never.len().min(NEVER_HIT_MAX));
@@ -138,7 +151,10 @@ fn gaps(hunt: &Hunt) -> Vec<Fact> {
     if !counts.crash_points.is_empty() {
         let cut = counts.crash_points.iter().filter(|point| point.before + point.after > 0).count();
         let all = format::count(counts.crash_points.len(), "kind");
-        facts.push(Fact::new("crash points", format!("the power was cut at {cut} of {all} of operations on files")));
+        facts.push(Fact::new(
+            "crash points",
+            format!("the power was cut at {cut} of {all} of operations on files"),
+        ));
     }
     let states = Some(counts.crash_states).filter(|states| *states > 0).map(format::grouped);
     facts.extend(states.map(|states| Fact::new("crash states", format!("nodes were started on {states}"))));
@@ -169,14 +185,30 @@ fn shards(hunt: &Hunt) -> Section {
 
 fn situations(hunt: &Hunt) -> Section {
     let counts = &hunt.counts;
-    let missed = counts.missed().map(|one| row![&one.about, Cell::badge(Tone::Warning, "never reached"), "0", "0"]);
+    let missed =
+        counts.missed().map(|one| row![&one.about, Cell::badge(Tone::Warning, "never reached"), "0", "0"]);
     let reached = counts.reached().map(|one| {
-        row![&one.about, Cell::badge(Tone::Good, "reached"), format::grouped(one.count), format::grouped(one.runs)]
+        row![
+            &one.about,
+            Cell::badge(Tone::Good, "reached"),
+            format::grouped(one.count),
+            format::grouped(one.runs)
+        ]
     });
     let impossible = counts.unreachable().map(|(one, why)| {
-        row![Cell::from(&one.about).aside(format!("({why})")), Cell::badge(Tone::Neutral, "not possible"), "–", "–"]
+        row![
+            Cell::from(&one.about).aside(format!("({why})")),
+            Cell::badge(Tone::Neutral, "not possible"),
+            "–",
+            "–"
+        ]
     });
-    let columns = [Column::text("situation"), Column::text("result"), Column::number("times"), Column::number("in runs")];
+    let columns = [
+        Column::text("situation"),
+        Column::text("result"),
+        Column::number("times"),
+        Column::number("in runs"),
+    ];
     let why = "A bug can only show in a situation that the hunt has reached. Runs without a verdict about the store do not count.";
     let table = Table::new(columns, missed.chain(reached).chain(impossible));
     Section::new("situations", "Situations").at(Depth::Page).remarks([why]).table(table)
@@ -191,33 +223,48 @@ fn cells(hunt: &Hunt) -> Section {
         match (row.reached, empty.len()) {
             (0, _) => Cell::badge(Tone::Warning, "never"),
             (reached, 0) => format!("all {reached}").into(),
-            (reached, count) => Cell::folded(format!("{reached} of {}", reached + count), &[empty.join(", ")]),
+            (reached, count) => {
+                Cell::folded(format!("{reached} of {}", reached + count), &[empty.join(", ")])
+            }
         }
     };
     let rows = all.chunk_by(|one, other| (one.fault, one.role) == (other.fault, other.role)).map(|same| {
-        let of_size = |nodes: &u32| same.iter().find(|row| row.nodes == *nodes).map_or_else(|| "–".into(), entry);
+        let of_size =
+            |nodes: &u32| same.iter().find(|row| row.nodes == *nodes).map_or_else(|| "–".into(), entry);
         Row::from_iter([Cell::from(same[0].to_string())].into_iter().chain(sizes.iter().map(of_size)))
     });
-    let titles = ["fault".to_owned()].into_iter().chain(sizes.iter().map(|nodes| format::count(nodes, "node")));
+    let titles =
+        ["fault".to_owned()].into_iter().chain(sizes.iter().map(|nodes| format::count(nodes, "node")));
     let legend = "A cell is a fault, the role of its target, the size of the cluster, and another fault that was in force. Open an entry \
                   for the faults that were never in force with it; some of these combinations cannot arise.";
     let never = hunt.counts.exclusions.iter().map(|(what, why)| row![what, why]);
     let section = Section::new("gaps", "Gaps").at(Depth::Page).remarks(all.first().map(|_| legend));
-    section.table(Table::new(titles.map(Column::text), rows)).table(Table::new(["never drawn", "because"].map(Column::text), never))
+    section
+        .table(Table::new(titles.map(Column::text), rows))
+        .table(Table::new(["never drawn", "because"].map(Column::text), never))
 }
 
 fn crash_points(hunt: &Hunt) -> Section {
     let rows = hunt.counts.crash_points.iter().map(|one| {
         row![&one.operation, Cell::code(&one.files), format::grouped(one.before), format::grouped(one.after)]
     });
-    let columns = [Column::text("operation"), Column::text("files"), Column::number("cuts before"), Column::number("cuts after")];
+    let columns = [
+        Column::text("operation"),
+        Column::text("files"),
+        Column::number("cuts before"),
+        Column::number("cuts after"),
+    ];
     let about = "The operations that the store has made on its files. The power is cut at each that is new, as far as the time allows.";
-    Section::new("crash-points", "Crash points").at(Depth::Page).remarks([about]).table(Table::new(columns, rows))
+    Section::new("crash-points", "Crash points")
+        .at(Depth::Page)
+        .remarks([about])
+        .table(Table::new(columns, rows))
 }
 
 fn runs(hunt: &Hunt, files: Files<'_>) -> Section {
     let row = |run: &HuntRun| {
-        let Headline { tone, word, reason } = (&Ending::of_outcome(run.outcome, run.allowed_anomaly, &run.reason)).into();
+        let Headline { tone, word, reason } =
+            (&Ending::of_outcome(run.outcome, run.allowed_anomaly, &run.reason)).into();
         let link = run.folder.as_ref().and_then(|folder| files.page_of(folder).link);
         let verdict = Cell::badge(tone, &word.to_lowercase()).link(link);
         let settings = Vec::from_iter(run.with.iter().map(|(name, value)| format!("{name}: {value}")));
@@ -231,13 +278,19 @@ fn runs(hunt: &Hunt, files: Files<'_>) -> Section {
             run.seed.to_string(),
         ]
     };
-    let columns = [Column::number(if hunt.is_merged() { "shard-run" } else { "#" }), Column::text("verdict"), Column::text("cluster")];
+    let columns = [
+        Column::number(if hunt.is_merged() { "shard-run" } else { "#" }),
+        Column::text("verdict"),
+        Column::text("cluster"),
+    ];
     let columns = columns.into_iter().chain(["T", "episodes", "operations", "seed"].map(Column::number));
     let unlisted = Some(hunt.counts.runs().saturating_sub(hunt.runs.len() as u64)).filter(|count| *count > 0);
     let section = Section::new("runs", "Runs").folded(format::count(hunt.runs.len(), "run")).at(Depth::Page);
     let section = section.table(Table::new(columns, hunt.runs.iter().map(row)));
-    let section = section.remarks(["Only one run of each find, and the first few that decided nothing, keep their files."]);
-    section.remarks(unlisted.map(|count| format!("The list leaves out {}.", format::plural(count, "later run"))))
+    let section = section
+        .remarks(["Only one run of each find, and the first few that decided nothing, keep their files."]);
+    section
+        .remarks(unlisted.map(|count| format!("The list leaves out {}.", format::plural(count, "later run"))))
 }
 
 /// Each find, each possible situation and each merged shard is a test. So is the verdict, unless a find already fails with its reason.
@@ -256,7 +309,11 @@ fn tests(hunt: &Hunt, document: &Document) -> Cases {
     });
     let situations = hunt.counts.missed().chain(hunt.counts.reached()).map(|one| {
         let outcome = if one.count == 0 { Outcome::Inconclusive } else { Outcome::Pass };
-        Case::new("hunt.situations", &one.name, Ending::of_outcome(outcome, false, &format!("never reached: {}", one.about)))
+        Case::new(
+            "hunt.situations",
+            &one.name,
+            Ending::of_outcome(outcome, false, &format!("never reached: {}", one.about)),
+        )
     });
     let shard = hunt.shard.map(|shard| format!(", shard {shard}")).unwrap_or_default();
     Cases {
@@ -267,15 +324,23 @@ fn tests(hunt: &Hunt, document: &Document) -> Cases {
             ("runs", hunt.counts.runs().to_string()),
             ("command", format::command(&hunt.command)),
         ],
-        cases: verdict.into_iter().chain(finds).chain(hunt.shards.iter().map(shard_test)).chain(situations).collect(),
+        cases: verdict
+            .into_iter()
+            .chain(finds)
+            .chain(hunt.shards.iter().map(shard_test))
+            .chain(situations)
+            .collect(),
     }
 }
 
 /// A shard with a problem is an error, and not skipped: a CI server would show the hunt as green.
 fn shard_test(one: &MergedShard) -> Case {
-    let outcome = if one.state == ShardState::Finished { Outcome::Pass } else { one.outcome.max(Outcome::Error) };
+    let outcome =
+        if one.state == ShardState::Finished { Outcome::Pass } else { one.outcome.max(Outcome::Error) };
     let name = match (one.shard, one.state) {
-        (None, _) | (_, ShardState::Duplicate | ShardState::Mismatched) => one.source.clone().unwrap_or_default(),
+        (None, _) | (_, ShardState::Duplicate | ShardState::Mismatched) => {
+            one.source.clone().unwrap_or_default()
+        }
         (Some(shard), _) => format!("shard {shard}"),
     };
     let ending = Ending::of_outcome(outcome, false, &view::shard_problem(one));

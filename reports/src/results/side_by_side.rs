@@ -27,7 +27,9 @@ impl SideBySide {
             document.evidence.extend(Fact::lines(question, lines));
         }
         document.findings.extend(self.columns.iter().flat_map(|column| findings(column, place)));
-        document.next.extend(self.command.first().map(|_| Fact::code("rerun", format::command(&self.command)).at(Depth::Full)));
+        document.next.extend(
+            self.command.first().map(|_| Fact::code("rerun", format::command(&self.command)).at(Depth::Full)),
+        );
         let curves = crate::html::throughput_curves(&figures, place);
         document.add(Section::new("stores", "Stores").table(stores(&figures, place)).drawing(curves));
         document.add(speeds(&figures, place));
@@ -39,19 +41,33 @@ impl SideBySide {
 
     /// The gravest verdict if a run has not passed, and else what was measured.
     fn headline(&self, figures: &Figures<'_>) -> Headline {
-        let verdicts = Vec::from_iter(self.columns.iter().flat_map(|column| column.verdicts().into_iter().map(move |same| (column, same))));
-        if let Some((_, gravest)) = verdicts.iter().filter(|(_, same)| same.outcome > Outcome::Pass).max_by_key(|(_, same)| same.outcome) {
+        let verdicts = Vec::from_iter(
+            self.columns
+                .iter()
+                .flat_map(|column| column.verdicts().into_iter().map(move |same| (column, same))),
+        );
+        if let Some((_, gravest)) = verdicts
+            .iter()
+            .filter(|(_, same)| same.outcome > Outcome::Pass)
+            .max_by_key(|(_, same)| same.outcome)
+        {
             let alike = verdicts.iter().filter(|(_, same)| same.outcome == gravest.outcome);
             let counts = Vec::from_iter(alike.map(|(column, same)| format!("{}: {same}", column.name)));
             return Headline { reason: counts.join("; "), ..gravest.headline.clone() };
         }
         let runs = format::count(self.columns.iter().map(|column| column.runs.len()).sum::<usize>(), "run");
         let reason = match (&self.columns[..], &figures.speeds[..]) {
-            ([_], [runs::Speed { peak: Some(peak), .. }]) => format!("the highest throughput was {}, in {runs}", peak.value()),
+            ([_], [runs::Speed { peak: Some(peak), .. }]) => {
+                format!("the highest throughput was {}, in {runs}", peak.value())
+            }
             (columns, _) => format!("{runs} of {}", format::count(columns.len(), "store")),
         };
         if self.columns.iter().any(|column| !column.failures.is_empty()) {
-            return Headline::new(Tone::Warning, "Incomplete", reason + "; the notes say what was not measured");
+            return Headline::new(
+                Tone::Warning,
+                "Incomplete",
+                reason + "; the notes say what was not measured",
+            );
         }
         Headline::new(Tone::Neutral, "Measured", reason)
     }
@@ -63,9 +79,18 @@ fn findings(column: &runs::Column, place: Place<'_>) -> Vec<Finding> {
     Vec::from_iter(failed.map(|same| {
         let (run, page) = (same.first, same.first.page());
         let mut facts = vec![Fact::new("seen", format!("on {}: {same}", column.name))];
-        facts.extend(run.conditions.manifest.as_ref().map(|manifest| Fact::code("rerun", format::command(&manifest.command))));
+        facts.extend(
+            run.conditions
+                .manifest
+                .as_ref()
+                .map(|manifest| Fact::code("rerun", format::command(&manifest.command))),
+        );
         facts.push(Fact::new("page", Cell::code(place.name(&page)).link(place.link(&page))));
-        facts.extend(evidence_in(&run.folder, place, &same.headline.reason).into_iter().map(|fact| fact.at(Depth::Full)));
+        facts.extend(
+            evidence_in(&run.folder, place, &same.headline.reason)
+                .into_iter()
+                .map(|fact| fact.at(Depth::Full)),
+        );
         facts.extend(ExplainCommand::new(same.outcome, false, []).map(|command| Fact::code("help", command)));
         Finding { headline: same.headline.clone(), facts, is_folded: false }
     }))
@@ -83,7 +108,10 @@ fn stores(figures: &Figures<'_>, place: Place<'_>) -> Table {
     let rows = figures.columns.iter().zip(&figures.speeds).map(|(column, speed)| {
         let promises = column.promises().map_or_else(Cell::default, |promises| match promises.allows.len() {
             0 => promises.holds.into(),
-            count => Cell::folded(format!("{}, with {}", promises.holds, format::count(count, "exception")), &promises.allows),
+            count => Cell::folded(
+                format!("{}, with {}", promises.holds, format::count(count, "exception")),
+                &promises.allows,
+            ),
         });
         let gravest = column.verdicts().into_iter().next().map_or_else(Cell::default, |same| {
             let answer = match same.headline.tone {
@@ -94,12 +122,20 @@ fn stores(figures: &Figures<'_>, place: Place<'_>) -> Table {
                 Tone::Bad => "did not hold",
                 Tone::Warning | Tone::Neutral => "unknown",
             };
-            Cell::badge(same.headline.tone, answer).aside(format!("({same})")).link(place.link(&same.first.page()))
+            Cell::badge(same.headline.tone, answer)
+                .aside(format!("({same})"))
+                .link(place.link(&same.first.page()))
         });
         row![&column.name, figure(speed.peak, place), gravest, promises, column.label.settings.join(", ")]
     });
     let [promises, settings] = ["promises", "settings"].map(|title| Column::text(title).at(Depth::Full));
-    let columns = [Column::text("store"), Column::text("highest throughput"), Column::text("its promises"), promises, settings];
+    let columns = [
+        Column::text("store"),
+        Column::text("highest throughput"),
+        Column::text("its promises"),
+        promises,
+        settings,
+    ];
     Table::new(columns, rows).grouped()
 }
 
@@ -107,7 +143,13 @@ fn speeds(figures: &Figures<'_>, place: Place<'_>) -> Section {
     let rows = figures.columns.iter().zip(&figures.speeds).flat_map(|(column, speed)| {
         speed.points.iter().map(move |point| {
             let p50 = if point.has_kept_up { figure(point.p50, place) } else { "fell behind".into() };
-            row![&column.name, offered(point.offered), figure(Some(point.throughput), place), p50, figure(point.p99, place)]
+            row![
+                &column.name,
+                offered(point.offered),
+                figure(Some(point.throughput), place),
+                p50,
+                figure(point.p99, place)
+            ]
         })
     });
     let columns = ["store", "offered", "throughput", "p50", "p99"].map(Column::text);
@@ -151,5 +193,7 @@ pub(super) fn method(all: &SideBySide) -> Section {
         ];
         Fact::new("machine", Vec::from_iter(facts.into_iter().flatten()).join(", "))
     });
-    Section::new("method", "Method").at(Depth::Full).facts(Fact::lines("runs", &all.method).into_iter().chain(machine))
+    Section::new("method", "Method")
+        .at(Depth::Full)
+        .facts(Fact::lines("runs", &all.method).into_iter().chain(machine))
 }

@@ -6,7 +6,9 @@ use std::path::Path;
 use record::{Ending, Median, Outcome, REPORT_FILE, ScenarioRuns, Suite, SuiteRun, format};
 
 use super::run::{evidence_in, untried_among};
-use crate::document::{Case, Cases, Cell, Column, Depth, Document, Fact, Finding, Headline, Place, Section, Table};
+use crate::document::{
+    Case, Cases, Cell, Column, Depth, Document, Fact, Finding, Headline, Place, Section, Table,
+};
 use crate::row;
 use crate::side_by_side::{Figures, SideBySide};
 use crate::view::{ExplainCommand, repeats};
@@ -35,9 +37,11 @@ impl SuiteResults<'_> {
         reason.extend((missing > 0).then(|| format!("; {} missing", format::plural(missing, "run"))));
         let outcome = suite.worst().max(if missing > 0 { Outcome::Interrupted } else { Outcome::Pass });
         let has_anomaly = suite.runs.iter().any(SuiteRun::is_allowed_anomaly);
-        let mut document = Document::of_ending(&suite.name, &Ending::of_outcome(outcome, has_anomaly, &reason));
+        let mut document =
+            Document::of_ending(&suite.name, &Ending::of_outcome(outcome, has_anomaly, &reason));
         document.kind = vec!["suite".to_owned(), suite.started_at.clone()];
-        let stores = repeats::grouped(self.stores.values(), |store| *store).into_iter().map(|same| same[0].clone());
+        let stores =
+            repeats::grouped(self.stores.values(), |store| *store).into_iter().map(|same| same[0].clone());
         let stores = self.runs.map(SideBySide::labels).unwrap_or_else(|| stores.collect());
         document.store = Some(stores.join("; ")).filter(|stores| !stores.is_empty());
         let failed = suite.runs.iter().filter(|run| !ending(run).is_good());
@@ -54,7 +58,8 @@ impl SuiteResults<'_> {
         document.add(self.scenarios());
         if let Some(runs) = self.runs {
             // The costs of many scenarios are too long for the end of a command.
-            let (figures, depth) = (Figures::of(runs), if suite.scenarios.len() == 1 { Depth::Brief } else { Depth::Full });
+            let (figures, depth) =
+                (Figures::of(runs), if suite.scenarios.len() == 1 { Depth::Brief } else { Depth::Full });
             document.add(super::side_by_side::costs(&figures, place, depth));
             document.add(Section::new("notes", "Notes").at(Depth::Full).notes(figures.notes()));
         }
@@ -63,7 +68,11 @@ impl SuiteResults<'_> {
         document.tests.extend(suite.scenarios.iter().map(|scenario| self.tests(scenario)));
         document.tests.extend((missing > 0).then(|| {
             let reason = format!("{} missing: the suite ended early", format::plural(missing, "run"));
-            let case = Case::new(&suite.name, "missing runs", Ending::of_outcome(Outcome::Interrupted, false, &reason));
+            let case = Case::new(
+                &suite.name,
+                "missing runs",
+                Ending::of_outcome(Outcome::Interrupted, false, &reason),
+            );
             Cases { name: suite.name.clone(), cases: vec![case], ..Cases::default() }
         }));
         document
@@ -71,13 +80,18 @@ impl SuiteResults<'_> {
 
     fn finding(self, same: &[&SuiteRun], place: Place<'_>) -> Finding {
         let (first, folder) = (same[0], self.directory.join(&same[0].folder));
-        let store = self.stores.get(&first.scenario).filter(|own| self.stores.values().any(|other| other != *own));
+        let store =
+            self.stores.get(&first.scenario).filter(|own| self.stores.values().any(|other| other != *own));
         let store = store.map(|store| format!(" on {store}")).unwrap_or_default();
         let mut seen = format!("{} run {}{store}, seed {}", first.scenario, first.number, first.seed);
         if same.len() > 1 {
-            let seeds = Vec::from_iter(same[1..].iter().take(SEEDS_MAX).map(|run| run.seed.to_string())).join(", ");
+            let seeds =
+                Vec::from_iter(same[1..].iter().take(SEEDS_MAX).map(|run| run.seed.to_string())).join(", ");
             let dots = if same.len() > SEEDS_MAX + 1 { ", …" } else { "" };
-            seen += &format!("; the same checks in {}, with the seeds {seeds}{dots}", format::count(same.len() - 1, "more run"));
+            seen += &format!(
+                "; the same checks in {}, with the seeds {seeds}{dots}",
+                format::count(same.len() - 1, "more run")
+            );
         }
         let mut facts = vec![Fact::new("seen", seen), Fact::code("rerun", format::command(&first.command))];
         let page = folder.join(REPORT_FILE);
@@ -104,7 +118,8 @@ impl SuiteResults<'_> {
         });
         let columns = [Column::text("scenario"), Column::number("passed"), Column::text("not passed")];
         // With one, the headline has said it all.
-        Section::new("scenarios", "Scenarios").table(Table::new(columns, rows.filter(|_| self.suite.scenarios.len() > 1)))
+        Section::new("scenarios", "Scenarios")
+            .table(Table::new(columns, rows.filter(|_| self.suite.scenarios.len() > 1)))
     }
 
     fn list(self, place: Place<'_>) -> Section {
@@ -134,7 +149,9 @@ impl SuiteResults<'_> {
         Cases {
             name: scenario.scenario.clone(),
             time: runs.iter().map(|run| run.took).sum(),
-            properties: Vec::from_iter(self.stores.get(&scenario.scenario).map(|store| ("store", store.clone()))),
+            properties: Vec::from_iter(
+                self.stores.get(&scenario.scenario).map(|store| ("store", store.clone())),
+            ),
             cases: runs.iter().map(case).collect(),
         }
     }
@@ -158,7 +175,11 @@ fn help(run: &SuiteRun) -> Option<Fact> {
 /// `18 of 20 runs`: those without any anomaly, and all.
 fn tally(runs: &[&SuiteRun], noun: &str) -> String {
     let passed = runs.iter().filter(|run| ending(run).is_good()).count() as u64;
-    let all = if noun.is_empty() { format::grouped(runs.len() as u64) } else { format::plural(runs.len() as u64, noun) };
+    let all = if noun.is_empty() {
+        format::grouped(runs.len() as u64)
+    } else {
+        format::plural(runs.len() as u64, noun)
+    };
     format!("{} of {all}", format::grouped(passed))
 }
 
@@ -166,7 +187,8 @@ fn tally(runs: &[&SuiteRun], noun: &str) -> String {
 fn not_passed<'a>(runs: impl Iterator<Item = &'a SuiteRun>) -> Vec<String> {
     let mut groups = repeats::grouped(runs.filter(|run| !ending(run).is_good()), |run| run.outcome);
     groups.sort_by_key(|same| std::cmp::Reverse(same[0].outcome));
-    let counted = |same: &Vec<&SuiteRun>| match (same[0].outcome, ending(same[0]).kind.word().to_lowercase()) {
+    let counted = |same: &Vec<&SuiteRun>| match (same[0].outcome, ending(same[0]).kind.word().to_lowercase())
+    {
         (Outcome::Inconclusive | Outcome::Interrupted, adjective) => format!("{} {adjective}", same.len()),
         (_, noun) => format::count(same.len(), &noun),
     };
@@ -180,7 +202,8 @@ fn recoveries(suite: &Suite) -> Section {
             let cell = |median: Option<Median>, show: fn(u64) -> String| {
                 let Some(median) = median else { return Cell::from("–") };
                 let number = |value: Option<u64>| value.map_or_else(|| "never".to_owned(), show);
-                let interval = median.interval.map(|(low, high)| format!("({}–{})", number(low), number(high)));
+                let interval =
+                    median.interval.map(|(low, high)| format!("({}–{})", number(low), number(high)));
                 let mark = if median.runs < scenario.runs() { "*" } else { "" };
                 Cell::from(number(median.value) + mark).aside(interval.unwrap_or_default())
             };

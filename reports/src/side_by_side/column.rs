@@ -237,7 +237,10 @@ fn measure(folders: &[RunFolder]) -> Result<Vec<Measured>, RecordError> {
 
 impl Measured {
     pub(super) fn of(folder: &RunFolder, run: &Run) -> Measured {
-        Measured::new(folder.origin(), &JudgedRun::of(run).with_costs(folder.read_costs().unwrap_or_default()))
+        Measured::new(
+            folder.origin(),
+            &JudgedRun::of(run).with_costs(folder.read_costs().unwrap_or_default()),
+        )
     }
 
     pub(super) fn new(folder: &Path, judged: &JudgedRun<'_>) -> Measured {

@@ -92,7 +92,8 @@ impl JudgedRun<'_> {
     /// The fault that has lost the most writes, or else has had the longest time without one.
     pub(crate) fn costliest_fault(&self) -> Option<(&FaultWindow, &FaultCost)> {
         let faults = self.run.timeline.as_ref()?.faults.iter().zip(&self.costs);
-        let measured = faults.filter(|(_, cost)| cost.time_without_write.is_some() || cost.lost_writes > Some(0));
+        let measured =
+            faults.filter(|(_, cost)| cost.time_without_write.is_some() || cost.lost_writes > Some(0));
         measured.rev().max_by_key(|(_, cost)| (cost.lost_writes, cost.time_without_write))
     }
 }

@@ -8,8 +8,8 @@ use record::hlog::IntervalLog;
 use record::periods::FindingPeriods;
 use record::transaction::Proof;
 use record::{
-    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Episodes, Event, EventKind, Found, Function,
-    Outcome, Run, RunFolder, Value, Witness,
+    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Episodes, Event, EventKind, Found,
+    Function, Outcome, Run, RunFolder, Value, Witness,
 };
 
 use super::ExplainCommand;
@@ -145,13 +145,18 @@ impl<'a> JudgedRun<'a> {
             CheckStatus::Inconclusive => verdict.outcome <= Outcome::Inconclusive,
             _ => !is_explained(check),
         };
-        let mut findings = Vec::from_iter(self.anomalies.iter().map(|anomaly| Finding::of(anomaly, &verdict.checks)));
+        let mut findings =
+            Vec::from_iter(self.anomalies.iter().map(|anomaly| Finding::of(anomaly, &verdict.checks)));
         let cause_of = |check: &Check| check.found.as_ref().and_then(|found| found.follows_from.clone());
-        let (causes, consequences): (Vec<_>, Vec<_>) = verdict.checks.iter().filter(is_shown).partition(|check| cause_of(check).is_none());
+        let (causes, consequences): (Vec<_>, Vec<_>) =
+            verdict.checks.iter().filter(is_shown).partition(|check| cause_of(check).is_none());
         findings.extend(causes.into_iter().map(Finding::of_check));
         for check in consequences {
             let cause = cause_of(check).unwrap_or_default();
-            match findings.iter_mut().find(|finding| finding.check == cause || finding.consequences.contains(&&*cause)) {
+            match findings
+                .iter_mut()
+                .find(|finding| finding.check == cause || finding.consequences.contains(&&*cause))
+            {
                 Some(finding) => finding.consequences.push(&check.name),
                 None => findings.push(Finding::of_check(check)),
             }
@@ -195,7 +200,8 @@ impl<'a> Finding<'a> {
     fn of(anomaly: &'a Anomaly, checks: &'a [Check]) -> Finding<'a> {
         let first = checks.iter().find(|check| anomaly.checks.first() == Some(&check.name));
         // Its time and its nodes are those of its witness.
-        let found = first.filter(|check| check.witness == anomaly.witness).and_then(|check| check.found.as_deref());
+        let found =
+            first.filter(|check| check.witness == anomaly.witness).and_then(|check| check.found.as_deref());
         let is_excused = anomaly.allowed || anomaly.demand.is_some();
         Finding {
             status: if anomaly.allowed { CheckStatus::NotPromised } else { CheckStatus::Violation },
@@ -242,7 +248,10 @@ impl<'a> Finding<'a> {
 
 /// The operations of a witness in order of time, each with its invocation, its completion, its node, its process, its text and
 /// its index. A history without a clock of ours has its times as they were written, and its processes to find them by.
-pub(crate) fn proof_rows(witness: &Witness, has_clock: bool) -> Vec<(&crate::detail::Operation, [String; 6])> {
+pub(crate) fn proof_rows(
+    witness: &Witness,
+    has_clock: bool,
+) -> Vec<(&crate::detail::Operation, [String; 6])> {
     let mut operations = Vec::from_iter(&witness.operations);
     operations.sort_by_key(|(invoke, _)| (invoke.time, invoke.process));
     let time = |event: &Event| match event.time {

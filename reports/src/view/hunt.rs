@@ -3,8 +3,7 @@
 use std::path::Path;
 
 use record::{
-    CellRow, Ending, Find, Hunt, HuntEnd, MergedShard, NotShrunk, Outcome, Reproduction, ShardState,
-    format,
+    CellRow, Ending, Find, Hunt, HuntEnd, MergedShard, NotShrunk, Outcome, Reproduction, ShardState, format,
 };
 
 use super::ExplainCommand;
@@ -21,7 +20,11 @@ pub(crate) fn ending(hunt: &Hunt) -> Ending {
 
 pub(crate) fn headline(hunt: &Hunt) -> Headline {
     let headline = Headline::from(&ending(hunt));
-    if is_unfinished(hunt) { Headline::new(crate::document::Tone::Neutral, "Unfinished", headline.reason) } else { headline }
+    if is_unfinished(hunt) {
+        Headline::new(crate::document::Tone::Neutral, "Unfinished", headline.reason)
+    } else {
+        headline
+    }
 }
 
 /// `hunt in etcd 3.4.23`, or `hunt in etcd 3.4.23, shard 2/4`.
@@ -109,7 +112,11 @@ pub(crate) fn explain(hunt: &Hunt) -> Option<ExplainCommand> {
 /// `linearizable, in the episode frozen`.
 pub(crate) fn title(find: &Find) -> String {
     match &find.pattern {
-        None if find.check == record::CheckName::CrashStates && let Some(cause) = &find.cause => format!("{}, after {cause}", find.check),
+        None if find.check == record::CheckName::CrashStates
+            && let Some(cause) = &find.cause =>
+        {
+            format!("{}, after {cause}", find.check)
+        }
         Some(files) if find.check == record::CheckName::CrashStates => format!("{}, at {files}", find.check),
         Some(pattern) => format!("{}, in the episode {pattern}", find.check),
         None => find.check.clone(),
@@ -152,11 +159,7 @@ pub(crate) fn reproduction(find: &Find) -> Option<String> {
             format!("not reproduced in {}; `chaos shrink` tries longer", format::count(runs, "run"))
         }
         Reproduction::Shrunk(shrunk) => {
-            let early = if shrunk.is_minimal {
-                ""
-            } else {
-                " (the search was cut short)"
-            };
+            let early = if shrunk.is_minimal { "" } else { " (the search was cut short)" };
             let rate = match shrunk.runs {
                 0 => "no time was left to measure how often it fails".to_owned(),
                 runs => format!("it failed in {} of {}", shrunk.shown, format::count(runs, "run")),

@@ -19,8 +19,8 @@ pub(crate) mod tries;
 use std::collections::BTreeMap;
 
 use record::{
-    CheckStatus, Counts, Ending, FaultWindow, Interval, Load, LoopKind, Measure, Nanos, NodeSample, Operation,
-    OperationLoad, OutcomeKind, Percentiles, Role, Run, format,
+    CheckStatus, Counts, Ending, FaultWindow, Interval, Load, LoopKind, Measure, Nanos, NodeSample,
+    Operation, OperationLoad, OutcomeKind, Percentiles, Role, Run, format,
 };
 
 use crate::document::{Headline, Tone};

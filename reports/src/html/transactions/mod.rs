@@ -15,11 +15,7 @@ use crate::view::transactions::{COLUMNS, TRANSACTIONS_MAX, rows};
 const PROOFS_MAX: usize = 10;
 
 /// The first proof of each anomaly, with the others folded; empty without proofs.
-pub(super) fn section(
-    anomalies: &[Anomaly],
-    faults: &[FaultWindow],
-    files: RecordFiles,
-) -> Html {
+pub(super) fn section(anomalies: &[Anomaly], faults: &[FaultWindow], files: RecordFiles) -> Html {
     let proved = anomalies.iter().filter_map(|anomaly| Some((anomaly, anomaly.proofs.split_first()?)));
     let proved: Vec<_> = proved.collect();
     html! {

@@ -73,7 +73,8 @@ pub(super) fn numbers(judged: &JudgedRun<'_>) -> Vec<Fact> {
     let effective = faults.iter().filter(|fault| view::effective(fault)).count();
     let drawn = run.manifest.as_ref().and_then(view::drawn_by).map(|by| format!(", {by}"));
     let count = Cell::from(format!("{effective} of {}", faults.len()));
-    let mut numbers = vec![Fact::new("faults", count.aside(format!("took effect{}", drawn.unwrap_or_default())))];
+    let mut numbers =
+        vec![Fact::new("faults", count.aside(format!("took effect{}", drawn.unwrap_or_default())))];
     // A run that was stopped early has no complete costs.
     let is_stopped = run.timeline.as_ref().is_some_and(|timeline| timeline.halt.is_some());
     if is_stopped || run.manifest.as_ref().is_some_and(|manifest| manifest.partial) {
@@ -97,7 +98,11 @@ pub(super) fn sections(judged: &JudgedRun<'_>) -> [Section; 5] {
 
 fn costs(judged: &JudgedRun<'_>) -> Section {
     let measures = cost::MEASURES.iter().enumerate().map(|(number, measure)| {
-        Column::number(measure.heading).at(if number <= cost::LOST_WRITES { Depth::Full } else { Depth::Page })
+        Column::number(measure.heading).at(if number <= cost::LOST_WRITES {
+            Depth::Full
+        } else {
+            Depth::Page
+        })
     });
     let rows = (1..).zip(faults(judged.run)).zip(&judged.costs).map(|((number, fault), cost)| {
         Row::from_iter([u64::to_string(&number), fault.label.clone()].into_iter().chain(cost::cells(cost)))
@@ -113,10 +118,12 @@ fn recoveries(faults: &[FaultWindow]) -> Section {
     let last = [Column::number("shortfall").at(Depth::Page), Column::text("effect")];
     let rows = (1..).zip(faults).map(|(number, fault): (u64, _)| {
         let needs_progress = fault.recovery.progress_required != Some(false);
-        let label = Cell::from(&fault.label).aside(if needs_progress { "" } else { "(no progress required)" });
+        let label =
+            Cell::from(&fault.label).aside(if needs_progress { "" } else { "(no progress required)" });
         let healed = fault.healed.map_or_else(|| "never confirmed".to_owned(), format::timestamp);
         let mut row = row![number.to_string(), label, format::timestamp(fault.injecting), healed];
-        row.cells.extend(RECOVERY_TIMES.map(|(.., time)| Cell::measured(time(&fault.recovery), format::duration)));
+        row.cells
+            .extend(RECOVERY_TIMES.map(|(.., time)| Cell::measured(time(&fault.recovery), format::duration)));
         row.cells.extend([Cell::measured(fault.recovery.lost_operations, format::grouped), effect(fault)]);
         row
     });
@@ -148,7 +155,8 @@ fn evidence(faults: &[FaultWindow]) -> Section {
         })
     });
     let table = Table::new([Column::number("#"), Column::text("fault"), Column::text("evidence")], rows);
-    let section = Section::new("evidence", "Evidence").folded("what was measured to show that each fault took effect");
+    let section =
+        Section::new("evidence", "Evidence").folded("what was measured to show that each fault took effect");
     section.at(Depth::Page).table(table.styled("faults"))
 }
 
@@ -161,7 +169,8 @@ fn distributions(faults: &[FaultWindow]) -> Section {
             values.sort_unstable();
             let count = values.len();
             if count >= FAULTS_OF_KIND_MIN {
-                let times = [values[0], values[(count - 1) / 2].midpoint(values[count / 2]), values[count - 1]];
+                let times =
+                    [values[0], values[(count - 1) / 2].midpoint(values[count / 2]), values[count - 1]];
                 let names = [same[0].kind.clone(), name.to_owned(), format!("{count} of {}", same.len())];
                 rows.push(Row::from_iter(names.into_iter().chain(times.map(format::duration))));
             }
@@ -187,15 +196,24 @@ fn episodes(judged: &JudgedRun<'_>) -> Section {
             nodes => format!("{role}: {}", nodes.join(", ")),
         });
         let steps = run.load.iter().map(load_change).chain(steps(&run.steps));
-        row![number.to_string(), &run.name, format::timestamp(run.began), until, Cell::list(roles), Cell::list(steps)]
+        row![
+            number.to_string(),
+            &run.name,
+            format::timestamp(run.began),
+            until,
+            Cell::list(roles),
+            Cell::list(steps)
+        ]
     };
     let background = (!episodes.background.is_empty())
         .then(|| row!["", "background", "", "", "", Cell::list(steps(&episodes.background))]);
-    let columns = [Column::number("#"), Column::text("episode"), Column::number("from"), Column::number("to")];
+    let columns =
+        [Column::number("#"), Column::text("episode"), Column::number("from"), Column::number("to")];
     let columns = columns.into_iter().chain(["roles", "steps"].map(Column::text));
     let table = Table::new(columns, background.into_iter().chain((1..).zip(&episodes.runs).map(of_run)));
     let given_up = episodes.waits.iter().filter(|wait| !wait.has_ended).map(|wait| {
-        let who = if wait.not_serving.is_empty() { "The cluster".to_owned() } else { wait.not_serving.join(", ") };
+        let who =
+            if wait.not_serving.is_empty() { "The cluster".to_owned() } else { wait.not_serving.join(", ") };
         let (from, until) = (format::timestamp(wait.from), format::timestamp(wait.until));
         format!("{who} did not serve from {from} to {until}, so no further episode began.")
     });

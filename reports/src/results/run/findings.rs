@@ -20,12 +20,18 @@ pub(super) fn add(judged: &JudgedRun<'_>, document: &mut Document) {
         // The proof has the sentence of its witness.
         let sentence = leading.witness.map(|witness| witness.sentence.as_str());
         document.statements.retain(|statement| sentence.is_none_or(|sentence| !statement.contains(sentence)));
-        let is_told = |text: &str| document.statements.iter().chain([&document.headline.reason]).any(|told| told.contains(text));
+        let is_told = |text: &str| {
+            document.statements.iter().chain([&document.headline.reason]).any(|told| told.contains(text))
+        };
         document.evidence = facts(judged, leading, is_told);
         document.evidence.extend(Course::of(judged, leading).as_ref().map(events));
     }
     document.findings.extend(others.iter().map(|other| document::Finding {
-        headline: Headline::new(view::tone(other.status), format::check_status(other.status), &other.sentence),
+        headline: Headline::new(
+            view::tone(other.status),
+            format::check_status(other.status),
+            &other.sentence,
+        ),
         facts: facts(judged, other, |text| other.sentence.contains(text)),
         is_folded: true,
     }));
@@ -36,9 +42,11 @@ pub(crate) fn evidence_in(path: &Path, place: Place<'_>, told: &str) -> Vec<Fact
     let read = || {
         let folder = RunFolder::open(path).ok()?;
         let run = Run { verdict: folder.read_verdict().ok()?, ..Run::default() };
-        let judged = JudgedRun::new(&run, folder.read_anomalies().unwrap_or_default()).in_folder(place.name(path));
+        let judged =
+            JudgedRun::new(&run, folder.read_anomalies().unwrap_or_default()).in_folder(place.name(path));
         let (leading, others) = judged.leading_finding();
-        let mut facts = leading.map(|one| facts(&judged, &one, |text| told.contains(text))).unwrap_or_default();
+        let mut facts =
+            leading.map(|one| facts(&judged, &one, |text| told.contains(text))).unwrap_or_default();
         // The page of the run has the drawings.
         for fact in &mut facts {
             fact.cell.link.take_if(|link| link.starts_with('#'));
@@ -62,7 +70,9 @@ fn facts(judged: &JudgedRun<'_>, finding: &Finding<'_>, is_told: impl Fn(&str) -
     match (finding.proofs, finding.witness) {
         ([first, others @ ..], _) => facts.extend(of_transactions(first, others)),
         ([], Some(witness)) => facts.push(of_operations(witness, finding, judged.has_clock)),
-        ([], None) => facts.extend(finding.detail.filter(|text| !is_told(text)).map(|text| Fact::new("evidence", text))),
+        ([], None) => {
+            facts.extend(finding.detail.filter(|text| !is_told(text)).map(|text| Fact::new("evidence", text)))
+        }
     }
     let found = finding.found;
     let texts = [
@@ -75,7 +85,10 @@ fn facts(judged: &JudgedRun<'_>, finding: &Finding<'_>, is_told: impl Fn(&str) -
     facts.extend(texts.into_iter().filter_map(|(label, text)| Some(Fact::new(label, text?))));
     if let Some((label, guarantee)) = finding.guarantee {
         let link = Some(guarantee.source.clone()).filter(|source| format::is_link(source));
-        facts.extend(Fact::lines(label, [Cell::from(&guarantee.words), Cell::from(&guarantee.source).link(link)]));
+        facts.extend(Fact::lines(
+            label,
+            [Cell::from(&guarantee.words), Cell::from(&guarantee.source).link(link)],
+        ));
     }
     facts.extend(found.and_then(|found| found.replay.as_ref()).map(|within| {
         let state = judged.folder.join(within).display().to_string();
@@ -86,7 +99,11 @@ fn facts(judged: &JudgedRun<'_>, finding: &Finding<'_>, is_told: impl Fn(&str) -
 
 fn of_operations(witness: &Witness, finding: &Finding<'_>, has_clock: bool) -> Fact {
     let columns = [Column::number("invoked"), Column::number("completed"), Column::text("node")];
-    let columns = columns.into_iter().chain([Column::number("process"), Column::text("operation"), Column::number("index")]);
+    let columns = columns.into_iter().chain([
+        Column::number("process"),
+        Column::text("operation"),
+        Column::number("index"),
+    ]);
     let telling = finding.telling_operation();
     let rows = view::proof_rows(witness, has_clock).into_iter().map(|(operation, cells)| Row {
         class: if Some(operation) == telling { "telling".to_owned() } else { String::new() },
@@ -104,7 +121,8 @@ fn of_transactions(proof: &Proof, others: &[Proof]) -> Vec<Fact> {
     let omission = (omitted > 0).then(|| format!("and so on for {};", format::count(omitted, "more edge")));
     let conclusion = Cell::from(&proof.conclusion).link(Some("#transactions".to_owned()));
     let mut facts = Fact::lines("proof", clauses.chain(omission).map(Cell::from).chain([conclusion]));
-    let columns = ["", "client"].map(Column::text).into_iter().chain(["invoked", "completed"].map(Column::number));
+    let columns =
+        ["", "client"].map(Column::text).into_iter().chain(["invoked", "completed"].map(Column::number));
     let columns = columns.chain(["outcome", "steps"].map(Column::text));
     let table = Table::new(columns, transactions::rows(proof).into_iter().map(Row::from_iter));
     let last = facts.pop().map(|last| last.with_table(table.styled("data proof")));
@@ -127,5 +145,6 @@ fn events(course: &Course) -> Fact {
         Table::new(columns, rows).styled("data events")
     };
     let all = crate::html::folded_events(&table(course, ["seen at", "kind", "event"]));
-    Fact::new("events", Cell::default().drawn(all)).with_table(table(&course.clone().limited_to(EVENTS_MAX), [""; 3]))
+    Fact::new("events", Cell::default().drawn(all))
+        .with_table(table(&course.clone().limited_to(EVENTS_MAX), [""; 3]))
 }

@@ -6,7 +6,8 @@ mod load;
 mod setup;
 
 use record::{
-    CheckName, CheckStatus, Ending, EndingKind, ErrorCounts, Label, LoopKind, Outcome, RunKind, ThresholdVerdict, format,
+    CheckName, CheckStatus, Ending, EndingKind, ErrorCounts, Label, LoopKind, Outcome, RunKind,
+    ThresholdVerdict, format,
 };
 
 pub use self::faults::FAULT_FAMILIES;
@@ -23,8 +24,10 @@ impl JudgedRun<'_> {
         let mut document = Document::of_ending(run.name(), &run.ending());
         if let Some(manifest) = &run.manifest {
             let kind = if manifest.kind == RunKind::Chaos { "chaos run" } else { "load run" };
-            let (nodes, seed) = (format::count(manifest.nodes.len(), "node"), format!("seed {}", manifest.seed));
-            document.kind = vec![kind.to_owned(), view::duration(run), nodes, seed, manifest.started_at.clone()];
+            let (nodes, seed) =
+                (format::count(manifest.nodes.len(), "node"), format!("seed {}", manifest.seed));
+            document.kind =
+                vec![kind.to_owned(), view::duration(run), nodes, seed, manifest.started_at.clone()];
             document.store = Label::of(manifest).map(|label| label.to_string());
             document.about.clone_from(&manifest.about);
         }
@@ -34,7 +37,8 @@ impl JudgedRun<'_> {
         document.sections.extend(tries::section(self));
         // In a run with checks, the note on the latencies stands below them.
         let of_latencies = view::source_note(run).filter(|_| run.verdict.is_some());
-        let notes = view::notes(run).into_iter().filter(|note| self.has_clock && Some(note) != of_latencies.as_ref());
+        let notes =
+            view::notes(run).into_iter().filter(|note| self.has_clock && Some(note) != of_latencies.as_ref());
         document.add(Section::new("notes", "Notes").notes(notes));
         document.add(load::thresholds(run));
         document.sections.extend(self.stages.as_ref().map(load::stages));
@@ -66,7 +70,8 @@ impl JudgedRun<'_> {
             _ => "How long clients wait if they arrive at a planned rate, whether the store is busy or not.",
         });
         let meaning = Some(self.run.ending().kind.meaning());
-        let facts = [("What should hold", tested), ("What was measured", measured), ("What this means", meaning)];
+        let facts =
+            [("What should hold", tested), ("What was measured", measured), ("What this means", meaning)];
         let facts = facts.into_iter().filter_map(|(label, text)| Some(Fact::new(label, text?)));
         Section::new("explanation", "").at(Depth::Page).facts(facts)
     }
@@ -84,7 +89,9 @@ impl JudgedRun<'_> {
             if id == "checks" { section } else { section.folded(format::count(count, "check")) }
         };
         [
-            section("checks", "Checks", |status| ![CheckStatus::Pass, CheckStatus::Skipped].contains(&status)),
+            section("checks", "Checks", |status| {
+                ![CheckStatus::Pass, CheckStatus::Skipped].contains(&status)
+            }),
             section("passed-checks", "Passed checks", |status| status == CheckStatus::Pass),
             section("skipped-checks", "Skipped checks", |status| status == CheckStatus::Skipped),
         ]

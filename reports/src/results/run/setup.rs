@@ -33,11 +33,24 @@ fn usage(resources: &Resources) -> Section {
             Cell::measured(process.fsync.as_ref().and_then(|fsync| fsync.mean), format::duration),
         ]
     });
-    let numbers = ["CPU per operation", "cores", "busiest thread", "memory", "written to disk", "fsyncs", "fsync, mean"];
+    let numbers = [
+        "CPU per operation",
+        "cores",
+        "busiest thread",
+        "memory",
+        "written to disk",
+        "fsyncs",
+        "fsync, mean",
+    ];
     let table = Table::new([Column::text("process")].into_iter().chain(numbers.map(Column::number)), rows);
     let servers = resources.cpu_us_per_ok(ProcessRole::Server);
-    let together = servers.map(|us| format!("CPU per operation of the servers together: {}", per_operation(us)));
-    Section::new("machine", "Resource usage").at(Depth::Full).table(table).remarks(together).remarks(&resources.notes)
+    let together =
+        servers.map(|us| format!("CPU per operation of the servers together: {}", per_operation(us)));
+    Section::new("machine", "Resource usage")
+        .at(Depth::Full)
+        .table(table)
+        .remarks(together)
+        .remarks(&resources.notes)
 }
 
 fn environment(manifest: &Manifest) -> Section {
@@ -45,21 +58,29 @@ fn environment(manifest: &Manifest) -> Section {
     let fsync = machine.fsync_p50.map(|p50| {
         let p99 = machine.fsync_p99.map(|p99| format!(", p99 {}", format::duration(p99))).unwrap_or_default();
         let median = format::duration(p50);
-        format!("median {median}{p99}, measured before the run on the disk of local nodes, or else of this record")
+        format!(
+            "median {median}{p99}, measured before the run on the disk of local nodes, or else of this record"
+        )
     });
     let nodes = manifest.nodes.iter().map(|node| {
         if node.id == node.endpoint { node.id.clone() } else { format!("{} at {}", node.id, node.endpoint) }
     });
     let facts = |depth: Depth, facts: Vec<(&'static str, Option<String>)>| {
-        let known = facts.into_iter().filter_map(|(label, text)| Some((label, text.filter(|text| !text.is_empty())?)));
+        let known = facts
+            .into_iter()
+            .filter_map(|(label, text)| Some((label, text.filter(|text| !text.is_empty())?)));
         known.map(move |(label, text)| Fact::new(label, text).at(depth))
     };
-    let of_test = vec![("left out", Some(manifest.lacks().join("; "))), ("small limits", view::small_limits(manifest))];
+    let of_test =
+        vec![("left out", Some(manifest.lacks().join("; "))), ("small limits", view::small_limits(manifest))];
     let of_machine = vec![
         ("commit", manifest.commit.clone()),
         ("tool version", Some(manifest.tool_version.clone())),
         ("binary SHA-256", manifest.binary_sha256.clone()),
-        ("machine", machine.hosts.first().map(|_| "made the load; the nodes ran on the hosts below".to_owned())),
+        (
+            "machine",
+            machine.hosts.first().map(|_| "made the load; the nodes ran on the hosts below".to_owned()),
+        ),
         ("processor", machine.cpu.clone()),
         ("cores", machine.cores.map(|cores| cores.to_string())),
         ("memory", machine.memory_bytes.map(format::bytes)),
@@ -69,7 +90,8 @@ fn environment(manifest: &Manifest) -> Section {
         ("nodes", Some(Vec::from_iter(nodes).join(", "))),
         ("hosts", Some(Vec::from_iter(machine.hosts.iter().map(host)).join("; "))),
     ];
-    let section = Section::new("environment", "Set-up").facts(facts(Depth::Full, of_test).chain(facts(Depth::Page, of_machine)));
+    let section = Section::new("environment", "Set-up")
+        .facts(facts(Depth::Full, of_test).chain(facts(Depth::Page, of_machine)));
     section.drawing(crate::html::configuration(&manifest.configuration))
 }
 
@@ -82,7 +104,8 @@ fn host(host: &HostInfo) -> String {
         _ => format!("its clock {} ms behind", offset.unsigned_abs()),
     };
     let away = format!("{} away", format::duration(host.round_trip));
-    let facts = [host.cores.map(|cores| format::count(cores, "core")), host.os.clone(), Some(away), Some(clock)];
+    let facts =
+        [host.cores.map(|cores| format::count(cores, "core")), host.os.clone(), Some(away), Some(clock)];
     format!("{}: {}", host.name, Vec::from_iter(facts.into_iter().flatten()).join(", "))
 }
 

@@ -64,7 +64,9 @@ pub(super) fn excerpts(judged: &JudgedRun<'_>, folder: &RunFolder) -> Vec<Excerp
 impl JudgedRun<'_> {
     /// Prepares the links to the logs for a `page` outside the run folder. A stream has no place, and gets no links.
     pub(crate) fn placed_at(mut self, page: Option<&Path>, folder: &RunFolder) -> Self {
-        let way = page.filter(|_| !folder.is_temporary()).and_then(|page| crate::document::way_from(page, folder.path()));
+        let way = page
+            .filter(|_| !folder.is_temporary())
+            .and_then(|page| crate::document::way_from(page, folder.path()));
         for log in &mut self.logs {
             log.folder.clone_from(&way);
         }
