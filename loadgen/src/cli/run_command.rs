@@ -377,7 +377,7 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> u8 {
         let judged = reports::JudgedRun::new(&run, Vec::new()).with_stages(Some(&recorded.data.latencies));
         let written = recorded
             .folder
-            .write_file(REPORT_FILE, judged.page_at(&detail, &folder.file(REPORT_FILE)).as_bytes());
+            .write_file(REPORT_FILE, judged.page_at(&detail, &recorded.folder.file(REPORT_FILE)).as_bytes());
         page = recorded.write_errors.ok_or_note(written);
         if page.is_none() {
             recorded.conclude(output);

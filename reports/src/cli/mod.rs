@@ -30,7 +30,7 @@ use crate::detail::Detail;
 use crate::document::{Place, way_from};
 use crate::formats::{FinishedRun, Selection, named};
 use crate::html::index_page;
-use crate::index::{Index, benchmarks, link_back};
+use crate::index::{INDEX_PAGE, Index, benchmarks, link_back};
 use crate::side_by_side::SideBySide;
 use crate::{JudgedRun, Manual, write_report};
 

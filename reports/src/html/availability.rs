@@ -55,7 +55,7 @@ pub(super) fn figure(
         summary: summary(load),
         legend: html! {
             div.legend {
-                (chart::key("served", "writes acknowledged")) (chart::key("gap", "none for 0.1 s or longer"))
+                (chart::key("served", "writes acknowledged")) (chart::key("gap", "outage"))
                 @if !lost.is_empty() { (chart::key("lost-later", "acknowledged, but some or all lost later")) }
             }
         },
@@ -68,8 +68,7 @@ pub(super) fn figure(
             @for (from, length) in &gaps { (bar("gap", *from, from.saturating_add(*length))) }
         },
         how_to_read: html! {
-            "Green: acknowledged writes are less than 0.1 s apart. Red: they are further apart, because the store \
-             did not acknowledge one, or because the load has few writes."
+            "Red: clients waited for 0.1 s or more, and no write was acknowledged. Slow answers and planned pauses are green."
         },
         table: table(&gaps),
     })

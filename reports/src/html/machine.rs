@@ -2,7 +2,7 @@
 //!
 //! Processes that were not sampled throughout have no totals.
 
-use maud::{Html, html};
+use maud::html;
 use record::{FaultWindow, Nanos, Resources, format};
 
 use super::axis::{TimeAxis, ValueAxis};

@@ -1,7 +1,7 @@
 //! One figure from several runs.
 
+use record::ThresholdUnit;
 use record::statistics::{median, median_interval};
-use record::{ThresholdUnit, format};
 
 use super::Measured;
 use crate::view::cost::shown;
@@ -61,5 +61,10 @@ impl<'a> Estimate<'a> {
     pub(crate) fn interval(&self) -> Option<String> {
         let [low, high] = [self.low, self.high].map(|value| shown(value, self.unit));
         (low != high).then(|| format!("{low}–{high}"))
+    }
+
+    /// The value with its interval.
+    pub(crate) fn text(&self) -> String {
+        self.value() + &self.interval().map(|interval| format!(" ({interval})")).unwrap_or_default()
     }
 }

@@ -4,6 +4,8 @@ use record::transaction::{Action, Isolation, Proof, ProofStep, ProofTransaction}
 use record::{EventKind, Nanos, format};
 
 use super::beginning;
+use crate::document::{Column, Depth, Table};
+use crate::row;
 
 /// Maximum number of transactions and edges of a proof that are shown. Nearly all proofs have two or three.
 pub(crate) const TRANSACTIONS_MAX: usize = 12;
@@ -68,7 +70,7 @@ pub(crate) fn outcome(transaction: &ProofTransaction) -> &'static str {
 }
 
 /// One row for each transaction.
-pub(crate) fn rows(proof: &Proof) -> Vec<Vec<String>> {
+pub(crate) fn table(proof: &Proof) -> Table {
     let time = |time: Nanos| {
         if proof.has_clock {
             format!("{}.{:06} s", time / 1_000_000_000, time % 1_000_000_000 / 1000)
@@ -78,16 +80,23 @@ pub(crate) fn rows(proof: &Proof) -> Vec<Vec<String>> {
     };
     let row = |(number, transaction): (usize, &ProofTransaction)| {
         let steps: Vec<String> = shown_steps(transaction).iter().map(Shown::text).collect();
-        vec![
+        let index = transaction.index.map(|index| format!(" (index {index})")).unwrap_or_default();
+        row![
             format!("T{}", number + 1),
             client(transaction),
             transaction.start.map_or_else(|| "–".to_owned(), time),
             transaction.end.map_or_else(|| "never".to_owned(), time),
             outcome(transaction).to_owned(),
             steps.join(", "),
+            format!("{}{index}", transaction.line),
         ]
     };
-    proof.transactions.iter().enumerate().take(TRANSACTIONS_MAX).map(row).collect()
+    let columns =
+        ["", "client"].map(Column::text).into_iter().chain(["invoked", "completed"].map(Column::number));
+    let columns =
+        columns.chain(["outcome", "steps"].map(Column::text)).chain([Column::number("line").at(Depth::Page)]);
+    Table::new(columns, proof.transactions.iter().enumerate().take(TRANSACTIONS_MAX).map(row))
+        .styled("data proof")
 }
 
 /// The weakest model that is broken and the strongest that holds; `None` if the proof is about no model.

@@ -11,6 +11,9 @@ const HEADLINE_MAX: usize = 120;
 /// The most characters of an error that is its own headline, if it has several clauses.
 const CLAUSE_MAX: usize = 80;
 
+/// A sentence of up to so many bytes fits into a headline after a loss.
+const BESIDE_LOSS_MAX: usize = 40;
+
 /// A verdict, and the anomalies behind it.
 #[derive(Debug)]
 pub struct Judgement {
@@ -80,7 +83,17 @@ impl Judgement {
         let besides = match verdict.outcome {
             Outcome::Violation => format!("{} failed", first(CheckStatus::Violation)),
             Outcome::Liveness => format!("{} failed", first(CheckStatus::Liveness)),
-            Outcome::Inconclusive => format!("{} is undecided", first(CheckStatus::Inconclusive)),
+            Outcome::Inconclusive => {
+                let name = first(CheckStatus::Inconclusive);
+                let found = verdict
+                    .checks
+                    .iter()
+                    .find(|check| check.name == name)
+                    .and_then(|check| check.found.as_ref());
+                let short =
+                    found.map(|found| &found.sentence).filter(|sentence| sentence.len() <= BESIDE_LOSS_MAX);
+                short.cloned().unwrap_or_else(|| format!("{name} is undecided"))
+            }
             Outcome::Error => "the run had an error".to_owned(),
             Outcome::Interrupted => "the run ended early".to_owned(),
             Outcome::Pass => "another anomaly".to_owned(),

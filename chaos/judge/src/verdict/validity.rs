@@ -84,11 +84,13 @@ pub(super) fn faults_effective(brief: &Brief, record: &RunRecord) -> Check {
             && sites.iter().any(|site| std::ptr::eq(*site, window))
             && sites.iter().any(|site| site.kind == window.kind && site.doubt().is_none())
     };
-    let ineffective = windows.iter().filter_map(|window| {
-        let doubt = window.doubt().filter(|_| !is_proven_by_others(window))?;
-        Some(format!("{}: {doubt}", window.label))
-    });
-    let ineffective: Vec<String> = ineffective.collect();
+    let (numbers, ineffective): (Vec<usize>, Vec<String>) = (1..)
+        .zip(windows)
+        .filter_map(|(number, window)| {
+            let doubt = window.doubt().filter(|_| !is_proven_by_others(window))?;
+            Some((number, format!("{}: {doubt}", window.label)))
+        })
+        .unzip();
     let (count, effective) = (windows.len(), windows.len() - ineffective.len());
     // The share allows for faults that find nothing to do. It does not allow for a blind spot.
     if let Some(why) = blind_spot(record).filter(|_| !ineffective.is_empty()) {
@@ -118,7 +120,15 @@ pub(super) fn faults_effective(brief: &Brief, record: &RunRecord) -> Check {
         ran if ran < planned => format!("; {ran} of {planned} episodes fitted into `duration`"),
         ran => format!("; {} ran", record::format::count(ran, "episode")),
     };
-    CheckName::FaultsEffective.check(status, detail + &episodes)
+    let check = CheckName::FaultsEffective.check(status, detail + &episodes);
+    // All tries of a drill have the same label.
+    match numbers
+        .first()
+        .filter(|_| brief.cluster.is_drill && count > 1 && status == CheckStatus::Inconclusive)
+    {
+        Some(number) => check.with(record::Found::new(format!("try {number} proves nothing"))),
+        None => check,
+    }
 }
 
 /// What the run could not test, however often it tried: a power cut that kept unsynced data, as every later one does too, or a kind of

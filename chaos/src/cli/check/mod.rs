@@ -30,7 +30,6 @@ use reports::{ColorMode, JudgedRun, is_archive, open_run};
 use runner::SCENARIO_FILE;
 use runner::folder::{FACTS_FILE, FolderError, SavedRun, Terms, record_files};
 use scenario::syntax::Span;
-use scenario::workloads::KINDS;
 
 use super::evidence::EvidenceArgs;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};

@@ -7,9 +7,8 @@ use maud::{Html, html};
 use record::transaction::{Edge, EdgeKind, Isolation, Proof};
 use record::{Anomaly, EventKind, FaultWindow, format};
 
-use super::chart::{self, Column};
 use super::record_files::RecordFiles;
-use crate::view::transactions::{COLUMNS, TRANSACTIONS_MAX, rows};
+use crate::view::transactions::{TRANSACTIONS_MAX, table};
 
 /// Maximum number of proofs of one anomaly. A checker makes one for each kind.
 const PROOFS_MAX: usize = 10;
@@ -49,7 +48,7 @@ fn proof(proof: &Proof, faults: &[FaultWindow], files: RecordFiles) -> Html {
         }
         (files.omitted(omitted, "more transaction", " in verdict.json"))
         (facts(proof))
-        details { summary { "The transactions as a table" } (table(proof)) }
+        details { summary { "The transactions as a table" } (super::document::table(&table(proof))) }
     }
 }
 
@@ -102,28 +101,6 @@ fn facts(proof: &Proof) -> Html {
             }
         }
     }
-}
-
-fn table(proof: &Proof) -> Html {
-    let is_time = |column: usize| (2..=3).contains(&column);
-    let column = |(n, title)| {
-        if is_time(n) { Column::Number(title) } else { Column::Text(title) }
-    };
-    let mut columns: Vec<Column> = COLUMNS.into_iter().enumerate().map(column).collect();
-    columns[0] = Column::Text("name");
-    columns.push(Column::Number("line"));
-    chart::table(
-        "data",
-        &columns,
-        &html! {
-            @for (row, transaction) in rows(proof).iter().zip(&proof.transactions) {
-                tr {
-                    @for (n, cell) in row.iter().enumerate() { td.(if is_time(n) { "number" } else { "text" }) { (cell) } }
-                    td.number { (transaction.line) @if let Some(index) = transaction.index { " (index " (index) ")" } }
-                }
-            }
-        },
-    )
 }
 
 /// The name of a transaction by its index.

@@ -47,10 +47,6 @@ pub(crate) fn evidence_in(path: &Path, place: Place<'_>, told: &str) -> Vec<Fact
         let (leading, others) = judged.leading_finding();
         let mut facts =
             leading.map(|one| facts(&judged, &one, |text| told.contains(text))).unwrap_or_default();
-        // The page of the run has the drawings.
-        for fact in &mut facts {
-            fact.cell.link.take_if(|link| link.starts_with('#'));
-        }
         facts.extend(Fact::lines("also", others.into_iter().map(|other| other.sentence)));
         Some(facts)
     };
@@ -119,13 +115,8 @@ fn of_transactions(proof: &Proof, others: &[Proof]) -> Vec<Fact> {
     let clauses = edges.map(|edge| format!("{} ({});", edge.clause, edge.kind.as_str()));
     let omitted = proof.edges.len().saturating_sub(TRANSACTIONS_MAX);
     let omission = (omitted > 0).then(|| format!("and so on for {};", format::count(omitted, "more edge")));
-    let conclusion = Cell::from(&proof.conclusion).link(Some("#transactions".to_owned()));
-    let mut facts = Fact::lines("proof", clauses.chain(omission).map(Cell::from).chain([conclusion]));
-    let columns =
-        ["", "client"].map(Column::text).into_iter().chain(["invoked", "completed"].map(Column::number));
-    let columns = columns.chain(["outcome", "steps"].map(Column::text));
-    let table = Table::new(columns, transactions::rows(proof).into_iter().map(Row::from_iter));
-    let last = facts.pop().map(|last| last.with_table(table.styled("data proof")));
+    let mut facts = Fact::lines("proof", clauses.chain(omission).chain([proof.conclusion.clone()]));
+    let last = facts.pop().map(|last| last.with_table(transactions::table(proof)));
     facts.extend(last);
     facts.extend(transactions::models(proof).map(|models| Fact::new("models", models)));
     let titles = Vec::from_iter(others.iter().map(Proof::title));

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use record::statistic::{self, Output, Point};
+use record::statistic::{self, Output, Point, Statistic};
 use record::statistics::{QUANTILE_SCALE, supported_rank};
-use record::{Counts, Load, Nanos, Percentiles, Run, Statistic, ThresholdVerdict, format};
+use record::{Counts, Load, Nanos, Percentiles, Run, ThresholdVerdict, format};
 
 use crate::document::{Cell, Column, Depth, Fact, Row, Section, Table, Tone};
 use crate::row;
