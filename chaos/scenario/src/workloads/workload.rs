@@ -17,8 +17,6 @@ use crate::syntax::{Location, Problem};
 pub struct Info {
     /// Its checks in their order, each with its status if the store fails it.
     pub checks: &'static [(CheckName, CheckStatus)],
-    /// Whether the detail of a failed check has its whole proof, so that its operations need not be listed.
-    pub proves_in_detail: bool,
     /// The words for an outage of each kind of its requests. The clients never pause the first kind.
     pub(crate) outages: &'static [&'static str],
     /// Whether a store has a client for it.

@@ -293,7 +293,7 @@ fn show(arguments: &CheckArgs, judged: &JudgedRun<'_>, judgement: &Judgement, to
     print_stdout(if arguments.json {
         json(judgement)
     } else {
-        judged.document().text(Depth::Full, ColorMode::Never) + took
+        judged.document_with_checks(Depth::Brief).text(Depth::Brief, ColorMode::Never) + took
     });
 }
 

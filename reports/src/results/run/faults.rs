@@ -52,6 +52,7 @@ pub(crate) fn untried_among(kinds: &[&str]) -> Option<Fact> {
     let untried = Vec::from_iter(untried.map(|(name, _)| *name)).join(", ");
     let text = match kinds {
         [] => "any fault".to_owned(),
+        _ if kinds.iter().all(|kind| *kind == "command") => "any fault but your own".to_owned(),
         _ if kinds.contains(&"command") => format!("{untried}, unless your own commands made them"),
         _ => untried.clone(),
     };

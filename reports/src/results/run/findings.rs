@@ -75,7 +75,13 @@ fn facts(judged: &JudgedRun<'_>, finding: &Finding<'_>, is_told: impl Fn(&str) -
         ("cause", finding.cause.clone()),
         ("time", found.and_then(|found| found.time).map(format::timestamp)),
         ("nodes", found.map(|found| found.nodes.join(", ")).filter(|nodes| !nodes.is_empty())),
-        ("also failed", Some(finding.consequences.join(", ")).filter(|checks| !checks.is_empty())),
+        (
+            "checks",
+            finding
+                .consequences
+                .first()
+                .map(|_| format!("{}, {}", finding.check, finding.consequences.join(", "))),
+        ),
         ("demand", finding.demand.clone()),
     ];
     facts.extend(texts.into_iter().filter_map(|(label, text)| Some(Fact::new(label, text?))));

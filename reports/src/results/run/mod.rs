@@ -20,6 +20,11 @@ use crate::view::{self, ExplainCommand, JudgedRun, Traffic, tries};
 impl JudgedRun<'_> {
     /// All that is told of the run, but for the drawings of its page.
     pub fn document(&self) -> Document {
+        self.document_with_checks(Depth::Full)
+    }
+
+    /// The document, with the result of each check from this depth on.
+    pub fn document_with_checks(&self, depth: Depth) -> Document {
         let (run, traffic) = (self.run, Traffic::of(self.run));
         let mut document = Document::of_ending(run.name(), &run.ending());
         if let Some(manifest) = &run.manifest {
@@ -48,7 +53,7 @@ impl JudgedRun<'_> {
         document.add(numbers.remarks(remarks));
         document.add(self.explanation());
         document.sections.extend(faults::sections(self));
-        document.sections.extend(self.checks());
+        document.sections.extend(self.checks(depth));
         document.sections.extend(traffic.iter().flat_map(|traffic| load::sections(run, traffic)));
         document.sections.extend(setup::sections(run));
         document.tests.push(self.tests(&document));
@@ -77,7 +82,7 @@ impl JudgedRun<'_> {
     }
 
     /// The checks that have not passed, and then, folded, the others.
-    fn checks(&self) -> [Section; 3] {
+    fn checks(&self, depth: Depth) -> [Section; 3] {
         let section = |id: &str, title: &str, is_listed: fn(CheckStatus) -> bool| {
             let checks = self.run.verdict.iter().flat_map(|verdict| &verdict.checks);
             let rows = checks.filter(|check| is_listed(check.status)).map(|check| {
@@ -85,7 +90,7 @@ impl JudgedRun<'_> {
                 row![status, format!("{}: {}", check.name, check.detail)]
             });
             let table = Table::new([Column::text(""), Column::text("")], rows).styled("checks");
-            let (count, section) = (table.rows.len(), Section::new(id, title).at(Depth::Full).table(table));
+            let (count, section) = (table.rows.len(), Section::new(id, title).at(depth).table(table));
             if id == "checks" { section } else { section.folded(format::count(count, "check")) }
         };
         [

@@ -128,7 +128,6 @@ impl Workload for Locks {
             (CheckName::FencingTokens, CheckStatus::Violation),
             (CheckName::LockExpiry, CheckStatus::Liveness),
         ],
-        proves_in_detail: false,
         outages: &[
             "no acquire of a lock was answered",
             "no renewal of a lock succeeded",

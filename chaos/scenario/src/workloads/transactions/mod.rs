@@ -75,7 +75,6 @@ impl Workload for Transactions {
             (CheckName::LostAppends, CheckStatus::Violation),
             (CheckName::Isolation, CheckStatus::Violation),
         ],
-        proves_in_detail: true,
         outages: &["no transaction that writes committed", "no transaction that only reads committed"],
         is_offered: |file| file.has_transactions(),
         is_declared: |file| file.declares_transactions(),
