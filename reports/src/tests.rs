@@ -12,10 +12,12 @@ use record::{
     OperationLoad, ProcessRole, ProcessUse, Recovery, Resources, Run, RunFolder, Timeline,
 };
 
+use crate::cli::sides::{RecordedRun, Sides};
 use crate::compare::{NOISE, Trial, compare};
 use crate::detail::Detail;
+use crate::document::{Depth, Place};
 use crate::formats::{FORMATS, FinishedRun, Selection, named};
-use crate::{brief_summary, render, summary, summary_json};
+use crate::{ColorMode, Compared, JudgedRun, render, summary_json};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -99,13 +101,12 @@ fn rendered(output: Output, folder: &RunFolder) -> String {
         String::from_utf8(text).unwrap()
     };
     match output {
-        // With faults, recovery times replace the median.
-        Output::Headline => {
-            crate::formats::markdown::document(&crate::JudgedRun::of(&Run { timeline: None, ..run }))
-        }
         Output::List => crate::cli::list::list(folder.path().parent().unwrap(), false, None).unwrap(),
-        Output::Page => render(&run, &Detail::read(folder, &run)),
-        Output::Terminal => summary(&run),
+        Output::Headline | Output::Page => render(&run, &Detail::read(folder, &run)),
+        // With the space, the last word of a line looks like any other.
+        Output::Terminal => {
+            JudgedRun::of(&run).document().text(Depth::Full, ColorMode::Never).replace('\n', " \n")
+        }
         Output::Csv => format("csv"),
         Output::Prometheus => format("prometheus"),
         Output::Bencher => format("bmf"),
@@ -115,7 +116,17 @@ fn rendered(output: Output, folder: &RunFolder) -> String {
             let mut run = run;
             run.load.as_mut().unwrap().counts.failed += 1000;
             let trials = vec![Trial::of("run", &run).unwrap(); 6];
-            crate::compare::text(&compare(&trials, &trials, NOISE), &[], false)
+            let comparison = compare(&trials, &trials, NOISE);
+            let side = || vec![RecordedRun { label: "run".into(), folder: folder.clone(), run: run.clone() }];
+            let sides = Sides { base: side(), new: side() };
+            let compared = Compared {
+                sides: &sides,
+                differences: &[],
+                comparison: Some(&comparison),
+                noise: NOISE,
+                findings: &[],
+            };
+            compared.document(Place::Nowhere).text(Depth::Brief, ColorMode::Never)
         }
         // The live screen shows unfinished runs; its own tests cover this.
         Output::Screen => String::new(),
@@ -128,8 +139,8 @@ fn expected_text(output: Output, statistic: &Statistic) -> Option<String> {
     let Source::Latencies(point) = statistic.source else {
         return match output {
             Output::Page | Output::List | Output::Screen | Output::Csv => None,
-            Output::Headline => Some(format!("| {label} |")),
-            Output::Terminal => Some(format!("; {label} ")),
+            Output::Headline => Some(format!("<dt>{label}</dt>")),
+            Output::Terminal => Some(format!("  {label}: ")),
             Output::Prometheus => Some(format!("\nwhitewater_{name}")),
             Output::Bencher => Some(format!("\"run/{name}\"")),
             Output::Json => Some(format!("\"{name}\":")),
@@ -138,8 +149,8 @@ fn expected_text(output: Output, statistic: &Statistic) -> Option<String> {
     };
     Some(match (output, point) {
         (Output::Screen, _) => return None,
-        (Output::Headline, Point::Max) => "| slowest |".into(),
-        (Output::Headline, _) => format!("| {label} |"),
+        (Output::Headline, Point::Max) => "<dt>slowest</dt>".into(),
+        (Output::Headline, _) => format!("<dt>{label}</dt>"),
         (Output::List, _) => format!(" {label} "),
         (Output::Page, _) => format!(">{label}</th>"),
         (Output::Terminal, _) => format!("  {label} "),
@@ -185,10 +196,8 @@ fn outputs_do_not_blame_the_sample_for_what_an_older_record_lacks() {
     }
     folder.write_load(&load).unwrap();
     let page = rendered(Output::Page, &folder);
-    assert!(page.contains(">not recorded</td>") && !page.contains(">too few samples</td>"));
-    let text = rendered(Output::Terminal, &folder);
-    assert!(text.contains("  p99 not recorded  "), "{text}");
-    let text = brief_summary(&Run::read(&folder).unwrap(), &[]);
+    assert!(page.contains(">n/a</td>") && !page.contains("too few samples for this percentile"));
+    let text = JudgedRun::of(&Run::read(&folder).unwrap()).document().text(Depth::Brief, ColorMode::Never);
     assert!(text.contains("  n/a  ") && !text.contains("too few samples"), "{text}");
 }
 

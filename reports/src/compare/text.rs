@@ -36,3 +36,12 @@ pub fn refusal(differences: &[(String, Difference)]) -> String {
         lines.join("\n")
     )
 }
+
+#[cfg(test)]
+#[test]
+fn blocking_differences_are_marked_with_force() {
+    let difference = Difference { what: "target".into(), base: "a".into(), new: "b".into(), blocks: true };
+    let differences = [("new".to_owned(), difference)];
+    assert!(format_differences(&differences, true).starts_with("  FORCED, different: target"));
+    assert!(format_differences(&differences, false).starts_with("  not the same: target"));
+}

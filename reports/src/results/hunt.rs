@@ -346,3 +346,88 @@ fn shard_test(one: &MergedShard) -> Case {
     let ending = Ending::of_outcome(outcome, false, &view::shard_problem(one));
     Case { time: Some(one.duration), ..Case::new("hunt.shards", name, ending) }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use record::{HuntEnd, NotShrunk};
+
+    use super::*;
+    use crate::ColorMode;
+
+    fn text(hunt: &Hunt) -> String {
+        hunt_document(hunt, Path::new("out"), Place::Nowhere).text(Depth::Brief, ColorMode::Never)
+    }
+
+    #[test]
+    fn a_text_has_the_finds_and_tells_missed_situations_from_impossible_ones() {
+        let text = text(&view::example());
+        let mut lines = text.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" "));
+        for expected in [
+            "VIOLATION 1 find in 3 runs",
+            "store: etcd 3.4.23",
+            "1 run was inconclusive",
+            "violation: 1 of 9 <reads> returned\u{fffd} a stale value",
+            "repeat: chaos run 'a hunt/finds/1/scenario.yaml'",
+            "seen: linearizable, in the episode frozen; in 2 runs, first after 41.0 s",
+            "run: out/runs/2/report.html",
+            "scenario: 1 episode with 2 steps; it failed in 4 of 5 runs",
+            "help: chaos explain linearizable",
+            "allowed anomaly: 1 of 8 acknowledged writes lost",
+            "help: chaos explain allowed-anomaly",
+            "runs: 3 (1 pass, 2 violation)",
+            "situations: 1 of 2 reached",
+            "never reached: the missed one",
+            "not possible: the impossible one (etcd cannot skew clocks)",
+            "cells: 1 of 2 reached",
+            "never done: kill of a follower",
+            "never drawn: damaged <files>",
+            "page: out/hunt.html",
+        ] {
+            assert!(lines.any(|line| line == expected), "{expected}\n{text}");
+        }
+    }
+
+    #[test]
+    fn a_find_that_was_not_shrunk_says_why_and_what_would_help() {
+        let mut hunt = view::example();
+        hunt.finds[0].reproduction = Reproduction::NotTried { why: NotShrunk::RunTooLong };
+        assert!(text(&hunt).contains("held no whole run") && !text(&hunt).contains("recovers_within"));
+        assert!(text(&hunt).contains("chaos shrink out/runs/2\n"));
+        hunt.finds[0].avoidable_wait = Some(60_000_000_000);
+        assert!(text(&hunt).contains("waited 60.0 s for a recovery; `recovers_within`"));
+    }
+
+    #[test]
+    fn a_page_links_finds_to_their_runs_and_scenarios() {
+        let root = tempfile::tempdir().unwrap();
+        let files = ["runs/2/report.html", "finds/1/scenario.yaml", "finds/1/example/report.html"];
+        for file in files.map(|file| root.path().join(file)) {
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "").unwrap();
+        }
+        let file = root.path().join(record::HUNT_PAGE);
+        let page = hunt_document(&view::example(), root.path(), Place::File(&file)).page();
+        for file in files {
+            assert!(page.contains(&format!("href=\"./{file}\"")), "{file}");
+        }
+        for text in [
+            "<title>Violation: hunt",
+            "on etcd 3.4.23",
+            "1 of 9 &lt;reads&gt;",
+            "pause old for 2T",
+            "leaves out 2 later runs",
+            "damaged &lt;files&gt;",
+            "it need not survive them",
+        ] {
+            assert!(page.contains(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_hunt_that_was_killed_is_no_pass() {
+        let hunt = Hunt { end: HuntEnd::Unfinished, outcome: Outcome::Pass, ..view::example() };
+        assert!(text(&hunt).starts_with("UNFINISHED "));
+    }
+}

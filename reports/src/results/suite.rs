@@ -221,3 +221,177 @@ fn recoveries(suite: &Suite) -> Section {
     let section = Section::new("recoveries", "Recovery").folded("from each fault").at(Depth::Full);
     section.table(Table::new(columns, rows).grouped()).remarks([legend])
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use quick_junit::{Report, TestCaseStatus};
+    use record::{FaultRuns, Recoveries};
+
+    use super::*;
+    use crate::ColorMode;
+
+    const MS: u64 = 1_000_000;
+
+    fn run(scenario: &str, number: u64, outcome: Outcome, reason: &str) -> SuiteRun {
+        let findings = match outcome {
+            Outcome::Pass => Vec::new(),
+            _ => vec![record::Finding {
+                check: "lost_writes".into(),
+                detail: "k7 | <lost>\u{1b}[2J\nat 3 s".into(),
+            }],
+        };
+        SuiteRun {
+            folder: PathBuf::from(scenario).join(number.to_string()),
+            scenario: scenario.into(),
+            number,
+            seed: 6 + number,
+            command: ["chaos", "run", "my file.yaml"].map(String::from).into(),
+            took: 1500 * MS,
+            outcome,
+            reason: reason.into(),
+            findings,
+        }
+    }
+
+    fn median(runs: u64, value: u64, interval: Option<(u64, u64)>) -> Option<Median> {
+        Some(Median {
+            runs,
+            value: Some(value),
+            interval: interval.map(|(low, high)| (Some(low), Some(high))),
+        })
+    }
+
+    fn scenario(name: &str, runs: &[SuiteRun]) -> ScenarioRuns {
+        let mut outcomes = BTreeMap::new();
+        for run in runs.iter().filter(|run| run.scenario == name) {
+            *outcomes.entry(run.outcome).or_default() += 1;
+        }
+        let recovery = Recoveries {
+            new_leader: median(6, 12_412 * MS, Some((10_380 * MS, 14_450 * MS))),
+            first_write: median(7, 12_430 * MS, Some((10_400 * MS, 14_470 * MS))),
+            throughput_back: Some(Median { runs: 7, value: None, interval: Some((Some(700 * MS), None)) }),
+            lost_operations: None,
+        };
+        let fault = FaultRuns { fault: "kill leader at 5s for 2s".into(), recovery: recovery.clone() };
+        ScenarioRuns { scenario: name.into(), outcomes, recovery, faults: vec![fault] }
+    }
+
+    fn suite() -> Suite {
+        let mut runs: Vec<SuiteRun> =
+            (1..=6).map(|number| run("leader-kill", number, Outcome::Pass, "all checks passed")).collect();
+        runs.push(run("leader-kill", 7, Outcome::Violation, "lost_writes: 3 writes are gone"));
+        runs.push(run("cut", 1, Outcome::Inconclusive, "too little traffic"));
+        runs.push(run("cut", 2, Outcome::Error, "no ports"));
+        runs.push(run("cut", 3, Outcome::Liveness, "it did not come back"));
+        Suite {
+            name: "night".into(),
+            planned: 14,
+            scenarios: vec![scenario("leader-kill", &runs), scenario("cut", &runs)],
+            runs,
+            ..Suite::default()
+        }
+    }
+
+    fn document(suite: &Suite) -> Document {
+        let stores = BTreeMap::from([("leader-kill".to_owned(), "etcd 3.4".to_owned())]);
+        SuiteResults { suite, directory: Path::new("out"), stores: &stores, runs: None }
+            .document(Place::Nowhere)
+    }
+
+    /// The text without its padding.
+    fn words(suite: &Suite, depth: Depth) -> String {
+        let text = document(suite).text(depth, ColorMode::Never);
+        text.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ") + "\n").collect()
+    }
+
+    #[test]
+    fn a_text_counts_the_runs_of_each_scenario_and_has_the_recovery_from_each_fault() {
+        let text = words(&suite(), Depth::Brief);
+        let headline = "VIOLATION 6 of 10 runs passed, 1 violation, 1 liveness violation, 1 error, 1 inconclusive; 4 runs missing\n";
+        assert!(text.starts_with(headline), "{text}");
+        assert!(
+            text.contains("\nviolation: lost_writes: 3 writes are gone\nseen: leader-kill run 7, seed 13\n"),
+            "{text}"
+        );
+        let rows =
+            "\nleader-kill 6 of 7 1 violation\ncut 0 of 3 1 liveness violation, 1 error, 1 inconclusive\n";
+        assert!(text.contains(rows), "{text}");
+        assert!(!text.contains("12.4"), "a median over unlike faults is a time that never happened: {text}");
+        let text = words(&suite(), Depth::Full);
+        assert!(text.contains("\nleader-kill: kill leader at 5s for 2s\n12.4 s* (10.4 s–"), "{text}");
+        assert!(text.contains(" never (700 ms–never)\n"), "{text}");
+    }
+
+    #[test]
+    fn markdown_begins_with_the_store_the_finding_and_the_command() {
+        let text = document(&suite()).markdown();
+        let order = [
+            "night on etcd 3.4",
+            "3 writes are gone",
+            "run 7, seed 13",
+            "`chaos run 'my file.yaml'`",
+            "out/leader-kill/7",
+            r"k7 \| \<lost\>",
+            "| scenario |",
+        ];
+        assert!(order.map(|part| text.find(part).expect(part)).is_sorted(), "{text}");
+    }
+
+    #[test]
+    fn runs_that_fail_alike_are_one_finding_whose_detail_stands_once() {
+        let lagging = |number| SuiteRun {
+            findings: vec![record::Finding { check: "converges".into(), detail: "n1 lags".into() }],
+            ..run("leader-kill", number, Outcome::Liveness, "converges: n1 lags\nn2 is down")
+        };
+        let text = words(&Suite { runs: (1..=3).map(lagging).collect(), ..Suite::default() }, Depth::Full);
+        assert_eq!(["n1 lags", "n2 is down"].map(|part| text.matches(part).count()), [1, 1], "{text}");
+        assert!(text.contains("seed 7; the same checks in 2 more runs, with the seeds 8, 9\n"), "{text}");
+    }
+
+    #[test]
+    fn junit_separates_violations_from_environment_errors() {
+        let text = document(&suite()).junit().unwrap();
+        let report = Report::deserialize_from_str(&text).unwrap();
+        let skipped: usize = report.test_suites.iter().map(|suite| suite.skipped).sum();
+        assert_eq!((report.tests, report.failures, report.errors, skipped), (11, 2, 1, 2));
+        let last = report.test_suites.last().unwrap();
+        assert_eq!(last.test_cases[0].name.as_str(), "missing runs");
+        let lost = &report.test_suites[0].test_cases[6];
+        assert_eq!(lost.name.as_str(), "run 7");
+        let TestCaseStatus::NonSuccess { message, description, .. } = &lost.status else {
+            panic!("{text}");
+        };
+        assert_eq!(message.as_ref().unwrap().as_str(), "lost_writes: 3 writes are gone");
+        assert!(description.as_ref().unwrap().contains("k7 | <lost>"));
+        let TestCaseStatus::Skipped { message, .. } = &report.test_suites[1].test_cases[0].status else {
+            panic!("{text}");
+        };
+        assert_eq!(message.as_ref().unwrap().as_str(), "too little traffic");
+    }
+
+    /// GitLab shows only the text of an element, not its attributes.
+    #[test]
+    fn junit_has_the_reason_as_text_even_without_findings() {
+        let mut suite = suite();
+        suite.runs.iter_mut().for_each(|run| run.findings.clear());
+        let report = Report::deserialize_from_str(&document(&suite).junit().unwrap()).unwrap();
+        let TestCaseStatus::NonSuccess { description, .. } = &report.test_suites[1].test_cases[1].status
+        else {
+            panic!("{report:?}");
+        };
+        assert!(description.as_ref().unwrap().contains("no ports"), "{report:?}");
+    }
+
+    #[test]
+    fn suites_round_trip() {
+        let folder = tempfile::tempdir().unwrap();
+        assert_eq!(Suite::read(folder.path()).unwrap(), None);
+        let suite = suite();
+        suite.write(folder.path()).unwrap();
+        assert_eq!(Suite::read(folder.path()).unwrap(), Some(suite.clone()));
+        assert_eq!(serde_json::to_value(&suite).unwrap()["kind"], "suite");
+        assert_eq!(suite.worst(), Outcome::Violation);
+    }
+}

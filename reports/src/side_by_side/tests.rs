@@ -8,7 +8,8 @@ use record::{
 use serde_json::json;
 
 use super::*;
-use crate::JudgedRun;
+use crate::document::{Depth, Place};
+use crate::{ColorMode, JudgedRun};
 
 const MS: u64 = 1_000_000;
 
@@ -85,6 +86,10 @@ fn side_by_side(columns: impl IntoIterator<Item = Vec<Measured>>) -> SideBySide 
     SideBySide { columns: columns.collect(), ..SideBySide::default() }.with_distinct_names()
 }
 
+fn text(all: &SideBySide) -> String {
+    all.document(Place::Nowhere).text(Depth::Brief, ColorMode::Never)
+}
+
 fn answered(all: &SideBySide) -> Vec<String> {
     answers(&Figures::of(all)).into_iter().flat_map(|(_, lines)| lines).collect()
 }
@@ -103,13 +108,14 @@ fn each_fault_has_its_own_answer_and_one_lossy_run_is_not_hidden() {
             "b: none",
         ]
     );
-    assert!(all.markdown().contains("| fault 0 | a | 3.00 s | 0 (0–7) |"), "{}", all.markdown());
+    let document = all.document(Place::Nowhere);
+    assert!(document.markdown().contains("| fault 0 | a | 3.00 s | 0 (0–7) |"), "{}", document.markdown());
     assert!(
         all.csv().contains("a,a,,trial,fault 0,lost_writes,count,0.0,0.0,7.0,range,3,false"),
         "{}",
         all.csv()
     );
-    assert!(all.page(None).contains("(0–7)"));
+    assert!(document.page().contains("(0–7)"));
 }
 
 #[test]
@@ -173,7 +179,7 @@ fn a_store_that_the_generator_could_not_saturate_is_never_called_slower() {
     let bound = (7000, LoadVerdict::GeneratorBound(String::new()));
     let all = side_by_side([sweep("a", behind(5000)), sweep("b", bound)]);
     assert_eq!(answered(&all), ["no clear difference between a (5,000/s) and b (≥ 1,000/s)"]);
-    assert!(all.text().contains("the load generator was the limit"), "{}", all.text());
+    assert!(text(&all).contains("the load generator was the limit"), "{}", text(&all));
     assert!(all.unequal_conditions().is_empty());
 }
 
@@ -199,8 +205,9 @@ fn columns_of_one_store_are_named_by_what_differs_and_a_column_has_one_store() {
     let all =
         side_by_side([vec![with(&["x=1"])], vec![with(&["x=1", "y=<2>"]), with(&[])], vec![with(&["x=1"])]]);
     assert_eq!(all.title(), "a (0) vs. a (y=<2>) vs. a (2)");
-    assert!(all.text().contains("it has tested a, and not a with x=1, y=<2>"), "{}", all.text());
-    assert!(!all.page(None).contains("<2>") && !all.markdown().contains("<2>"));
+    assert!(text(&all).contains("it has tested a, and not a with x=1, y=<2>"), "{}", text(&all));
+    let document = all.document(Place::Nowhere);
+    assert!(!document.page().contains("<2>") && !document.markdown().contains("<2>"));
 }
 
 #[test]
@@ -212,7 +219,7 @@ fn the_losses_of_random_faults_are_named_although_they_have_no_row() {
     });
     let all = side_by_side([runs.into()]);
     assert_eq!(answered(&all), ["a: 50 in all, by 2 of 2 faults"]);
-    assert!(all.text().contains("no row for 2 faults"));
+    assert!(text(&all).contains("no row for 2 faults"));
 }
 
 #[test]
@@ -238,8 +245,9 @@ fn a_bad_verdict_names_its_scenario_and_the_only_worse_store_is_not_taken_for_th
     let stores = [("a", 0), ("b", 0), ("c", 0), ("d", 0), ("e", 9000)];
     let all = side_by_side(stores.map(|(store, millis)| column(store, millis)));
     assert_eq!(answered(&all), ["fault 0: no clear best; worse: e (9.00 s)", "none in these runs"]);
-    let verdicts = "verdicts: liveness violation in 1 of 4 runs (cut), pass in 3 of 4 runs\n";
-    assert!(all.text().contains(verdicts), "{}", all.text());
+    for verdict in ["on a: liveness violation in 1 of 4 runs (cut)\n", "did not recover"] {
+        assert!(text(&all).contains(verdict), "{}", text(&all));
+    }
 }
 
 #[test]
@@ -281,9 +289,9 @@ fn a_failed_suite_begins_with_its_finding_and_has_no_empty_row() {
         run.timeline.as_mut().unwrap().faults[0].evidence.clear();
     });
     let all = side_by_side([vec![faulted("a", &[], |_| {}), failed]]);
-    let page = all.page(None);
+    let page = all.document(Place::Nowhere).page();
     let order =
-        ["a: violation in 1 of 2 runs", "3 stale reads", "chaos again", "trial on a, seed 1", "did not hold"];
+        ["a: violation in 1 of 2 runs", "3 stale reads", "chaos again", "run/report.html", "did not hold"];
     assert!(order.map(|part| page.find(part).expect(part)).is_sorted(), "{page}");
     assert!(Figures::of(&all).faults.is_empty());
 }

@@ -286,6 +286,8 @@ pub(crate) mod tests {
     use record::{Event, Outcome, Run, Timeline, Value, Verdict, Witness};
 
     use super::*;
+    use crate::ColorMode;
+    use crate::document::Depth;
 
     pub(crate) const SECOND: Nanos = 1_000_000_000;
 
@@ -346,10 +348,12 @@ pub(crate) mod tests {
 
     #[test]
     fn faults_and_leaders_stand_between_a_write_and_the_first_read_that_misses_it() {
-        let text = JudgedRun::of(&lost_write()).verdict_text();
+        let text = JudgedRun::of(&lost_write()).document().text(Depth::Brief, ColorMode::Never);
         let events = text.split_once("events:").expect(&text).1.lines();
+        // The lines that continue the fact have no label.
+        let events = (0..).zip(events).take_while(|(n, line)| *n == 0 || line.starts_with("    "));
         let events: Vec<String> =
-            events.map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect();
+            events.map(|(_, line)| Vec::from_iter(line.split_whitespace()).join(" ")).collect();
         let expected = [
             "5.000 s role n1 is leader in term 2",
             "19.000 s client n1: write “a” → ok",
@@ -358,9 +362,9 @@ pub(crate) mod tests {
             "22.000 s heal pause at 20",
             "22.999 s client the read of the violation is invoked",
             "23.000 s violation n3: read → absent",
-            "help: chaos explain lost_writes",
         ];
         assert_eq!(events, expected);
+        assert!(text.ends_with(" chaos explain lost_writes\n"), "{text}");
     }
 
     #[test]
@@ -379,7 +383,7 @@ pub(crate) mod tests {
             witness: Some(proof),
             ..CheckName::Linearizable.check(CheckStatus::Violation, "stale".into())
         });
-        let text = JudgedRun::of(&run).verdict_text();
+        let text = JudgedRun::of(&run).document().text(Depth::Brief, ColorMode::Never);
         assert!(
             text.contains("n3: read → absent (first violation of the run, key j)")
                 && text.contains("pause at 2\n"),

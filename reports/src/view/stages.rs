@@ -102,6 +102,7 @@ mod tests {
     use record::{Counts, Interval, Percentiles};
 
     use super::*;
+    use crate::document::Depth;
     use crate::{ColorMode, JudgedRun};
 
     const S: Nanos = 1_000_000_000;
@@ -138,9 +139,8 @@ mod tests {
         let median = |row: usize| table.rows[row][5].trim_end_matches(" ms").parse::<f64>().unwrap().round();
         assert_eq!((median(0), median(1), table.caveat), (2.0, 20.0, None));
         for text in [
-            judged.brief_summary_in(ColorMode::Never, &[]),
-            judged.summary(),
-            crate::formats::markdown::document(&judged),
+            judged.document().text(Depth::Brief, ColorMode::Never),
+            judged.document().markdown(),
             judged.page(&crate::detail::Detail::default()),
         ] {
             assert!(text.contains("370/s"), "{text}");

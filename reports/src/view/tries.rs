@@ -235,7 +235,7 @@ mod tests {
         let [Block::Table(table), Block::Notes(notes)] = blocks[..] else {
             panic!("a table and notes are expected");
         };
-        let (table, _) = table.shown(Depth::Brief);
+        let (table, _) = table.shown(Depth::Brief, usize::MAX);
         let rows = table.rows.iter().map(|row| Vec::from_iter(row.cells.iter().map(Cell::whole)).join("|"));
         assert_eq!(
             Vec::from_iter(rows),

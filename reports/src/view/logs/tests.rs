@@ -35,7 +35,8 @@ fn the_page_begins_with_the_lines_around_the_proof_and_a_site_has_none() {
     assert!(order.map(|text| page.find(text).expect(text)).is_sorted());
     assert_eq!(page.matches("&lt;b&gt;term").count(), LINES_MAX);
     assert!(page.contains("lines left out") && !page.contains("term 8700."));
-    assert!(!crate::html::render_in_site(&judged, &Detail::default(), "").contains("term 1900."));
+    let in_site = judged.page_document(&Detail::default(), crate::html::RecordFiles::Unpublished).page();
+    assert!(!in_site.contains("term 1900."));
 }
 
 #[test]
