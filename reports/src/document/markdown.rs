@@ -36,7 +36,12 @@ impl Document {
         };
         add_while_they_fit(&mut text, self.findings.iter().map(finding).collect(), "finding", next.len());
         text += &next;
-        add_while_they_fit(&mut text, self.sections.iter().filter_map(section).collect(), "section", 0);
+        add_while_they_fit(
+            &mut text,
+            std::iter::once(&self.answer).chain(&self.sections).filter_map(section).collect(),
+            "section",
+            0,
+        );
         text
     }
 }

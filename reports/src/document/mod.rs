@@ -105,6 +105,8 @@ pub struct Document {
     pub about: String,
     /// The sentences that follow the headline.
     pub statements: Vec<String>,
+    /// The table that answers the reader's question, if the headline cannot.
+    pub(crate) answer: Section,
     /// The facts of the finding that the headline states.
     pub evidence: Vec<Fact>,
     /// The further findings, the most severe first.
@@ -129,6 +131,7 @@ impl Document {
             store: None,
             about: String::new(),
             statements: Vec::new(),
+            answer: Section::default(),
             evidence: Vec::new(),
             findings: Vec::new(),
             next: Vec::new(),

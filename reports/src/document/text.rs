@@ -28,7 +28,7 @@ impl Document {
         out.facts(2, &self.evidence);
         out.each(&self.findings, "finding", Writer::finding);
         let mut needs_gap = self.findings.iter().any(|finding| !finding.is_folded);
-        for section in &self.sections {
+        for section in std::iter::once(&self.answer).chain(&self.sections) {
             let blocks = section.shown(depth);
             if blocks.is_empty() {
                 continue;

@@ -24,6 +24,7 @@ impl Document {
                 span.icon aria-hidden="true" { (icon(*tone)) }
                 div { h2.word { (word) } p.reason { (with_code(reason)) } }
             }
+            (section(&self.answer))
             @if has_more {
                 section #finding.(class(*tone)) aria-label="Findings" {
                     (facts(&self.next))
@@ -34,7 +35,8 @@ impl Document {
             }
             @for one in &self.sections { (section(one)) }
         };
-        shell::page(&format!("{word}: {}", self.title), &body, self.script)
+        let store = self.store.as_ref().map(|store| format!(" on {store}")).unwrap_or_default();
+        shell::page(&format!("{word}: {}{store}", self.title), &body, self.script)
     }
 }
 

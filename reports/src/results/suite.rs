@@ -163,7 +163,10 @@ fn ending(run: &SuiteRun) -> Ending {
 
 /// The checks that have not passed, as far as the reason does not tell of them.
 fn checks(run: &SuiteRun) -> Vec<Fact> {
-    let untold = run.findings.iter().filter(|finding| !run.reason.contains(&finding.detail));
+    let untold = run
+        .findings
+        .iter()
+        .filter(|finding| !run.reason.contains(&format!("{}: {}", finding.check, finding.detail)));
     untold.map(|finding| Fact::new(&finding.check, &finding.detail)).collect()
 }
 

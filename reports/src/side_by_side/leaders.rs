@@ -21,11 +21,18 @@ pub(crate) fn answers(figures: &Figures<'_>) -> Vec<(&'static str, Vec<String>)>
     let peaks = Vec::from_iter(figures.speeds.iter().map(|speed| speed.peak));
     let outages = figures.faults.iter().filter_map(|row| {
         let times = Vec::from_iter(row.cells.iter().map(|cell| cell[WITHOUT_WRITE]));
-        Some(format!("{}: {}", figures.name_of(row), best(figures, &times)?))
+        Some((figures.name_of(row), best(figures, &times)?))
     });
+    let outages = Vec::from_iter(outages);
+    let outages = match &outages[..] {
+        [(_, first), others @ ..] if !others.is_empty() && others.iter().all(|(_, other)| other == first) => {
+            vec![format!("after every fault: {first}")]
+        }
+        _ => outages.iter().map(|(fault, best)| format!("{fault}: {best}")).collect(),
+    };
     let answers = [
         ("Highest throughput", Vec::from_iter(best(figures, &peaks))),
-        ("Shortest time without a write", outages.collect()),
+        ("Shortest time without a write", outages),
         ("Acknowledged writes lost", losses(figures)),
     ];
     // The table of a single column lacks only the losses of faults that have no row.

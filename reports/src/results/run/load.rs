@@ -18,6 +18,7 @@ const INCLUDING_FAILURES: &str = "response incl. failures";
 /// What the marks among latencies mean.
 const TOO_FEW: &str = "-  too few samples for this percentile";
 const UNCERTAIN: &str = "~  uncertain: too few independent samples for a confidence interval";
+const NOT_RECORDED: &str = "n/a  not recorded";
 const INFINITE: &str = "∞  too many operations failed";
 
 pub(super) fn numbers(judged: &JudgedRun<'_>, traffic: &Traffic<'_>) -> Vec<Fact> {
@@ -175,11 +176,11 @@ fn latency(
         {
             (Some(INFINITE), String::new())
         }
-        Some((sample, None)) if sample.supports(point) => (None, "n/a".to_owned()),
+        Some((sample, None)) if sample.supports(point) => (Some(NOT_RECORDED), String::new()),
         _ => (Some(TOO_FEW), String::new()),
     };
     marks.extend(mark);
-    String::from_iter(mark.and_then(|mark| mark.chars().next())) + &value
+    String::from_iter(mark.and_then(|mark| mark.split(' ').next())) + &value
 }
 
 /// Whether a point of the distribution lies among the operations that did not succeed, which are the slowest. Older records

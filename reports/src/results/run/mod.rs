@@ -39,14 +39,13 @@ impl JudgedRun<'_> {
         findings::add(self, &mut document);
         document.next.extend(self.rerun());
         document.add(Section::new("untried", "").facts(faults::untried(run)));
-        document.sections.extend(tries::section(self));
+        document.answer = tries::section(self).or(self.stages.as_ref().map(load::stages)).unwrap_or_default();
         // In a run with checks, the note on the latencies stands below them.
         let of_latencies = view::source_note(run).filter(|_| run.verdict.is_some());
         let notes =
             view::notes(run).into_iter().filter(|note| self.has_clock && Some(note) != of_latencies.as_ref());
         document.add(Section::new("notes", "Notes").notes(notes));
         document.add(load::thresholds(run));
-        document.sections.extend(self.stages.as_ref().map(load::stages));
         let numbers = traffic.iter().flat_map(|traffic| load::numbers(self, traffic));
         let remarks = traffic.iter().flat_map(|traffic| ErrorCounts::of(traffic.operations.values()).lines());
         let numbers = Section::new("numbers", "").numbers(numbers.chain(faults::numbers(self)));
