@@ -84,7 +84,7 @@ async fn a_run_leaves_a_complete_record() {
 /// Findings decide the exit code even if the record cannot be written.
 #[tokio::test]
 async fn a_write_error_does_not_hide_the_verdict() {
-    for (threshold, code, word) in [("service:max<1us", 99, "FAIL"), ("service:max<1000s", 5, "pass")] {
+    for (threshold, code, word) in [("service:max<1us", 99, "failed"), ("service:max<1000s", 5, "pass")] {
         let (stub, here, run) = setting().await;
         let child =
             spawn(&here, &format!("{run} --closed --clients 2 --until-stopped --quiet -t {threshold}"));
@@ -95,8 +95,11 @@ async fn a_write_error_does_not_hide_the_verdict() {
         fs::write(&out, "in the way").unwrap();
         signal(&child, Signal::SIGTERM);
         let printed = exits_with(code, child).await;
-        let verdict = format!("threshold {threshold}: {word}");
-        for part in [&verdict, "manifest.json", "load.json", "resources.json", REPORT_FILE] {
+        assert!(
+            printed.lines().any(|line| line.split_whitespace().take(2).eq([word, threshold])),
+            "{printed}"
+        );
+        for part in ["manifest.json", "load.json", "resources.json", REPORT_FILE] {
             assert!(printed.contains(part), "{part}: {printed}");
         }
     }
@@ -107,7 +110,11 @@ async fn corrupt_values_exit_with_1() {
     let (stub, here, run) = setting().await;
     assert!(stub.client().put("k0", "not ours", Instant::now() + TEST_TIMEOUT).await.is_ok());
     let line = format!("{run} --rate 100 --duration 300ms --mix get=1 --key-space 1 --key-prefix k");
-    assert!(ends_with(1, &here, &line).await.contains("DATA CORRUPTION"));
+    let printed = ends_with(1, &here, &line).await;
+    assert!(
+        printed.starts_with("IMPOSSIBLE VALUES") && printed.contains("never written to that key"),
+        "{printed}"
+    );
 }
 
 #[tokio::test]

@@ -95,13 +95,18 @@ mod tests {
 
     use engine::LatencyTotals;
     use record::hlog::IntervalLog;
-    use record::{Bottleneck, BottleneckKind, ThresholdUnit};
+    use record::{Bottleneck, BottleneckKind, Resources, ThresholdResult, ThresholdUnit, ThresholdVerdict};
 
     use super::*;
 
-    fn data(load: Load) -> RunData {
+    /// The brief summary, with one space between words.
+    fn brief(load: Load, queued: u64, resources: Option<Resources>) -> String {
+        let run = Run { load: Some(load.clone()), resources, ..Run::default() };
         let latency_totals = LatencyTotals::rebuild(&load, 1.0.into(), &[]).unwrap();
-        RunData::bare(load, IntervalLog::empty(UNIX_EPOCH), latency_totals)
+        let mut data = RunData::bare(load, IntervalLog::empty(UNIX_EPOCH), latency_totals);
+        data.queued = queued;
+        let finished = RunSummary { run: &run, data: &data, folder: Path::new("run"), page: None };
+        Vec::from_iter(text(&finished, false, ColorMode::Never).split_whitespace()).join(" ")
     }
 
     #[test]
@@ -115,31 +120,35 @@ mod tests {
             unit: ThresholdUnit::Nanoseconds,
             reason: "p99 of response was 30 ms".into(),
         };
-        let mut data = data(Load {
+        let load = Load {
             longest_write_gap: Some((2_300_000_000, 5_000_000_000)),
             thresholds: vec![threshold],
             ..Load::default()
-        });
-        data.queued = 7;
-        data.resources = Some(Resources {
+        };
+        let resources = Resources {
             bottleneck: Some(Bottleneck {
                 kind: BottleneckKind::Disk,
                 sentence: "disk: an fsync takes 0.9 ms of the 1.2 ms of a write".into(),
             }),
             ..Resources::default()
-        });
-        let expected = [
-            "  longest write gap: 2.30 s",
-            "  7 arrivals waited because --max-in-flight was reached",
-            "  threshold response:p99<20ms: FAIL: p99 of response was 30 ms",
-            "  bottleneck: disk: an fsync takes 0.9 ms of the 1.2 ms of a write",
-        ];
-        assert_eq!(remarks(&data), expected);
+        };
+        let summary = brief(load, 7, Some(resources));
+        for expected in [
+            "longest write gap: 2.30 s",
+            "7 arrivals waited because --max-in-flight was reached",
+            "failed response:p99<20ms p99 of response was 30 ms",
+            "bottleneck: disk: an fsync takes 0.9 ms of the 1.2 ms of a write",
+        ] {
+            assert!(summary.contains(expected), "{expected}: {summary}");
+        }
     }
 
     #[test]
     fn a_brief_summary_of_an_undisturbed_run_has_no_remarks() {
-        assert!(remarks(&data(Load::default())).is_empty());
+        let summary = brief(Load::default(), 0, None);
+        for remark in ["write gap", "waited", "Thresholds", "bottleneck", "failover"] {
+            assert!(!summary.contains(remark), "{remark}: {summary}");
+        }
     }
 
     #[test]
@@ -151,13 +160,14 @@ mod tests {
                 own_backoff_in_gap: own,
                 ..Load::default()
             };
-            long_write_gap(&load).unwrap_or_default()
+            brief(load, 0, None)
         };
-        assert_eq!(gap(Some((999_000_000, 0)), None, None), "");
-        assert_eq!(gap(None, Some(2_000_000_000), None), "  longest write gap: at most 2.00 s");
-        assert_eq!(
-            gap(Some((2_000_000_000, 0)), None, Some(500_000_000)),
-            "  longest write gap: 2.00 s, of which the load generator's own backoff was 500 ms"
-        );
+        assert!(!gap(Some((999_000_000, 0)), None, None).contains("longest write gap"));
+        assert!(gap(None, Some(2_000_000_000), None).contains("longest write gap: at most 2.00 s"));
+        let summary = gap(Some((2_000_000_000, 0)), None, Some(500_000_000));
+        for expected in ["longest write gap: 2.00 s", "of which the load generator's own backoff was 500 ms"]
+        {
+            assert!(summary.contains(expected), "{expected}: {summary}");
+        }
     }
 }

@@ -26,7 +26,7 @@ A regression is reported, and sets the exit code.
     service p99.9              9.04 ms   10.9 ms  1.200  1.193 to 1.207 REGRESSED
     client CPU per operation   20.0 µs   20.0 µs  1.000  1.000 to 1.000 unchanged
   [1]
-  $ loadgen compare slow base | grep -e runs -e 'response p99'
+  $ loadgen compare slow base | grep -e '^[A-Z]' -e '^ *response p99'
   IMPROVED (6 and 6 runs)
     response p99               6.03 ms   5.03 ms  0.833  0.828 to 0.838 improved
     response p99.9             10.9 ms   9.04 ms  0.833  0.828 to 0.838 improved
@@ -89,7 +89,7 @@ Runs under different conditions need `--force`. An older run does not say whethe
   repeat them under the same conditions, or pass --force to compare anyway
   to see two stores, versions or settings next to each other, pass --side-by-side
   [2]
-  $ loadgen compare base/0 large/0 --force | grep FORCED
+  $ loadgen compare base/0 large/0 --force | grep 'compared anyway'
     FORCED, different: value_size: 256 and 1024 (in large/0)
   $ loadgen compare base/0 large/0 --json 2>/dev/null | fields comparison.verdict differences.0.difference.what
   comparison.verdict: "not-comparable"

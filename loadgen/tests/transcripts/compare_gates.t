@@ -3,9 +3,9 @@ A comparison does not pass a build that is worse, in whatever way. `runs` of `fu
 More errors are a regression.
 
   $ runs sound; runs rare failed=n; runs some failed=500+n; runs many failed=2000+n; runs once failed='n == 3 ? 2000 : 0'
-  $ loadgen compare sound rare | grep -e 'runs)' -e 'error rate'
+  $ loadgen compare sound rare | grep -e '^[A-Z]' -e 'error rate'
   UNCHANGED (6 and 6 runs)
-  $ loadgen compare sound many | grep -e 'runs)' -e 'error rate'
+  $ loadgen compare sound many | grep -e '^[A-Z]' -e 'error rate'
   REGRESSED (6 and 6 runs)
     error rate                     0 %    4.00 %      ∞  n/a            REGRESSED
   [1]
@@ -37,7 +37,7 @@ So are corrupt values and failed thresholds of the new runs. Two links to one ru
   [99]
   $ loadgen compare late sound | sed -n 1p
   UNCHANGED (6 and 6 runs)
-  $ loadgen compare sound late --page - 2>/dev/null | has '<title>Failed: ' 'The threshold `response:p99&lt;5ms`'
+  $ loadgen compare sound late --page - 2>/dev/null | has '<title>Failed: ' 'the threshold <code>response:p99&lt;5ms</code>'
   [99]
   $ mkdir linked; ln -s ../late/0 linked/a; ln -s ../late/5 linked/b; ln -s ../late/5 linked/c
   $ loadgen compare sound linked | sed -n 1p

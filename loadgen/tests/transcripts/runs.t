@@ -3,7 +3,7 @@ What a run says, and how it ends. `$STORE` is a node, and nobody listens at `$DO
 The summary fits a glance.
 
   $ loadgen run --endpoints $STORE --mix put=1 --rate 400 --arrival constant --duration 500ms --timeout 1m --out run >printed 2>warned
-  $ test $(wc -l <printed) -lt 20 && has --but-not generator: <printed
+  $ test $(wc -l <printed) -lt 20 && has --but-not 'The measurement:' 'start delay:' <printed
   $ grep -A1 '^ *rate ' printed | awk 'NR == 2 { print $1, $3, $4, $5 }'; tail -3 printed
   put 200 0 0
     rerun:  loadgen run [..] --seed [..]
@@ -99,7 +99,8 @@ A recorded run is shown with the details that `run` has printed.
   $ cp -r $PACKAGE/../reports/tests/fixtures/by-hand one
   $ sed -i 's/"thresholds": \[/&{"expression": "response:p99<20ms", "verdict": "fail", "measured": 30e6, "limit": 20e6, \
   >   "unit": "nanoseconds", "reason": "p99 of response was 30 ms"}/' one/load.json
-  $ echo '{"processes": [{"role": "client", "cpu_us_per_ok": 12.5}, {"role": "server", "cpu_us_per_ok": 30}],
+  $ echo '{"processes": [{"name": "loadgen", "role": "client", "cpu": 2500000, "cpu_us_per_ok": 12.5},
+  >   {"name": "n1", "role": "server", "cpu": 6000000, "cpu_us_per_ok": 30}],
   >   "bottleneck": {"kind": "cpu", "sentence": "the cores of n1"}}' >one/resources.json
   $ loadgen show one
   FAILURES  4 of 204 operations did not succeed (0 failed, 4 unknown). Threshold failed: response:p99<20ms: p99 of response was 30 ms
