@@ -1,14 +1,18 @@
 //! An allowed anomaly has a word and a colour of its own in every output, and is never green.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use record::{
     Anomaly, AnomalyKind, CheckStatus, Citation, Finding, Outcome, RunFolder, ScenarioRuns, Suite, SuiteRun,
 };
+use reports::document::{Depth, Place};
+use reports::{ColorMode, SuiteResults};
 use serde_json::Value;
 
 use crate::common::fixture;
 use crate::several::output_of;
+use crate::summary::without_padding;
 
 const HEADLINE: &str = "3,579 of 4,219 acknowledged writes lost";
 const SOURCE: &str = "https://example.org/replication";
@@ -35,7 +39,7 @@ fn no_output_of_a_run_calls_it_a_pass() {
     write_run(&root.join("run"));
     let coloured = "\x1b[1;35mALLOWED ANOMALY";
     for (line, parts, green) in [
-        ("show run --color always", &[coloured, HEADLINE, "cause: ", SOURCE][..], "PASS"),
+        ("show run --color always", &[coloured, HEADLINE, "cause:", SOURCE][..], "PASS"),
         ("show run --markdown", &[": allowed anomaly\n", HEADLINE, "| invoked |", SOURCE], ": pass"),
         ("list .", &["llowed anomaly"], "Pass"),
         ("export run --format junit", &["<skipped message=\"ALLOWED ANOMALY: "], "<failure"),
@@ -67,20 +71,27 @@ fn no_output_of_a_suite_counts_it_as_passed() {
     };
     let suite = Suite {
         runs: vec![run],
-        scenarios: vec![ScenarioRuns {
-            scenario: "a".to_owned(),
-            outcomes: [(Outcome::Pass, 1)].into(),
-            ..ScenarioRuns::default()
-        }],
+        scenarios: vec![
+            ScenarioRuns {
+                scenario: "a".to_owned(),
+                outcomes: [(Outcome::Pass, 1)].into(),
+                ..ScenarioRuns::default()
+            },
+            ScenarioRuns { scenario: "b".to_owned(), ..ScenarioRuns::default() },
+        ],
         ..Suite::default()
     };
-    for (text, passed) in
-        [(reports::suite::table(&suite), " 0/1\n"), (reports::suite::markdown(&suite), "| 0/1 |")]
-    {
-        let parts = ["0 of 1 run passed, 1 allowed anomaly", passed, HEADLINE];
+    let (directory, stores) = (tempfile::tempdir().unwrap(), BTreeMap::new());
+    let results = SuiteResults { suite: &suite, directory: directory.path(), stores: &stores, runs: None };
+    let document = results.document(Place::Nowhere);
+    for (text, scenario) in [
+        (without_padding(&document.text(Depth::Brief, ColorMode::Never)), "\na 0 of 1 1 allowed anomaly\n"),
+        (document.markdown(), "| a | 0 of 1 | 1 allowed anomaly |"),
+    ] {
+        let parts = ["0 of 1 run passed, 1 allowed anomaly", scenario, HEADLINE];
         assert!(parts.iter().all(|part| text.contains(part)), "{text}");
     }
-    assert!(reports::suite::junit(&suite).unwrap().contains("<skipped message=\"ALLOWED ANOMALY: 3,579"));
+    assert!(document.junit().unwrap().contains("<skipped message=\"ALLOWED ANOMALY: 3,579"));
     let json = serde_json::to_value(&suite).unwrap();
     assert_eq!(json["runs"][0]["allowed_anomaly"], true);
     assert_eq!(serde_json::from_value::<Suite>(json).unwrap(), suite);

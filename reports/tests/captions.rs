@@ -13,12 +13,13 @@ fn page(run: &Run) -> String {
     reports::render(run, &Detail::default())
 }
 
-/// A run with one kill for each of these write gaps, in seconds.
+/// A run with one kill for each of these write gaps, in seconds. The first write ends each.
 fn with_write_gaps(gaps: &[u64]) -> Run {
     let mut run = passed_run();
     let kills = gaps.iter().zip(1..).map(|(gap, at)| {
         let mut kill = fault("kill", at * SECOND, Some((at + 1) * SECOND));
         kill.recovery.longest_write_gap = Some(gap * SECOND);
+        kill.recovery.first_write = Some(gap * SECOND);
         kill
     });
     run.timeline.as_mut().unwrap().faults = kills.collect();

@@ -99,13 +99,13 @@ fn the_stop_of_a_run_marks_only_the_invariant_that_caused_it() {
 }
 
 #[test]
-fn a_pass_counts_its_skipped_checks_and_shows_the_faults_before_them() {
+fn a_pass_names_its_skipped_checks_and_shows_the_faults_before_them() {
     let mut run =
         run_with(Outcome::Pass, Check::new("same_state", CheckStatus::Skipped, "no digests".into()));
     run.verdict.as_mut().unwrap().reason = "none lost\nall 9 checks passed; not checked: same_state".into();
     let page = page(&run);
     let order =
-        ["passed; 1 other skipped<", "id=\"charts\"", "id=\"faults\"", "1 check skipped", "no digests"];
+        ["not checked: same_state<", "id=\"charts\"", "id=\"faults\"", ">Skipped checks<", "no digests"];
     assert!(order.map(|text| page.find(text).expect(text)).is_sorted());
     assert!(!page.contains("id=\"findings-lane\""));
 }
@@ -116,8 +116,8 @@ fn a_failure_begins_with_its_command_and_a_pass_with_its_limit() {
     let mut failed =
         run_with(Outcome::Violation, Check::new("scans", CheckStatus::Violation, "wrong".into()));
     failed.manifest.as_mut().unwrap().command = vec!["chaos".into(), "again".into()];
-    assert!(top(&failed).contains("chaos again") && !top(&failed).contains("Not tried"));
-    assert!(top(&passed_run()).contains("Not tried: any kind of fault but "));
+    assert!(top(&failed).contains("chaos again") && !top(&failed).contains("not tried"));
+    assert!(top(&passed_run()).contains("not tried</dt><dd>power cuts, pauses, "));
 }
 
 #[test]

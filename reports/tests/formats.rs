@@ -4,12 +4,13 @@
 #[allow(dead_code, unreachable_pub)]
 mod own_format;
 
-use record::{FaultRuns, Outcome, Recoveries, ScenarioRuns, Suite};
+use record::{FaultRuns, Outcome, Recoveries, ScenarioRuns, Suite, SuiteRun};
 use reports::formats::{FORMATS, FinishedRun, Format, Selection};
 use serde_json::{Value, json};
 
 use crate::common::fixture;
 use crate::several::output_of;
+use crate::summary::without_padding;
 use own_format::Gnuplot;
 
 #[test]
@@ -52,21 +53,38 @@ fn the_json_export_has_the_whole_load() {
 #[test]
 fn a_suite_is_shown_scenario_by_scenario() {
     let dir = tempfile::tempdir().unwrap();
+    let run = |number| SuiteRun {
+        folder: format!("leader-kill/{number}").into(),
+        scenario: "leader-kill".to_owned(),
+        number,
+        seed: 1,
+        command: Vec::new(),
+        took: 1,
+        outcome: Outcome::Pass,
+        reason: "All held.".to_owned(),
+        findings: Vec::new(),
+    };
     let suite = Suite {
         planned: 3,
-        scenarios: vec![ScenarioRuns {
-            scenario: "leader-kill".into(),
-            outcomes: [(Outcome::Pass, 2)].into(),
-            faults: vec![FaultRuns {
-                fault: "kill leader at 5s for 2s".into(),
-                recovery: Recoveries::default(),
-            }],
-            ..ScenarioRuns::default()
-        }],
+        runs: vec![run(1), run(2)],
+        scenarios: vec![
+            ScenarioRuns {
+                scenario: "leader-kill".into(),
+                outcomes: [(Outcome::Pass, 2)].into(),
+                faults: vec![FaultRuns {
+                    fault: "kill leader at 5s for 2s".into(),
+                    recovery: Recoveries::default(),
+                }],
+                ..ScenarioRuns::default()
+            },
+            ScenarioRuns { scenario: "pause".into(), ..ScenarioRuns::default() },
+        ],
         ..Suite::default()
     };
     suite.write(dir.path()).unwrap();
-    let text = output_of(dir.path(), "show .");
-    assert!(text.contains("2/2") && text.contains("kill leader at 5s"), "{text}");
+    let text = without_padding(&output_of(dir.path(), "show ."));
+    for part in ["1 run missing", "\nleader-kill 2 of 2\n", "leader-kill: kill leader at 5s"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
     assert_eq!(serde_json::from_str::<Suite>(&output_of(dir.path(), "show --json .")).unwrap(), suite);
 }

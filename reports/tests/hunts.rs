@@ -67,9 +67,10 @@ fn shards_pass_together_with_the_situations_of_all() {
     shard(&here.join("all/latest"), 1, 2, |_| {});
     let text = printed(here, "merge all all/b --junit junit.xml --summary summary.md", 0);
     assert!(text.starts_with("PASS  no violation in 20 runs") && text.contains("2 of 2 reached"), "{text}");
-    assert_eq!(printed(here, "show latest", 0), text);
+    let shown = printed(here, "show latest", 0);
+    assert!(text.lines().all(|line| shown.contains(line)), "{shown}");
     assert!(read(here, "junit.xml").contains(r#"tests="5" failures="0" errors="0""#));
-    assert!(read(here, "summary.md").contains("| shards | 2 of 2 counted |"));
+    assert!(read(here, "summary.md").contains("**shards:** 2 of 2 counted"));
 
     shard(&here.join("all/b"), 1, 2, |hunt| hunt["situations"][1]["count"] = json!(0));
     assert!(printed(here, "merge all", 4).contains("1 possible situation never arose in any shard"));
@@ -152,7 +153,7 @@ fn each_find_is_there_once_with_its_best_scenario_and_without_the_shards() {
     assert!(read(here, "junit.xml").contains(r#"failures="2" errors="1""#));
     for file in ["junit.xml", "summary.md", "merged/hunt.html"] {
         let text = read(here, file);
-        assert_eq!(text.matches("in the episode frozen").count(), 1, "{text}");
+        assert_eq!(text.matches("in the episode frozen; ").count(), 1, "{text}");
         assert!(text.contains("marker") && !text.contains("<b>|") && !text.contains('\u{1b}'), "{text}");
     }
     assert!(printed(here, "merge merged", 2).contains("there is no shard to merge"));

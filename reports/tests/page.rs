@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use record::*;
 use reports::detail::Detail;
+use reports::document::Depth;
 
 use crate::common::*;
 use crate::golden_files::golden;
+use crate::summary::text_of;
 
 const FIXTURES: [&str; 4] = ["chaos-pass", "chaos-violation", "load", "partial"];
 
@@ -97,11 +99,14 @@ fn drawings_and_controls_are_hidden_where_styles_are_blocked() {
 
 #[test]
 fn the_page_of_a_long_run_is_small() {
-    let page = render(&ten_minutes());
+    let mut run = ten_minutes();
+    let get = run.load.as_mut().unwrap().operations.get_mut(&Operation::Get).unwrap();
+    get.errors.extend((0..250).map(|n| (format!("rare {n}"), 1)));
+    let page = render(&run);
     assert!(page.len() < 1_500_000, "{} bytes", page.len());
     // Two operations have the same 80 errors.
     assert_eq!(page.matches("unavailable: node 79").count(), 1);
-    assert!(page.contains("30 rarer errors"), "omitted rows are counted");
+    assert!(page.contains("and 30 more rows"), "omitted rows are counted");
     check_drawings(&page);
 }
 
@@ -137,6 +142,7 @@ fn untrusted_text_is_escaped() {
         checks: vec![Check {
             further: Vec::new(),
             suspected: None,
+            found: None,
             name: e(),
             status: CheckStatus::Violation,
             detail: e(),
@@ -152,8 +158,7 @@ fn untrusted_text_is_escaped() {
     // In an attribute, only a quote could escape.
     assert!(!page.contains("onerror=alert(1)>\""));
     check_drawings(&page);
-    for text in [reports::summary(&run), reports::brief_summary(&run, &[])] {
-        assert!(text.lines().count() <= reports::LINES_MAX, "{text}");
+    for text in [Depth::Brief, Depth::Full].map(|depth| text_of(&run, depth)) {
         assert!(
             !text.chars().any(|c| c.is_control() && c != '\n'),
             "control characters reach the terminal: {text:?}"
@@ -187,7 +192,7 @@ fn a_percentile_that_is_recorded_as_infinite_is_shown_so_in_a_small_sample() {
             never: never.iter().map(|name| (*name).to_owned()).collect(),
             ..Percentiles::default()
         });
-        render(&run).matches("too many operations failed").count()
+        render(&run).matches(">∞<").count()
     };
     assert_eq!(infinite(&["p99"]), infinite(&[]) + 1);
 }
@@ -199,8 +204,8 @@ fn unusual_data_stays_inside_the_charts() {
         assert!(!page.contains("NaN") && !page.contains("inf\""), "{what}: a number is not finite");
         let drawings = check_drawings(&page);
         assert!(drawings > 0, "{what}: nothing is drawn");
-        reports::summary(&run);
-        reports::brief_summary(&run, &[]);
+        text_of(&run, Depth::Brief);
+        text_of(&run, Depth::Full);
         reports::summary_json(&run);
     }
 }
@@ -303,6 +308,7 @@ fn violation(operations: Vec<(Event, Option<Event>)>) -> Verdict {
         checks: vec![Check {
             further: Vec::new(),
             suspected: None,
+            found: None,
             name: "linearizable".into(),
             status: CheckStatus::Violation,
             detail: "It broke.".into(),

@@ -32,7 +32,7 @@ fn a_comparison_shows_each_fault_and_no_median_over_unlike_ones() {
     assert!(output_of(folder.path(), "compare a1 a2 --json --out page.html").contains("time to first write"));
     let page = fs::read_to_string(folder.path().join("page.html")).unwrap();
     assert!(page.contains("the first fault") && page.contains("the second fault"));
-    assert!(!page.contains(">time to first write</th>") && page.contains(">longest write gap</th>"));
+    assert!(!page.contains(">time to first write</td>") && page.contains(">longest write gap</td>"));
 }
 
 #[test]

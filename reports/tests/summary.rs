@@ -4,15 +4,31 @@ use std::collections::BTreeMap;
 
 use record::{
     Check, CheckStatus, Confidence, Counts, EventKind, Function, LoadPhase, LoadVerdict, LoopKind, Operation,
-    Outcome, OutcomeKind, OutcomeLoad, Percentiles, Run, RunKind, Value,
+    Outcome, OutcomeKind, OutcomeLoad, Percentiles, Run, RunFolder, RunKind, Value,
 };
-use reports::{LINES_MAX, brief_summary, full_summary, summary, summary_json};
+use reports::document::Depth;
+use reports::{ColorMode, JudgedRun, summary_json};
 use serde_json::json;
 
 use crate::common::{event, fixture, ten_minutes};
 use crate::golden_files::golden_path;
+use crate::several::{changed, copied};
 
 const S: u64 = 1_000_000_000;
+
+pub(crate) fn text_of(run: &Run, depth: Depth) -> String {
+    JudgedRun::new(run, Vec::new()).document().text(depth, ColorMode::Never)
+}
+
+/// Each line with one space between its words.
+pub(crate) fn without_padding(text: &str) -> String {
+    text.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ") + "\n").collect()
+}
+
+/// The words of the full summary.
+fn summary(run: &Run) -> String {
+    without_padding(&text_of(run, Depth::Full))
+}
 
 /// Ten seconds of load with 589 planned operations, and a drain of five seconds.
 fn load() -> Run {
@@ -84,7 +100,7 @@ fn reads_of_missing_keys_are_reported_with_a_warning_without_preload() {
         OutcomeKind::NotFound,
         OutcomeLoad { count: 588, latency: Percentiles::default() },
     )]);
-    assert!(summary(&run).contains("; 588 of 589 reads found nothing\n"));
+    assert!(summary(&run).contains("\n588 of 589 reads found nothing\n"));
     assert!(!summary(&run).contains("note:"));
     assert_eq!(summary_json(&run)["load"]["reads_missed"]["missed"], 588);
     for (preload, warned) in [(true, false), (false, true)] {
@@ -104,9 +120,9 @@ fn infinite_and_uncertain_percentiles_are_marked() {
     response.confidence =
         Some(Box::new(Confidence { effective_count: 42.3, p50: Some((1, 2)), ..Confidence::default() }));
     let text = summary(&run);
-    assert!(text.contains("; p99 including failures ∞\n"), "{text}");
-    assert!(text.contains("(effective sample size 42, too small for an interval)"), "{text}");
-    assert!(text.contains("p50 900 µs  "), "the median has an interval: {text}");
+    assert!(text.contains("\np99 including failures: get ∞\n"), "{text}");
+    assert!(text.contains("p99 4.00 ms; effective sample size 42, too small for an interval"), "{text}");
+    assert!(text.contains(" 900 µs ~4.00 ms "), "the median has an interval: {text}");
     let get = &summary_json(&run)["load"]["operations"]["get"];
     assert_eq!(get["scheduled"]["never"], serde_json::json!(["p99"]));
     assert_eq!(get["response"]["never"], serde_json::json!([]));
@@ -121,8 +137,7 @@ fn verdicts_name_the_limit_and_closed_loops_have_no_plan() {
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::Overloaded("many waited".into());
     assert!(
-        summary(&run)
-            .starts_with("OVERLOADED  The store, not the load generator, was the limit: many waited")
+        summary(&run).starts_with("OVERLOADED The store, not the load generator, was the limit: many waited")
     );
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::Valid;
@@ -136,11 +151,11 @@ fn verdicts_name_the_limit_and_closed_loops_have_no_plan() {
 fn failures_lead_in_an_interrupted_run_as_well() {
     let mut run = load();
     run.manifest.as_mut().unwrap().partial = true;
-    assert!(summary(&run).starts_with("INTERRUPTED  The run was stopped early"));
+    assert!(summary(&run).starts_with("INTERRUPTED The run was stopped early"));
     let load = run.load.as_mut().unwrap();
     (load.counts.ok, load.counts.failed) = (539, 50);
     let first =
-        "FAILURES  50 of 589 operations did not succeed (50 failed, 0 unknown). The run was stopped early";
+        "FAILURES 50 of 589 operations did not succeed (50 failed, 0 unknown). The run was stopped early";
     assert!(summary(&run).starts_with(first), "{}", summary(&run));
 }
 
@@ -150,30 +165,28 @@ fn the_full_summary_omits_nothing() {
     run.notes = (0..10).map(|n| format!("note {n}")).collect();
     let check = |n| Check::new(&format!("check {n}"), CheckStatus::Pass, "held".into());
     run.verdict.as_mut().unwrap().checks = (0..10).map(check).collect();
-    assert_eq!(summary(&run).lines().count(), LINES_MAX);
-    assert_eq!(summary(&run).matches("\n  … ").count(), 3);
-    let text = full_summary(&run);
-    assert!(!text.contains("\n  … "), "{text}");
-    for (begin, count) in [("note: note ", 10), ("pass         check ", 10), ("#", 60)] {
-        assert_eq!(text.matches(&format!("\n  {begin}")).count(), count, "{begin}: {text}");
+    assert!(brief(&run).contains(&"… and 2 more notes".to_owned()), "{:#?}", brief(&run));
+    let text = summary(&run);
+    assert!(!text.contains("\n… "), "{text}");
+    for (part, count) in [("\nnote: note ", 10), ("\npass check ", 10), (" effective\n", 60)] {
+        assert_eq!(text.matches(part).count(), count, "{part}: {text}");
     }
 }
 
 /// The lines of the brief summary.
 fn brief(run: &Run) -> Vec<String> {
-    brief_summary(run, &[]).lines().map(str::to_owned).collect()
+    without_padding(&text_of(run, Depth::Brief)).lines().map(str::to_owned).collect()
 }
 
 #[track_caller]
 fn golden(name: &str, run: &Run) {
-    testkit::golden(golden_path(&format!("brief-{name}.txt")), &brief_summary(run, &[]));
+    testkit::golden(golden_path(&format!("brief-{name}.txt")), &text_of(run, Depth::Brief));
 }
 
 #[test]
 fn the_brief_summary_of_a_load_is_a_table() {
     let run = Run::read(&fixture("load")).unwrap();
-    // The caller has a line of its own.
-    testkit::golden(golden_path("brief-load.txt"), &brief_summary(&run, &["  bottleneck: none".to_owned()]));
+    golden("load", &run);
 }
 
 #[test]
@@ -201,7 +214,7 @@ fn the_brief_summary_counts_reads_that_found_nothing() {
     let operations = &mut run.load.as_mut().unwrap().operations;
     let missed = OutcomeLoad { count: 12, latency: Percentiles::default() };
     operations.get_mut(&Operation::Get).unwrap().outcomes = BTreeMap::from([(OutcomeKind::NotFound, missed)]);
-    let line = "  12 of 589 reads found nothing".to_owned();
+    let line = "12 of 589 reads found nothing".to_owned();
     for preload in [true, false] {
         run.manifest.as_mut().unwrap().configuration = json!({ "load": { "preload": preload } });
         let lines = brief(&run);
@@ -228,36 +241,43 @@ fn the_brief_summary_of_a_chaos_run_has_a_line_each_for_load_and_faults() {
 }
 
 #[test]
-fn a_write_gap_after_the_first_write_counts_as_well() {
+fn the_brief_summary_has_the_highest_cost_unless_the_run_ended_early() {
+    let here = tempfile::tempdir().unwrap();
+    copied(here.path(), "chaos-pass");
+    changed(here.path(), "timeline.json", |timeline| {
+        for (fault, seconds) in timeline["faults"].as_array_mut().unwrap().iter_mut().zip([1, 2, 1, 3]) {
+            fault["recovery"]["planned_fault"] = json!("kill");
+            fault["recovery"]["time_without_write"] = json!(seconds * S);
+        }
+    });
+    let folder = RunFolder::open(here.path()).unwrap();
+    let mut run = Run::read(&folder).unwrap();
+    for is_partial in [false, true] {
+        run.manifest.as_mut().unwrap().partial = is_partial;
+        let text = JudgedRun::read(&folder, &run).document().text(Depth::Brief, ColorMode::Never);
+        let parts = ["3.00 s without a write", "the highest, by isolate leader n2 (drop)"];
+        assert_eq!(parts.map(|part| text.contains(part)), [!is_partial; 2], "{text}");
+    }
+}
+
+#[test]
+fn without_costs_the_brief_summary_has_a_long_write_gap() {
     let mut run = Run::read(&fixture("chaos-pass")).unwrap();
-    let timeline = run.timeline.as_mut().unwrap();
-    timeline.faults[3].recovery.longest_write_gap = Some(3 * S);
-    let line = |run: &Run, label: &str| brief(run).into_iter().find(|line| line.starts_with(label)).unwrap();
-    assert_eq!(
-        line(&run, "  faults:"),
-        "  faults: 4 of 4 took effect; slowest recovery: 702 ms to the first write after kill leader n1; longest write gap: \
-         3.00 s after isolate leader n2 (drop)"
-    );
-    // Without faults, no recovery time would show the write gap.
-    run.timeline.as_mut().unwrap().faults.clear();
-    let load_line = |run: &Run| line(run, "  load:");
-    assert!(!load_line(&run).contains("write gap"));
+    assert!(!text_of(&run, Depth::Brief).contains("write gap"));
     run.load.as_mut().unwrap().longest_write_gap = Some((2 * S, S));
-    let text = load_line(&run);
-    assert!(text.ends_with("; longest write gap: 2.00 s"), "{text}");
+    let line = "longest write gap: 2.00 s from 1.000 s".to_owned();
+    assert!(brief(&run).contains(&line), "{:#?}", brief(&run));
+    run.timeline.as_mut().unwrap().faults.clear();
+    assert!(brief(&run).contains(&line), "{:#?}", brief(&run));
 }
 
 #[test]
 fn a_failed_run_shows_what_failed_and_its_proof_once() {
-    let mut run = Run::read(&fixture("chaos-violation")).unwrap();
-    // It is silent about `recovers_within`, which could not decide.
+    let run = Run::read(&fixture("chaos-violation")).unwrap();
+    let text = text_of(&run, Depth::Brief);
+    assert_eq!(text.matches("Process 11 read").count(), 1, "{text}");
+    assert!(!text.contains("recovers_within"), "that check could not decide: {text}");
     golden("violation", &run);
-    // There is no recovery from a fault that never happened.
-    run.timeline.as_mut().unwrap().faults[1].injected = None;
-    let recovered = "  faults: 1 of 2 took effect; slowest recovery: 655 ms to the first write after isolate leader n2 (drop)";
-    assert!(brief(&run).contains(&recovered.to_owned()));
-    run.manifest.as_mut().unwrap().partial = true;
-    assert!(brief(&run).contains(&"  faults: 1 of 2 took effect".to_owned()));
 }
 
 #[test]
@@ -266,7 +286,7 @@ fn a_proof_has_the_whole_sentence_of_its_witness() {
     let check = &mut run.verdict.as_mut().unwrap().checks[0];
     let sentence = "n3 returned 1 although 2 was acknowledged; before that, 1 was acknowledged";
     check.witness.as_mut().unwrap().sentence = sentence.to_owned();
-    assert_eq!(brief(&run)[1], format!("  proof:   key k7: {sentence}"));
+    assert_eq!(brief(&run)[1], format!("proof: key k7: {sentence}"));
 }
 
 #[test]
@@ -277,9 +297,9 @@ fn only_a_reason_of_the_first_release_is_taken_apart() {
     verdict.checks.truncate(1);
     let check = &mut verdict.checks[0];
     (check.status, check.witness) = (CheckStatus::NotPromised, None);
-    assert_eq!(brief(&run)[1], "  Reads may be");
+    assert_eq!(brief(&run)[1], "Reads may be");
     run.manifest.as_mut().unwrap().tool_version = "0.2.0".to_owned();
-    assert_eq!(brief(&run)[0], "ALLOWED ANOMALY  k7 is stale. Reads may be");
+    assert_eq!(brief(&run)[0], "ALLOWED ANOMALY k7 is stale. Reads may be");
 }
 
 #[test]
@@ -290,7 +310,7 @@ fn an_allowed_anomaly_is_shown_beside_another_outcome() {
     verdict.reason = "recovers_within: One fault was never confirmed healed.".to_owned();
     let check = &mut verdict.checks[0];
     (check.status, check.witness) = (CheckStatus::NotPromised, None);
-    let line = "  allowed      linearizable: k7 is not linearizable; 15 other keys are.".to_owned();
+    let line = "allowed: linearizable: k7 is not linearizable; 15 other keys are.".to_owned();
     assert!(brief(&run).contains(&line), "{:#?}", brief(&run));
 }
 
@@ -301,7 +321,7 @@ fn every_summary_has_the_words_of_the_store() {
         for operation in run.load.as_mut().unwrap().operations.values_mut() {
             operation.errors = BTreeMap::from([("other errors".into(), 9), ("rejected: OOM".into(), 1)]);
         }
-        for text in [brief_summary(&run, &[]), summary(&run), full_summary(&run)] {
+        for text in [Depth::Brief, Depth::Full].map(|depth| text_of(&run, depth)) {
             assert!(text.contains(": rejected: OOM\n"), "{text}");
         }
     }

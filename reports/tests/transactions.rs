@@ -4,7 +4,9 @@ use std::path::Path;
 
 use record::transaction::Proof;
 use record::{Anomaly, AnomalyKind, Check, CheckStatus, Outcome, Run, RunFolder, Verdict};
-use reports::{JudgedRun, proof_lines, render_check};
+use reports::detail::Detail;
+use reports::document::Depth;
+use reports::{ColorMode, JudgedRun};
 use serde_json::{Value, json};
 
 use crate::common::fixture;
@@ -57,6 +59,14 @@ fn write_run(path: &Path, proof: Value, is_allowed: bool) -> RunFolder {
     folder
 }
 
+/// The brief text and the page of a history that belongs to no run.
+fn of_history(name: &str, proof: Value) -> (String, String) {
+    let (verdict, anomaly) = judged(proof, false);
+    let run = Run { folder: name.to_owned(), verdict: Some(verdict), ..Run::default() };
+    let history = JudgedRun::of_history(&run, vec![anomaly]);
+    (history.document().text(Depth::Brief, ColorMode::Never), history.page(&Detail::default()))
+}
+
 fn reports(run: &RunFolder, line: &str) -> String {
     output_of(run.path(), &format!("{line} ."))
 }
@@ -77,11 +87,12 @@ fn every_output_has_the_proof_of_a_violation_and_of_an_allowed_anomaly() {
             let text = reports(&run, line);
             assert!(parts.iter().all(|part| text.contains(part)), "{line}: {text}");
         }
-        let text = JudgedRun::read(&run, &Run::read(&run).unwrap()).verdict_text();
+        let document = JudgedRun::read(&run, &Run::read(&run).unwrap()).document();
+        let text = document.text(Depth::Brief, ColorMode::Never);
         assert!([HEADLINE, CLAUSE, steps, models].iter().all(|part| text.contains(part)), "{text}");
         let page = reports(&run, "export --format html");
         assert_eq!(page.matches("class=\"arrow missed\"").count(), 2);
-        assert_eq!(page.matches("id=\"witness\"").count(), 1);
+        assert_eq!(page.matches("id=\"transactions\"").count(), 1);
         assert!(!page.contains("class=\"witness\""), "the proof replaces the witness");
         assert!(page.find("id=\"transactions\"") < page.find("id=\"charts\""));
         assert!(page.contains(r#""finding-moment" data-a="2004000""#));
@@ -108,10 +119,8 @@ fn a_proof_is_stored_as_it_was_and_one_of_a_later_version_leaves_its_witness() {
 #[test]
 fn keys_stay_text() {
     let key = "<b onx=1>\u{1b}[2J";
-    let (verdict, anomaly) = judged(stored_proof(key), false);
-    let lines = proof_lines(&anomaly.proofs[0]).join("\n");
+    let (lines, page) = of_history(key, stored_proof(key));
     assert!(lines.contains("<b onx=1>") && !lines.contains('\u{1b}'), "{lines}");
-    let page = render_check(key, &verdict, vec![anomaly]);
     assert!(page.contains("&lt;b onx=1&gt;") && page.contains(HEADLINE));
     let root = tempfile::tempdir().unwrap();
     let run = write_run(root.path(), stored_proof(key), false);
@@ -130,8 +139,7 @@ fn a_long_or_damaged_proof_gives_a_page_of_limited_size() {
     proof["transactions"] = json!(vec![transaction; 100]);
     proof["edges"][0]["to"] = json!(u64::MAX);
     proof["edges"][1]["steps"] = json!([900, 900]);
-    let (verdict, anomaly) = judged(proof, false);
-    let page = render_check("history.edn", &verdict, vec![anomaly]);
+    let (_, page) = of_history("history.edn", proof);
     assert!(page.contains("88 more transactions") && page.contains("… 488 more steps"));
     assert!(page.len() < 150_000 && !page.contains("NaN"), "{}", page.len());
 }

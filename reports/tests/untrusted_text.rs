@@ -94,13 +94,13 @@ fn find_injection(text: &str, format: &str) -> Option<String> {
         "markdown" => &["<b onx=1>", "[a](b)", "##[", "1|[", "\n::"],
         _ => &["&x;\"}", "\n::", "\n=", ",="],
     });
-    // Nothing within the block with a command is markup, and a comment ends with its line.
-    let is_quoted = |line: &&str| {
-        (format == "markdown" && line.starts_with("    "))
-            || (["hlog", "hgrm"].contains(&format) && line.starts_with('#'))
+    // Nothing within code is markup, and a comment ends with its line.
+    let unquoted = |line: &str| match format {
+        "markdown" => String::from_iter(line.replace("\\`", "").split('`').step_by(2)),
+        "hlog" | "hgrm" if line.starts_with('#') => String::new(),
+        _ => line.to_owned(),
     };
-    let markup: Vec<&str> = text.split('\n').filter(|line| !is_quoted(line)).collect();
-    let markup = markup.join("\n");
+    let markup = Vec::from_iter(text.split('\n').map(unquoted)).join("\n");
     let is_injected = |mark: &&str| {
         if mark.chars().count() == 1 { text.contains(mark) } else { markup.contains(mark) }
     };

@@ -82,15 +82,15 @@ fn a_violation_begins_like_the_picture_of_the_readme() {
 
 #[test]
 #[ignore = "needs a browser (Debian: chromium)"]
-fn links_lead_into_folded_parts() {
+fn a_url_leads_into_folded_parts() {
     let mut browser = Browser::start();
     let (_folder, page) = busy_violation();
     browser.open(&page, "#logs");
     assert!(is_visible(&mut browser, "#logs samp"));
-    // The last link leads to the hash that the URL has already.
-    for target in ["#evidence-17", "#witness", "#witness"] {
+    for target in ["#evidence", "#witness"] {
         browser.value("document.querySelectorAll('details').forEach((fold) => { fold.open = false; })");
-        browser.click(&format!("a[href='{target}']"));
+        browser.value(&format!("location.hash = '{target}'"));
+        browser.until(&format!("document.querySelector('{target}').checkVisibility()"));
         assert!((-1.0..900.0).contains(&edge(&mut browser, target, "top")), "{target}");
     }
     assert_eq!(browser.problems, [""; 0]);

@@ -51,39 +51,39 @@ Violations come before performance, even if the base has some too, or if the con
   $ sed -i '/"outcome"\|linearizable", "status/s/"pass"/"violation"/' b6/verdict.json wide/verdict.json
   $ reports compare a b --out page.html 2>said; has '<title>Broken: ' <page.html
   page.html
-  $ reports compare b6 a1 --out page.html >printed
+  $ reports compare b6 a1 --out page.html >printed 2>said && sed '/^$/,$d' said
   Undecided: The data neither shows nor excludes a change beyond noise. The intervals limit its size. Use more runs.
-  $ cp b6/verdict.json a1; reports compare --base a1,a2,a3 --new b4,b5,b6 --out page.html >printed
+  $ cp b6/verdict.json a1; reports compare --base a1,a2,a3 --new b4,b5,b6 --out page.html >printed 2>said && sed '/^$/,$d' said
   Broken: Checks fail in the new runs: linearizable in 1 of 3 runs (1 of 3 in the base).
-  $ reports compare a1 wide --out page.html >printed
+  $ reports compare a1 wide --out page.html >printed 2>said && sed '/^$/,$d' said
   Broken: Checks fail in the new runs: linearizable in 1 of 1 run (1 of 1 in the base). Performance was not compared: the runs have different conditions: cores: 2 and 64.
 
 An allowed anomaly is a regression only if the base lacks it.
 
   $ cp -r $SIDES/* .; sed -i '/linearizable", "status/s/"pass"/"not-promised"/' a[12]/verdict.json
-  $ reports compare a3 a2 --out page.html >printed
+  $ reports compare a3 a2 --out page.html >printed 2>said && sed '/^$/,$d' said
   Broken: Checks fail in the new runs: linearizable in 1 of 1 run (never in the base).
-  $ reports compare a1 a2 --out page.html >printed
+  $ reports compare a1 a2 --out page.html >printed 2>said && sed '/^$/,$d' said
   Undecided: The data neither shows nor excludes a change beyond noise. The intervals limit its size. Use more runs.
 
 Inconclusive checks make performance inconclusive.
 
-  $ cp -r $SIDES/* .; sed -i '/lost_writes/s/"pass"/"inconclusive"/' a3/verdict.json; reports compare b a --out page.html >printed
+  $ cp -r $SIDES/* .; sed -i '/lost_writes/s/"pass"/"inconclusive"/' a3/verdict.json; reports compare b a --out page.html >printed 2>said && sed '/^$/,$d' said
   Inconclusive: Some checks of the new runs are inconclusive: lost writes in 1 of 6 runs (never in the base). These results are inconclusive until this is resolved.
 
 An improvement names the undecided metrics.
 
   $ cp -r $SIDES/* .; for n in 1 2 3 4 5 6; do sed -i -E "s/(\"client_cpu\":)[^,]*/\1${n}000000000/" a$n/load.json; done
-  $ reports compare b a --out page.html >printed
+  $ reports compare b a --out page.html >printed 2>said && sed '/^$/,$d' said
   Improved: Better: time to new leader, time to first write, longest write gap. Undecided: client CPU per operation.
 
 A cluster that never recovers is slower.
 
-  $ cp -r $SIDES/* .; sed -i -E 's/("first_write":)[0-9]+/\1null/g' b?/timeline.json; reports compare a b --out page.html >printed
+  $ cp -r $SIDES/* .; sed -i -E 's/("first_write":)[0-9]+/\1null/g' b?/timeline.json; reports compare a b --out page.html >printed 2>said && sed '/^$/,$d' said
   Regressed: Worse: time to new leader, time to first write, longest write gap.
 
 Runs that the generator has limited show no regression.
 
   $ cp -r $SIDES/* .; sed -i 's/"is":"valid"/"is":"generator-bound","because":"it fell behind"/' b3/load.json
-  $ reports compare a b --out page.html >printed
+  $ reports compare a b --out page.html >printed 2>said && sed '/^$/,$d' said
   No conclusion: Time to new leader is significantly worse, but not all runs are valid: see the notes.

@@ -10,7 +10,7 @@ Runs are found by name in the default root, where the link `latest` is no furthe
   time                  run      name         kind  target      rate  ok/s      p50  p99  verdict
   2026-01-02T03:04:05Z  load     steady-2000  load  3 nodes     2000  1988        -    -  valid
   2026-01-02T03:04:05Z  by-hand  by-hand      load  whitewater   100   100  75.0 ms    -  failures
-  $ for run in '' latest load by-hand; do reports show $run | grep -o 'load run [a-z0-9-]*' || exit; done
+  $ for run in '' latest load by-hand; do reports show $run | grep -o '[a-z0-9-]*: load run' || exit; done
   load run steady-2000
   load run steady-2000
   load run steady-2000
@@ -72,7 +72,7 @@ A hunt of an earlier release is taken like a run.
   $ reports show --json | fields kind
   kind: "hunt"
   $ reports export --format junit 2>notes | has '<testcase name="linearizable, in the episode frozen"'
-  $ reports export --format html 2>notes | has '<title>Violation: hunt in etcd'
+  $ reports export --format html 2>notes | has '<title>Violation: hunt' 'on etcd 3.4.23'
   $ reports list
   time                  run        name         kind  target       rate  ok/s  p50  p99  verdict
   2026-01-02T03:04:05Z  hunt-etcd  hunt         hunt  etcd 3.4.23     -     -    -    -  violation
