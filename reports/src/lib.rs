@@ -27,6 +27,7 @@ mod view;
 use std::path::PathBuf;
 
 pub use archive::{is_archive, open_run, private_directory, write_archive};
+pub use cli::compared::Compared;
 pub use cli::findings::{Finding, FindingKind, findings_between, findings_in};
 pub use cli::results::{ResultArgs, append_markdown, open_output};
 pub use cli::sides::{deciding_checks_of, read_columns, wants_columns};
@@ -37,7 +38,6 @@ pub use hunt::verdict::judge as judge_hunt;
 pub use hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
 pub use manual::Manual;
 pub use record::{self, statistic};
-pub use results::comparison::Compared;
 pub use results::hunt::hunt_document;
 pub use results::run::FAULT_FAMILIES;
 pub use results::suite::SuiteResults;

@@ -45,7 +45,7 @@ pub enum FindingKind {
 pub struct Finding {
     /// What was found.
     pub kind: FindingKind,
-    pub(crate) reason: String,
+    pub(super) reason: String,
 }
 
 impl Finding {
@@ -66,7 +66,7 @@ impl Finding {
         Some(Finding { kind, reason: printable(&reason) })
     }
 
-    pub(crate) fn word(&self) -> &'static str {
+    pub(super) fn word(&self) -> &'static str {
         match self.kind {
             FindingKind::Corrupt => "Corrupt",
             FindingKind::MissingValues => "Missing values",

@@ -4,6 +4,7 @@
 //! run, 5 I/O error. Only `merge` ends with the verdict.
 
 pub(crate) mod compare;
+pub(crate) mod compared;
 mod error;
 mod export;
 pub(crate) mod findings;

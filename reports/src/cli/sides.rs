@@ -163,7 +163,7 @@ impl Sides {
         Ok((trials(&self.base)?, trials(&self.new)?))
     }
 
-    pub(crate) fn all(&self) -> impl Iterator<Item = &RecordedRun> {
+    pub(super) fn all(&self) -> impl Iterator<Item = &RecordedRun> {
         self.base.iter().chain(&self.new)
     }
 

@@ -9,8 +9,6 @@ mod parts;
 mod place;
 mod text;
 
-use std::path::Path;
-
 use maud::Html;
 use record::{Ending, EndingKind};
 
@@ -155,12 +153,6 @@ impl Document {
     /// Adds a section at the end.
     pub fn add(&mut self, section: Section) {
         self.sections.push(section);
-    }
-
-    /// The page for a file, with links to the pages that it is a part of.
-    pub fn page_at(mut self, file: &Path) -> String {
-        self.above = crate::index::above(file);
-        self.page()
     }
 
     /// Adds a drawing to the page, before the section with this id, or else at the end.

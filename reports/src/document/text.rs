@@ -22,7 +22,7 @@ impl Document {
         out.line(0, &format!("{word}  {}", printable(reason)));
         out.facts(2, self.store.as_ref().map(|store| Fact::new("store", store)).as_slice());
         if depth > Depth::Brief && !self.kind.is_empty() {
-            out.plain(2, &format!("{}: {}", self.title, self.kind.join(", ")));
+            out.plain(2, &format!("{}, {}", self.title, self.kind.join(", ")));
         }
         self.statements.iter().for_each(|statement| out.plain(2, statement));
         out.facts(2, &self.evidence);
@@ -174,6 +174,7 @@ impl Writer {
                 });
             lines.push("  ".repeat(skipped) + &Vec::from_iter(padded).join("  "));
         }
+        lines.retain(|line| !line.trim().is_empty());
         lines.extend(omission);
         lines
     }

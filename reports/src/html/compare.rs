@@ -5,9 +5,8 @@ use maud::{Html, html};
 use super::axis::px;
 use super::chart;
 use super::curve::{self, Line};
-use crate::cli::Sides;
 use crate::compare::{Comparison, MetricComparison};
-use crate::detail::{Buckets, Detail};
+use crate::detail::Buckets;
 
 /// A logarithmic scale of ratios, shared by all metrics, so that half and double have the same distance from one.
 pub(crate) struct Scale {
@@ -57,13 +56,8 @@ impl Scale {
     }
 }
 
-/// Percentile curves of all runs, one colour per side.
-pub(crate) fn curves(sides: &Sides) -> Option<Html> {
-    let sides = [("of-base", &sides.base), ("of-new", &sides.new)].into_iter();
-    let runs = sides.flat_map(|(class, side)| side.iter().map(move |run| (class, run)));
-    let totals: Vec<(&str, &String, Buckets)> = Vec::from_iter(runs.filter_map(|(class, run)| {
-        Some((class, &run.label, Detail::latencies(&run.folder, &run.run).latencies?.series.first()?.total()))
-    }));
+/// Percentile curves of runs, each with the class of its side and its name.
+pub(crate) fn curves(totals: &[(&str, &String, Buckets)]) -> Option<Html> {
     let lines: Vec<Line<'_>> = totals
         .iter()
         .map(|(class, name, values)| Line { class: (*class).to_owned(), name: (*name).clone(), values })

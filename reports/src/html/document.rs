@@ -1,5 +1,7 @@
 //! A document as a page. What to type next stands right below the verdict, so that the first screen has it.
 
+use std::path::Path;
+
 use maud::{Html, html};
 
 use super::{fold, notes, shell};
@@ -8,6 +10,12 @@ use crate::document::{Block, Cell, Depth, Document, Fact, Finding, Headline, Sec
 const ROWS_MAX: usize = 300;
 
 impl Document {
+    /// The page for a file, with links to the pages that it is a part of.
+    pub fn page_at(mut self, file: &Path) -> String {
+        self.above = crate::index::above(file);
+        self.page()
+    }
+
     /// One self-contained file.
     pub fn page(&self) -> String {
         let Headline { tone, word, reason } = &self.headline;

@@ -1,6 +1,5 @@
 //! The [`Document`](crate::document::Document) of each kind of result.
 
-pub(crate) mod comparison;
 pub(crate) mod hunt;
 pub(crate) mod run;
 pub(crate) mod side_by_side;

@@ -60,7 +60,8 @@ impl SideBySide {
             ([_], [runs::Speed { peak: Some(peak), .. }]) => {
                 format!("the highest throughput was {}, in {runs}", peak.value())
             }
-            (columns, _) => format!("{runs} of {}", format::count(columns.len(), "store")),
+            ([_], _) => runs,
+            (columns, _) => format!("{runs} in {}", format::count(columns.len(), "column")),
         };
         if self.columns.iter().any(|column| !column.failures.is_empty()) {
             return Headline::new(
@@ -128,7 +129,7 @@ fn stores(figures: &Figures<'_>, place: Place<'_>) -> Table {
         });
         row![&column.name, figure(speed.peak, place), gravest, promises, column.label.settings.join(", ")]
     });
-    let [promises, settings] = ["promises", "settings"].map(|title| Column::text(title).at(Depth::Full));
+    let (promises, settings) = (Column::text("promises").at(Depth::Full), Column::text("settings"));
     let columns = [
         Column::text("store"),
         Column::text("highest throughput"),
@@ -158,7 +159,7 @@ fn speeds(figures: &Figures<'_>, place: Place<'_>) -> Section {
 }
 
 /// All measures of each fault, for each store.
-pub(super) fn costs(figures: &Figures<'_>, place: Place<'_>, depth: Depth) -> Section {
+pub(crate) fn costs(figures: &Figures<'_>, place: Place<'_>, depth: Depth) -> Section {
     let rows = figures.faults.iter().flat_map(|fault| {
         figures.columns.iter().zip(&fault.cells).map(move |(column, cells)| {
             let store = if figures.columns.len() > 1 { column.name.as_str() } else { "" };

@@ -19,7 +19,21 @@ use storefile::guarantees::{Allows, Guarantees};
 use super::commands::{self, Silence};
 use super::{Judgement, Run, RunRecord, partitions, periods, validity};
 use crate::brief::Brief;
+use crate::facts::{FailedNode, FailureKind};
 use crate::fault::{Conduct, Impact, InjectedFault, NodeEffects, Process, RecordedFault, Setting};
+
+/// The fault after which a node has failed to start again.
+pub(super) fn fault_before_start(record: &RunRecord, failed: &FailedNode) -> Option<String> {
+    let is_start = matches!(failed.kind, FailureKind::ExitDuringStart | FailureKind::LateStart);
+    let node = failed.node.as_ref().filter(|_| is_start)?;
+    let faults = record.windows.iter().zip(&record.plan);
+    let healed = faults.filter(|(window, fault)| {
+        fault.kind.effects.is_outage()
+            && window.targets.contains(node)
+            && window.healing.is_some_and(|healing| healing <= failed.at)
+    });
+    healed.map(|(window, _)| window).max_by_key(|window| window.healing).map(named)
+}
 
 /// Notes in each fault window what the fault has cost, which changes no later verdict of this record. Returns the writes of the load.
 pub(super) fn prepare(brief: &Brief, record: &mut RunRecord) -> Writes {

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use analysis::history::shown_at;
-use analysis::timeline::{Judged, named};
+use analysis::timeline::Judged;
 use analysis::writes::Writes;
 use checker::findings::{can_stand_for, follows};
 use record::{Check, CheckName, CheckStatus, Found, Nanos};
 
-use super::RunRecord;
-use crate::facts::{FailedNode, FailureKind};
+use super::{RunRecord, faults};
 
 /// Completes the findings of a run in which a recovery may take `limit`.
 pub(super) fn complete(record: &RunRecord, writes: &Writes, limit: Nanos, judged: &mut Judged) {
@@ -30,8 +29,11 @@ pub(super) fn complete(record: &RunRecord, writes: &Writes, limit: Nanos, judged
             found.time = Some(shown_at(proof)).filter(|time| *time > 0);
         }
         if check.name == CheckName::NoCrashes {
-            found.cause =
-                record.errors.suspicious().first().and_then(|first| fault_before_start(record, first));
+            found.cause = record
+                .errors
+                .suspicious()
+                .first()
+                .and_then(|first| faults::fault_before_start(record, first));
         } else if check.name == CheckName::FaultsEffective
             && let Some(wait) = record.missed_wait()
         {
@@ -39,19 +41,6 @@ pub(super) fn complete(record: &RunRecord, writes: &Writes, limit: Nanos, judged
         }
     }
     link(record, writes, limit, &mut judged.checks);
-}
-
-/// The fault after which a node has failed to start again.
-fn fault_before_start(record: &RunRecord, failed: &FailedNode) -> Option<String> {
-    let is_start = matches!(failed.kind, FailureKind::ExitDuringStart | FailureKind::LateStart);
-    let node = failed.node.as_ref().filter(|_| is_start)?;
-    let faults = record.windows.iter().zip(&record.plan);
-    let healed = faults.filter(|(window, fault)| {
-        fault.kind.effects.is_outage()
-            && window.targets.contains(node)
-            && window.healing.is_some_and(|healing| healing <= failed.at)
-    });
-    healed.map(|(window, _)| window).max_by_key(|window| window.healing).map(named)
 }
 
 /// Lets each finding follow from the one that explains it. The liveness checks have already linked those that lie within an outage.
@@ -160,7 +149,9 @@ mod tests {
                 .samples
                 .push(NodeSample { digest: Some(digest.to_owned()), ..NodeSample::bare(node, 999, role) });
         }
-        let exits = dead.iter().map(|node| FailedNode::exit(Some((*node).to_owned()), at, String::new()));
+        let exits = dead
+            .iter()
+            .map(|node| crate::facts::FailedNode::exit(Some((*node).to_owned()), at, String::new()));
         record.errors.failed_nodes.extend(exits);
         record
     }

@@ -2,7 +2,7 @@
 //!
 //! To add a kind, write a file like `example.rs` with its scenario fields, what it needs, its properties, and the `Testbed` calls that
 //! inject and heal it. Then add a line at the end of `random` below. Lists of faults, episodes, the schema, random schedules that name it,
-//! admission, both engines and the verdict pick it up from there.
+//! admission, both engines and the verdict pick it up from there. Name it in `reports::FAULT_FAMILIES`, by which a pass says what it has not tried.
 
 mod conduct;
 pub mod episode;

@@ -9,7 +9,7 @@ use crate::view::{self, JudgedRun, cost, repeats};
 
 /// What can go wrong, in the words of an operator, with the kinds of faults that try it.
 pub const FAULT_FAMILIES: [(&str, &[&str]); 9] = [
-    ("crashes", &["kill", "crash-loop", "power-loss"]),
+    ("crashes", &["kill", "power-loss"]),
     ("power cuts", &["power-loss"]),
     ("pauses", &["pause"]),
     ("partitions", &["partition"]),
@@ -88,7 +88,19 @@ pub(super) fn numbers(judged: &JudgedRun<'_>) -> Vec<Fact> {
         let aside = format!("without a write{}; {highest}by {}", lost.unwrap_or_default(), fault.label);
         Fact::new("cost", Cell::from(without_write).aside(aside))
     });
-    numbers.extend(costliest);
+    // An older record has only the times of recovery.
+    let slowest = faults
+        .iter()
+        .filter(|_| judged.costs.is_empty())
+        .filter_map(|fault| Some((fault.recovery.first_write?, fault)));
+    let slowest = slowest.max_by_key(|(time, _)| *time).map(|(time, fault)| {
+        Fact::new(
+            "recovery",
+            Cell::from(format::duration(time))
+                .aside(format!("to the first write; the slowest, after {}", fault.label)),
+        )
+    });
+    numbers.extend(costliest.or(slowest));
     numbers
 }
 
@@ -135,7 +147,7 @@ fn recoveries(faults: &[FaultWindow]) -> Section {
 
 fn effect(fault: &FaultWindow) -> Cell {
     match fault.doubt() {
-        None => badge(true, "effective"),
+        None => badge(true, "effective").link(Some("#evidence".to_owned())),
         Some(_) if fault.evidence.is_empty() => badge(false, "not measured"),
         Some(why) => badge(false, "no effect shown").aside(format!("({why})")),
     }

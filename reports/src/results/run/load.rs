@@ -39,6 +39,15 @@ pub(super) fn numbers(judged: &JudgedRun<'_>, traffic: &Traffic<'_>) -> Vec<Fact
     numbers.extend(statistic::of_run(Output::Headline, run).map(|(statistic, value)| {
         Fact::new(statistic.label, format::quantity(value, statistic.unit)).at(Depth::Full)
     }));
+    let corrupt = run
+        .load
+        .as_ref()
+        .map(|load| load.integrity_errors)
+        .filter(|reads| *reads > 0 && run.verdict.is_none());
+    let aside = "returned a value never written to that key; see history.jsonl";
+    numbers.extend(
+        corrupt.map(|reads| Fact::new("corrupt", Cell::from(format::plural(reads, "read")).aside(aside))),
+    );
     // Where faults have a cost, that is the one figure of an outage.
     numbers.extend(write_gap(run, traffic).filter(|_| judged.costs.is_empty()));
     numbers

@@ -12,7 +12,7 @@ pub(super) fn sections(run: &Run) -> Vec<Section> {
         let bottleneck = bottleneck.map(|found| Fact::new("bottleneck", &found.sentence));
         sections.extend([Section::new("bottleneck", "").facts(bottleneck), usage(resources)]);
     }
-    sections.extend(run.manifest.as_ref().map(environment));
+    sections.extend(run.manifest.iter().flat_map(environment));
     sections
 }
 
@@ -53,7 +53,7 @@ fn usage(resources: &Resources) -> Section {
         .remarks(&resources.notes)
 }
 
-fn environment(manifest: &Manifest) -> Section {
+fn environment(manifest: &Manifest) -> [Section; 2] {
     let machine = &manifest.machine;
     let fsync = machine.fsync_p50.map(|p50| {
         let p99 = machine.fsync_p99.map(|p99| format!(", p99 {}", format::duration(p99))).unwrap_or_default();
@@ -90,9 +90,11 @@ fn environment(manifest: &Manifest) -> Section {
         ("nodes", Some(Vec::from_iter(nodes).join(", "))),
         ("hosts", Some(Vec::from_iter(machine.hosts.iter().map(host)).join("; "))),
     ];
-    let section = Section::new("environment", "Set-up")
-        .facts(facts(Depth::Full, of_test).chain(facts(Depth::Page, of_machine)));
-    section.drawing(crate::html::configuration(&manifest.configuration))
+    let set_up = Section::new("environment", "Set-up").facts(facts(Depth::Page, of_machine));
+    [
+        Section::new("limits", "").facts(facts(Depth::Brief, of_test)),
+        set_up.drawing(crate::html::configuration(&manifest.configuration)),
+    ]
 }
 
 /// `db2: 8 cores, Linux 6.1.0, 420 µs away, its clock 12 ms ahead`.

@@ -2,13 +2,14 @@
 
 use record::format::{self, count, quantity, ratio};
 
-use crate::cli::Sides;
-use crate::cli::findings::{Finding, FindingKind};
-use crate::cli::sides::{RecordedRun, columns_of, deciding_checks_of, for_people};
+use super::Sides;
+use super::findings::{Finding, FindingKind};
+use super::sides::{RecordedRun, columns_of, deciding_checks_of, for_people};
 use crate::compare::{
     Change, CheckComparison, Comparison, ComparisonVerdict, Difference, MetricComparison, Tally, Trial,
     found_in_new, noteworthy,
 };
+use crate::detail::Detail;
 use crate::document::{self, Cell, Column, Depth, Document, Fact, Headline, Place, Section, Table, Tone};
 use crate::html::compare::{Scale, curves};
 use crate::row;
@@ -56,10 +57,13 @@ impl Compared<'_> {
         for ((side, runs), column) in
             [("base", &sides.base), ("new", &sides.new)].into_iter().zip(&columns.columns)
         {
-            document.evidence.push(Fact::new(
-                side,
-                Cell::from(column.label.to_string()).aside(format!("({})", names(runs))),
-            ));
+            // A run that names no store has the name of its side as its label.
+            let label = Some(column.label.to_string()).filter(|label| label != side);
+            let cell = label.map_or_else(
+                || names(runs).into(),
+                |label| Cell::from(label).aside(format!("({})", names(runs))),
+            );
+            document.evidence.push(Fact::new(side, cell));
         }
         let others = all.into_iter().map(|headline| document::Finding {
             headline,
@@ -69,7 +73,7 @@ impl Compared<'_> {
         document.findings.extend(others);
         if let Some(comparison) = self.comparison.map(|comparison| for_people(sides, comparison)) {
             document.add(metrics(&comparison, self.noise));
-            document.add(super::side_by_side::costs(&Figures::of(&columns), place, Depth::Brief));
+            document.add(crate::results::side_by_side::costs(&Figures::of(&columns), place, Depth::Brief));
             document.add(Section::new("notes", "Notes").notes(comparison.notes));
         }
         document.sections.extend([check_table(&checks), self.conditions()]);
@@ -80,7 +84,16 @@ impl Compared<'_> {
     pub fn page(&self, place: Place<'_>) -> String {
         let mut document = self.document(place);
         if self.comparison.is_some_and(|comparison| !comparison.metrics.is_empty()) {
-            document.draw_before("checks", curves(self.sides).unwrap_or_default());
+            let sides = [("of-base", &self.sides.base), ("of-new", &self.sides.new)].into_iter();
+            let runs = sides.flat_map(|(class, side)| side.iter().map(move |run| (class, run)));
+            let totals = Vec::from_iter(runs.filter_map(|(class, run)| {
+                Some((
+                    class,
+                    &run.label,
+                    Detail::latencies(&run.folder, &run.run).latencies?.series.first()?.total(),
+                ))
+            }));
+            document.draw_before("checks", curves(&totals).unwrap_or_default());
             document.script = crate::html::SCRIPT;
         }
         document.page()
@@ -194,7 +207,10 @@ fn metrics(comparison: &Comparison, noise: f64) -> Section {
          no better. Errors in every run of only one side need no test. n/a: too few runs, or a value is zero or infinite.",
         noise * 100.0
     );
-    let title = format!("Medians of {} and {}", comparison.trials.0, count(comparison.trials.1, "run"));
+    let title = match comparison.trials {
+        (1, 1) => "One run on each side".to_owned(),
+        (base, new) => format!("Medians of {base} and {}", count(new, "run")),
+    };
     Section::new("metrics", title).table(table.styled("data metrics")).at(Depth::Page).remarks([method])
 }
 
