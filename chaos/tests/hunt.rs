@@ -133,7 +133,10 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     assert!(!out.join("runs/999").exists());
     let read = |file| fs::read_to_string(scratch.folder.path().join(file)).unwrap();
     assert!(read("junit.xml").contains("<failure"));
-    assert!(read("job.md").starts_with("### hunt in raft, shard 1/2: violation"));
+    let summary = read("job.md");
+    let heading = summary.lines().next().unwrap();
+    assert!(heading.starts_with("### hunt on raft") && heading.ends_with(": violation"), "{summary}");
+    assert_has(&summary, &["**shard:** 1/2"]);
 }
 
 /// The seed, the outcome and the number of operations of each run.

@@ -94,7 +94,8 @@ fn another_deadline_gives_what_a_run_with_it_gives() {
         assert_eq!(judged(run, "", code), by_flag);
         assert_eq!(statuses(by_flag), statuses(other.verdict()));
     }
-    assert!(hasty.says("check run --converges 1us", 3).contains("LIVENESS     converges"));
+    let converges = ("converges".to_owned(), CheckStatus::Liveness);
+    assert!(statuses(judged(&hasty, "--converges 1us", 3)).contains(&converges));
     hasty.says("check run --converges 0s", 2);
 }
 
@@ -152,7 +153,7 @@ fn a_folder_without_facts_says_first_what_is_copied() {
     assert!(run.says("check run", 2).contains("use a newer"));
     fs::remove_file(run.out().join("facts.json")).unwrap();
     let text = run.says("check run", 3);
-    // A long headline takes two lines.
+    // Only the headline and the store come before it.
     let copied = text.lines().take(3).find(|line| line.contains("copied"));
     assert!(
         copied.is_some_and(|line| line.contains("recovers_within") && !line.contains("linearizable")),

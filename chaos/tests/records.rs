@@ -127,7 +127,7 @@ impl Unpacked {
     fn gives(&self, flags: &[&str], code: i32, phrase: &str) {
         let output = self.check().args(flags).output();
         let said = printed(&output.unwrap(), code);
-        assert!(said.contains(phrase), "{said}");
+        assert!(Vec::from_iter(said.split_whitespace()).join(" ").contains(phrase), "{said}");
     }
 }
 
@@ -169,7 +169,7 @@ fn a_wrong_answer_that_is_planted_into_a_record_is_reported() {
             timeline["samples"][60][field] = 9999.into();
             timeline.to_string()
         });
-        run.gives(&[], 1, &format!("VIOLATION    {check}"));
+        run.gives(&[], 1, &format!("violation {check}:"));
     }
 }
 

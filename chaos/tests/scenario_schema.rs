@@ -1,5 +1,6 @@
 //! The published JSON Schema of scenarios, as editors use it.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
@@ -134,4 +135,13 @@ fn the_schema_and_the_parser_agree_on_emptied_sections_of_store_files() {
         let store: Value = serde_yaml::from_str(&text).unwrap();
         assert_eq!(validator.is_valid(&store), is_accepted, "the schema, on:\n{text}");
     }
+}
+
+/// Otherwise a pass would call a fault "not tried" that it has tried. Nobody knows what a `command` does.
+#[test]
+fn the_families_of_faults_have_every_kind_and_no_other() {
+    let kinds = names_of("Fault");
+    let kinds = BTreeSet::from_iter(kinds.iter().map(String::as_str).filter(|kind| *kind != "command"));
+    let in_families = reports::FAULT_FAMILIES.iter().flat_map(|(_, family)| family.iter().copied());
+    assert_eq!(BTreeSet::from_iter(in_families), kinds);
 }

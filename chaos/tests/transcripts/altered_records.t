@@ -6,7 +6,7 @@ A shorter deadline accuses a real recovery, and one beyond what a run has waited
 
   $ bash unpack etcd/locks-and-transactions; chaos check run --recovers-within 500ms
   ...
-  LIVENESS     recovers_within[..]
+    liveness violation  recovers_within:[..]
   ...
   [3]
   $ chaos check "$PACKAGE/records/nats/slow-rollback.tar.gz" --converges 10m
@@ -19,7 +19,7 @@ Refusals of a lock that are made grants are a violation.
 
   $ sed -i 's/"type":"refused"/"type":"granted","ttl":2000000000/' run/locks.jsonl; chaos check run
   ...
-  VIOLATION    mutual_exclusion[..]
+    violation [..]mutual_exclusion:[..]
   ...
   [1]
   $ rm run/facts.json; chaos check run
@@ -32,12 +32,12 @@ No record violates these checks by itself.
 
   $ bash unpack etcd/locks-and-transactions; sed -i '0,/"token":/s//&99/' run/locks.jsonl; chaos check run
   ...
-  VIOLATION    fencing_tokens[..]
+    violation [..]fencing_tokens:[..]
   ...
   [1]
   $ bash unpack raft/damage-repaired; sed -i 's/"unreported_damage": \[/&"n3"/' run/facts.json; chaos check run
   ...
-  VIOLATION    damage_noticed[..]
+    violation [..]damage_noticed:[..]
   ...
   [1]
 
@@ -51,12 +51,12 @@ An allowed anomaly is a violation if more is demanded, or if the store file does
 
   $ chaos check "$PACKAGE/records/lists/snapshot-isolation.tar.gz" --strict
   ...
-  VIOLATION    isolation[..]
+    violation [..]isolation:[..]
   ...
   [1]
   $ bash unpack etcd-http/stale-reads; sed -i '/guarantees:/,$d' run/store.yaml; chaos check run
   ...
-  VIOLATION    linearizable[..]
+    violation [..]linearizable:[..]
   ...
   [1]
 
@@ -64,7 +64,7 @@ An error that lies is a violation if the store file vouches for it.
 
   $ bash unpack tiny/lying-error; echo 'trust_errors: true' >>run/store.yaml; chaos check run
   ...
-  VIOLATION    linearizable[..]
+    violation [..]linearizable:[..]
   ...
   [1]
 
@@ -72,7 +72,7 @@ An interrupt keeps a missed deadline, and invents none.
 
   $ bash unpack shared/rare-writers; sed -i 's/"interrupted": false/"interrupted": true/' run/facts.json; chaos check run
   ...
-  LIVENESS     nodes_serve[..]
+    liveness violation  nodes_serve:[..]
   ...
   [3]
   $ bash unpack etcd/majority-down; sed -i 's/"interrupted": false/"interrupted": true/' run/facts.json; chaos check run

@@ -67,18 +67,22 @@ Histories of other tools are read: one that Jackson has written, and a register 
 
   $ event() { printf '{\n  "process" : 0,\n  "type" : "%s",\n  "f" : "read",\n  "value" : null\n}' $1; }
   > echo "[ $(event invoke), $(event ok) ]" >a.json; chaos check a.json
-  pass         linearizable   1 operation on 1 key, 0 of unknown outcome: linearizable
+  PASS[..]
+  ...
+    pass  linearizable: 1 operation on 1 key, 0 of unknown outcome: linearizable
   1 operation read in [..]
   $ printf '0 :invoke :read nil\n0 :ok :read 0\n1 :invoke :write 0\n1 :ok :write 0\n' | tr ' ' '\t' >a.txt
   $ chaos check a.txt
-  VIOLATION    linearizable   2 operations on 1 key, 0 of unknown outcome: not linearizable: 0 was read at event 2 although the write of 0 only began at event 3; if it is the initial value, use --initial 0
-    {"process":0,"type":"invoke","f":"read","key":"","value":null,"time":1} … {"process":0,"type":"ok","f":"read","key":"","value":"0","time":2}
-    {"process":1,"type":"invoke","f":"write","key":"","value":"0","time":3} … {"process":1,"type":"ok","f":"write","key":"","value":"0","time":4}
-  help: chaos explain linearizable
+  VIOLATION[..]
+    proof:[..]; if it is the initial value, use --initial 0
+  ...
+    help:   chaos explain linearizable
   2 operations read in [..]
   [1]
   $ chaos check a.txt --initial 0
-  pass         linearizable   2 operations on 1 key, 0 of unknown outcome: linearizable
+  PASS[..]
+  ...
+    pass  linearizable: 2 operations on 1 key, 0 of unknown outcome: linearizable
   2 operations read in [..]
 
 The words of the other programs are understood.

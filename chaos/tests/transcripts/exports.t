@@ -49,7 +49,7 @@ A failed export changes no file, and keeps the verdict.
   [..]No space left[..]
   [1]
   $ chaos check text.txt --export /dev/full
-  pass [..]
+  PASS[..]
   ...
   [5]
 

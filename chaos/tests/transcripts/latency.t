@@ -14,7 +14,7 @@ Slow links break a limit that every kind of load meets without them.
 
   $ bash simulate 'p90: 70ms' 'rate: 100/s, clients: 32' | grep -oE '^PASS|pass +latency'
   PASS
-  pass         latency
+  pass  latency
   $ bash simulate 'p50: 70ms, p90: 70ms' 'rate: 100/s, clients: 32' "$(<slow-links)" | grep -oE 'latency: p90 is|p50 is' | uniq
   latency: p90 is
   [3]
@@ -24,7 +24,7 @@ Slow links break a limit that every kind of load meets without them.
   [3]
   $ bash simulate 'p90: 70ms' 'groups: [{ at: leader, mix: { put: 1, get: 1 }, clients: 32 }]' | grep -oE '^PASS|pass +latency'
   PASS
-  pass         latency
+  pass  latency
   $ bash simulate 'p50: 70ms, p90: 70ms' 'groups: [{ at: leader, mix: { put: 1, get: 1 }, clients: 32 }]' "$(<slow-links)" |
   >   grep -oE 'latency: p90 is|p50 is' | uniq
   latency: p90 is
@@ -38,7 +38,7 @@ The wait for a free client counts. One client needs less than 200 ms for each op
 
   $ bash simulate 'p90: 500ms' 'rate: 30/s, clients: 1' "$(<slow-links)"
   ...
-    liveness violation latency:[..]
+    liveness violation  latency:[..]
   ...
   [3]
 

@@ -30,22 +30,22 @@ With a timeline, the final reads are known.
   $ echo '{"phases": [], "faults": [], "samples": [], "final_reads_from": 3}' >timeline.json
   > cat >with <<'END'
   > echo "{ name: test, duration: 5s, checks: { $1 } }" >scenario.yaml
-  > chaos check . "${@:2}" | grep -oE '^VIOLATION    (linearizable|lost_writes)'; exit $PIPESTATUS
+  > chaos check . "${@:2}" | grep -oE '^ +violation +(linearizable|lost_writes)' | tr -s ' ' | cut -c 2-; exit $PIPESTATUS
   > END
   $ bash with 'linearizable: true' 2>/dev/null
-  VIOLATION    linearizable
-  VIOLATION    lost_writes
+  violation linearizable
+  violation lost_writes
   [1]
   $ bash with 'linearizable: false' 2>/dev/null
-  VIOLATION    lost_writes
+  violation lost_writes
   [1]
   $ bash with 'lost_writes: allow' 2>/dev/null
-  VIOLATION    linearizable
+  violation linearizable
   [1]
   $ bash with 'linearizable: false, lost_writes: allow' 2>/dev/null
   [4]
   $ bash with 'linearizable: false, lost_writes: allow' --final-reads-from 3ns 2>/dev/null
-  VIOLATION    lost_writes
+  violation lost_writes
   [1]
   $ echo 'name: [' >scenario.yaml; chaos check .
   note: the scenario of this run cannot be read[..]

@@ -9,9 +9,12 @@ A simulated run is recorded, and can be replayed.
   > END
   $ chaos run short.yaml --engine sim --seed 7 --out run 2>/dev/null | grep -vE '^  (most frequent|further) error \('
   PASS  none of[..]
+    store:  raft[..], simulated
     all[..]
+    not tried:[..]
     load:[..]
-    faults: 1 of 1 took effect; highest cost:[..]
+    faults: 1 of 1 took effect
+    cost:[..]
     rerun:[..]
     page:   run/report.html
   $ ls run/messages.json; grep -oE "id=\"faults-lane\"|on raft $(chaos --version | cut -d ' ' -f 2), simulated" run/report.html | sort -u
@@ -20,9 +23,9 @@ A simulated run is recorded, and can be replayed.
   on raft[..], simulated
   $ chaos replay run --out again --verbose 2>/dev/null && cmp {run,again}/history.jsonl
   ...
-    chaos run short,[..]
+    short: chaos run,[..]
   ...
-    #1 kill leader[..]
+    1  kill leader[..]
   ...
 
 A seed gives the same run with any number of threads. Each run has two reigns or more.

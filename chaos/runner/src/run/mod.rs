@@ -404,7 +404,9 @@ mod tests {
         let finished = simulated(folder.path().join("run"), faults).await;
         let read = record::Run::read(&finished.folder).unwrap();
         let read = reports::JudgedRun::read(&finished.folder, &read);
-        assert_eq!(finished.judged().full_summary(), read.full_summary());
+        let texts = [finished.judged().document(), read.document()]
+            .map(|document| document.text(reports::document::Depth::Full, reports::ColorMode::Never));
+        assert_eq!(texts[0], texts[1]);
         let page = || std::fs::read_to_string(finished.report.as_ref().unwrap()).unwrap();
         let from_memory = page();
         reports::render_folder(&finished.folder).unwrap();

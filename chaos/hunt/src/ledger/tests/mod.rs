@@ -2,11 +2,17 @@ mod causes;
 mod follow_ups;
 
 use record::CheckStatus;
+use reports::ColorMode;
+use reports::document::{Depth, Document, Place};
 
 use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
 const ZERO: Duration = Duration::ZERO;
+
+fn document(hunt: &Hunt) -> Document {
+    reports::hunt_document(hunt, "".as_ref(), Place::Nowhere)
+}
 
 /// With one situation that can be reached, and one that cannot.
 fn ledger() -> Ledger {
@@ -212,11 +218,7 @@ fn record_and_page_do_not_grow_with_the_runs() {
             add(&mut ledger, run, round % 3, true);
         }
         let hunt = ledger.record(SECOND);
-        [
-            serde_json::to_string(&hunt).unwrap().len(),
-            reports::render_hunt(&hunt).len(),
-            ledger.under_way.len(),
-        ]
+        [serde_json::to_string(&hunt).unwrap().len(), document(&hunt).page().len(), ledger.under_way.len()]
     };
     let (early, late) = (sizes_after(250), sizes_after(750));
     // Only numbers get longer.
@@ -234,7 +236,7 @@ fn a_deadline_that_was_missed_only_beside_others_is_kept_and_is_neither_a_find_n
     let hunt = ledger.record(60 * SECOND);
     assert!(hunt.finds.is_empty() && hunt.outcome == Outcome::Inconclusive);
     assert!(hunt.reason.starts_with("5 runs missed a deadline"), "{}", hunt.reason);
-    let summary = reports::hunt_summary(&hunt, "".as_ref(), loadgen::screen::ColorMode::Never);
+    let summary = document(&hunt).text(Depth::Brief, ColorMode::Never);
     assert!(summary.contains("35 proven, 2,100 an hour") && summary.contains("starting 100 %"), "{summary}");
 }
 
@@ -252,9 +254,9 @@ fn a_deadline_that_was_missed_on_a_fast_clock_accuses_only_with_the_real_one() {
         let mut ledger = ledger();
         let expect = |ledger: &Ledger, outcome, words| {
             let hunt = ledger.record(SECOND);
-            let summary = reports::hunt_summary(&hunt, "".as_ref(), loadgen::screen::ColorMode::Never);
+            let summary = document(&hunt).text(Depth::Brief, ColorMode::Never);
             assert!(hunt.outcome == outcome && summary.contains(words), "{summary}");
-            assert!(reports::render_hunt(&hunt).contains(words));
+            assert!(document(&hunt).page().contains(words));
         };
         add_run(&mut ledger, run, 0, true, Made::OnFastClock);
         expect(&ledger, on_fast_clock, "no run has decided it on the real clock");
@@ -288,7 +290,7 @@ fn a_finding_in_doubt_is_kept_and_named_and_no_runs_outvote_it() {
         ledger.end(HuntEnd::Time);
         let hunt = ledger.record(SECOND);
         assert_eq!(hunt.outcome, Outcome::Inconclusive, "{run:?}");
-        let summary = reports::hunt_summary(&hunt, "".as_ref(), loadgen::screen::ColorMode::Never);
+        let summary = document(&hunt).text(Depth::Brief, ColorMode::Never);
         for words in ["2 of 21 runs saw an anomaly", "linearizable", "runs/20/report.html"] {
             assert!(summary.contains(words), "{summary}");
         }
