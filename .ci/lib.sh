@@ -172,7 +172,7 @@ eventually() {
 some_tests() {
     "$@" | tee "$scratch/tests" || {
         grep --text '^test .* FAILED$' "$scratch/tests" >>"$scratch/failed-tests" || return 1
-        grep --text -E '^thread .* panicked|^(INCONCLUSIVE|LIVENESS|VIOLATION|ERROR)' --after-context 1 --max-count 6 "$scratch/tests" |
+        grep --text -E '^thread .* panicked|^(INCONCLUSIVE|LIVENESS|VIOLATION|ERROR)' --after-context 2 --max-count 6 "$scratch/tests" |
             cut -c -300 >>"$scratch/failed-tests"
         return 1
     }

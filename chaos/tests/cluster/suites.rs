@@ -49,7 +49,7 @@ fn run_with_violation(scratch: &Scratch) -> String {
     let out = scratch.out().display().to_string();
     assert_has(
         &said,
-        &[&format!("replay {out}"), &format!("shrink {out}"), "data and logs of the paused nodes"],
+        &[&format!("replay {out}"), &format!("shrink {out}"), "with the data of the paused nodes"],
     );
     out
 }

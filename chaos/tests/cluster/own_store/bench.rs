@@ -3,7 +3,8 @@
 use std::fs;
 
 use record::RunFolder;
-use reports::{Bench, SideBySide};
+use reports::document::{Depth, Place};
+use reports::{Bench, ColorMode, SideBySide};
 
 use crate::runs::{Scratch, assert_has, chaos, printed};
 
@@ -51,13 +52,14 @@ fn slow_a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on()
     column.finished.remove("paused/1").unwrap();
     column.failures.insert("paused".into(), "the disk is full".into());
     record.write(&scratch.out()).unwrap();
-    let markdown = SideBySide::read(&[scratch.out()]).unwrap().markdown();
+    let markdown = SideBySide::read(&[scratch.out()]).unwrap().document(Place::Nowhere).markdown();
     assert!(markdown.contains("| 25 |"), "{markdown}");
     fs::write(&scenario, SCENARIO).unwrap();
     let said = bench("1", &[], 1);
     assert!(said.contains("50 in all, by 2 of 2 faults"), "{said}");
 
-    let beside_another = SideBySide::read(&[scratch.out(), scratch.out()]).unwrap().text();
+    let twice = SideBySide::read(&[scratch.out(), scratch.out()]).unwrap();
+    let beside_another = twice.document(Place::Nowhere).text(Depth::Brief, ColorMode::Never);
     assert!(beside_another.contains(&format!("({out}/1-forgetful)")), "{beside_another}");
     scratch.wait_until_gone();
 }
@@ -76,7 +78,7 @@ fn slow_the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
     ]);
     command.args(["--scenario", &scratch.write(SCENARIO), "--nodes=1", "--with", "snapshot-entries=5000"]);
     let said = printed(&command.output().unwrap(), 0);
-    assert!(said.contains("settings: snapshot-entries=5000, 1 node"), "{said}");
+    assert!(said.contains("with snapshot-entries=5000, 1 node"), "{said}");
     let sweep = scratch.read("1-raft/sweep/1/results.html");
     assert!(sweep.contains("--snapshot-entries=5000, 1 node"));
     let cores = |run: &str| {

@@ -64,7 +64,8 @@ fn slow_nodes_that_differ_are_found_by_reads_and_allowed_by_the_file() {
     );
     assert_eq!(scratch.status_of("converges"), CheckStatus::NotPromised);
     let strict = printed(&check(&scratch, &["--strict"]), 1);
-    assert!(strict.contains("VIOLATION    converges"), "{strict}");
+    let is_listed = |line: &str| line.split_whitespace().take(2).eq(["violation", "converges:"]);
+    assert!(strict.lines().any(is_listed), "{strict}");
 }
 
 #[test]
