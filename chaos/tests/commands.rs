@@ -43,6 +43,7 @@ fn every_command_and_flag_copes() {
         slow_examples: &[
             "hunt --engine sim",
             "bench",
+            "gate --target raft --target raft",
             &format!("drill raft://{} --allow-faults", silent.local_addr().unwrap()),
             "shrink ../stale",
             "up",
@@ -54,6 +55,8 @@ fn every_command_and_flag_copes() {
             "run --summary",
             "drill --junit",
             "drill --summary",
+            "gate --junit",
+            "gate --summary",
             "hunt --junit",
             "hunt --summary",
             "check --export",

@@ -54,7 +54,7 @@ fn every_command_and_flag_copes() {
             "agent",
             &coordinate,
         ],
-        outputs: &["export --out", "compare --record", "compare --summary", "compare --page"],
+        outputs: &["export --out", "compare --summary", "compare --page"],
         optional_directories: &[],
     }
     .check();

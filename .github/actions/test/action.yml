@@ -1,5 +1,5 @@
 name: Test a store with Whitewater
-description: Runs scenarios on a store file, writes the job summary, and uploads JUnit XML, the reports and the packed records.
+description: Tests a store, also against a base build. It writes the job summary, and uploads JUnit XML, reports and packed records.
 
 inputs:
   store:
@@ -7,9 +7,15 @@ inputs:
     required: true
   scenarios:
     description: Built-in scenarios, scenario files or directories of them, separated by spaces, or one on each line.
-    default: leader-kill leader-isolated
+    default: power-loss-all leader-kill leader-isolated
+  programs:
+    description: The directory with the programs of the store. It comes first in the PATH.
+    default: ''
+  base-programs:
+    description: The same for the base of a pull request. With it, the step is `chaos gate`, and also fails if the new build is slower.
+    default: ''
   options:
-    description: More arguments for `chaos run`, separated by spaces, or one on each line.
+    description: More arguments for `chaos run` or `chaos gate`, separated by spaces, or one on each line.
     default: ''
   archive:
     description: The path of an archive of Whitewater. By default, the release that has the version of this action is downloaded.
@@ -23,7 +29,7 @@ inputs:
 
 outputs:
   exit-code:
-    description: The exit code of `chaos run`; 2 for a wrong input, and 5 if Whitewater could not be installed.
+    description: The exit code of `chaos`; 2 for a wrong input, and 5 if Whitewater could not be installed.
     value: ${{ steps.test.outputs.exit-code }}
   results:
     description: The directory with junit.xml, summary.md, and a report and a packed record for each run.
@@ -39,6 +45,8 @@ runs:
       env:
         INPUT_STORE: ${{ inputs.store }}
         INPUT_SCENARIOS: ${{ inputs.scenarios }}
+        INPUT_PROGRAMS: ${{ inputs.programs }}
+        INPUT_BASE_PROGRAMS: ${{ inputs.base-programs }}
         INPUT_OPTIONS: ${{ inputs.options }}
         INPUT_ARCHIVE: ${{ inputs.archive }}
         INPUT_SHA256: ${{ inputs.sha256 }}

@@ -9,6 +9,7 @@
 //! * [`gallery`]: what is publicly known about stores, each shown by a scenario.
 //! * [`mutants`]: how many planted bugs the suite finds.
 //! * [`mod@bench`]: how fast stores are, and what each fault costs them.
+//! * [`gate`]: whether a new build is worse than its base. Like a benchmark, it makes each run as a [`measurement`].
 //!
 //! They share the [`scheduler`], which decides how many clusters run at a time, the [`selection`] of scenarios, the [`flags`] of a run, a
 //! [`recorded_run`], the [`directory`] of their results, and the [`program`] that starts their nodes.
@@ -20,8 +21,10 @@ pub mod directory;
 mod failover_times;
 pub mod flags;
 pub mod gallery;
+pub mod gate;
 pub mod hunter;
 mod ledger;
+pub mod measurement;
 pub mod mutants;
 pub mod program;
 pub mod recorded_run;

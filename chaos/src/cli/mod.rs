@@ -10,6 +10,7 @@ mod evidence;
 mod expectation;
 mod explain;
 mod gallery;
+mod gate;
 mod heal;
 mod hunt;
 mod list;
@@ -87,6 +88,11 @@ enum Command {
     ///
     /// The stores take turns, for about ten minutes each. The result is one page, also as Markdown and CSV.
     Bench(bench::BenchArgs),
+    /// Fail if a new build loses writes, or is slower than its base.
+    ///
+    /// The new build has to survive a kill and a power loss. Then the builds take turns in short trials, until their CPU time and their
+    /// latencies decide. By default, that takes up to about two minutes.
+    Gate(gate::GateArgs),
     /// List the built-in scenarios, or those in a directory.
     List {
         /// Directory to list [default: chaos/scenarios if it exists, or else the built-in scenarios].
@@ -233,7 +239,7 @@ const EXIT_FAILED: u8 = 5;
 
 /// Runs the program from the process's own arguments.
 pub fn main() -> ExitCode {
-    if std::env::var_os(::hunt::bench::AS_LOADGEN).is_some() {
+    if std::env::var_os(::hunt::measurement::AS_LOADGEN).is_some() {
         return loadgen::cli::main();
     }
     program::declare();
@@ -284,6 +290,7 @@ fn dispatch(command: Command) -> ExitCode {
         Command::Drill(arguments) => drill::main(arguments),
         Command::Hunt(arguments) => hunt::main(arguments),
         Command::Bench(arguments) => bench::main(arguments),
+        Command::Gate(arguments) => gate::main(arguments),
         Command::Validate(arguments) => validate::main(&arguments),
         Command::Replay(arguments) => replay::main(arguments),
         Command::Shrink(arguments) => shrink::main(arguments),

@@ -106,6 +106,15 @@ Benchmarks.
   $ chaos bench --target etcd --programs nowhere --out run
   error: --programs nowhere: there is no such directory
   [2]
+  $ chaos gate --target etcd --out run
+  error: name two builds, as in `chaos gate base/bin new/bin --target my-store.yaml`
+  [2]
+  $ chaos gate nowhere . --target etcd --out run
+  error: nowhere: there is no such directory
+  [2]
+  $ chaos gate . . --out run
+  error: .: the reference store is a part of `chaos`; name the file of your store with --target
+  [2]
   $ chaos bench --scenario leader-kill --scenario two-of-five --out run
   error: --scenario two-of-five: it has another number of nodes than the first scenario; choose one with --nodes
   [2]

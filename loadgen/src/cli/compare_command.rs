@@ -2,7 +2,9 @@
 //!
 //! Runs with different conditions are compared only with `--force`, and the result then lists the differences.
 
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use clap::{Args, ValueEnum};
 use edges::output::Destination;
@@ -45,37 +47,25 @@ Examples:
   # two directories of recorded runs, with Markdown for a pull request
   loadgen compare base new --summary result.md
   # recorded runs, by their names in target/runs
-  loadgen compare --base a1,a2,a3 --new b1,b2,b3";
+  loadgen compare --base a1,a2,a3 --new b1,b2,b3
+
+To fail a job if a new build of one store is worse, use `chaos gate`.";
 
 const DETAILS: &str = "\
 A metric changed if the difference is significant (Mann-Whitney test, Holm correction over all metrics, 5 %) and its whole interval \
 lies beyond --noise; it is unchanged if the whole interval lies within. Anything else is undecided: use more runs, or a larger \
 --noise. Use at least six alternating runs per side: a single run cannot show run-to-run variation.
 
---record and --recorded compare the ratio of two targets, BASE divided by NEW, with an earlier ratio. Four trials per side give a 95 \
-% confidence interval; with fewer, the interval spans the ratios of all pairs, and its confidence level is printed. Worse by 25 % \
-means a throughput below 0.75 of the recorded ratio, or a latency or CPU time above 1.25 of it.
-
-There is no conclusion, and nothing is recorded, if a trial never reached a steady state, was too short, or had more than 0.1 % \
-failed operations. A trial limited by the load generator allows no conclusion either, unless the recorded ratios had the same limit; \
---record notes the limit in the file. Noisy trials are allowed: the interval shows the noise. A ratio is unsure if its estimate is \
-worse by more than the tolerance, but the better end of its interval is not. That is not a pass: use more trials.
-
 Exit codes:
-  0    no regression, or undecided (98 with --fail-on undecided); --record:
-       written; --recorded: no gated ratio regressed
+  0    no regression, or undecided (98 with --fail-on undecided)
   1    a metric regressed, such as the error rate; the new runs have corrupt
-       or missing values, or a violation of `chaos`; --recorded: a gated ratio
-       regressed
-  2    wrong usage, runs under different conditions, ratios recorded with
-       other targets or options, or a --record that cannot be written or would
-       overwrite something else
+       or missing values, or a violation of `chaos`
+  2    wrong usage, or runs under different conditions
   5    disk error, or the store refuses an operation before a trial
   97   a trial was aborted
   98   no operation of a run succeeded; an undecided metric looks far worse;
        any metric or check undecided, with --fail-on undecided; --fail-on
-       after `--` names the verdict of a trial; --record and --recorded: no
-       conclusion, or a gated ratio is unsure or missing
+       after `--` names the verdict of a trial
   99   a threshold failed in a new run";
 
 #[derive(Debug, Args)]
@@ -92,6 +82,10 @@ pub(super) struct CompareArgs {
     /// `--target raft --target raft --new-node-arg=--snapshot-entries=5000`.
     #[arg(long = "new-node-arg", value_name = "ARG", allow_hyphen_values = true, requires = "target")]
     new_node_arguments: Vec<String>,
+    /// The directory with the programs of each target. With it, this command is `chaos gate`.
+    #[arg(long, value_name = "DIR", requires = "target", hide = true)]
+    #[arg(conflicts_with_all = ["new_node_arguments", "trials", "noise", "page", "record", "recorded", "side_by_side"])]
+    programs: Vec<PathBuf>,
     /// Alternating trials per target.
     #[arg(long, visible_alias = "repeat", value_parser = trial_count, value_name = "N", default_value_t = TRIALS_DEFAULT, requires = "target")]
     trials: usize,
@@ -162,6 +156,9 @@ fn trial_count(text: &str) -> Result<usize, String> {
 }
 
 pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
+    if !args.programs.is_empty() {
+        return Err(become_gate(args));
+    }
     let task = args.ratios.task()?;
     let (summary, page) = (output(args.summary.as_deref())?, output(args.page.as_deref())?);
     if let Some(columns) = columns(args, task.is_some())? {
@@ -240,6 +237,22 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
         None => edges::streams::print_coloured(document.text(Depth::Brief, ColorMode::Auto)),
     }
     Ok(code)
+}
+
+/// Replaces this process with `chaos gate`, and returns only if that fails.
+fn become_gate(args: &CompareArgs) -> CommandError {
+    if args.target.len() != 2 || args.programs.len() != 2 {
+        return CommandError::usage("to compare two builds, use `chaos gate BASE NEW --target STORE`");
+    }
+    let beside = std::env::current_exe().map(|own| own.with_file_name("chaos"));
+    let mut gate =
+        Command::new(beside.ok().filter(|chaos| chaos.is_file()).unwrap_or_else(|| "chaos".into()));
+    gate.arg("gate").args(&args.programs).args(args.target.iter().map(|target| format!("--target={target}")));
+    if let Some(summary) = &args.summary {
+        gate.arg("--summary").arg(summary);
+    }
+    let error = gate.args(args.json.then_some("--json")).arg("--").args(&args.options).exec();
+    CommandError::environment(format!("cannot start `chaos gate`, which compares two builds: {error}"))
 }
 
 /// A page in a pipe has no links.

@@ -34,10 +34,10 @@ const TRIALS_MIN: usize = 2;
 pub(super) struct RatioArgs {
     /// Record the ratios of the two targets (BASE divided by NEW) in this file: throughput, p50, p99 and server CPU
     /// time per operation, with the options of the trials.
-    #[arg(long, value_name = "FILE", conflicts_with = "recorded")]
+    #[arg(long, value_name = "FILE", conflicts_with = "recorded", hide = true)]
     record: Option<PathBuf>,
     /// Compare the ratios with those in this file, which must have been recorded with the same options.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", hide = true)]
     recorded: Option<PathBuf>,
     /// Allowed deterioration. A ratio regressed if the better end of its interval is worse than this; it is unsure,
     /// which is not a pass, if only its estimate is.
@@ -46,12 +46,20 @@ pub(super) struct RatioArgs {
         value_parser = percent,
         default_value_t = Percent(TOLERANCE),
         value_name = "PERCENT",
-        requires = "recorded"
+        requires = "recorded",
+        hide = true
     )]
     tolerance: Percent,
     /// Also gate on this ratio. Throughput, p50 and CPU are always gated; p99 is only shown by default, because it
     /// varies too much between trials.
-    #[arg(long, value_enum, value_delimiter = ',', value_name = "QUANTITY", requires = "recorded")]
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        value_name = "QUANTITY",
+        requires = "recorded",
+        hide = true
+    )]
     gate: Vec<Quantity>,
 }
 

@@ -7,26 +7,19 @@ mod plan;
 
 use std::collections::HashMap;
 use std::error::Error;
-use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use hosts::process::{Child, Supervised};
-use nodes::processes::wait_for_interrupt;
 use record::{DEFAULT_RUNS_ROOT, Outcome, RunFolder, default_run_path, drawn_seed, unix_time_ms};
 use reports::{BENCH_FILE, Bench};
-use scenario::Store;
 use tokio::sync::watch;
 
 use self::plan::Plan;
 use crate::OnNote;
 use crate::directory::{self, folder_error, heal_all_in, new_folder_error};
+use crate::measurement::{Measurement, Target};
 use crate::scheduler::Interruptible;
-
-/// If this variable is set, the program is `loadgen`. A sweep thus needs no second file to be installed.
-pub const AS_LOADGEN: &str = "WHITEWATER_AS_LOADGEN";
 
 /// Locked by the benchmark, and the standard input of each step. So it stays locked until the last step of a killed benchmark has ended.
 const STEP_LOCK_FILE: &str = ".step-lock";
@@ -45,14 +38,6 @@ pub struct Options {
     pub on: Option<PathBuf>,
     pub seed: Option<u64>,
     pub out: Option<PathBuf>,
-}
-
-/// A store with the flags that follow it.
-#[derive(Debug)]
-pub struct Target {
-    pub store: Store,
-    pub with: Vec<(String, String)>,
-    pub programs: Option<PathBuf>,
 }
 
 /// Rounds and measurements are numbered from 1. `left` is an estimate.
@@ -245,33 +230,20 @@ impl Benchmark<'_> {
     ) -> Result<Result<Outcome, String>, String> {
         let (step, column) = (&self.plan.steps[turn.step], &self.plan.columns[turn.column]);
         let out = self.root.join(&self.record.columns[turn.column].folder).join(self.directory_of(turn));
-        let log = out.with_extension("log");
-        let seed = format!("--seed={}", self.record.seed.wrapping_add(turn.round.into()));
-        let words = self.plan.command(step, column, &self.root).into_iter();
-        let words = words.chain([seed, "--out".to_owned()]).map(OsString::from);
-        let executable = crate::program::executable();
-        let words = [executable.clone().into()].into_iter().chain(words).chain([out.clone().into()]);
-        let mut command = Supervised::Measurement.command(&executable, &Vec::from_iter(words));
-        command
-            .envs(step.is_sweep().then_some((AS_LOADGEN, "1")))
-            .envs(column.search_path.iter().map(|path| ("PATH", path)))
-            .env_remove("GITHUB_STEP_SUMMARY");
+        let measurement = Measurement {
+            is_load: step.is_sweep(),
+            words: &self.plan.command(step, column, &self.root),
+            search_path: column.search_path.as_deref(),
+            seed: self.record.seed.wrapping_add(turn.round.into()),
+            out: &out,
+        };
         let ran = async {
             if RunFolder::open(&out).is_ok_and(|run| Bench::outcome_of_anomaly(&run).is_some()) {
                 fs::rename(&out, out.with_extension(format!("lost-{}", unix_time_ms())))?;
             } else if out.exists() {
                 fs::remove_dir_all(&out)?;
             }
-            fs::create_dir_all(out.parent().unwrap_or(&out))?;
-            let output = File::create(&log)?;
-            command.stdin(self.step_lock.try_clone()?);
-            command.stdout(output.try_clone()?).stderr(output);
-            let mut child = Child::spawn(&mut command.into(), true)?;
-            tokio::select! {
-                exit = child.wait(Duration::MAX) => return exit.map_err(io::Error::other),
-                () = wait_for_interrupt(interrupt) => {}
-            }
-            child.end(Supervised::Measurement).await.map_err(io::Error::other)
+            measurement.take(self.step_lock.try_clone()?.into(), interrupt).await
         };
         let status = ran.await.map_err(|error| format!("cannot measure in {}: {error}", out.display()))?;
         let verdict = RunFolder::open(&out).ok().and_then(|run| run.read_verdict().ok()?);
@@ -279,18 +251,7 @@ impl Benchmark<'_> {
             Some(verdict) if verdict.outcome != Outcome::Error => Ok(verdict.outcome),
             Some(verdict) => Err(verdict.reason.lines().next().unwrap_or_default().to_owned()),
             None if status.is_success() => Ok(Outcome::Pass),
-            None => Err(first_error(&log)
-                .unwrap_or_else(|| format!("its command ended with {status}; see {}", log.display()))),
+            None => Err(measurement.error(status)),
         })
     }
-}
-
-/// The first error that a command has printed, to be quoted.
-fn first_error(log: &Path) -> Option<String> {
-    let text = record::text_file::read(log).ok()?;
-    text.lines()
-        .find_map(|line| {
-            line.split_once(": ").filter(|(kind, _)| *kind == "error" || kind.starts_with("error["))
-        })
-        .map(|(_, message)| message.to_owned())
 }

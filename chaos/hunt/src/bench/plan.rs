@@ -12,11 +12,10 @@ use record::format::{count, rate};
 use reports::{Bench, BenchColumn};
 use scenario::store::{Capability, Settings, referenced_files};
 use scenario::{Scale, Span};
-use stores::endpoints::Endpoints;
-use stores::store::setting_flag;
 
-use super::{Options, Target};
+use super::Options;
 use crate::OnNote;
+use crate::measurement::Target;
 use crate::selection::{Conditions, select_scenarios};
 
 /// The name of the step that measures latency against throughput.
@@ -217,7 +216,7 @@ impl<'a> Plan<'a> {
 
     fn words(&self, step: &Step, column: &Column<'_>, settings: &Settings, root: &Path) -> Vec<String> {
         let target = column.target;
-        let (options, store) = (self.options, target.store.to_string());
+        let options = self.options;
         let file = |flag: &str, path: &Option<PathBuf>| {
             path.as_ref().map(|path| format!("--{flag}={}", path.display()))
         };
@@ -225,38 +224,27 @@ impl<'a> Plan<'a> {
             Work::Usual(_) => scenario_file(root, step, column).display().to_string(),
             Work::Given(argument) => argument.clone(),
             Work::Sweep => {
-                let takes_flags = !target.store.has_user_file() && !url_takes_settings(&store);
-                let (flags, query): (Vec<_>, Vec<_>) = settings.iter().partition(|_| takes_flags);
-                let escaped = |(name, value): (&String, &String)| {
-                    format!("{name}={}", value.replace('%', "%25").replace('&', "%26"))
-                };
-                let query = Vec::from_iter(query.into_iter().map(escaped)).join("&");
-                let scheme = if target.store.has_user_file() { "" } else { "://" };
-                let mut words = vec![
-                    SWEEP.to_owned(),
-                    "--target".to_owned(),
-                    format!("{store}{scheme}{}{query}", if query.is_empty() { "" } else { "?" }),
+                // A benchmark goes on only if its record has these words, in this order.
+                let mut url = target.load_words(settings);
+                let flags = url.split_off(2);
+                let mut words = [vec![SWEEP.to_owned()], url].concat();
+                words.extend([
                     format!("--rates={}", Vec::from_iter(options.rates.iter().map(f64::to_string)).join(",")),
                     format!("--duration={}", Span(options.probe_length)),
                     format!("--prewarm={}", Span(PREWARM)),
                     format!("--warmup={}", Span(WARM_UP)),
                     "--ascending".to_owned(),
                     "--dedicated-cores".to_owned(),
-                ];
-                words.extend(
-                    flags.iter().map(|(name, value)| format!("--node-arg={}", setting_flag(name, value))),
-                );
+                ]);
+                words.extend(flags);
                 words.extend(self.nodes.map(|nodes| format!("--nodes={nodes}")));
                 words.push(file("ycsb", &options.ycsb).unwrap_or_else(|| "--mix=put=1,get=1".to_owned()));
                 return words;
             }
         };
         // After a violation, only the final reads can count the lost writes.
-        let mut words =
-            vec!["run".to_owned(), scenario, format!("--target={store}"), "--keep-going".to_owned()];
-        words.extend(
-            settings.iter().flat_map(|(name, value)| ["--with".to_owned(), format!("{name}={value}")]),
-        );
+        let mut words = [vec!["run".to_owned(), scenario], target.run_words(settings)].concat();
+        words.insert(3, "--keep-going".to_owned());
         words.extend(options.nodes.map(|nodes| format!("--nodes={nodes}")));
         words.extend(file("on", &options.on));
         words
@@ -303,12 +291,6 @@ impl<'a> Plan<'a> {
         );
         method
     }
-}
-
-/// Whether the settings of a built-in store may follow its scheme. Otherwise they are flags of its nodes.
-fn url_takes_settings(store: &str) -> bool {
-    let parsed = format!("{store}://").parse::<Endpoints>();
-    parsed.is_ok_and(|url| url.target().with_settings(&Settings::new()).is_ok())
 }
 
 fn scenario_file(root: &Path, step: &Step, column: &Column<'_>) -> PathBuf {
@@ -383,17 +365,12 @@ impl<'a> Column<'a> {
         if let Some(problem) = store.settings_error(&settings) {
             return Err(format!("error: --target {}: {problem}", target.store));
         }
-        let search_path = target.programs.as_ref().map(|directory| {
-            let refuse = |why: &str| format!("error: --programs {}: {why}", directory.display());
-            if is_elsewhere || store.file().is_none() {
-                return Err(refuse("that has no effect with --on, or on the reference store; leave it out"));
-            }
-            let first = std::path::absolute(directory).ok().filter(|path| path.is_dir());
-            let first = first.ok_or_else(|| refuse("there is no such directory"))?;
-            let rest = std::env::var_os("PATH").unwrap_or_default();
-            let all = [first].into_iter().chain(std::env::split_paths(&rest));
-            std::env::join_paths(all).map_err(|error| refuse(&error.to_string()))
-        });
+        let directory = target.programs.as_deref().unwrap_or(Path::new(""));
+        let refuse = |why: &str| format!("error: --programs {}: {why}", directory.display());
+        if target.programs.is_some() && (is_elsewhere || store.file().is_none()) {
+            return Err(refuse("that has no effect with --on, or on the reference store; leave it out"));
+        }
+        let search_path = target.search_path().map_err(|why| refuse(&why))?;
         let files = store.user_file().into_iter().flat_map(|file| {
             let named = referenced_files(file, &settings, &[]).into_iter().map(|path| file.here().join(path));
             named.chain([file.path.clone()])
@@ -404,7 +381,7 @@ impl<'a> Column<'a> {
             has_leader: store.offers(Capability::Leader),
             settings,
             sweep_settings,
-            search_path: search_path.transpose()?,
+            search_path,
         })
     }
 }

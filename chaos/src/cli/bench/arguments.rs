@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
-use hunt::bench::{Options, Target};
+use hunt::bench::Options;
+use hunt::measurement::Target;
 use scenario::Store;
 
 use super::super::store_args::parse_setting;
@@ -15,12 +16,11 @@ Examples:
   chaos bench --target etcd --target nats --target redis
   # two settings of one store: --with belongs to the --target before it
   chaos bench --target redis --target redis --with appendonly=yes
-  # the installed etcd, and a release in a directory
-  chaos bench --target etcd --target etcd --programs etcd-v3.6.9-linux-amd64
   # go on after an interruption: the same command, with its directory
   chaos bench --target etcd --target nats --out DIR
 
-The exit code is that of the gravest run. A measurement that has failed counts as a run with the exit code 5.";
+The exit code is that of the gravest run. A measurement that has failed counts as a run with the exit code 5. To fail a job \
+if a build is slower, use `chaos gate`.";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -102,7 +102,7 @@ impl BenchArgs {
 
 /// At least one.
 #[derive(Debug)]
-struct Targets(Vec<Target>);
+pub(in crate::cli) struct Targets(pub(in crate::cli) Vec<Target>);
 
 /// The flags of all targets, before they are divided by their positions.
 #[derive(Debug, Args)]
@@ -116,7 +116,7 @@ struct TargetFlags {
     with: Vec<(String, String)>,
 
     /// A directory with the programs of the --target before it, which comes first in its PATH.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", hide = true)]
     programs: Vec<PathBuf>,
 }
 
@@ -166,7 +166,7 @@ fn rate(text: &str) -> Result<f64, String> {
     super::super::scale_args::rate(text).map(|rate| rate.0)
 }
 
-fn length(text: &str) -> Result<Duration, String> {
+pub(in crate::cli) fn length(text: &str) -> Result<Duration, String> {
     let length = edges::units::duration(text)?;
     let is_usable = (Duration::from_secs(1)..=Duration::from_secs(3600)).contains(&length);
     is_usable.then_some(length).ok_or_else(|| "expected 1s to 1h".to_owned())

@@ -14,7 +14,7 @@ use reports::{ColorMode, RESULTS_PAGE, SideBySide};
 
 use super::{exit_code, print_stderr, usage_error};
 
-pub(super) use self::arguments::BenchArgs;
+pub(super) use self::arguments::{BenchArgs, Targets, length};
 
 pub(super) fn main(arguments: BenchArgs) -> ExitCode {
     super::start_logging();
