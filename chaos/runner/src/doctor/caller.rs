@@ -189,11 +189,27 @@ impl Caller {
         } else {
             rows[0].1 = node_spec.address();
             let connection = self.connect(&rows[0].1);
-            let status = connection.status(self.limit).await;
+            let status = connection.whole_status(self.limit).await;
             rows.extend(last_exchange(&connection));
-            rows.extend(status.err().map(|error| ("  error".to_owned(), error.to_string())));
+            match status {
+                Ok(body) if file.client.builtin.is_some() => rows.push(self.shown_status(&body)),
+                Ok(_) => {}
+                Err(error) => rows.push(("  error".to_owned(), error.to_string())),
+            }
         }
         (rows, place)
+    }
+
+    /// The status that a built-in client has received: as it is if it is text, or else as the client reads it.
+    fn shown_status(&self, body: &[u8]) -> Row {
+        let is_text = |text: &&str| text.chars().all(|one| !one.is_control() || one.is_whitespace());
+        match (str::from_utf8(body).ok().filter(is_text), self.target.probed(body)) {
+            (Some(text), _) => ("  received".to_owned(), text.to_owned()),
+            (None, Ok(status)) => {
+                ("  received".to_owned(), format!("node `{}`, leader `{}`", status.node, status.leader))
+            }
+            (None, Err(malformed)) => ("  error".to_owned(), malformed.to_string()),
+        }
     }
 
     /// The error of the command `leader` for a node, if it fails.

@@ -15,6 +15,8 @@ pub(super) fn client(
 ) -> Result<Arc<dyn Target>, String> {
     let plain = crate::targets().into_iter().find(|target| target.scheme() == name);
     let plain = plain.ok_or_else(|| format!("there is no built-in client `{name}`"))?;
+    let is_other = !file.is_built_in() && file.guarantees_of.is_none();
+    let plain = plain.for_other_store().filter(|_| is_other).unwrap_or(plain);
     let (known, values) = (plain.client_settings(), Placeholders::without_nodes(file, settings));
     let mut own = Settings::new();
     for (setting, text) in &file.client.with {
@@ -67,6 +69,17 @@ mod tests {
         let text = &file("{ builtin: redis, with: { wait: many } }").text;
         let refused = client(StoreFile::built_in("a", text), "redis", &Settings::new());
         assert!(!refused.unwrap_err().contains("a.yaml"));
+    }
+
+    #[test]
+    fn only_another_store_than_redis_is_read_without_getex() {
+        for (more, is_repeated) in [("", true), ("\nguarantees_of: redis", false)] {
+            let client = client(file(&format!("{{ builtin: redis }}{more}")), "redis", &Settings::new());
+            let (mut codec, mut out) = (client.unwrap().codec(None).unwrap(), Vec::new());
+            codec.call(0, &crate::call::Call::Get { key: "k".into() }, false, &mut Vec::new());
+            codec.decode(b"-ERR unknown command 'GETEX'\r\n", &mut out).unwrap();
+            assert_eq!(out.starts_with(b"*2\r\n$3\r\nGET\r\n"), is_repeated);
+        }
     }
 
     #[test]

@@ -168,7 +168,7 @@ impl NodeConnection {
     }
 
     /// The body of the status, with its second part if the protocol has one.
-    pub(crate) async fn whole_status(&self, limit: Duration) -> Result<Vec<u8>, CallError> {
+    pub async fn whole_status(&self, limit: Duration) -> Result<Vec<u8>, CallError> {
         let ask = async {
             let mut status = self.status_body(limit).await?;
             if let Some(connection) = &self.more_status

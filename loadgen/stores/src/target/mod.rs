@@ -98,6 +98,11 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// The client for a store that only speaks this protocol, if it asks less of that.
+    fn for_other_store(&self) -> Option<Arc<dyn Target>> {
+        None
+    }
+
     /// The client for one cluster, if it needs to know more than an endpoint. Starts nothing.
     fn for_cluster(&self, _cluster: &ClusterView) -> Option<Arc<dyn Target>> {
         None

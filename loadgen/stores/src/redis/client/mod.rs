@@ -1,4 +1,4 @@
-//! `redis://` and `valkey://`: Redis and Valkey, over RESP2 (`resp.rs`).
+//! `redis://` and `valkey://`: Redis and Valkey, over RESP2 (`resp`).
 //!
 //! * Only the primary takes writes; a replica refuses them, and the client tries the next node. Reads go to the primary as
 //!   well, unless they are serializable.
@@ -38,7 +38,7 @@ use crate::target::{
 };
 use crate::wire::{Codec, RpcStatus};
 use following::{Following, Servers};
-use resp::{Resp, Value};
+use resp::{ReadCommand, Resp, Value};
 use sentinels::Sentinels;
 
 /// The settings that belong to clients.
@@ -55,6 +55,7 @@ pub struct Redis {
     db: u32,
     /// Whether each operation follows `ASKING`.
     is_asking: bool,
+    reads: ReadCommand,
     sentinels: Sentinels,
     /// Set if it asks them, once the cluster has its addresses.
     following: Option<Arc<Following>>,
@@ -80,6 +81,7 @@ impl Redis {
             wait: None,
             db: 0,
             is_asking: false,
+            reads: ReadCommand::GetEx,
             sentinels: Sentinels::UNSTATED,
             following: None,
             settings: BTreeMap::new(),
@@ -109,6 +111,10 @@ impl Target for Redis {
             sentinels::PASSWORD,
             super::survey::HAS_ROOM,
         ]
+    }
+
+    fn for_other_store(&self) -> Option<Arc<dyn Target>> {
+        Some(Arc::new(Redis { reads: ReadCommand::GetExOrGet, ..self.clone() }))
     }
 
     fn for_cluster(&self, cluster: &ClusterView) -> Option<Arc<dyn Target>> {
@@ -150,7 +156,7 @@ impl Target for Redis {
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
         let codec = Resp::new(credential, self.wait).in_database(self.db);
-        Some(Box::new(codec.asking(self.is_asking)))
+        Some(Box::new(codec.asking(self.is_asking).reading_with(self.reads)))
     }
 
     /// A password, or `user:password`.
@@ -238,6 +244,7 @@ impl Redis {
             wait: wait.transpose()?,
             db: db?,
             is_asking: false,
+            reads: self.reads,
             sentinels: Sentinels::of(settings)?,
             following: None,
             settings: settings.clone(),

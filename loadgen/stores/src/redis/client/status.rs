@@ -10,7 +10,7 @@ use crate::wire::RpcStatus;
 /// How much of a node's random identifier is shown.
 const NODE_CHARS: usize = 8;
 
-/// The further lines: the name of a node without `INFO` or in a cluster, and a [`Shard`] as in `0-99 id@host:port id@host:port`.
+/// The further lines: the name of a node without a replication ID or in a cluster, and a [`Shard`] as in `0-99 id@host:port id@host:port`.
 const NAME: &str = "whitewater_name";
 const SHARD: &str = "whitewater_shard";
 
@@ -62,6 +62,11 @@ impl StatusQuery {
                     Value::Array(fields) => from_hello(fields, address),
                     _ => text(about),
                 };
+                // Other stores than Redis tell their role without a replication ID.
+                let has = |name| !field(&self.text, name).is_empty();
+                if has("role") && !has("master_replid") && !has(NAME) {
+                    self.text = format!("{NAME}:{address}\n{}", self.text);
+                }
                 match mode(&self.text) {
                     "cluster" => (StatusCommand::Slots, &["CLUSTER", "SLOTS"]),
                     "sentinel" => return Some(Err(sentinel(&self.text))),
@@ -99,7 +104,7 @@ pub(super) fn node_status(body: &[u8]) -> Result<NodeStatus, Malformed> {
     };
     let info = String::from_utf8_lossy(info);
     let of = |name: &str| field(&info, name);
-    let is_primary = of("role") == "master";
+    let is_primary = matches!(of("role"), "master" | "primary" | "leader");
     let history = short(of("master_replid"));
     let (node, leader) = match of(NAME) {
         "" if is_primary => (history.clone(), history),
@@ -242,6 +247,15 @@ mod tests {
         assert_eq!(node_status(&of_proxy), Ok(NodeStatus::default()));
         assert_eq!(after(&[NOPERM, NOPERM, NOPERM]).unwrap_err(), "NOPERM no permissions");
         assert_eq!(after(&[Value::Error(b"NOAUTH no")]).unwrap_err(), "NOAUTH no");
+    }
+
+    #[test]
+    fn a_role_is_believed_without_a_replication_id() {
+        for (role, leader) in [("master", "seed:1"), ("leader", "seed:1"), ("slave", "")] {
+            let body = after(&[bulk(&format!("# Replication\r\nrole:{role}\r\n"))]).unwrap();
+            let status = node_status(&body).unwrap();
+            assert_eq!((&*status.node, &*status.leader), ("seed:1", leader));
+        }
     }
 
     #[test]

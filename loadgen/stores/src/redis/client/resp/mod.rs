@@ -54,9 +54,20 @@ pub(super) struct Resp {
     is_asking: bool,
     /// Whether `READONLY` was sent, after which a replica in a cluster serves reads.
     reads_at_replica: bool,
+    reads: ReadCommand,
     /// Whether the server has answered the first pending command by refusing the connection.
     is_connection_refused: bool,
     pending: VecDeque<Pending>,
+}
+
+/// The command for linearizable reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReadCommand {
+    /// `GETEX`. A replica of Redis would answer `GET` with stale data.
+    GetEx,
+    /// `GETEX`, until the server says that it does not know it.
+    GetExOrGet,
+    Get,
 }
 
 /// A command without an answer.
@@ -75,6 +86,8 @@ enum Purpose {
     Preparation,
     /// A read of this key that a replica may serve. In a cluster, the replica needs `READONLY` first.
     LocalRead(Arc<str>),
+    /// `GETEX` of this key, which the server may not know.
+    TentativeRead(Arc<str>),
     /// A write that `WAIT` follows.
     Write,
     /// `WAIT`, after a write with this result.
@@ -92,6 +105,7 @@ impl Resp {
             address: String::new(),
             is_asking: false,
             reads_at_replica: false,
+            reads: ReadCommand::GetEx,
             is_connection_refused: false,
             pending: VecDeque::new(),
         }
@@ -104,6 +118,10 @@ impl Resp {
 
     pub(super) fn asking(self, is_asking: bool) -> Resp {
         Resp { is_asking, ..self }
+    }
+
+    pub(super) fn reading_with(self, reads: ReadCommand) -> Resp {
+        Resp { reads, ..self }
     }
 
     /// Sends any command. Its result is the answer as it arrives.
@@ -146,7 +164,14 @@ impl Resp {
                 self.call(number, &Call::Get { key }, true, out);
                 None
             }
-            (Purpose::Result | Purpose::LocalRead(_), _) => Some(result(&self.address)),
+            (Purpose::TentativeRead(key), Value::Error(message)) if is_unknown_command(message) => {
+                self.reads = ReadCommand::Get;
+                self.call(number, &Call::Get { key }, false, out);
+                None
+            }
+            (Purpose::Result | Purpose::LocalRead(_) | Purpose::TentativeRead(_), _) => {
+                Some(result(&self.address))
+            }
             (Purpose::Write, _) => {
                 let purpose = Purpose::Wait(result(&self.address));
                 self.pending.push_front(Pending { number, purpose });
@@ -231,12 +256,15 @@ impl Codec for Resp {
             Call::Delete { key } if replicas.is_some() => {
                 command(&["EVAL", DELETE_AND_REPLICATE, "1", key], out)
             }
-            _ => write_call(call, serializable, out),
+            _ => write_call(call, serializable || self.reads == ReadCommand::Get, out),
         }
         let purpose = match (replicas, call) {
             (Some(_), _) => return self.expect_write(number, out),
             (None, Call::Get { key }) if serializable && !self.reads_at_replica => {
                 Purpose::LocalRead(Arc::clone(key))
+            }
+            (None, Call::Get { key }) if !serializable && self.reads == ReadCommand::GetExOrGet => {
+                Purpose::TentativeRead(Arc::clone(key))
             }
             (None, _) => Purpose::Result,
         };
@@ -303,6 +331,13 @@ impl Codec for Resp {
         };
         Ok(Some((length, meaning)))
     }
+}
+
+/// Whether an error says that the server has no such command. Servers other than Redis have their own words for that.
+fn is_unknown_command(error: &[u8]) -> bool {
+    let words = error_text(error).to_lowercase();
+    let has_any = |wanted: &[&str]| wanted.iter().any(|word| words.contains(word));
+    has_any(&["command", "getex"]) && has_any(&["unknown", "unrecogni", "invalid", "support", "implemented"])
 }
 
 /// The text of an error. The error for an unknown command repeats its arguments, which are left out: they may be a password.
@@ -434,140 +469,4 @@ impl<'a> Value<'a> {
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    /// The results of requests after these bytes have arrived.
-    fn results(codec: &mut Resp, mut bytes: &[u8]) -> Vec<(u64, Result<String, String>)> {
-        let mut results = Vec::new();
-        while let Some((length, received)) = codec.decode(bytes, &mut Vec::new()).unwrap() {
-            bytes = &bytes[length..];
-            if let Received::Result { number, result } = received {
-                let result = result.map(|body| String::from_utf8(body).unwrap());
-                results.push((number, result.map_err(|status| status.message)));
-            }
-        }
-        results
-    }
-
-    fn put() -> Request {
-        Request::Call { call: Call::Put { key: "k".into(), value: "v".into() }, serializable: false }
-    }
-
-    #[test]
-    fn a_write_that_too_few_replicas_have_is_not_acknowledged() {
-        let mut codec = Resp::new(None, Some(1));
-        let mut out = Vec::new();
-        for number in 0..4 {
-            codec.request(number, &put(), &mut out);
-        }
-        let text = String::from_utf8(out).unwrap();
-        assert!(text.starts_with("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n*3\r\n$4\r\nWAIT\r\n"));
-        let results =
-            results(&mut codec, b"+OK\r\n:2\r\n+OK\r\n:0\r\n-READONLY no\r\n:0\r\n+OK\r\n-NOPERM no\r\n");
-        assert_eq!(results[0], (0, Ok("+OK\r\n".into())));
-        assert!(results[1].1.as_ref().unwrap_err().starts_with("NOTREPLICATED "));
-        assert_eq!(results[2], (2, Err("READONLY no".into())));
-        assert_eq!(results[3], (3, Err("NOTREPLICATED NOPERM no".into())));
-    }
-
-    fn request(call: Call, serializable: bool) -> Request {
-        Request::Call { call, serializable }
-    }
-
-    #[test]
-    fn a_deletion_before_wait_always_writes() {
-        let sent = |wait| {
-            let mut out = Vec::new();
-            Resp::new(None, wait).request(0, &request(Call::Delete { key: "k".into() }, false), &mut out);
-            String::from_utf8(out).unwrap()
-        };
-        assert!(sent(Some(1)).contains("redis.call('SET'"));
-        assert_eq!(sent(None), "*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n");
-    }
-
-    #[test]
-    fn a_redirect_of_wait_does_not_undo_the_write() {
-        let mut codec = Resp::new(None, Some(1)).asking(true);
-        for number in 0..2 {
-            codec.request(number, &put(), &mut Vec::new());
-        }
-        let answers = b"+OK\r\n-MOVED 1 a:1\r\n:0\r\n+OK\r\n+OK\r\n-MOVED 1 a:1\r\n";
-        let expected = ["MOVED to a:1", "NOTREPLICATED MOVED 1 a:1"].map(|error| Err(error.to_owned()));
-        assert_eq!(results(&mut codec, answers), (0..).zip(expected).collect::<Vec<_>>());
-    }
-
-    #[test]
-    fn a_replica_in_a_cluster_is_told_once_that_it_may_serve_reads() {
-        let (mut codec, mut out) = (Resp::new(None, None), Vec::new());
-        codec.request(0, &request(Call::Get { key: "k".into() }, true), &mut Vec::new());
-        codec.decode(b"-MOVED 1 a:1\r\n", &mut out).unwrap();
-        assert_eq!(out, b"*1\r\n$8\r\nREADONLY\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n");
-        let elsewhere = results(&mut codec, b"+OK\r\n-MOVED 1 a:1\r\n");
-        assert_eq!(elsewhere, [(0, Err("MOVED to a:1".to_owned()))]);
-    }
-
-    #[test]
-    fn an_error_does_not_repeat_the_arguments() {
-        let error = b"ERR unknown command 'GETEX', with args beginning with: 'secret' ";
-        let message = refusal(error, "a:1").message;
-        assert!(message.starts_with("ERR unknown command 'GETEX'; ") && !message.contains("secret"));
-    }
-
-    #[test]
-    fn a_full_server_has_not_executed_the_command_that_it_answers() {
-        let mut codec = Resp::new(None, None);
-        codec.request(0, &put(), &mut Vec::new());
-        codec.request(1, &put(), &mut Vec::new());
-        let refused = codec.decode(b"-ERR max number of clients reached\r\n", &mut Vec::new());
-        assert!(refused.unwrap_err().to_string().contains("max number of clients") && codec.has_only_read(0));
-        assert!(!codec.has_only_read(1));
-    }
-
-    #[test]
-    fn replicas_refuse_what_must_not_be_old() {
-        let key: Arc<str> = "k".into();
-        let swap = Call::Cas { key: key.clone(), expected: None, value: "v".into() };
-        for call in [Call::Get { key }, swap] {
-            let mut out = Vec::new();
-            write_call(&call, false, &mut out);
-            let text = String::from_utf8(out).unwrap();
-            assert!(text.contains("GETEX"), "{text}");
-        }
-    }
-
-    #[test]
-    fn a_connection_begins_with_the_password() {
-        let mut codec = Resp::new(Some("me:secret"), None);
-        let mut out = Vec::new();
-        assert!(codec.open(&mut out));
-        assert_eq!(out, b"*3\r\n$4\r\nAUTH\r\n$2\r\nme\r\n$6\r\nsecret\r\n");
-        let refused = codec.decode(b"-WRONGPASS invalid\r\n", &mut out);
-        assert!(refused.unwrap_err().to_string().contains("WRONGPASS"));
-        assert!(!Resp::new(None, None).open(&mut out));
-    }
-
-    proptest! {
-        #![proptest_config(testkit::properties(256))]
-
-        /// Whatever arrives, in whatever pieces: no panic, and a value is only read once it is complete.
-        #[test]
-        fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(prop_oneof![Just(b'\r'), Just(b'\n'), Just(b'$'), Just(b'*'), Just(b':'), b'0'..=b'9', any::<u8>()], 0..60)) {
-            if let Ok(Some((value, length))) = Value::read(&bytes, 0) {
-                prop_assert!(length <= bytes.len());
-                prop_assert_eq!(Value::parse(&bytes[..length]).unwrap(), value);
-                prop_assert_eq!(Value::read(&bytes[..length - 1], 0).unwrap_or(None), None);
-            }
-        }
-
-        #[test]
-        fn commands_are_values(parts in prop::collection::vec(".*", 1..5)) {
-            let mut out = Vec::new();
-            command(&parts.iter().map(String::as_str).collect::<Vec<_>>(), &mut out);
-            let expected = parts.iter().map(|part| Value::Bulk(Some(part.as_bytes()))).collect();
-            prop_assert_eq!(Value::parse(&out).unwrap(), Value::Array(expected));
-        }
-    }
-}
+mod tests;
