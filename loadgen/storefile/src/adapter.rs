@@ -22,22 +22,22 @@ impl Adapter {
     /// `None` for a built-in client, whose answers a verdict trusts.
     pub fn of(file: &StoreFile) -> Option<Adapter> {
         let cite = |exchanges: &[Option<&Exchange>], meaning: Meaning| {
-            let Some(http) = &file.client.http else {
+            let Some(requests) = file.client.requests() else {
                 return Some(file.cite(file.client.command.as_ref()?.location()));
             };
             let steps = exchanges.iter().flatten().flat_map(|first| first.chain());
-            let rules = steps.flat_map(|step| &step.answers).chain(&http.answers);
+            let rules = steps.flat_map(|step| &step.answers).chain(&requests.answers);
             let mut places: Vec<String> =
                 rules.filter(|rule| *rule.is == meaning).map(|rule| file.cite(rule.location())).collect();
             places.dedup();
             Some(places.join(", "))
         };
-        let http = file.client.http.as_ref();
-        let read = [http.map(|http| &*http.read)];
+        let requests = file.client.requests();
+        let read = [requests.map(|requests| &*requests.read)];
         let writes = [
-            http.map(|http| &*http.write),
-            http.and_then(|http| http.cas.as_deref()),
-            http.and_then(|http| http.create.as_deref()),
+            requests.map(|requests| &*requests.write),
+            requests.and_then(|requests| requests.cas.as_deref()),
+            requests.and_then(|requests| requests.create.as_deref()),
         ];
         Some(Adapter {
             trusts_errors: file.trust_errors,

@@ -106,26 +106,27 @@ impl Definition {
 
     /// The operations that the store's client supports.
     pub fn operations(&self) -> Vec<Operation> {
-        match (&self.client.http, &self.client.operations) {
-            (Some(http), _) => {
-                Operation::ALL.into_iter().filter(|operation| http.exchange(*operation).is_some()).collect()
-            }
+        match (self.client.requests(), &self.client.operations) {
+            (Some(requests), _) => Operation::ALL
+                .into_iter()
+                .filter(|operation| requests.exchange(*operation).is_some())
+                .collect(),
             (None, Some(operations)) => operations.value.clone(),
             (None, None) if self.client.builtin.is_some() => Operation::ALL.to_vec(),
             (None, None) => vec![Operation::Read, Operation::Write],
         }
     }
 
-    /// The requests of the operations of an HTTP client.
+    /// The requests of the operations of a client with HTTP or gRPC.
     pub(crate) fn exchanges(&self) -> impl Iterator<Item = &Exchange> {
         let first =
-            Operation::ALL.into_iter().filter_map(|operation| self.client.http.as_ref()?.exchange(operation));
+            Operation::ALL.into_iter().filter_map(|operation| self.client.requests()?.exchange(operation));
         first.flat_map(|exchange| exchange.chain())
     }
 
     /// The headers of [`Self::exchanges`], by name.
     pub(crate) fn headers(&self) -> impl Iterator<Item = (&String, &Text)> {
-        let common = self.client.http.iter().flat_map(|http| &http.headers);
+        let common = self.client.requests().into_iter().flat_map(|requests| &requests.headers);
         common.chain(self.exchanges().flat_map(|exchange| &exchange.headers))
     }
 

@@ -9,7 +9,7 @@ use storefile::model::Operation;
 use storefile::{Claim, StoreFile};
 use stores::call::Call;
 use stores::declared::Launcher;
-use stores::declared::http::{self, Answered, Purpose, SendError, Sent};
+use stores::declared::requests::{self, Answered, Purpose, SendError, Sent};
 use stores::outcome::Disposition;
 use stores::target::{NodeConnection, Plan, Target};
 use stores::wire::{CallError, Options, RpcStatus, Security};
@@ -76,10 +76,10 @@ impl Caller {
     }
 
     /// The advice that fits this kind of client.
-    pub(super) fn advice(&self, for_http: &str, for_program: &str) -> String {
+    pub(super) fn advice(&self, for_requests: &str, for_program: &str) -> String {
         let client = &self.file.client;
-        match (&client.http, &client.builtin) {
-            (Some(_), _) => for_http.to_owned(),
+        match (client.requests(), &client.builtin) {
+            (Some(_), _) => for_requests.to_owned(),
             (_, Some(name)) => format!(
                 "the store does not behave as the built-in client of {} expects: leave the operation out of `client.operations`, \
                  or write a client program",
@@ -95,16 +95,16 @@ impl Caller {
         if let (Operation::Status, Some(command)) = (operation, &self.file.leader) {
             return command.location();
         }
-        let Some(http) = &client.http else {
+        let Some(requests) = client.requests() else {
             let builtin = client.builtin.as_ref().and_then(|name| name.location());
             return client.command.as_ref().map_or(builtin, |command| command.location());
         };
-        http.exchange(operation)?.request.location()
+        requests.exchange(operation)?.request.location()
     }
 
     pub(super) async fn attempt(&self, node: usize, call: Call) -> Attempt {
-        let (classification, raw, rule) = if self.file.client.http.is_some() {
-            self.by_http(node, &call).await
+        let (classification, raw, rule) = if self.file.client.requests().is_some() {
+            self.by_requests(node, &call).await
         } else {
             let (classification, raw) = self.by_connection(node, &call).await;
             (classification, raw, None)
@@ -121,9 +121,9 @@ impl Caller {
         attempt
     }
 
-    async fn by_http(&self, node: usize, call: &Call) -> (Classification, Vec<Row>, Option<Location>) {
+    async fn by_requests(&self, node: usize, call: &Call) -> (Classification, Vec<Row>, Option<Location>) {
         let (settings, address) = (&self.launcher.settings, &self.endpoints[node]);
-        let sent = http::send_call(self.file, settings, call, address, self.limit).await;
+        let sent = requests::send_call(self.file, settings, call, address, self.limit).await;
         let raw = rows_of(&sent);
         match sent.result {
             Ok(judged) => {
@@ -174,13 +174,13 @@ impl Caller {
                 Err(error) => error.to_string(),
             };
             rows.push(("  printed".to_owned(), printed));
-        } else if let Some(status) = file.client.http.as_ref().and_then(|http| http.status.as_ref()) {
+        } else if let Some(status) = file.client.requests().and_then(|requests| requests.status.as_ref()) {
             let port = status.port.as_ref().and_then(|name| file.port_number(name));
             rows[0].1 = format!("127.0.0.1:{}", node_spec.ports[port.unwrap_or(0)]);
             let values = self.launcher.values(&self.plan);
             let value = |name: &str| values.value(node, name);
             let purpose = Purpose::Operation(Operation::Status);
-            let sent = http::send(file, status, purpose, &rows[0].1, &value, self.limit).await;
+            let sent = requests::send(file, status, purpose, &rows[0].1, &value, self.limit).await;
             rows.extend(rows_of(&sent));
             match sent.result {
                 Ok(judged) => place = judged.rule.or(place),

@@ -25,6 +25,7 @@ pub(super) fn check_programs(
     let (file, client) = (launcher.file, &launcher.file.client);
     let kind = match (&client.http, &client.builtin) {
         (Some(_), _) => "HTTP".to_owned(),
+        _ if client.grpc.is_some() => "gRPC".to_owned(),
         (_, Some(name)) => format!("the built-in one of {}", name.value),
         _ => "a program".to_owned(),
     };

@@ -1,4 +1,4 @@
-//! The files beside a store file that it names through `{here}`: scripts, programs and configurations.
+//! The files beside a store file that it names through `{here}`: scripts, programs and configurations; and those of its gRPC client.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,8 @@ pub fn referenced_files(file: &StoreFile, settings: &Settings, fields: &[&str]) 
     };
     let settings = file.settings_with(settings).unwrap_or_default();
     let setting = |name: &str| settings.get(name.strip_prefix("with.")?).cloned();
-    let mut found = BTreeSet::new();
+    // `ready` and `setup` need these wherever the nodes are.
+    let mut found = BTreeSet::from_iter(stores::declared::requests::grpc::referenced_files(file));
     while let Some(value) = values.pop() {
         match value {
             Value::Sequence(list) => {

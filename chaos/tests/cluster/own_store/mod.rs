@@ -6,6 +6,7 @@ mod commands;
 mod doctor;
 mod etcd_http;
 mod faults;
+mod grpc;
 mod kinds;
 mod launch;
 mod pace;

@@ -465,7 +465,10 @@ impl Shared {
         };
         let (id, address) = self.target.leader_hint(status);
         let endpoints = self.endpoints.read().unwrap_or_else(PoisonError::into_inner);
-        let known = id.and_then(|id| endpoints.iter().position(|endpoint| endpoint.leads_to(id)));
+        let known = endpoints.iter().position(|endpoint| match id {
+            Some(id) => endpoint.leads_to(id),
+            None => address == Some(&*endpoint.address),
+        });
         let (None, true, Some(address)) = (known, self.options.dial_hints, address) else {
             return known;
         };

@@ -14,7 +14,7 @@ impl Check<'_> {
                 self.refuse(locks.location(), "`SET NX PX` gives no fencing tokens", "leave out `tokens`");
             }
             Some("etcd" | "redis" | "valkey") => {}
-            None if file.client.http.is_none() => {}
+            None if file.client.requests().is_none() => {}
             _ => {
                 let advice = "leave out `locks`, or write a client program with `acquire` and `release`";
                 self.refuse(locks.location(), "this client has no locks", advice);

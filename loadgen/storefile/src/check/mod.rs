@@ -1,6 +1,5 @@
 //! Finds all mistakes in a store file that its types do not rule out.
 
-mod http;
 mod kinds;
 mod locks;
 mod names;
@@ -8,6 +7,7 @@ mod node;
 mod operators;
 mod placeholders;
 mod plausibility;
+mod requests;
 mod source;
 #[cfg(test)]
 mod tests;
@@ -22,6 +22,7 @@ use crate::model::{Anomaly, Assumption, BUILTIN_CLIENTS, Definition, Operation, 
 use notation::yaml::{Location, Problem, Spanned, nearest, parse_yaml};
 use placeholders::Scope;
 pub(crate) use plausibility::implausibilities;
+use requests::Transport;
 use source::Source;
 pub(crate) use source::with_advice_on_quotes;
 pub(crate) use variables::{misplaced_variables, unexpanded_variables};
@@ -148,12 +149,17 @@ impl<'a> Check<'a> {
 
     fn client(&mut self) {
         let (file, client) = (self.file, &self.file.client);
-        let kinds = [client.http.is_some(), client.command.is_some(), client.builtin.is_some()];
+        let kinds = [
+            client.http.is_some(),
+            client.grpc.is_some(),
+            client.command.is_some(),
+            client.builtin.is_some(),
+        ];
         if kinds.iter().filter(|is_given| **is_given).count() != 1 {
-            let advice = "`http` declares requests, `command` runs a program, and `builtin` names a store with the same protocol";
+            let advice = "`http` and `grpc` declare requests, `command` runs a program, and `builtin` names a store with the same protocol";
             self.refuse(
                 self.source.key(client, "client"),
-                "a client has exactly one of `http`, `command` and `builtin`",
+                "a client has exactly one of `http`, `grpc`, `command` and `builtin`",
                 advice,
             );
         }
@@ -199,9 +205,13 @@ impl<'a> Check<'a> {
             }
         }
         if let Some(operations) = &client.operations {
-            if client.http.is_some() {
-                let advice = "leave it out: the requests under `http` are the operations";
-                self.refuse(operations.location(), "`operations` is not for an HTTP client", advice);
+            if client.requests().is_some() {
+                let advice = "leave it out: the requests are the operations";
+                self.refuse(
+                    operations.location(),
+                    "`operations` is not for an HTTP client, nor for one with gRPC",
+                    advice,
+                );
             } else if !operations.contains(&Operation::Read) || !operations.contains(&Operation::Write) {
                 self.refuse(
                     operations.location(),
@@ -210,8 +220,8 @@ impl<'a> Check<'a> {
                 );
             }
         }
-        if let Some(http) = &client.http {
-            self.http(http);
+        for (requests, transport) in Transport::both(&client.http, &client.grpc) {
+            self.requests(requests, transport);
         }
     }
 

@@ -4,7 +4,7 @@ use std::path::{Component, Path};
 
 use notation::template;
 
-use super::{Check, Scope};
+use super::{Check, Scope, Transport};
 use crate::model::{Command, Purpose, Ready, Setup};
 
 impl Check<'_> {
@@ -52,13 +52,15 @@ impl Check<'_> {
                     self.refuse(
                         setup.location(),
                         "this set-up does nothing",
-                        "give it `command` or `http`, or leave it out",
+                        "give it `command`, `http` or `grpc`, or leave it out",
                     );
                 }
                 None => {}
             }
-            for request in setup.requests() {
-                self.exchange(request, Purpose::Start);
+            if let Setup::Steps(steps) = &**setup {
+                for (request, transport) in Transport::both(&steps.http, &steps.grpc) {
+                    self.exchange(request, Purpose::Start, transport);
+                }
             }
             self.kept_settings(setup);
         }
@@ -164,8 +166,8 @@ impl Check<'_> {
         if let Some(port) = &ready.port {
             self.one_of(port.location(), port, "port", &self.port_names());
         }
-        if let Some(exchange) = &ready.http {
-            self.exchange(exchange, Purpose::Start);
+        for (exchange, transport) in Transport::both(&ready.http, &ready.grpc) {
+            self.exchange(exchange, Purpose::Start, transport);
         }
         if let Some(pattern) = &ready.log {
             self.pattern(pattern);

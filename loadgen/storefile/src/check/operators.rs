@@ -4,7 +4,7 @@ use notation::template;
 use notation::yaml::Spanned;
 use regex_lite::Regex;
 
-use super::{Check, Scope};
+use super::{Check, Scope, Transport};
 use crate::model::{Purpose, Request};
 
 impl Check<'_> {
@@ -98,16 +98,17 @@ impl Check<'_> {
 
     fn operator(&mut self, request: Option<&Spanned<Request>>) {
         let Some(request) = request else { return };
-        match (&request.command, &request.http, &request.tcp) {
-            (Some(command), None, None) => self.command(command, command.location(), Scope::Node),
-            (None, Some(exchange), None) => self.exchange(exchange, Purpose::Start),
-            (None, None, Some(tcp)) => {
+        match (&request.command, &request.http, &request.grpc, &request.tcp) {
+            (Some(command), None, None, None) => self.command(command, command.location(), Scope::Node),
+            (None, Some(exchange), None, None) => self.exchange(exchange, Purpose::Start, Transport::Http),
+            (None, None, Some(exchange), None) => self.exchange(exchange, Purpose::Start, Transport::Grpc),
+            (None, None, None, Some(tcp)) => {
                 self.text(&tcp.send, Scope::Node);
                 self.pattern(&tcp.expect);
             }
             _ => self.refuse(
                 request.location(),
-                "a request has either `command`, `http` or `tcp`",
+                "a request has either `command`, `http`, `grpc` or `tcp`",
                 "as in `{ command: [my-ctl, remove, '{target.id}'] }` or `{ http: { request: 'POST /remove/{target.id}' } }`",
             ),
         }

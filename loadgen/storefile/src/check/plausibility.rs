@@ -5,7 +5,7 @@ use std::path::Path;
 use notation::yaml::Problem;
 
 use super::Check;
-use super::http::operations;
+use super::requests::operations;
 use crate::StoreFile;
 use crate::model::{Definition, Text};
 
@@ -30,7 +30,7 @@ impl Check<'_> {
     }
 
     fn operands_are_sent(&mut self) {
-        for (purpose, exchange) in self.file.client.http.iter().flat_map(|http| operations(http)) {
+        for (purpose, exchange) in self.file.client.requests().into_iter().flat_map(operations) {
             let used = exchange.placeholders();
             for operand in
                 purpose.operands().iter().filter(|operand| !used.iter().any(|name| name == *operand))
@@ -42,6 +42,8 @@ impl Check<'_> {
                     .any(|text| text.contains(&format!("${{{operand}}}")))
                 {
                     "write it without a `$`"
+                } else if exchange.is_grpc() {
+                    "put it into a field under `json`, or compare with it by `equals`"
                 } else {
                     "put it into the path, the body or a header, or compare with it by `equals`"
                 };

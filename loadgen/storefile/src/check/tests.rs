@@ -131,6 +131,30 @@ fn names_and_nodes_are_checked() {
 }
 
 #[test]
+fn calls_of_grpc_are_checked() {
+    let right = "name: a\nports: [p]\nnode: { command: [a, '{p}'] }\nclient:\n  grpc:\n    \
+        write: { request: kv.S/Put, json: { k: '{key}', v: '{value}' }, answers: [{ status: OK, is: ok }] }\n    \
+        read: { request: kv.S/Get, json: { k: '{key}' }, answers: [{ status: [0, 5], is: ok, value: { json: /v } }] }\n";
+    let parse = |text: &str| crate::StoreFile::parse("a.yaml".as_ref(), text).map(drop);
+    parse(right).unwrap();
+    for (old, new, expected) in [
+        ("kv.S/Put", "PUT /kv", "is not a method of gRPC"),
+        ("  grpc:", "  http:", "no response has the status 0"),
+        ("status: OK", "status: 200", "no response has the status 200"),
+        ("status: OK", "status: Fine", "NOT_FOUND"),
+        (", value: { json: /v }", "", "where the value of a read is"),
+        ("json: { k: '{key}' }", "body: '{key}'", "has no `body`"),
+        ("S/Get,", "S/Get, headers: { shard: '{key}' },", "key"),
+        ("S/Get,", "S/Get, headers: { grpc-timeout: 1S },", "belongs to gRPC itself"),
+        ("OK, is: ok", "OK, is: ok, leader: { json: /l }", "nothing uses this `leader`"),
+        ("  grpc:", "  grpc:\n    tls: { ca: a, cert: b }", "belong together"),
+    ] {
+        let error = parse(&right.replace(old, new)).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn clients_and_guarantees_are_checked() {
     check(
         r"
@@ -205,7 +229,7 @@ fn operators_need_what_proves_them_and_know_their_target() {
         (remove.to_owned(), "`remove` needs `add`, `members`"),
         ("transfer: { command: [ctl] }".to_owned(), "needs to know who leads"),
         ("snapshot: { command: [ctl] }".to_owned(), "needs `snapshot_file`"),
-        ("snapshot: {}, snapshot_file: a".to_owned(), "either `command`, `http` or `tcp`"),
+        ("snapshot: {}, snapshot_file: a".to_owned(), "either `command`, `http`, `grpc` or `tcp`"),
         ("members: { command: [ctl, '{target.id}'] }".to_owned(), "is not a placeholder"),
     ] {
         let error = with(&operators);

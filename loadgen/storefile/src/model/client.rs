@@ -1,4 +1,4 @@
-//! The three kinds of client.
+//! The kinds of client.
 
 use std::collections::BTreeMap;
 
@@ -6,18 +6,20 @@ use notation::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Command, Http, Text};
+use super::{Command, Requests, Text};
 
 /// The values of `builtin`.
 pub const BUILTIN_CLIENTS: &[&str] =
     &["raft", "etcd", "redis", "valkey", "nats", "zookeeper", "galera", "postgres"];
 
-/// How clients speak to a node: one of `http`, `command` and `builtin`.
+/// How clients speak to a node: one of `http`, `grpc`, `command` and `builtin`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
     /// HTTP requests, with rules for their responses.
-    pub http: Option<Spanned<Http>>,
+    pub http: Option<Spanned<Requests>>,
+    /// Calls of gRPC, with the same rules.
+    pub grpc: Option<Spanned<Requests>>,
     /// A program that reads requests and writes answers as JSON lines.
     pub command: Option<Command>,
     /// The name of a store whose protocol this one speaks, such as `redis`.
@@ -28,6 +30,13 @@ pub struct Client {
     /// What the program or the built-in client can do on this store. For a program, `read` and `write` by default; for a built-in
     /// client, all.
     pub operations: Option<Spanned<Vec<Operation>>>,
+}
+
+impl Client {
+    /// What is declared under `http` or `grpc`.
+    pub fn requests(&self) -> Option<&Requests> {
+        self.http.as_deref().or(self.grpc.as_deref())
+    }
 }
 
 /// What a client can do.

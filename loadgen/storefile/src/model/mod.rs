@@ -4,7 +4,6 @@ mod assumption;
 mod client;
 mod episodes;
 mod guarantee;
-mod http;
 mod isolation;
 mod kinds;
 mod load;
@@ -16,6 +15,7 @@ mod operators;
 mod options;
 mod pattern;
 mod refuse;
+mod requests;
 mod setup;
 mod topology;
 
@@ -29,7 +29,6 @@ pub use assumption::Assumption;
 pub use client::{BUILTIN_CLIENTS, Client, Operation};
 pub use episodes::Episodes;
 pub use guarantee::{AffectedNodes, Anomaly, Cause, Guarantee, Holds};
-pub use http::{Decoding, Exchange, Extraction, Http, Meaning, Purpose, Rule, Statuses};
 pub use isolation::{IsolationModel, IsolationPromise};
 pub use kinds::{Kind, Kinds};
 pub use load::Load;
@@ -40,6 +39,9 @@ pub use operators::{Operators, Request, Tcp};
 pub use options::{Choice, Options};
 pub use pattern::Pattern;
 pub use refuse::{Refuse, RefusedFault};
+pub use requests::{
+    Decoding, Exchange, Extraction, GRPC_CODES, Meaning, Purpose, Requests, Rule, Statuses, Tls,
+};
 pub use setup::{Setup, SetupNodes, SetupSteps};
 pub use topology::{Addresses, Shards, Sizes};
 
@@ -166,11 +168,15 @@ impl Definition {
         chores.chain(snapshot.map(|request| ("snapshot", request)))
     }
 
+    /// The requests under `operators` and `chores`.
+    pub fn operator_requests(&self) -> impl Iterator<Item = &Spanned<Request>> {
+        let Operators { transfer, snapshot, members, remove, add, .. } = &self.operators;
+        [transfer, snapshot, members, remove, add].into_iter().flatten().chain(self.chores.values())
+    }
+
     /// The commands under `operators` and `chores`.
     pub fn operator_commands(&self) -> impl Iterator<Item = &Command> {
-        let Operators { transfer, snapshot, members, remove, add, rejoin, .. } = &self.operators;
-        let requests = [transfer, snapshot, members, remove, add].into_iter().flatten();
-        requests.chain(self.chores.values()).flat_map(|request| &request.command).chain(rejoin)
+        self.operator_requests().flat_map(|request| &request.command).chain(&self.operators.rejoin)
     }
 
     /// Whether `assume` has this assumption.

@@ -79,6 +79,8 @@ pub struct Ready {
     pub port: Option<Spanned<String>>,
     /// The node answers this request with `ok`; without `answers`, with a status from 200 to 299.
     pub http: Option<Spanned<Exchange>>,
+    /// The node answers this call with `ok`; without `answers`, with the status `OK`.
+    pub grpc: Option<Spanned<Exchange>>,
     /// Since its start, the node has printed a line that matches this regular expression.
     pub log: Option<Pattern>,
     /// This command exits with 0.
@@ -92,7 +94,11 @@ pub struct Ready {
 impl Ready {
     /// Whether any readiness check is given.
     pub fn has_check(&self) -> bool {
-        self.port.is_some() || self.http.is_some() || self.log.is_some() || self.command.is_some()
+        self.port.is_some()
+            || self.http.is_some()
+            || self.grpc.is_some()
+            || self.log.is_some()
+            || self.command.is_some()
     }
 }
 

@@ -30,7 +30,7 @@ pub struct Operators {
     pub rejoin: Option<Command>,
 }
 
-/// A command, an HTTP request, or a text over TCP.
+/// A command, an HTTP request, a call of gRPC, or a text over TCP.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Request {
@@ -38,6 +38,8 @@ pub struct Request {
     pub command: Option<Command>,
     /// An HTTP request, which succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
     pub http: Option<Spanned<Exchange>>,
+    /// A call of gRPC, which succeeds with an answer that is `ok`; without `answers`, with the status `OK`.
+    pub grpc: Option<Spanned<Exchange>>,
     /// A text for a store that speaks lines, as Redis, NATS and ZooKeeper do.
     pub tcp: Option<Tcp>,
 }

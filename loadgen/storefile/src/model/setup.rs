@@ -21,7 +21,7 @@ pub enum Setup {
     Steps(SetupSteps),
 }
 
-/// A command, HTTP requests or both, in this order. Each is repeated until it succeeds.
+/// A command, HTTP requests and calls of gRPC, in this order. Each is repeated until it succeeds.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Setup")]
@@ -31,6 +31,9 @@ pub struct SetupSteps {
     /// HTTP requests. Each succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
     #[serde(default)]
     pub http: Vec<Spanned<Exchange>>,
+    /// Calls of gRPC. Each succeeds with an answer that is `ok`; without `answers`, with the status `OK`.
+    #[serde(default)]
+    pub grpc: Vec<Spanned<Exchange>>,
     /// Values for `settings`, such as a token, from what the command prints or from the body of a response.
     #[serde(default)]
     pub keep: BTreeMap<String, Spanned<Extraction>>,
@@ -61,11 +64,11 @@ impl Setup {
         }
     }
 
-    /// The HTTP requests of the set-up.
-    pub fn requests(&self) -> &[Spanned<Exchange>] {
+    /// The requests of the set-up, in their order.
+    pub fn requests(&self) -> Vec<&Spanned<Exchange>> {
         match self {
-            Setup::Command(_) => &[],
-            Setup::Steps(steps) => &steps.http,
+            Setup::Command(_) => Vec::new(),
+            Setup::Steps(steps) => steps.http.iter().chain(&steps.grpc).collect(),
         }
     }
 
@@ -102,7 +105,7 @@ impl<'de> Deserialize<'de> for Setup {
             type Value = Setup;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a command as a list, or `command` and `http`")
+                f.write_str("a command as a list, or `command`, `http` and `grpc`")
             }
 
             fn visit_seq<A: SeqAccess<'de>>(self, words: A) -> Result<Setup, A::Error> {

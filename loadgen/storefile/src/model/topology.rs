@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer};
 
 use super::numbers::Numbers;
 
-const SIZES: Numbers = Numbers { noun: "a number of nodes", min: 1, max: 9, example: [6, 9] };
+const SIZES: Numbers = Numbers { noun: "a number of nodes", min: 1, max: 9, example: [6, 9], named: &[] };
 
 /// The IP addresses of the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]

@@ -61,9 +61,13 @@ pub fn decode(call: &Call, body: &[u8]) -> Result<Reply<'static>, Malformed> {
     Ok(Reply { answer, node: "", term: None })
 }
 
+/// The field of an error that has the leader: first as the store names it, then as its endpoint.
+pub(super) const LEADER: &str = "leader";
+
 /// [`Target::disposition`](crate::target::Target::disposition) for an error from [`Claim::error`].
 pub fn disposition(status: &RpcStatus) -> Disposition {
     match Claim::of(&status.message) {
+        Some((Claim::Fail(_), _)) if status.field(LEADER).is_some() => Disposition::Redirect,
         Some((Claim::Fail(_), _)) => Disposition::Elsewhere,
         Some((Claim::Unknown(_), _)) => Disposition::Ambiguous(OutcomeKind::Unsure),
         Some((Claim::NoRule | Claim::BrokenClient, _)) | None => {

@@ -92,6 +92,7 @@ pub(crate) fn store_kind(
         programs::find_all(&installed, &Placeholders::without_nodes(file, &options.settings), &commands);
     found
         .map_err(|programs::MissingProgram { name, advice, .. }| StoreError::NotInstalled { name, advice })?;
+    super::requests::grpc::check_files(file, &options.settings).map_err(StoreError::Setting)?;
     let launcher = Launcher {
         file,
         settings: parts::checked(file, &options.settings).map_err(StoreError::Setting)?,

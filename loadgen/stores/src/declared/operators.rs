@@ -64,7 +64,7 @@ impl Launcher {
                 let step = self.step_with(None, plan, values, node, command);
                 Ok(step.succeed(REQUEST_TIMEOUT).await?.output)
             }
-            Some(Request { http: Some(exchange), .. }) => {
+            Some(Request { http: Some(exchange), .. } | Request { grpc: Some(exchange), .. }) => {
                 self.request(values, node, exchange, REQUEST_TIMEOUT).await
             }
             Some(Request { tcp: Some(tcp), .. }) => {

@@ -10,7 +10,7 @@ use notation::yaml::Spanned;
 use storefile::Placeholders;
 use storefile::model::{Exchange, Pattern};
 
-use super::http::{self, Purpose};
+use super::requests::{self, Purpose};
 use super::{Launcher, parts};
 use crate::store::{ProbeConnection, Protocol};
 use crate::target::{Plan, Started};
@@ -84,7 +84,7 @@ impl Launcher {
             ));
         }
         let limit = ATTEMPT_TIMEOUT.min(file.starts_within());
-        if let Some(exchange) = &ready.http {
+        for exchange in ready.http.iter().chain(&ready.grpc) {
             self.request(&values, node, exchange, limit).await?;
         }
         if let Some(command) = &ready.command {
@@ -117,7 +117,7 @@ impl Launcher {
         let port = exchange.port.as_ref().and_then(|name| file.port_number(name));
         let address = &values.nodes[node].direct[port.unwrap_or_default()];
         let value = |name: &str| values.value(node, name);
-        let sent = http::send(file, exchange, Purpose::Start, address, &value, limit).await;
+        let sent = requests::send(file, exchange, Purpose::Start, address, &value, limit).await;
         let body = sent.steps.last().map(|step| step.body.clone());
         sent.succeeded().map(|()| body.unwrap_or_default()).map_err(|what| {
             let (request, place) = (values.fill(node, &exchange.request), file.cite(exchange.location()));

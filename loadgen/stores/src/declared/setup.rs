@@ -3,7 +3,7 @@
 use notation::template;
 use storefile::model::Setup;
 
-use super::{Launcher, http};
+use super::{Launcher, requests};
 use crate::target::Plan;
 
 impl Launcher {
@@ -71,7 +71,7 @@ impl Launcher {
         let output = match setup.command() {
             Some(command) if part == 0 => self.step(plan, node, command).succeed(limit).await?.output,
             command => {
-                let request = setup.requests().get(part - usize::from(command.is_some()));
+                let request = setup.requests().get(part - usize::from(command.is_some())).copied();
                 self.request(&values, node, request.ok_or("there is no such part")?, limit).await?
             }
         };
@@ -80,7 +80,7 @@ impl Launcher {
             if kept.contains_key(name) {
                 continue;
             }
-            match http::extract(extraction, output.trim().to_owned(), &|name| values.value(node, name)) {
+            match requests::extract(extraction, output.trim().to_owned(), &|name| values.value(node, name)) {
                 Ok(value) => drop(kept.insert(name.clone(), value)),
                 // A later part may have it.
                 Err(_) if part + 1 < setup.parts() => {}

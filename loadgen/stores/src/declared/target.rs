@@ -7,7 +7,7 @@ use hosts::security::client::Security;
 use record::{Nanos, Operation};
 use storefile::{StoreFile, model};
 
-use super::{builtin, http, parts, program};
+use super::{builtin, parts, program, requests};
 use crate::builtin::variants;
 use crate::call::Call;
 use crate::outcome::{Disposition, Obstacle};
@@ -17,7 +17,7 @@ use crate::target::{
     Malformed, NodeStatus, RangeClient, RangeOptions, Reply, Sharding, Target, TransactionClient,
     TransactionOptions,
 };
-use crate::wire::{Carrier, Codec, Login, Method, RpcStatus};
+use crate::wire::{Carrier, Codec, Interpreter, Login, Method, RpcStatus};
 
 /// The client of a store file, with these settings. Fails if one is unknown or invalid.
 pub fn target(file: &'static StoreFile, settings: &Settings) -> Result<Arc<dyn Target>, String> {
@@ -26,7 +26,7 @@ pub fn target(file: &'static StoreFile, settings: &Settings) -> Result<Arc<dyn T
     let settings = file.settings_with(&given)?;
     let client = match &file.client.builtin {
         Some(name) => builtin::client(file, name, &settings)?,
-        None if file.client.http.is_some() => http::client(file, &settings),
+        None if file.client.requests().is_some() => requests::client(file, &settings),
         // The file has been checked: its client is a program.
         None => program::client(file, &settings),
     };
@@ -143,6 +143,10 @@ impl Target for Declared {
 
     fn carrier(&self, address: &str) -> Option<Arc<dyn Carrier>> {
         self.client.carrier(address)
+    }
+
+    fn interpreter(&self) -> Option<Arc<dyn Interpreter>> {
+        self.client.interpreter()
     }
 
     fn locks(&self, address: &str, options: &LockOptions) -> Option<Box<dyn LockClient>> {

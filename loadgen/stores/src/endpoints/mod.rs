@@ -285,7 +285,7 @@ impl Endpoints {
 
     fn of_file(path: &str, nodes: &str, query: &str) -> Result<Endpoints, InvalidEndpoints> {
         let file = StoreFile::read(path.as_ref()).map_err(|error| invalid(path, error.to_string()))?;
-        let has_client_program = file.client.builtin.is_none() && file.client.http.is_none();
+        let has_client_program = file.client.command.is_some();
         let takes_access = !nodes.is_empty() && !has_client_program;
         let is_own = |name: &str| {
             !takes_access || file.settings.contains_key(name) || !access::SETTINGS.contains(&name)

@@ -38,6 +38,8 @@ pub struct NodeView {
     pub addresses: Vec<String>,
     /// The same ports as the nodes know them. These differ if each node has an address of its own, in a namespace.
     pub own_addresses: Vec<String>,
+    /// The addresses at which the other nodes reach these ports, as far as they are known.
+    pub advertised: Vec<String>,
 }
 
 /// A time in which a process of a client program did not work. It says nothing about the store.
@@ -66,6 +68,7 @@ impl ClusterView {
                 name: node_spec.name.clone(),
                 endpoint: addresses[0].clone(),
                 own_addresses: values.map_or_else(shared, |values| at(values.host(), &values.ports)),
+                advertised: values.map(|values| values.advertised.clone()).unwrap_or_default(),
                 addresses,
             }
         });
@@ -84,6 +87,7 @@ impl ClusterView {
             endpoint: endpoint.clone(),
             addresses: vec![endpoint.clone()],
             own_addresses: vec![endpoint.clone()],
+            advertised: Vec::new(),
         });
         ClusterView {
             nodes: nodes.collect(),

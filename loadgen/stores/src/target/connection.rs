@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use record::OutcomeKind;
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::{NodeStatus, Shard, Target};
 use crate::call::Call;
 use crate::outcome::Disposition;
 use crate::wire::{
-    Answer, CallError, CallId, Carrier, Completions, ConnectRefusal, Connection, Method, NewCodec, Options,
-    Reply, Request, RpcStatus, Security, Tokens,
+    Answer, CallError, CallId, Carrier, Completions, ConnectRefusal, Connection, Interpreter, Method,
+    NewCodec, Options, Reply, Request, RpcStatus, Security, Tokens, finished,
 };
 
 /// A connection that speaks the protocol of the target, gRPC or another one.
@@ -23,6 +24,8 @@ pub struct NodeConnection {
     more_status: Option<Connection>,
     /// Takes the place of `wire`, which is then never opened.
     carrier: Option<Arc<dyn Carrier>>,
+    interpreter: Option<Arc<dyn Interpreter>>,
+    /// Whether the target encodes each request as one call of gRPC.
     is_grpc: bool,
 }
 
@@ -34,6 +37,11 @@ impl NodeConnection {
         options: Options,
         security: Security,
     ) -> NodeConnection {
+        let interpreter = target.interpreter();
+        let security = match &interpreter {
+            Some(interpreter) => interpreter.security(address, security),
+            None => security,
+        };
         let credential = security.credential().map(str::to_owned);
         let codec = target.codec(credential.as_deref());
         let carrier = target.carrier(address);
@@ -69,8 +77,9 @@ impl NodeConnection {
             target: Arc::clone(target),
             wire,
             more_status,
-            is_grpc: !has_codec && carrier.is_none(),
+            is_grpc: !has_codec && carrier.is_none() && interpreter.is_none(),
             carrier,
+            interpreter,
         }
     }
 
@@ -97,6 +106,9 @@ impl NodeConnection {
             let encode = |body: &mut Vec<u8>| encode(&*self.target, call, serializable, body);
             let method = self.target.method(call);
             self.wire.submit(method, Some(timeout), encode, token, completions)
+        } else if let Some(interpreter) = &self.interpreter {
+            let reply = Reply::Queue(token, Arc::clone(completions));
+            Arc::clone(interpreter).start(&self.wire, request(call, serializable), timeout, reply)
         } else if let Some(carrier) = &self.carrier {
             carrier.submit_request(request(call, serializable), timeout, token, completions)
         } else {
@@ -131,6 +143,11 @@ impl NodeConnection {
     }
 
     async fn request(&self, request: Request, timeout: Duration) -> Result<Answer, CallError> {
+        if let Some(interpreter) = &self.interpreter {
+            let (reply, answer) = oneshot::channel();
+            let call = Arc::clone(interpreter).start(&self.wire, request, timeout, Reply::One(reply));
+            return finished(call, answer).await;
+        }
         match &self.carrier {
             Some(carrier) => carrier.request(request, timeout).await,
             None => self.wire.request(request).await,

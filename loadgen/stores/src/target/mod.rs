@@ -30,7 +30,7 @@ use thiserror::Error;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition, Obstacle};
-use crate::wire::{Carrier, Codec, CodecError, Login, Method, RpcStatus};
+use crate::wire::{Carrier, Codec, CodecError, Interpreter, Login, Method, RpcStatus};
 
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
 pub(crate) use connection::turns_away;
@@ -135,6 +135,11 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
 
     /// What takes requests to the node at `address`, if that is not a socket of this process.
     fn carrier(&self, _address: &str) -> Option<Arc<dyn Carrier>> {
+        None
+    }
+
+    /// What makes the calls, if a store file declares them. The methods below that encode gRPC requests are then not called.
+    fn interpreter(&self) -> Option<Arc<dyn Interpreter>> {
         None
     }
 

@@ -7,7 +7,7 @@
 use super::Malformed;
 
 /// Appends a variable-length integer.
-fn varint(mut value: u64, out: &mut Vec<u8>) {
+pub(crate) fn varint(mut value: u64, out: &mut Vec<u8>) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
         value >>= 7;
@@ -103,7 +103,11 @@ impl<'a> Fields<'a> {
         }
         let key = self.varint()?;
         let field = u32::try_from(key >> 3).map_err(|_| Malformed("a field number is too large".into()))?;
-        let value = match key & 7 {
+        Ok(Some((field, self.value(key as u8 & 7)?)))
+    }
+
+    fn value(&mut self, wire_type: u8) -> Result<Value<'a>, Malformed> {
+        Ok(match wire_type {
             0 => Value::Number(self.varint()?),
             1 => Value::Number(u64::from_le_bytes(self.fixed()?)),
             2 => {
@@ -112,10 +116,14 @@ impl<'a> Fields<'a> {
             }
             5 => Value::Number(u64::from(u32::from_le_bytes(self.fixed()?))),
             other => {
-                return Err(Malformed(format!("field {field} has the unsupported wire type {other}")));
+                return Err(Malformed(format!("a field has the unsupported wire type {other}")));
             }
-        };
-        Ok(Some((field, value)))
+        })
+    }
+
+    /// The next number of a packed list with this wire type; `None` at the end.
+    pub(crate) fn next_packed(&mut self, wire_type: u8) -> Result<Option<Value<'a>>, Malformed> {
+        if self.rest.is_empty() { Ok(None) } else { self.value(wire_type).map(Some) }
     }
 
     fn varint(&mut self) -> Result<u64, Malformed> {

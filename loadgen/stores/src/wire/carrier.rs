@@ -1,4 +1,4 @@
-//! A transport to a node that is not a socket of this process.
+//! Clients that are neither a codec nor a single call of gRPC for each request.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,10 +6,22 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::connection::{Reply, finished};
-use super::{Answer, CallError, CallId, Cancelled, Completions, Request};
+use super::{
+    Answer, CallError, CallId, Cancelled, Completions, Connection, Reply, Request, Security, finished,
+};
 
-/// Takes requests to one node. It keeps the rules of a connection: a call ends once, and is *not sent* only if that is certain.
+/// Turns each request into calls of gRPC, and their results into one that the target decodes. It keeps the rules of a connection.
+pub trait Interpreter: fmt::Debug + Send + Sync {
+    /// The security of a new connection to `address`, for which the user has given this one.
+    fn security(&self, address: &str, given: Security) -> Security;
+
+    /// Starts a request, whose result goes to `reply`.
+    fn start(self: Arc<Self>, wire: &Connection, request: Request, timeout: Duration, reply: Reply)
+    -> CallId;
+}
+
+/// Takes requests to one node, by other means than a socket of this process. It keeps the rules of a connection: a call ends
+/// once, and is *not sent* only if that is certain.
 pub trait Carrier: fmt::Debug + Send + Sync {
     /// Starts a call, whose result goes to `reply`. The caller gives it up after `timeout`. Returns its number.
     fn start(&self, request: Request, timeout: Duration, reply: Reply) -> u64;

@@ -19,11 +19,12 @@ use super::codec::{NewCodec, Request};
 use super::core::{Cancelled, Core};
 use super::keep_alive::{Action, KeepAlive};
 use super::machine::Machine;
+use super::pending::{CallId, Holder, Reply, finished};
 use super::pipeline::Pipeline;
 use super::socket::{Preamble, Socket};
 use super::tenure::Tenure;
 use super::tokens::{Lease, Tokens};
-use super::{Answer, CallError, Carrier, Completion, Completions, ConnectRefusal, Method, Options, Security};
+use super::{Answer, CallError, Completions, ConnectRefusal, Method, Options, Security};
 use crate::call::Call;
 
 /// Size of the read buffer.
@@ -51,7 +52,7 @@ struct Shared {
 }
 
 /// One socket in the life of a connection.
-struct Link(Mutex<State>);
+pub(super) struct Link(Mutex<State>);
 
 struct State {
     machine: Machine<Reply>,
@@ -66,38 +67,9 @@ struct State {
     lease: Option<Lease>,
 }
 
-/// Where the result of a call goes.
-#[derive(Debug)]
-pub enum Reply {
-    /// Into a queue, with this token.
-    Queue(u64, Arc<Completions>),
-    /// To the caller that waits for it.
-    One(oneshot::Sender<Result<Answer, CallError>>),
-}
-
-/// A call in flight.
-pub struct CallId {
-    holder: Holder,
-    number: u64,
-}
-
-/// The link or carrier that executes a call.
-enum Holder {
-    /// The call has ended at once.
-    Nothing,
-    Link(Arc<Link>),
-    Carrier(Arc<dyn Carrier>),
-}
-
 impl fmt::Debug for Link {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Link").finish_non_exhaustive()
-    }
-}
-
-impl fmt::Debug for CallId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CallId").field("number", &self.number).finish_non_exhaustive()
     }
 }
 
@@ -147,6 +119,10 @@ impl Connection {
         }
     }
 
+    pub(crate) fn address(&self) -> &str {
+        &self.shared.address
+    }
+
     /// Whether no call is queued or in flight.
     pub fn is_idle(&self) -> bool {
         let current = self.shared.current.lock().unwrap_or_else(PoisonError::into_inner);
@@ -175,8 +151,21 @@ impl Connection {
         token: u64,
         completions: &Arc<Completions>,
     ) -> CallId {
-        let reply = Reply::Queue(token, Arc::clone(completions));
-        self.begin(reply, grpc_call(method, timeout, encode))
+        self.start(method, timeout, encode, Reply::Queue(token, Arc::clone(completions)))
+    }
+
+    /// Starts a gRPC call, whose result goes to `reply`.
+    pub(crate) fn start(
+        &self,
+        method: Method,
+        timeout: Option<Duration>,
+        encode: impl FnOnce(&mut Vec<u8>),
+        reply: Reply,
+    ) -> CallId {
+        self.begin(reply, |machine, reply| match machine {
+            Machine::Grpc(core) => core.submit(method, timeout, encode, reply).into(),
+            Machine::Codec(_) => panic!("a gRPC call on a connection with another protocol"),
+        })
     }
 
     /// Makes a gRPC call and waits for its answer. Dropping the future cancels the call.
@@ -187,7 +176,7 @@ impl Connection {
         encode: impl FnOnce(&mut Vec<u8>),
     ) -> Result<Answer, CallError> {
         let (reply, answer) = oneshot::channel();
-        let call = self.begin(Reply::One(reply), grpc_call(method, timeout, encode));
+        let call = self.start(method, timeout, encode, Reply::One(reply));
         finished(call, answer).await
     }
 
@@ -283,64 +272,20 @@ impl Drop for Shared {
     }
 }
 
-fn grpc_call(
-    method: Method,
-    timeout: Option<Duration>,
-    encode: impl FnOnce(&mut Vec<u8>),
-) -> impl FnOnce(&mut Machine<Reply>, Reply) -> u64 {
-    move |machine, reply| match machine {
-        Machine::Grpc(core) => core.submit(method, timeout, encode, reply).into(),
-        Machine::Codec(_) => panic!("a gRPC call on a connection with another protocol"),
-    }
-}
-
 fn codec_request(request: Request) -> impl FnOnce(&mut Machine<Reply>, Reply) -> u64 {
     move |machine, reply| machine.pipeline().submit(request, reply)
-}
-
-/// Waits for the answer to a call, which is cancelled if the future is dropped.
-pub(super) async fn finished(
-    call: CallId,
-    answer: oneshot::Receiver<Result<Answer, CallError>>,
-) -> Result<Answer, CallError> {
-    let _cancel_on_drop = CancelOnDrop(call);
-    let ended = answer.await;
-    ended.unwrap_or_else(|_| Err(CallError::lost("the connection task has ended")))
-}
-
-/// Cancels a call when dropped, unless it has ended.
-struct CancelOnDrop(CallId);
-
-impl Drop for CancelOnDrop {
-    fn drop(&mut self) {
-        let _ = self.0.cancel();
-    }
-}
-
-impl CallId {
-    pub(super) fn carried(carrier: Arc<dyn Carrier>, number: u64) -> CallId {
-        let holder = Holder::Carrier(carrier);
-        CallId { holder, number }
-    }
-
-    /// Cancels the call, so that its completion never arrives unless it has ended already. Returns whether the server
-    /// may have received it.
-    pub fn cancel(&self) -> Cancelled {
-        let link = match &self.holder {
-            Holder::Link(link) => link,
-            Holder::Carrier(carrier) => return carrier.cancel(self.number),
-            Holder::Nothing => return Cancelled::AlreadyDone,
-        };
-        let mut state = link.state();
-        let cancelled = state.machine.cancel(self.number);
-        state.wake();
-        cancelled
-    }
 }
 
 impl Link {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn cancel(&self, number: u64) -> Cancelled {
+        let mut state = self.state();
+        let cancelled = state.machine.cancel(number);
+        state.wake();
+        cancelled
     }
 
     fn close(&self, reason: &str) {
@@ -364,17 +309,6 @@ impl State {
     fn wake(&mut self) {
         if let Some(task) = self.task.take() {
             task.wake();
-        }
-    }
-}
-
-impl Reply {
-    /// Delivers a result that has arrived at `at`.
-    pub(crate) fn send(self, result: Result<Answer, CallError>, at: Instant) {
-        match self {
-            Reply::Queue(token, completions) => completions.push(Completion { token, at, result }),
-            // The receiver is gone if the caller has cancelled.
-            Reply::One(reply) => drop(reply.send(result)),
         }
     }
 }

@@ -182,9 +182,14 @@ impl Encoder {
         self.field("content-type", "application/grpc", out);
         self.field("te", "trailers", out);
         self.field("user-agent", USER_AGENT, out);
-        if let Some((name, value)) = self.credential.take() {
+        let credential = self.credential.take();
+        let is_replaced = |name: &str| method.metadata.iter().any(|(own, _)| own == name);
+        if let Some((name, value)) = credential.as_ref().filter(|(name, _)| !is_replaced(name)) {
             self.field(name, value.expose(), out);
-            self.credential = Some((name, value));
+        }
+        self.credential = credential;
+        for (name, value) in method.metadata {
+            self.field(name, value, out);
         }
         if let Some(timeout) = timeout {
             self.timeout(timeout, out);

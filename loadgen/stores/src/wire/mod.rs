@@ -20,6 +20,7 @@ mod hpack;
 mod huffman;
 mod keep_alive;
 mod machine;
+mod pending;
 mod pipeline;
 mod refusal;
 mod response;
@@ -29,15 +30,18 @@ mod tls_check;
 mod tokens;
 
 use std::fmt;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 pub use self::core::{Cancelled, Core, Sink, StreamId};
-pub use carrier::Carrier;
+pub use carrier::{Carrier, Interpreter};
 pub(crate) use channel::channel;
 pub use codec::{Codec, CodecError, NewCodec, Received, Request};
 pub use completions::{Completion, Completions};
-pub use connection::{CallId, Connection, Reply};
+pub use connection::Connection;
 pub use hosts::security::wire::{Security, WireSecurityError};
+pub(crate) use pending::finished;
+pub use pending::{CallId, Reply};
 pub use refusal::ConnectRefusal;
 pub(crate) use socket::{Preamble, Socket};
 pub(crate) use tenure::Tenure;
@@ -47,19 +51,35 @@ pub(crate) use tokens::Tokens;
 
 /// An RPC method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Method(&'static str);
+pub struct Method {
+    path: &'static str,
+    /// Names in lower case, and values.
+    metadata: &'static [(String, String)],
+}
 
 impl Method {
     /// The method of a target that needs no RPC.
-    pub const NONE: Method = Method("");
+    pub const NONE: Method = Method::new("");
 
     /// A method with this path, such as `/raft.KeyValueService/Put`.
     pub const fn new(path: &'static str) -> Method {
-        Method(path)
+        Method { path, metadata: &[] }
+    }
+
+    /// A method that is only known at run time, with the metadata of each call. It is kept until the process ends, once.
+    pub(crate) fn with_metadata(path: &str, metadata: Vec<(String, String)>) -> Method {
+        static KNOWN: Mutex<Vec<Method>> = Mutex::new(Vec::new());
+        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(method) = known.iter().find(|method| method.path == path && method.metadata == metadata) {
+            return *method;
+        }
+        let method = Method { path: path.to_owned().leak(), metadata: metadata.leak() };
+        known.push(method);
+        method
     }
 
     pub fn path(self) -> &'static str {
-        self.0
+        self.path
     }
 }
 
@@ -93,6 +113,11 @@ impl Answer {
     #[inline]
     pub fn body(&self) -> &[u8] {
         &self.message[self.prefix..]
+    }
+
+    pub(crate) fn into_body(mut self) -> Vec<u8> {
+        self.message.drain(..self.prefix);
+        self.message
     }
 }
 

@@ -74,7 +74,7 @@ impl LeaderCommand {
 }
 
 /// The one node that an output names: by its name, by its own address or else one of its ports, or by its number alone.
-fn named_node(output: &str, nodes: &[NodeValues]) -> Option<usize> {
+pub(in crate::declared) fn named_node(output: &str, nodes: &[NodeValues]) -> Option<usize> {
     let words: Vec<&str> = output.split(|one: char| !one.is_ascii_alphanumeric()).collect();
     let addresses = output.split(|one: char| !one.is_ascii_digit() && one != '.');
     let addresses: Vec<Ipv4Addr> = addresses.filter_map(|word| word.trim_matches('.').parse().ok()).collect();

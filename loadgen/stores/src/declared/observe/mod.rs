@@ -15,6 +15,7 @@ use storefile::StoreFile;
 use storefile::model::Operation;
 
 use self::leader::LeaderCommand;
+pub(super) use self::leader::named_node;
 use super::Launcher;
 use super::answer::NodeReport;
 use crate::store::terms::ObservedTerm;
@@ -53,7 +54,7 @@ struct ReportedTerms {
 
 /// The port at which a node is asked for its status, counted from 0.
 pub(super) fn observed_port(file: &StoreFile) -> usize {
-    let status = file.client.http.as_ref().and_then(|http| http.status.as_ref());
+    let status = file.client.requests().and_then(|requests| requests.status.as_ref());
     let port = status.and_then(|status| file.port_number(status.port.as_ref()?));
     port.unwrap_or_default()
 }

@@ -1,25 +1,19 @@
-//! The codec of one connection. The connection outlives its sockets: a server may close one after any response, also in the middle of an
-//! operation with several requests.
+//! The codec of one HTTP connection, with one request at a time. It outlives its sockets: a server may close one after any response, also
+//! in the middle of an operation with several requests.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use storefile::Claim;
-use storefile::model::Operation;
 
 use hosts::security::Secret;
 
-use super::Purpose;
-use super::conversation::{Answered, Conversation, exchange_of, value_in_call};
+use super::conversation::Conversation;
 use super::response::{Reader, Response};
-use super::{NO_REQUEST, Shared};
-use crate::call::Call;
-use crate::declared::answer::NodeReport;
+use super::{NO_REQUEST, Shared, Subject};
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
-/// The key that is read to see whether a node responds, where `status` cannot be sent.
-const PROBE_KEY: &str = "whitewater-probe";
 /// A socket that ends so soon after a response was not closed for being idle.
 const IDLE_MIN: Duration = Duration::from_millis(500);
 
@@ -58,15 +52,6 @@ struct InFlight {
     reader: Reader,
 }
 
-#[derive(Debug)]
-enum Subject {
-    Call(Call),
-    /// The status of the node with this number.
-    Status(usize),
-    /// A read, to which any response will do.
-    Probe,
-}
-
 impl Session {
     pub(super) fn new(shared: Arc<Shared>, authorization: Option<&str>) -> Session {
         Session {
@@ -80,34 +65,6 @@ impl Session {
         }
     }
 
-    fn begin(&self, request: &Request) -> Option<(Subject, Conversation)> {
-        let (file, http) = (self.shared.placeholders.file, self.shared.http);
-        let (subject, (operation, exchange)) = match request {
-            Request::Call { call, .. } => (Subject::Call(call.clone()), exchange_of(http, call)?),
-            Request::Status => {
-                let status = http.status.as_deref().zip(self.shared.locate(&self.address));
-                let status = status.filter(|(status, (_, port))| {
-                    status.port.as_ref().map_or(Some(0), |name| file.port_number(name)) == Some(*port)
-                });
-                match status {
-                    Some((status, (node, _))) => (Subject::Status(node), (Operation::Status, status)),
-                    None => (Subject::Probe, (Operation::Read, &http.read.value)),
-                }
-            }
-        };
-        Some((subject, Conversation::new(file, Purpose::Operation(operation), exchange)))
-    }
-
-    fn value(&self, subject: &Subject, name: &str) -> Option<String> {
-        let placeholders = &self.shared.placeholders;
-        match subject {
-            Subject::Call(call) => value_in_call(call, name).or_else(|| placeholders.value(0, name)),
-            Subject::Status(node) => placeholders.value(*node, name),
-            Subject::Probe if name == "key" => Some(PROBE_KEY.to_owned()),
-            Subject::Probe => placeholders.value(0, name),
-        }
-    }
-
     /// Appends the current request of an operation, which is then in flight.
     fn write(
         &mut self,
@@ -116,7 +73,7 @@ impl Session {
         conversation: Conversation,
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
-        let values = |name: &str| self.value(&subject, name);
+        let values = |name: &str| self.shared.value(&subject, name);
         let reader = conversation.write(
             &self.address,
             self.authorization.as_ref().map(Secret::expose),
@@ -137,21 +94,13 @@ impl Session {
         self.responded = (!self.leaves_socket).then(Instant::now);
 
         let InFlight { number, subject, mut conversation, .. } = in_flight;
-        let is_call = matches!(subject, Subject::Call(_));
-        let interpretation = conversation.interpret(response, &|name| self.value(&subject, name));
-        let result = match interpretation.map(|interpretation| interpretation.result) {
+        let interpretation = conversation.interpret(response, &|name| self.shared.value(&subject, name));
+        let result = match interpretation {
+            Some(interpretation) => self.shared.result(&subject, &conversation, interpretation),
             None => match self.write(number, subject, conversation, out) {
                 Ok(()) => return Received::Nothing,
                 Err(error) => Err(RpcStatus::of_store(Claim::NoRule.error(&error))),
             },
-            Some(Ok(Answered::Report(report))) => Ok(report.encode()),
-            // The node responds, but has no role.
-            Some(_) if !is_call => Ok(NodeReport::default().encode()),
-            Some(Ok(Answered::Executed(executed))) if conversation.may_be_truncated => {
-                Ok(executed.encode_unframed())
-            }
-            Some(Ok(Answered::Executed(executed))) => Ok(executed.encode()),
-            Some(Err(error)) => Err(error),
         };
         Received::Result { number, result }
     }
@@ -167,7 +116,7 @@ impl Codec for Session {
     }
 
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
-        let begun = self.begin(request).ok_or_else(|| NO_REQUEST.to_owned());
+        let begun = self.shared.begin(request.clone(), &self.address).ok_or_else(|| NO_REQUEST.to_owned());
         let written =
             begun.and_then(|(subject, conversation)| self.write(number, subject, conversation, out));
         self.unwritable = written.err();

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 
 use notation::yaml::{Location, Spanned};
 use record::Role;
-use storefile::model::{Exchange, Extraction, Http, Meaning, Operation, Purpose, Rule};
+use storefile::model::{Exchange, Extraction, Meaning, Operation, Purpose, Requests, Rule};
 use storefile::{Claim, StoreFile};
 
 use super::request::{self, Common, Values};
 use super::response::{Reader, Response};
 use super::rules::{self, PartError};
 use crate::call::Call;
-use crate::declared::answer::{Executed, NodeReport};
+use crate::declared::answer::{Executed, LEADER, NodeReport};
 use crate::wire::RpcStatus;
 
 /// What the last response of an exchange means.
@@ -34,13 +34,16 @@ pub enum Answered {
 }
 
 /// The exchange for a call, if the file has one.
-pub(super) fn exchange_of(http: &'static Http, call: &Call) -> Option<(Operation, &'static Exchange)> {
+pub(super) fn exchange_of(
+    requests: &'static Requests,
+    call: &Call,
+) -> Option<(Operation, &'static Exchange)> {
     Some(match call {
-        Call::Put { .. } => (Operation::Write, &http.write),
-        Call::Get { .. } => (Operation::Read, &http.read),
-        Call::Cas { expected: Some(_), .. } => (Operation::Cas, http.cas.as_deref()?),
-        Call::Cas { expected: None, .. } => (Operation::Create, http.create.as_deref()?),
-        Call::Delete { .. } => (Operation::Delete, http.delete.as_deref()?),
+        Call::Put { .. } => (Operation::Write, &requests.write),
+        Call::Get { .. } => (Operation::Read, &requests.read),
+        Call::Cas { expected: Some(_), .. } => (Operation::Cas, requests.cas.as_deref()?),
+        Call::Cas { expected: None, .. } => (Operation::Create, requests.create.as_deref()?),
+        Call::Delete { .. } => (Operation::Delete, requests.delete.as_deref()?),
         Call::Scan { .. } => return None,
     })
 }
@@ -61,8 +64,9 @@ pub(super) fn value_in_call(call: &Call, name: &str) -> Option<String> {
 #[derive(Debug)]
 pub(super) struct Conversation {
     file: &'static StoreFile,
-    purpose: Purpose,
-    exchange: &'static Exchange,
+    pub(super) purpose: Purpose,
+    /// The current request.
+    pub(super) exchange: &'static Exchange,
     kept: BTreeMap<&'static str, String>,
     /// Whether the answer depends on a body that may be truncated.
     pub(super) may_be_truncated: bool,
@@ -86,7 +90,7 @@ impl Conversation {
         }
     }
 
-    /// Appends the current request to the node at `host`. Returns the reader of its response.
+    /// Appends the current HTTP request to the node at `host`. Returns the reader of its response.
     pub(super) fn write(
         &self,
         host: &str,
@@ -114,13 +118,17 @@ impl Conversation {
         };
         let cited = || self.file.cite(rule.location());
         let result = match answered {
-            Ok(Some(Answered::Executed(Executed::Done | Executed::Absent)))
-                if self.purpose != Purpose::Start && rules::overlooks_error(rule, response) =>
+            Ok(Some(Answered::Executed(executed)))
+                if (response.is_grpc() || matches!(executed, Executed::Done | Executed::Absent))
+                    && self.purpose != Purpose::Start
+                    && rules::overlooks_error(rule, response) =>
             {
-                let advice = format!(
-                    "looks like an error; if it is none, give the rule at {} a `status` and a `body`",
-                    cited()
-                );
+                let missing = match response.message() {
+                    Some(_) => "a `body` that names the field",
+                    None => "a `status` and a `body`",
+                };
+                let advice =
+                    format!("looks like an error; if it is none, give the rule at {} {missing}", cited());
                 Err(RpcStatus::of_store(
                     Claim::NoRule.error(&format!("{:.120} ({advice})", response.words())),
                 ))
@@ -128,7 +136,13 @@ impl Conversation {
             Ok(Some(answered)) => Ok(answered),
             Ok(None) if *rule.is == Meaning::Next => return None,
             Ok(None) if *rule.is == Meaning::Fail => {
-                Err(RpcStatus::of_store(Claim::Fail(&cited()).error(&response.words())))
+                let error = RpcStatus::of_store(Claim::Fail(&cited()).error(&response.words()));
+                // During an election, no leader is named.
+                let named = |at| rules::part(Some(at), response, &|name| self.value(name, values)).ok();
+                Err(match rule.leader.as_deref().and_then(named) {
+                    Some(leader) => error.with_field(LEADER, &leader),
+                    None => error,
+                })
             }
             Ok(None) => Err(RpcStatus::of_store(Claim::Unknown(&cited()).error(&response.words()))),
             Err(error) => {
@@ -146,7 +160,7 @@ impl Conversation {
         Some(interpretation)
     }
 
-    fn value(&self, name: &str, values: Values<'_>) -> Option<String> {
+    pub(super) fn value(&self, name: &str, values: Values<'_>) -> Option<String> {
         match name.strip_prefix("kept.") {
             Some(name) => self.kept.get(name).cloned(),
             None => values(name),
@@ -158,8 +172,8 @@ impl Conversation {
         response: &Response,
         values: Values<'_>,
     ) -> Result<Option<&'static Spanned<Rule>>, (&'static Spanned<Rule>, PartError)> {
-        let http = self.file.client.http.as_ref().filter(|_| self.purpose != Purpose::Start);
-        let shared = http.into_iter().flat_map(|http| &http.answers);
+        let client = self.file.client.requests().filter(|_| self.purpose != Purpose::Start);
+        let shared = client.into_iter().flat_map(|client| &client.answers);
         let candidates = self.exchange.answers.iter().chain(shared).filter(|rule| {
             let leads_nowhere =
                 *rule.is == Meaning::Next && rule.next.is_none() && self.exchange.next.is_none();
@@ -167,13 +181,25 @@ impl Conversation {
         });
         // A server that dies between its headers and its body produces an empty body. So an empty body only counts if a rule asks for it.
         let may_lack_body = response.may_be_truncated && response.body.is_empty();
-        let mut depends_on_body = false;
+        let (mut depends_on_body, mut overlooking) = (false, None);
         for rule in candidates {
             if !rules::holds(rule, response, &|name| self.value(name, values))
                 .map_err(|error| (rule, error))?
             {
                 depends_on_body |= rules::tests_body(rule);
                 continue;
+            }
+            // A message that reports an error has the status `OK`, so the rule that names the error may come after the one for success.
+            if response.message().is_some() && self.purpose != Purpose::Start {
+                if matches!(*rule.is, Meaning::Ok | Meaning::Absent | Meaning::Mismatch)
+                    && rules::overlooks_error(rule, response)
+                {
+                    overlooking.get_or_insert(rule);
+                    continue;
+                }
+                if overlooking.is_some() && !rules::tests_body(rule) {
+                    continue;
+                }
             }
             let returns_body = self.returns_value(rule) && rules::has_value_in_body(rule);
             if may_lack_body && (returns_body || (depends_on_body && !rules::tests_body(rule))) {
@@ -182,7 +208,7 @@ impl Conversation {
             }
             // The body of a success is also searched for an error.
             let uses_body =
-                depends_on_body || rules::tests_body(rule) || returns_body || response.status / 100 == 2;
+                depends_on_body || rules::tests_body(rule) || returns_body || response.is_success();
             if uses_body && response.ends_within_json() {
                 let cause = "the connection ended within the JSON, and there is no Content-Length";
                 return Err((rule, PartError::Missing(cause.to_owned())));
@@ -190,7 +216,7 @@ impl Conversation {
             self.may_be_truncated |= uses_body && response.may_be_truncated;
             return Ok(Some(rule));
         }
-        Ok(None)
+        Ok(overlooking)
     }
 
     fn returns_value(&self, rule: &Rule) -> bool {
@@ -236,7 +262,7 @@ impl Conversation {
 
     fn without_rule(&mut self, response: &Response) -> Option<Interpretation> {
         let needs_no_rule = self.purpose == Purpose::Start && self.exchange.answers.is_empty();
-        let result = if !needs_no_rule || response.status / 100 != 2 {
+        let result = if !needs_no_rule || !response.is_success() {
             Err(RpcStatus::of_store(Claim::NoRule.error(&response.words())))
         } else if self.advance() {
             return None;

@@ -1,4 +1,4 @@
-//! Writes the request of an exchange. The value of a placeholder is encoded for its place, so that it stays text there.
+//! Writes the HTTP request of an exchange. The value of a placeholder is encoded for its place, so that it stays text there.
 
 use std::collections::BTreeMap;
 

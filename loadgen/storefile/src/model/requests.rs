@@ -1,4 +1,4 @@
-//! HTTP requests, and the rules that say what their responses mean.
+//! Requests over HTTP or gRPC, and the rules that say what their responses mean.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use super::{Operation, Pattern, Text};
 /// The request for each operation. Only `write` and `read` are required.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Http {
+pub struct Requests {
     /// Sets `{key}` to `{value}`.
     pub write: Spanned<Exchange>,
     /// Reads `{key}`.
@@ -26,15 +26,34 @@ pub struct Http {
     pub delete: Option<Spanned<Exchange>>,
     /// Asks a node for its role.
     pub status: Option<Spanned<Exchange>>,
-    /// Headers of all requests.
+    /// Headers of all requests; in gRPC, their metadata.
     #[serde(default)]
     pub headers: BTreeMap<String, Text>,
     /// Rules for all operations, tried after their own.
     #[serde(default)]
     pub answers: Vec<Spanned<Rule>>,
+    /// For gRPC: the `.proto` files with the services, from the directory of the store file. Without any, a node is asked by reflection.
+    #[serde(default)]
+    pub proto: Vec<Spanned<String>>,
+    /// For gRPC: the certificates, if the nodes demand TLS.
+    pub tls: Option<Spanned<Tls>>,
 }
 
-impl Http {
+/// The files of a TLS client, in PEM, from the directory of the store file.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Tls {
+    /// The authority that has signed the certificates of the nodes, or such a certificate itself.
+    pub ca: String,
+    /// The certificate of the client, for nodes that demand one.
+    pub cert: Option<String>,
+    /// The key of that certificate.
+    pub key: Option<String>,
+    /// The name in the certificates of the nodes; by default, their address.
+    pub server_name: Option<String>,
+}
+
+impl Requests {
     /// The request for an operation, if the client has it.
     pub fn exchange(&self, operation: Operation) -> Option<&Spanned<Exchange>> {
         match operation {
@@ -81,16 +100,16 @@ impl Purpose {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Exchange {
-    /// The method and the path, such as `PUT /kv/{key}`.
+    /// The method and the path, such as `PUT /kv/{key}`; in gRPC, the method, such as `kv.Store/Put`.
     pub request: Text,
     /// The name of the port, if it is not the first. Not for the operations on keys.
     pub port: Option<Spanned<String>>,
-    /// Further headers.
+    /// Further headers, or metadata.
     #[serde(default)]
     pub headers: BTreeMap<String, Text>,
     /// The body as text.
     pub body: Option<Text>,
-    /// The body as JSON, with placeholders in its strings and keys.
+    /// The body as JSON, with placeholders in its strings and keys; in gRPC, the fields of the message.
     pub json: Option<Spanned<serde_json::Value>>,
     /// The body as the fields of a form.
     #[serde(default)]
@@ -103,6 +122,16 @@ pub struct Exchange {
 }
 
 impl Exchange {
+    /// Whether this is a call of gRPC. In a valid file, only a request of HTTP has two words.
+    pub fn is_grpc(&self) -> bool {
+        !self.request.trim().contains(' ')
+    }
+
+    /// The service and the method of a call of gRPC.
+    pub fn service_and_method(&self) -> (&str, &str) {
+        self.request.trim().trim_start_matches('/').split_once('/').unwrap_or_default()
+    }
+
     /// This request, and all that may follow it.
     pub fn chain(&self) -> Vec<&Exchange> {
         let branches = self.answers.iter().flat_map(|rule| &rule.next);
@@ -133,7 +162,7 @@ impl Exchange {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Rule {
-    /// The status code, or a list of them.
+    /// The status code, or a list of them. Those of gRPC also have names, such as `OK` and `NOT_FOUND`.
     pub status: Option<Statuses>,
     /// A regular expression that matches somewhere in the body.
     pub body: Option<Pattern>,
@@ -149,6 +178,8 @@ pub struct Rule {
     pub index: Option<Spanned<Extraction>>,
     /// For `status`: where the digest of the node's data is.
     pub digest: Option<Spanned<Extraction>>,
+    /// With `is: fail`: where the response names the leader, which is tried next.
+    pub leader: Option<Spanned<Extraction>>,
     /// Parts of the response that the next request uses as `{kept.NAME}`.
     #[serde(default)]
     pub keep: BTreeMap<String, Spanned<Extraction>>,
@@ -156,12 +187,42 @@ pub struct Rule {
     pub next: Option<Box<Spanned<Exchange>>>,
 }
 
+impl Rule {
+    /// All parts of a response that the rule takes.
+    pub fn parts(&self) -> impl Iterator<Item = &Spanned<Extraction>> {
+        let single = [&self.value, &self.term, &self.index, &self.digest, &self.leader];
+        single.into_iter().flatten().chain(self.keep.values())
+    }
+}
+
 /// The status codes that a rule matches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Statuses(pub Vec<u16>);
 
-/// Lower codes belong to interim responses.
-const STATUSES: Numbers = Numbers { noun: "a status code", min: 200, max: 599, example: [200, 201] };
+/// The status codes of gRPC, by their numbers.
+pub const GRPC_CODES: [&str; 17] = [
+    "OK",
+    "CANCELLED",
+    "UNKNOWN",
+    "INVALID_ARGUMENT",
+    "DEADLINE_EXCEEDED",
+    "NOT_FOUND",
+    "ALREADY_EXISTS",
+    "PERMISSION_DENIED",
+    "RESOURCE_EXHAUSTED",
+    "FAILED_PRECONDITION",
+    "ABORTED",
+    "OUT_OF_RANGE",
+    "UNIMPLEMENTED",
+    "INTERNAL",
+    "UNAVAILABLE",
+    "DATA_LOSS",
+    "UNAUTHENTICATED",
+];
+
+/// In HTTP, lower codes belong to interim responses.
+const STATUSES: Numbers =
+    Numbers { noun: "a status code", min: 200, max: 599, example: [200, 201], named: &GRPC_CODES };
 
 impl<'de> Deserialize<'de> for Statuses {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Statuses, D::Error> {
@@ -211,7 +272,7 @@ pub enum Meaning {
 pub struct Extraction {
     /// A constant text instead of the body.
     pub text: Option<Text>,
-    /// A header instead of the body.
+    /// A header instead of the body; in gRPC, metadata of an error.
     pub header: Option<String>,
     /// A JSON pointer, such as `/kvs/0/value`.
     pub json: Option<Spanned<String>>,

@@ -9,10 +9,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::Purpose;
 use super::conversation::{Answered, Conversation, Interpretation, exchange_of, value_in_call};
 use super::request::Values;
 use super::response::{Reader, Response};
+use super::{Purpose, grpc};
 use crate::call::Call;
 use crate::store::Settings;
 
@@ -51,7 +51,7 @@ pub enum SendError {
     /// The connection ended.
     #[error("no complete response: {0}")]
     Lost(io::Error),
-    /// The response is not HTTP, or too long.
+    /// The response does not follow the protocol, or is too long.
     #[error("{0}")]
     Protocol(String),
     /// The time is up.
@@ -76,7 +76,7 @@ impl Sent {
     }
 }
 
-/// Sends the requests of an exchange to `address` (host:port), each on a new connection.
+/// Sends the requests of an exchange to `address` (host:port), on connections of its own.
 pub async fn send(
     file: &'static StoreFile,
     exchange: &'static Exchange,
@@ -88,6 +88,9 @@ pub async fn send(
     let mut steps = Vec::new();
     let mut conversation = Conversation::new(file, purpose, exchange);
     let converse = async {
+        if exchange.is_grpc() {
+            return grpc::send(file, &mut conversation, address, values, limit, &mut steps).await;
+        }
         loop {
             let mut request = Vec::new();
             let reader = conversation.write(address, None, values, &mut request).map_err(SendError::File)?;
@@ -118,7 +121,7 @@ pub async fn send_call(
     address: &str,
     limit: Duration,
 ) -> Sent {
-    let Some((operation, exchange)) = file.client.http.as_ref().and_then(|http| exchange_of(http, call))
+    let Some((operation, exchange)) = file.client.requests().and_then(|requests| exchange_of(requests, call))
     else {
         let result = Err(SendError::File(super::NO_REQUEST.to_owned()));
         return Sent { steps: Vec::new(), result };

@@ -1,10 +1,13 @@
 //! Whether a rule matches a response, and the parts that the rule extracts from the response.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use serde_json::Value;
-use storefile::model::{Decoding, Extraction, Rule};
+use std::borrow::Cow;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use serde_json::Value;
+use storefile::model::{Decoding, Extraction, Meaning, Rule};
+
+use super::grpc;
 use super::request::{Place, Values, fill};
 use super::response::Response;
 
@@ -19,9 +22,12 @@ pub(crate) enum PartError {
     Rule(String),
 }
 
-/// Whether the status code is one that the rule is for.
+/// Whether the status code is one that the rule is for. A timeout of gRPC has to be named: it is no answer of the store.
 pub(super) fn has_status(rule: &Rule, response: &Response) -> bool {
-    rule.status.as_ref().is_none_or(|codes| codes.0.contains(&response.status))
+    match &rule.status {
+        Some(codes) => codes.0.contains(&response.status),
+        None => !grpc::is_timeout(response.status.into()),
+    }
 }
 
 /// Whether the conditions of the rule depend on the body.
@@ -32,7 +38,17 @@ pub(super) fn tests_body(rule: &Rule) -> bool {
 /// Whether the response looks like an error in a part that the rule has not looked at. Taking it for a success would blame the store
 /// wrongly.
 pub(super) fn overlooks_error(rule: &Rule, response: &Response) -> bool {
-    if response.status >= 500 && rule.status.is_none() {
+    if let Some(answer_type) = &response.answer_type {
+        // An unset field has its default, so a test of one field says nothing about an error in another.
+        let compared =
+            rule.value.as_ref().and_then(|value| value.json.as_ref()).filter(|_| rule.equals.is_some());
+        let is_tested = |field: &str| {
+            compared.is_some_and(|pointer| pointer.split('/').nth(1) == Some(field))
+                || rule.body.as_ref().is_some_and(|pattern| pattern.text.contains(field))
+        };
+        return answer_type.has_error(&response.body, *rule.is == Meaning::Ok, &is_tested);
+    }
+    if (response.status >= 500 || response.is_grpc()) && rule.status.is_none() {
         return true;
     }
     if tests_body(rule) {
@@ -63,12 +79,19 @@ pub(super) fn holds(rule: &Rule, response: &Response, values: Values<'_>) -> Res
     let Some(expected) = &rule.equals else {
         return Ok(true);
     };
-    let expected = fill(expected, Place::Text, values).map_err(PartError::Rule)?;
+    let expected = filled(expected, Place::Text, values)?;
     match part(rule.value.as_deref(), response, values) {
         Ok(found) => Ok(found == expected),
         Err(PartError::Missing(_)) => Ok(false),
         Err(error) => Err(error),
     }
+}
+
+fn filled<'a>(template: &'a str, place: Place, values: Values<'_>) -> Result<Cow<'a, str>, PartError> {
+    if !template.contains('{') {
+        return Ok(template.into());
+    }
+    fill(template, place, values).map(Cow::Owned).map_err(PartError::Rule)
 }
 
 /// A part of the response; without an extraction, the whole body.
@@ -80,6 +103,16 @@ pub(super) fn part(
     let Some(extraction) = extraction else {
         return Ok(response.text().into_owned());
     };
+    if let (Some(message), None, None, Some(pointer)) =
+        (response.message(), &extraction.text, &extraction.header, &extraction.json)
+    {
+        let pointer = filled(pointer, Place::Pointer, values)?;
+        // A message that cannot be read must not pass for one without the field.
+        let found = message.at(&pointer).map_err(|malformed| PartError::Rule(malformed.to_string()))?;
+        let found =
+            found.ok_or_else(|| PartError::Missing(format!("the message has no value at `{pointer}`")))?;
+        return refine(extraction, found);
+    }
     let text = match &extraction.header {
         None => response.text().into_owned(),
         Some(name) => {
@@ -103,6 +136,11 @@ pub(crate) fn extract(
         let pointer = fill(pointer, Place::Pointer, values).map_err(PartError::Rule)?;
         text = at_pointer(&text, &pointer).map_err(PartError::Missing)?;
     }
+    refine(extraction, text)
+}
+
+/// The steps `match` and `decode`.
+fn refine(extraction: &Extraction, mut text: String) -> Result<String, PartError> {
     if let Some(pattern) = &extraction.pattern {
         let groups = pattern.regex().captures(&text);
         let group = groups.and_then(|groups| groups.get(1)).map(|group| group.as_str().to_owned());
@@ -126,7 +164,9 @@ fn at_pointer(text: &str, pointer: &str) -> Result<String, String> {
 
 fn decoded(text: &str, decoding: Decoding) -> Result<String, String> {
     let bytes = match decoding {
-        Decoding::Base64 => STANDARD.decode(text).map_err(|_| "the text is not base64")?,
+        Decoding::Base64 => {
+            STANDARD_NO_PAD.decode(text.trim_end_matches('=')).map_err(|_| "the text is not base64")?
+        }
         Decoding::Hex => {
             let digit = |pair: &[u8], at: usize| char::from(*pair.get(at)?).to_digit(16);
             let byte = |pair: &[u8]| u8::try_from(digit(pair, 0)? * 16 + digit(pair, 1)?).ok();

@@ -1,8 +1,13 @@
-//! Reads HTTP/1 responses (RFC 9112), without I/O.
+//! Responses as rules see them, and a reader for those of HTTP/1 (RFC 9112), without I/O.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use httparse::Status;
+use storefile::model::GRPC_CODES;
+
+use super::grpc::{AnswerType, Message};
+use crate::wire::RpcStatus;
 
 /// Most bytes of the status line and the headers, or of one line of a chunked body.
 const HEAD_BYTES_MAX: usize = 64 << 10;
@@ -16,7 +21,10 @@ const QUOTED_BYTES_MAX: usize = 60;
 pub(super) struct Response {
     pub(super) status: u16,
     headers: Vec<(String, String)>,
+    /// In gRPC, the message, or the text of an error.
     pub(super) body: Vec<u8>,
+    /// The type of that message.
+    pub(super) answer_type: Option<Arc<AnswerType>>,
     /// The server reads no further request from this socket.
     pub(super) is_last: bool,
     /// The body ended with the socket, as it would if the server died while sending it.
@@ -24,14 +32,46 @@ pub(super) struct Response {
 }
 
 impl Response {
+    pub(super) fn of_message(answer_type: Arc<AnswerType>, body: Vec<u8>) -> Response {
+        Response { body, answer_type: Some(answer_type), ..Response::default() }
+    }
+
+    /// An error of gRPC. A code that gRPC does not define is `UNKNOWN`.
+    pub(super) fn of_error(error: RpcStatus) -> Response {
+        let status = u16::try_from(error.code).ok().filter(|code| usize::from(*code) < GRPC_CODES.len());
+        Response {
+            status: status.unwrap_or(2),
+            headers: error.metadata,
+            body: error.message.into_bytes(),
+            ..Response::default()
+        }
+    }
+
+    pub(super) fn is_grpc(&self) -> bool {
+        usize::from(self.status) < GRPC_CODES.len()
+    }
+
+    pub(super) fn is_success(&self) -> bool {
+        self.status == 0 || self.status / 100 == 2
+    }
+
+    /// The message of a successful call of gRPC.
+    pub(super) fn message(&self) -> Option<Message<'_>> {
+        Some(Message { descriptor: &self.answer_type.as_ref()?.descriptor, bytes: &self.body })
+    }
+
     /// The first header with this name.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
         let found = self.headers.iter().find(|(one, _)| one.eq_ignore_ascii_case(name));
         found.map(|(_, value)| value.as_str())
     }
 
+    /// The body; a message as JSON.
     pub(super) fn text(&self) -> Cow<'_, str> {
-        String::from_utf8_lossy(&self.body)
+        match self.message() {
+            Some(message) => message.json().unwrap_or_else(|malformed| malformed.to_string()).into(),
+            None => String::from_utf8_lossy(&self.body),
+        }
     }
 
     /// Whether the connection has ended in the middle of a JSON object or array.
@@ -45,8 +85,21 @@ impl Response {
     pub(super) fn words(&self) -> String {
         let location = self.header("location").filter(|_| self.status / 100 == 3);
         let location = location.map(|to| format!(" to {to}")).unwrap_or_default();
-        let words = format!("HTTP {}{location}: {}", self.status, self.text().trim());
+        let words = match GRPC_CODES.get(usize::from(self.status)) {
+            Some(name) => format!("{name}: {}", self.text().trim()),
+            None => format!("HTTP {}{location}: {}", self.status, self.text().trim()),
+        };
         edges::secrets::mask_known(words.trim_end_matches([':', ' ']))
+    }
+
+    /// A response of gRPC with its metadata, for people.
+    pub(super) fn shown(&self) -> String {
+        let metadata = self
+            .headers
+            .iter()
+            .filter(|(name, _)| !["content-type", "content-length", "date"].contains(&name.as_str()));
+        let metadata: String = metadata.map(|(name, value)| format!("\n{name}: {value}")).collect();
+        self.words() + &metadata
     }
 
     /// Whether the list in a header has this word.

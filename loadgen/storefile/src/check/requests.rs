@@ -1,4 +1,4 @@
-//! HTTP requests, and the rules for their responses.
+//! Requests over HTTP or gRPC, and the rules for their responses.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,32 @@ use serde_json::Value;
 
 use super::source::unquoted;
 use super::{Check, Scope};
-use crate::model::{Exchange, Extraction, Http, Meaning, Operation, Purpose, Rule, Text};
+use crate::model::{Exchange, Extraction, GRPC_CODES, Meaning, Operation, Purpose, Requests, Rule, Text};
+
+/// The protocol of a request, by the field under which it stands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Transport {
+    Http,
+    Grpc,
+}
+
+impl Transport {
+    /// What stands under the fields `http` and `grpc`.
+    pub(super) fn both<T, I: IntoIterator<Item = T>>(
+        http: I,
+        grpc: I,
+    ) -> impl Iterator<Item = (T, Transport)> {
+        let http = http.into_iter().map(|one| (one, Transport::Http));
+        http.chain(grpc.into_iter().map(|one| (one, Transport::Grpc)))
+    }
+
+    fn success(self) -> &'static str {
+        match self {
+            Transport::Http => "200",
+            Transport::Grpc => GRPC_CODES[0],
+        }
+    }
+}
 
 impl Purpose {
     fn scope(self) -> Scope {
@@ -30,10 +55,10 @@ impl Purpose {
 }
 
 /// The requests of a client.
-pub(super) fn operations(http: &Http) -> impl Iterator<Item = (Purpose, &Spanned<Exchange>)> {
+pub(super) fn operations(requests: &Requests) -> impl Iterator<Item = (Purpose, &Spanned<Exchange>)> {
     Operation::ALL
         .into_iter()
-        .filter_map(|operation| Some((Purpose::Operation(operation), http.exchange(operation)?)))
+        .filter_map(|operation| Some((Purpose::Operation(operation), requests.exchange(operation)?)))
 }
 
 /// The name of an enum variant, as a store file spells it.
@@ -42,23 +67,32 @@ fn word(variant: impl std::fmt::Debug) -> String {
 }
 
 impl Check<'_> {
-    pub(super) fn http(&mut self, http: &Http) {
-        self.headers(&http.headers, Scope::Settings, &[]);
-        self.rules(&http.answers, None, &[]);
-        for (purpose, exchange) in operations(http) {
-            self.exchange(exchange, purpose);
+    pub(super) fn requests(&mut self, requests: &Requests, transport: Transport) {
+        self.headers(&requests.headers, Scope::Settings, &[], transport);
+        self.rules(&requests.answers, None, &[], transport);
+        for (purpose, exchange) in operations(requests) {
+            self.exchange(exchange, purpose, transport);
+        }
+        let places =
+            requests.proto.iter().map(Spanned::location).chain(requests.tls.iter().map(Spanned::location));
+        for place in places.filter(|_| transport == Transport::Http) {
+            self.refuse(place, "`proto` and `tls` are for a client with gRPC", "leave it out");
+        }
+        if let Some(tls) = requests.tls.as_ref().filter(|tls| tls.cert.is_some() != tls.key.is_some()) {
+            self.refuse(tls.location(), "`cert` and `key` belong together", "give both, or neither");
         }
     }
 
     /// Checks a request, and those that follow it.
-    pub(super) fn exchange(&mut self, first: &Spanned<Exchange>, purpose: Purpose) {
+    pub(super) fn exchange(&mut self, first: &Spanned<Exchange>, purpose: Purpose, transport: Transport) {
         let mut further: Vec<String> = purpose.operands().iter().map(|name| (*name).to_owned()).collect();
         if purpose == Purpose::Operation(Operation::Status) {
             further.extend(self.shard_placeholders());
         }
-        if !self.step(first, purpose, &further) {
+        if !self.step(first, purpose, &further, transport) {
             let advice = format!(
-                "add a rule, as in `answers: [{{ status: 200, is: {} }}]`",
+                "add a rule, as in `answers: [{{ status: {}, is: {} }}]`",
+                transport.success(),
                 word(purpose.answers()[0])
             );
             self.refuse(
@@ -70,11 +104,24 @@ impl Check<'_> {
     }
 
     /// Checks a request and its branches. Returns whether any of them can succeed.
-    fn step(&mut self, exchange: &Exchange, purpose: Purpose, further: &[String]) -> bool {
-        self.request(exchange, purpose, further);
-        self.rules(&exchange.answers, Some(purpose), further);
-        let http = self.file.client.http.as_ref().filter(|_| purpose != Purpose::Start);
-        let rules = || exchange.answers.iter().chain(http.into_iter().flat_map(|http| &http.answers));
+    fn step(
+        &mut self,
+        exchange: &Exchange,
+        purpose: Purpose,
+        further: &[String],
+        transport: Transport,
+    ) -> bool {
+        self.request(exchange, purpose, further, transport);
+        self.rules(&exchange.answers, Some(purpose), further, transport);
+        let client = self.file.client.requests().filter(|_| purpose != Purpose::Start);
+        let rules = || exchange.answers.iter().chain(client.into_iter().flat_map(|client| &client.answers));
+        let returned = rules().filter(|rule| *rule.is == Meaning::Ok);
+        if transport == Transport::Grpc && purpose == Purpose::Operation(Operation::Read) {
+            for rule in returned.take(1).filter(|rule| rule.value.value.is_none()) {
+                let advice = "name its field, as in `value: { json: /value }`";
+                self.refuse(rule.location(), "this rule does not say where the value of a read is", advice);
+            }
+        }
         let needs_no_rule = purpose == Purpose::Start && exchange.answers.is_empty();
         let succeeds = |rule: &Spanned<Rule>| {
             purpose.answers().contains(&rule.is) && ![Meaning::Absent, Meaning::Mismatch].contains(&rule.is)
@@ -87,7 +134,7 @@ impl Check<'_> {
         };
         for rule in &exchange.answers {
             match &rule.next {
-                Some(branch) => can_succeed |= self.step(branch, purpose, &after(&[rule])),
+                Some(branch) => can_succeed |= self.step(branch, purpose, &after(&[rule]), transport),
                 None if *rule.is == Meaning::Next && exchange.next.is_none() => {
                     self.refuse(
                         rule.is.location(),
@@ -108,16 +155,38 @@ impl Check<'_> {
                     "add one with `is: next`",
                 );
             }
-            can_succeed |= self.step(next, purpose, &after(&leading));
+            can_succeed |= self.step(next, purpose, &after(&leading), transport);
         }
         can_succeed
     }
 
-    fn request(&mut self, exchange: &Exchange, purpose: Purpose, further: &[String]) {
+    /// Checks what only a call of gRPC has. Its fields are checked once its types are known.
+    fn call(&mut self, exchange: &Exchange) {
+        let (line, (service, method)) = (&exchange.request, exchange.service_and_method());
+        let is_name = |name: &str| {
+            !name.is_empty()
+                && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "._".contains(letter))
+        };
+        if !is_name(service) || !is_name(method) {
+            let advice = "write the service with its package, and the method, as in kv.Store/Put";
+            self.refuse(line.location(), format!("`{}` is not a method of gRPC", line.trim()), advice);
+        }
+        if exchange.body.is_some() || !exchange.form.is_empty() {
+            self.refuse(
+                line.location(),
+                "a call of gRPC has no `body` and no `form`",
+                "put its fields under `json`",
+            );
+        }
+    }
+
+    fn request(&mut self, exchange: &Exchange, purpose: Purpose, further: &[String], transport: Transport) {
         let (scope, line) = (purpose.scope(), &exchange.request);
         let (method, path) = line.trim().split_once(' ').unwrap_or_default();
         let is_method = !method.is_empty() && method.bytes().all(|letter| letter.is_ascii_uppercase());
-        if !is_method || !path.trim_start().starts_with('/') {
+        if transport == Transport::Grpc {
+            self.call(exchange);
+        } else if !is_method || !path.trim_start().starts_with('/') {
             let advice = "write the method in capitals and the path, without the host, as in 'PUT /kv/{key}'";
             self.refuse(line.location(), format!("`{}` is not a request", line.trim()), advice);
         }
@@ -131,7 +200,11 @@ impl Check<'_> {
                     "put this one first in `ports`",
                 );
             } else if number.is_some_and(|number| !self.file.port_list()[number].tcp) {
-                self.refuse(name.location(), "this port carries no TCP", "name the port that serves HTTP");
+                self.refuse(
+                    name.location(),
+                    "this port carries no TCP",
+                    "name the port that serves this request",
+                );
             }
         }
         let bodies = [exchange.body.is_some(), exchange.json.is_some(), !exchange.form.is_empty()];
@@ -142,7 +215,11 @@ impl Check<'_> {
                 "keep one of `body`, `json` and `form`",
             );
         }
-        self.headers(&exchange.headers, scope, further);
+        match transport {
+            Transport::Http => self.headers(&exchange.headers, scope, further, transport),
+            // Metadata is encoded once, for all calls and nodes.
+            Transport::Grpc => self.headers(&exchange.headers, Scope::Settings, &[], transport),
+        }
         for text in [line].into_iter().chain(&exchange.body).chain(exchange.form.values()) {
             self.template(text, text.location(), scope, further);
         }
@@ -154,12 +231,21 @@ impl Check<'_> {
         }
     }
 
-    fn headers(&mut self, headers: &BTreeMap<String, Text>, scope: Scope, further: &[String]) {
+    fn headers(
+        &mut self,
+        headers: &BTreeMap<String, Text>,
+        scope: Scope,
+        further: &[String],
+        transport: Transport,
+    ) {
         for (name, value) in headers {
             self.template(value, value.location(), scope, further);
             let is_token =
                 |letter: char| letter.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(letter);
-            let is_ours = ["content-length", "transfer-encoding"].contains(&name.to_lowercase().as_str());
+            let lower = name.to_lowercase();
+            let is_ours = ["content-length", "transfer-encoding"].contains(&lower.as_str());
+            let is_reserved = lower.starts_with("grpc-")
+                || ["content-type", "te", "user-agent", "host", "connection"].contains(&lower.as_str());
             if name.is_empty() || !name.chars().all(is_token) {
                 self.refuse(
                     self.source.key(value, name),
@@ -170,6 +256,12 @@ impl Check<'_> {
                 self.refuse(
                     self.source.key(value, name),
                     format!("`{name}` follows from the body"),
+                    "leave it out",
+                );
+            } else if is_reserved && transport == Transport::Grpc {
+                self.refuse(
+                    self.source.key(value, name),
+                    format!("`{name}` belongs to gRPC itself"),
                     "leave it out",
                 );
             }
@@ -198,14 +290,28 @@ impl Check<'_> {
     }
 
     /// Checks the rules of a request; without a purpose, the shared rules for all operations.
-    fn rules(&mut self, rules: &[Spanned<Rule>], purpose: Option<Purpose>, further: &[String]) {
+    fn rules(
+        &mut self,
+        rules: &[Spanned<Rule>],
+        purpose: Option<Purpose>,
+        further: &[String],
+        transport: Transport,
+    ) {
         let scope = purpose.map_or(Scope::Settings, Purpose::scope);
-        for rule in rules.iter().map(|rule| &rule.value) {
+        for (place, rule) in rules.iter().map(|rule| (rule.location(), &rule.value)) {
+            let is_foreign =
+                |code: &&u16| (usize::from(**code) < GRPC_CODES.len()) != (transport == Transport::Grpc);
+            if let Some(code) = rule.status.iter().flat_map(|codes| &codes.0).find(is_foreign) {
+                let advice = match transport {
+                    Transport::Http => "those of HTTP are from 200 to 599".to_owned(),
+                    Transport::Grpc => format!("those of gRPC are {}", GRPC_CODES.join(", ")),
+                };
+                self.refuse(place, format!("no response has the status {code}"), advice);
+            }
             self.meaning(rule, purpose);
             rule.body.iter().for_each(|pattern| self.pattern(pattern));
             rule.equals.iter().for_each(|text| self.template(text, text.location(), scope, further));
-            let parts = [&rule.value, &rule.term, &rule.index, &rule.digest].into_iter().flatten();
-            parts.chain(rule.keep.values()).for_each(|part| self.extraction(part, scope, further));
+            rule.parts().for_each(|part| self.extraction(part, scope, further));
         }
         let has_condition =
             |rule: &Rule| rule.status.is_some() || rule.body.is_some() || rule.equals.is_some();
@@ -244,6 +350,10 @@ impl Check<'_> {
                 let advice = "it is for the answers `leader` and `follower` to `status`";
                 self.refuse(self.source.key(part, name), format!("nothing uses this `{name}`"), advice);
             }
+        }
+        if let Some(leader) = rule.leader.as_ref().filter(|_| is != Meaning::Fail) {
+            let advice = "it is for a rule with `is: fail`";
+            self.refuse(self.source.key(leader, "leader"), "nothing uses this `leader`", advice);
         }
         if let Some(next) = rule.next.as_ref().filter(|_| is != Meaning::Next || purpose.is_none()) {
             let advice = "`next` is for a rule with `is: next`, in the `answers` of one request";

@@ -1,0 +1,52 @@
+//! Declared gRPC on real stores: the files in `examples/grpc`.
+
+use std::fs;
+
+use crate::runs::{Scratch, built_in, chaos, printed, without_deadlines};
+
+const RAFT: &str = include_str!("../../../examples/grpc/raft-grpc.yaml");
+const ETCD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/grpc/etcd-grpc.yaml");
+
+/// Writes the file of the reference store, whose nodes `chaos` can run too. Returns its path.
+fn raft(scratch: &Scratch) -> String {
+    let (path, program) = (scratch.path("raft-grpc.yaml"), env!("CARGO_BIN_EXE_chaos"));
+    fs::write(&path, RAFT.replace("[server,", &format!("['{program}', node,"))).unwrap();
+    path.display().to_string()
+}
+
+fn passes_leader_kill(scratch: &Scratch, store: &str) {
+    scratch.ends(&without_deadlines(&built_in("leader-kill")), &["--target", store], 0);
+    scratch.assert_pass(&["linearizable", "faults_effective"]);
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_the_reference_store_passes_by_reflection() {
+    let scratch = Scratch::new();
+    passes_leader_kill(&scratch, &raft(&scratch));
+}
+
+#[test]
+#[ignore = "needs etcd (Debian: etcd-server)"]
+fn etcd_passes_by_its_proto_file() {
+    passes_leader_kill(&Scratch::new(), ETCD);
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_a_planted_bug_is_found_through_the_file() {
+    let scratch = Scratch::new();
+    let scenario = "name: planted\nduration: 14s\nworkload: { rate: 100/s, fresh_keys: 50% }\n\
+        faults: [partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s, times: 3 }]\n";
+    scratch.ends(&without_deadlines(scenario), &["--target", &raft(&scratch), "--node-arg=--mutant=M45"], 1);
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_doctor_names_the_fields_that_exist() {
+    let scratch = Scratch::new();
+    let path = raft(&scratch);
+    fs::write(&path, fs::read_to_string(&path).unwrap().replace("/found", "/exists")).unwrap();
+    let said = printed(&chaos(&["doctor", &path]).current_dir(scratch.folder.path()).output().unwrap(), 5);
+    assert!(said.contains("`exists`") && said.contains("applied_index"), "{said}");
+}
