@@ -19,7 +19,7 @@ use store::{ClientKind, Draft};
 #[derive(Debug, Args)]
 pub(super) struct NewArgs {
     /// Name of the new scenario. Its file is NAME.yaml in the current directory.
-    #[arg(value_parser = parse_name, required_unless_present_any = ["store", "store_from", "client"], conflicts_with_all = STORE_OPTIONS)]
+    #[arg(value_parser = parse_name, required_unless_present_any = ["store", "store_from", "client", "grpc"], conflicts_with_all = STORE_OPTIONS)]
     name: Option<String>,
 
     /// Built-in scenario to start from: any that `chaos list` shows.
@@ -35,6 +35,11 @@ pub(super) struct NewArgs {
     #[arg(long, value_name = "KIND", requires = "store", conflicts_with_all = ["name", "store_from"])]
     #[arg(help_heading = "Store file")]
     client: Option<ClientKind>,
+
+    /// Guess a gRPC client for that store, from a .proto file or from a running node with reflection.
+    #[arg(long, value_name = "FILE|HOST:PORT", requires = "store", conflicts_with_all = ["name", "store_from", "client"])]
+    #[arg(help_heading = "Store file")]
+    grpc: Option<String>,
 
     /// Copy the file of a built-in store. Without --store, its name is my-STORE.
     #[arg(long, value_name = "STORE", value_parser = PossibleValuesParser::new(stores::builtin::names()))]
@@ -67,7 +72,13 @@ pub(super) fn main(arguments: &NewArgs) -> ExitCode {
         (None, name, Some(original)) => {
             store::copy(original, &name.clone().unwrap_or_else(|| format!("my-{original}")))
         }
-        (None, Some(name), None) => store::blank(name, arguments.client.unwrap_or_default()),
+        (None, Some(name), None) => match &arguments.grpc {
+            None => store::blank(name, arguments.client.unwrap_or_default()),
+            Some(source) => match store::with_grpc(name, source) {
+                Ok(draft) => draft,
+                Err(error) => return usage_error(format!("error: --grpc {source}: {error}")),
+            },
+        },
         (None, None, None) => unreachable!("the command line demands one of them"),
     };
     let paths: Vec<&str> = files.iter().map(|(path, _)| path.as_str()).collect();

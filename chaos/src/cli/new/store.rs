@@ -1,6 +1,7 @@
 //! The files that `chaos new --store` and `--store-from` write.
 
 use clap::ValueEnum;
+use stores::declared::requests::grpc;
 
 /// The kind of client of a new store file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
@@ -74,11 +75,27 @@ pub(super) fn blank(name: &str, kind: ClientKind) -> Draft {
         }
         None => include_str!("templates/http.yaml").to_owned(),
     };
-    let text = include_str!("templates/store.yaml").replace("NAME", name);
-    let mut files = vec![(format!("{name}.yaml"), text.replace("CLIENT\n", &client))];
+    let mut files = vec![store_file(name, &client)];
     let programs = skeleton.iter().flat_map(|skeleton| skeleton.files);
     files.extend(programs.map(|(file, text)| (format!("{directory}/{file}"), (*text).to_owned())));
     Draft { files, build: skeleton.and_then(|skeleton| skeleton.build).map(placed) }
+}
+
+/// A commented store file with a client for the services in a `.proto` file, or at an address.
+pub(super) fn with_grpc(name: &str, source: &str) -> Result<Draft, String> {
+    let is_address = source.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let client = if is_address {
+        let runtime = hunt::scheduler::runtime();
+        runtime.map_err(|error| error.to_string())?.block_on(grpc::draft_of_node(source))?
+    } else {
+        grpc::draft_of_file(source)?
+    };
+    Ok(Draft { files: vec![store_file(name, &client)], build: None })
+}
+
+fn store_file(name: &str, client: &str) -> (String, String) {
+    let text = include_str!("templates/store.yaml").replace("NAME", name);
+    (format!("{name}.yaml"), text.replace("CLIENT\n", client))
 }
 
 /// The file of a built-in store, with another name.
@@ -132,6 +149,13 @@ mod tests {
                 assert_eq!(original, copy, "{} on {name}", included.name);
             }
         }
+    }
+
+    #[test]
+    fn a_proto_file_gives_a_client() {
+        let draft = with_grpc("my-store", "../proto/kv.proto").unwrap();
+        assert_eq!(parse(&draft.files[0].1).operations().len(), 5);
+        assert!(with_grpc("my-store", "absent.proto").is_err_and(|error| error.contains("cannot read")));
     }
 
     /// Explanations have no colon after their first word.

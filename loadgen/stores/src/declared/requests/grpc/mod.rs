@@ -4,6 +4,7 @@
 //! the answer ([`message`]). An operation of one call is interpreted where its answer arrives; only one of several calls takes a task.
 
 mod binding;
+mod draft;
 mod message;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ use crate::declared::answer::NodeReport;
 use crate::store::Settings;
 use crate::wire::{Answer, CallError, CallId, Connection, Interpreter, Options, Reply, Request, Security};
 use binding::{Binding, Bound};
+pub use draft::{draft_of_file, draft_of_node};
 pub(super) use message::{AnswerType, Message};
 use types::{Types, TypesError};
 

@@ -362,3 +362,32 @@ async fn a_file_brings_its_certificates_and_its_calls_are_shown() {
     assert_eq!(sent.steps[0].response, "UNAVAILABLE: busy\nleader: n2");
     assert_eq!(referenced_files(file), ["api/kv.proto", "api/types.proto", "ca.pem"].map(Path::new));
 }
+
+#[tokio::test]
+async fn a_draft_fits_its_types() {
+    let project = Project::new();
+    let server = Server::start(&project, Vec::new(), None).await;
+    let of_node = draft_of_node(&server.address).await.unwrap();
+    for expected in [
+        "json: { entries: [{ key: '{key}', value: '{value}' }] }",
+        "{ value: { json: /found }, equals: 'false', is: absent }",
+        "equals: 'true', is: leader, term: { json: /term } }",
+        "answers: [{ value: { json: /code }, equals: 'NOT_LEADER', is: fail, leader: { json: /leader_hint } }]",
+    ] {
+        assert!(of_node.contains(expected), "{of_node}");
+    }
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let with = |client: &str| project.file(&format!("{}{client}", FILE.split("client:").next().unwrap()));
+    for (path, operations) in [("proto/kv.proto", 5), ("chaos/examples/grpc/etcd.proto", 3)] {
+        let file = with(&draft_of_file(root.join(path).to_str().unwrap()).unwrap());
+        assert_eq!(
+            (check_files(file, &Settings::new()), file.operations().len()),
+            (Ok(()), operations),
+            "{}",
+            file.text
+        );
+    }
+    let unlike = project.0.path().join("api/types.proto");
+    let without_keys = with(&draft_of_file(unlike.to_str().unwrap()).unwrap());
+    assert!(check_files(without_keys, &Settings::new()).unwrap_err().contains("no method `CHANGE_THIS`"));
+}
