@@ -7,6 +7,7 @@ mod doctor;
 mod etcd_http;
 mod faults;
 mod gate;
+mod grpc;
 mod kinds;
 mod launch;
 mod pace;
