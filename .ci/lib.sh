@@ -253,6 +253,14 @@ install_tarantool() {
     PATH=$tools/python/bin:$PATH
 }
 
+# With gRPC, for the `python3` in `PATH`.
+install_pysyncobj() {
+    python_tool pysyncobj 0.3.17
+    python_tool grpcio 1.86.1
+    python_tool grpcio-tools 1.86.1
+    PATH=$tools/python/bin:$PATH
+}
+
 # All built-in stores.
 install_stores() {
     packages etcd-server redis-server nats-server zookeeperd postgresql patroni python3-etcd mariadb-server galera-4 rsync
@@ -263,7 +271,7 @@ install_stores() {
 install_examples() {
     packages etcd-server go-dqlite redis-server
     install_tarantool
-    python_tool pysyncobj 0.3.17
+    install_pysyncobj
     python_tool pymongo 4.21.0
     conda_tool 'mongod mongos' mongodb=8.0.23
     conda_tool consul consul=1.7.3

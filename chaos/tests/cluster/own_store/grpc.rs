@@ -6,6 +6,7 @@ use crate::runs::{Scratch, built_in, chaos, printed, without_deadlines};
 
 const RAFT: &str = include_str!("../../../examples/grpc/raft-grpc.yaml");
 const ETCD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/grpc/etcd-grpc.yaml");
+const PYSYNCOBJ: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/grpc/pysyncobj-grpc.yaml");
 
 /// Writes the file of the reference store, whose nodes `chaos` can run too. Returns its path.
 fn raft(scratch: &Scratch) -> String {
@@ -30,6 +31,20 @@ fn slow_the_reference_store_passes_by_reflection() {
 #[ignore = "needs etcd (Debian: etcd-server)"]
 fn etcd_passes_by_its_proto_file() {
     passes_leader_kill(&Scratch::new(), ETCD);
+}
+
+#[test]
+#[ignore = "needs PySyncObj and gRPC (pip install pysyncobj grpcio grpcio-tools)"]
+fn pysyncobj_passes_by_its_proto_file() {
+    passes_leader_kill(&Scratch::new(), PYSYNCOBJ);
+}
+
+#[test]
+#[ignore = "needs PySyncObj and gRPC (pip install pysyncobj grpcio grpcio-tools)"]
+fn local_reads_of_pysyncobj_are_stale() {
+    let scenario = "name: local\nduration: 6s\nworkload: { rate: 60/s, keys: 4 }\n\
+        faults: [partition: { shape: isolate, target: follower, at: 2s, for: 2s }]\n";
+    Scratch::new().ends(&without_deadlines(scenario), &["--target", PYSYNCOBJ, "--with=reads=LOCAL"], 1);
 }
 
 #[test]
