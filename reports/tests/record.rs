@@ -112,6 +112,7 @@ fn verdict() -> Verdict {
         outcome: Outcome::Violation,
         reason: "a write was lost".into(),
         checks: vec![Check {
+            found: None,
             further: Vec::new(),
             suspected: None,
             name: "lost_writes".into(),

@@ -106,10 +106,7 @@ impl JudgedRun<'_> {
         };
         document.draw_before("untried", evidence);
         // Without a finding, the numbers are the result, and else its place in time is.
-        let charts = self
-            .has_clock
-            .then(|| timeline::section(self, detail, files, traffic.as_ref(), timeline))
-            .unwrap_or_default();
+        let charts = html! { @if self.has_clock { (timeline::section(self, detail, files, traffic.as_ref(), timeline)) } };
         let unread = document::section(&Section::new("unread", "Not drawn").notes(detail.notes.clone()));
         document.draw_before(
             if leading.is_some() { "notes" } else { "explanation" },

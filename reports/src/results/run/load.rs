@@ -134,7 +134,7 @@ fn operations(run: &Run, traffic: &Traffic<'_>) -> Section {
     let rows = Vec::from_iter(traffic.operations.iter().map(|(name, operation)| {
         let (counts, ok) = (operation.counts, view::latencies(operation, traffic.measure));
         let rate = run.load.as_ref().and_then(|load| load.ok_per_second_of(*name));
-        let unsent = Some(counts.unsent).filter(|_| traffic.counts.unsent > 0);
+        let unsent = (traffic.counts.unsent > 0).then_some(counts.unsent);
         let mut row = row![name.as_str(), Cell::measured(rate, format::rate)];
         row.cells
             .extend([counts.ok, counts.failed, counts.unknown].map(|count| format::grouped(count).into()));
