@@ -3,10 +3,11 @@ The ratios of two targets are recorded, without addresses and disks. `runs` of `
   $ runs raft count=2 target='raft://: 1 node, data on ext4' slower=200; runs echo count=2 target=echo://far.example:1
   $ loadgen compare raft echo --record ratios/puts.json
   RECORDED  raft / echo in ratios/puts.json
-    throughput                    0.500  0.499 to 0.501 (67 %)
-    response p50                   2.00  2.00 to 2.00 (67 %)
-    response p99                   2.00  2.00 to 2.00 (67 %)
-    server CPU per operation       2.00  2.00 to 2.00 (67 %)
+    ratio                     measured  interval
+    throughput                   0.500  0.499 to 0.501 (67 %)
+    response p50                  2.00  2.00 to 2.00 (67 %)
+    response p99                  2.00  2.00 to 2.00 (67 %)
+    server CPU per operation      2.00  2.00 to 2.00 (67 %)
     not the same: target: raft://: 1 node, data on ext4 and echo://far.example:1 (in echo/0)
   $ fields schema 'first.*' 'ratios.[0-9]+.quantity' ratios.0.ratio <ratios/puts.json; has --but-not far.example ext4 <ratios/puts.json
   schema: "whitewater-ratios"
@@ -23,22 +24,22 @@ A machine that is half as fast has the same ratios. The two targets are not comp
   $ runs raft count=2 target=raft:// slower=400; runs echo count=2 target=echo:// slower=200
   $ loadgen compare raft echo --recorded ratios/puts.json
   OK  raft / echo against ratios/puts.json (tolerance 25%)
-    ratio                      recorded  measured  interval                 verdict
-    throughput                    0.500     0.500  0.499 to 0.501 (67 %)    ok
-    response p50                   2.00      2.00  2.00 to 2.00 (67 %)      ok
-    response p99                   2.00      2.00  2.00 to 2.00 (67 %)      ok (only shown)
-    server CPU per operation       2.00      2.00  2.00 to 2.00 (67 %)      ok
+    ratio                     recorded  measured  interval               verdict
+    throughput                   0.500     0.500  0.499 to 0.501 (67 %)  ok
+    response p50                  2.00      2.00  2.00 to 2.00 (67 %)    ok
+    response p99                  2.00      2.00  2.00 to 2.00 (67 %)    ok (only shown)
+    server CPU per operation      2.00      2.00  2.00 to 2.00 (67 %)    ok
     not the same: target: raft:// and echo:// (in echo/0)
 
 Later changes are reported.
 
   $ runs slow count=2 target=raft:// slower=540; loadgen compare slow echo --recorded ratios/puts.json
   REGRESSION  raft / echo against ratios/puts.json (tolerance 25%)
-    ratio                      recorded  measured  interval                 verdict
-    throughput                    0.500     0.370  0.370 to 0.371 (67 %)    regression
-    response p50                   2.00      2.70  2.69 to 2.71 (67 %)      regression
-    response p99                   2.00      2.70  2.69 to 2.71 (67 %)      regression (only shown)
-    server CPU per operation       2.00      2.70  2.69 to 2.71 (67 %)      regression
+    ratio                     recorded  measured  interval               verdict
+    throughput                   0.500     0.370  0.370 to 0.371 (67 %)  regression
+    response p50                  2.00      2.70  2.69 to 2.71 (67 %)    regression
+    response p99                  2.00      2.70  2.69 to 2.71 (67 %)    regression (only shown)
+    server CPU per operation      2.00      2.70  2.69 to 2.71 (67 %)    regression
     not the same: target: raft:// and echo:// (in echo/0)
   [1]
   $ loadgen compare slow echo --recorded ratios/puts.json --tolerance 40% | sed -n 1p
@@ -52,11 +53,11 @@ Later changes are reported.
   [1]
   $ runs fast count=2 target=raft:// slower=200; loadgen compare fast echo --recorded ratios/puts.json | grep -e ^OK -e throughput
   OK  raft / echo against ratios/puts.json (tolerance 25%)
-    throughput                    0.500      1.00  0.998 to 1.00 (67 %)     better
+    throughput                   0.500      1.00  0.998 to 1.00 (67 %)  better
   $ runs tail count=2 target=raft:// slower=400 p99=15000000
   $ loadgen compare tail echo --recorded ratios/puts.json | grep -e ^OK -e p99
   OK  raft / echo against ratios/puts.json (tolerance 25%)
-    response p99                   2.00      6.00  5.99 to 6.01 (67 %)      regression (only shown)
+    response p99                  2.00      6.00  5.99 to 6.01 (67 %)    regression (only shown)
   $ loadgen compare tail echo --recorded ratios/puts.json --gate p99 | sed -n 1p
   REGRESSION  raft / echo against ratios/puts.json (tolerance 25%)
   [1]
@@ -65,11 +66,11 @@ A worse estimate with a wide interval is unsure: one run is as recorded, and one
 
   $ runs twice count=1 target=raft:// slower=800; loadgen compare --base raft/0,twice/0 --new echo --recorded ratios/puts.json
   NO CONCLUSION  raft / echo against ratios/puts.json (tolerance 25%)
-    ratio                      recorded  measured  interval                 verdict
-    throughput                    0.500     0.354  0.250 to 0.501 (67 %)    unsure: use more trials
-    response p50                   2.00      2.83  2.00 to 4.00 (67 %)      unsure: use more trials
-    response p99                   2.00      2.83  2.00 to 4.00 (67 %)      unsure: use more trials (only shown)
-    server CPU per operation       2.00      2.83  2.00 to 4.00 (67 %)      unsure: use more trials
+    ratio                     recorded  measured  interval               verdict
+    throughput                   0.500     0.354  0.250 to 0.501 (67 %)  unsure: use more trials
+    response p50                  2.00      2.83  2.00 to 4.00 (67 %)    unsure: use more trials
+    response p99                  2.00      2.83  2.00 to 4.00 (67 %)    unsure: use more trials (only shown)
+    server CPU per operation      2.00      2.83  2.00 to 4.00 (67 %)    unsure: use more trials
     because: throughput looks worse than recorded, but the difference is not certain: use more trials
     because: response p50 looks worse than recorded, but the difference is not certain: use more trials
     because: server CPU per operation looks worse than recorded, but the difference is not certain: use more trials

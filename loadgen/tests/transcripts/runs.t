@@ -104,23 +104,42 @@ A recorded run is shown with the details that `run` has printed.
   >   "bottleneck": {"kind": "cpu", "sentence": "the cores of n1"}}' >one/resources.json
   $ loadgen show one
   FAILURES  4 of 204 operations did not succeed (0 failed, 4 unknown). Threshold failed: response:p99<20ms: p99 of response was 30 ms
-    load run by-hand, 2.00 s, 1 node, seed 11, 2026-01-02T03:04:05Z
+    store:  whitewater
+    by-hand, load run, 2.00 s, 1 node, seed 11, 2026-01-02T03:04:05Z
     note: The measurement was noisy: two halves differ
-    load: 99.5/s ok of 103/s offered; 200 ok, 0 failed, 4 unknown, 2 unsent; longest write gap 72.1 ms from 0.625 s
-    get    response time  p50 50.0 ms  p99 too few samples  p99.9 too few samples  max 100 ms
-    put    response time  p50 100 ms  p99 too few samples  p99.9 too few samples  max 200 ms
-    1 get: no answer within 2 s, "really"
-    3 put: no answer within 2 s, "really"
-    rerun: loadgen run
-    all operations, response time with 95 % confidence intervals: p50 75.0 ms (60.0 ms to 90.0 ms); sample size 100, effective sample size for the median 80
-    p99 including failures: get n/a (1000 operations needed, 100 planned), put n/a (1000 operations needed, 100 planned)
-    start delay: p50 50.0 µs, p99 n/a (scheduler p50 30.0 µs, p99 n/a; queue p99 n/a)
-    generator: 12 % of a core; 5 redirects, 2 retries
-    CPU time per ok operation: generator 12.5 µs, servers together 30.0 µs
+
+    Thresholds:
+    failed  response:p99<20ms  p99 of response was 30 ms
+
+    load:              99.5/s ok of 103/s offered; 200 ok, 4 unknown, 2 unsent
+    longest write gap: 72.1 ms from 0.625 s, of which the load generator's own backoff was 1.00 ms
+    most frequent error (4 of 4): no answer within 2 s, "really"
+
+    Operations and their response times:
+           rate   ok  failed  unknown  unsent      p50  p99  p99.9     max
+    get  50.0/s  100       0        1       1  50.0 ms    -      -  100 ms
+    put  50.0/s  100       0        3       1   100 ms    -      -  200 ms
+    -  too few samples for this percentile
+
+    Errors:
+    times  operations    error
+        4  1 get, 3 put  no answer within 2 s, "really"
+
+    The measurement:
+    all operations: p50 75.0 ms; 95 % CI 60.0 ms to 90.0 ms
+    start delay:    p99 n/a (scheduler n/a; queue n/a)
+    generator:      12 % of a core; 5 redirects, 2 retries
+    requests:       n"1 211 (200 ok, 5 redirected to it, 2 retries)
+
     bottleneck: the cores of n1
-    requests: n"1 211 (200 ok, 5 redirected to it, 2 retries)
-    longest write gap: 72.1 ms, of which the load generator's own backoff was 1.00 ms
-    threshold response:p99<20ms: FAIL: p99 of response was 30 ms
+
+    Resource usage:
+    process  CPU per operation
+    loadgen            12.5 µs
+    n1                 30.0 µs
+    CPU per operation of the servers together: 30.0 µs
+
+    rerun:  loadgen run
     record: one
   $ loadgen show one --json | fields folder thresholds.0.verdict cpu_us_per_ok.servers
   cpu_us_per_ok.servers: 30.0

@@ -52,38 +52,63 @@ Violations come before performance, even if the base has some too, or if the con
   $ reports compare a b --out page.html 2>said; has '<title>Broken: ' <page.html
   page.html
   $ reports compare b6 a1 --out page.html >printed 2>said && sed '/^$/,$d' said
-  Undecided: The data neither shows nor excludes a change beyond noise. The intervals limit its size. Use more runs.
+  UNDECIDED  the data neither shows nor excludes a change; use more runs
+    base:   b6
+    new:    a1
   $ cp b6/verdict.json a1; reports compare --base a1,a2,a3 --new b4,b5,b6 --out page.html >printed 2>said && sed '/^$/,$d' said
-  Broken: Checks fail in the new runs: linearizable in 1 of 3 runs (1 of 3 in the base).
+  BROKEN  the new runs have violations: linearizable in 1 of 3 runs (1 of 3 in the base)
+    base:   a1 and 2 more runs
+    new:    b4 and 2 more runs
+    undecided: the data neither shows nor excludes a change; use more runs
   $ reports compare a1 wide --out page.html >printed 2>said && sed '/^$/,$d' said
-  Broken: Checks fail in the new runs: linearizable in 1 of 1 run (1 of 1 in the base). Performance was not compared: the runs have different conditions: cores: 2 and 64.
+  BROKEN  the new runs have violations: linearizable in 1 of 1 run (1 of 1 in the base)
+    base:   a1
+    new:    wide
+    not comparable: the runs have different conditions: cores: 2 and 64
 
 An allowed anomaly is a regression only if the base lacks it.
 
   $ cp -r $SIDES/* .; sed -i '/linearizable", "status/s/"pass"/"not-promised"/' a[12]/verdict.json
   $ reports compare a3 a2 --out page.html >printed 2>said && sed '/^$/,$d' said
-  Broken: Checks fail in the new runs: linearizable in 1 of 1 run (never in the base).
+  BROKEN  the new runs have violations: linearizable in 1 of 1 run (never in the base)
+    base:   a3
+    new:    a2
+    undecided: the data neither shows nor excludes a change; use more runs
   $ reports compare a1 a2 --out page.html >printed 2>said && sed '/^$/,$d' said
-  Undecided: The data neither shows nor excludes a change beyond noise. The intervals limit its size. Use more runs.
+  UNDECIDED  the data neither shows nor excludes a change; use more runs
+    base:   a1
+    new:    a2
 
 Inconclusive checks make performance inconclusive.
 
   $ cp -r $SIDES/* .; sed -i '/lost_writes/s/"pass"/"inconclusive"/' a3/verdict.json; reports compare b a --out page.html >printed 2>said && sed '/^$/,$d' said
-  Inconclusive: Some checks of the new runs are inconclusive: lost writes in 1 of 6 runs (never in the base). These results are inconclusive until this is resolved.
+  INCONCLUSIVE  some checks of the new runs are inconclusive: lost writes in 1 of 6 runs (never in the base)
+    base:   b/1 and 5 more runs
+    new:    a/1 and 5 more runs
+    improved: better: time to new leader, time to first write, longest write gap
 
 An improvement names the undecided metrics.
 
   $ cp -r $SIDES/* .; for n in 1 2 3 4 5 6; do sed -i -E "s/(\"client_cpu\":)[^,]*/\1${n}000000000/" a$n/load.json; done
   $ reports compare b a --out page.html >printed 2>said && sed '/^$/,$d' said
-  Improved: Better: time to new leader, time to first write, longest write gap. Undecided: client CPU per operation.
+  IMPROVED  better: time to new leader, time to first write, longest write gap; undecided: client CPU per operation
+    base:   b/1 and 5 more runs
+    new:    a/1 and 5 more runs
 
 A cluster that never recovers is slower.
 
   $ cp -r $SIDES/* .; sed -i -E 's/("first_write":)[0-9]+/\1null/g' b?/timeline.json; reports compare a b --out page.html >printed 2>said && sed '/^$/,$d' said
-  Regressed: Worse: time to new leader, time to first write, longest write gap.
+  REGRESSED  worse: time to new leader, time to first write, longest write gap
+    base:   a/1 and 5 more runs
+    new:    b/1 and 5 more runs
 
 Runs that the generator has limited show no regression.
 
   $ cp -r $SIDES/* .; sed -i 's/"is":"valid"/"is":"generator-bound","because":"it fell behind"/' b3/load.json
   $ reports compare a b --out page.html >printed 2>said && sed '/^$/,$d' said
-  No conclusion: Time to new leader is significantly worse, but not all runs are valid: see the notes.
+  NO CONCLUSION  time to new leader is significantly worse, but not all runs are valid: see the notes
+    base:   a/1 and 5 more runs
+    new:    b/1 and 5 more runs
+    no conclusion: time to first write is significantly worse, but not all runs are valid: see the notes
+    no conclusion: longest write gap is significantly worse, but not all runs are valid: see the notes
+    undecided: the data neither shows nor excludes a change; a run is in doubt, as the notes say

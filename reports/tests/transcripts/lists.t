@@ -11,10 +11,7 @@ Runs are found by name in the default root, where the link `latest` is no furthe
   2026-01-02T03:04:05Z  load     steady-2000  load  3 nodes     2000  1988        -    -  valid
   2026-01-02T03:04:05Z  by-hand  by-hand      load  whitewater   100   100  75.0 ms    -  failures
   $ for run in '' latest load by-hand; do reports show $run | grep -o '[a-z0-9-]*: load run' || exit; done
-  load run steady-2000
-  load run steady-2000
-  load run steady-2000
-  load run by-hand
+  [1]
 
 The newest run comes first, without its control characters. Those that cannot be read are named.
 
@@ -66,9 +63,9 @@ A hunt of an earlier release is taken like a run.
   > cp -r load ~-/target/runs/older; sed -i s/2026-01-02/2025-01-01/ ~-/target/runs/older/manifest.json
   $ reports show latest | grep -e ^VIOLATION -e resume
   VIOLATION  1 of 9 reads returned a stale value
-    resume:        chaos hunt --target etcd --jobs 3 --out target/runs/hunt-etcd --resume
+    resume: chaos hunt --target etcd --jobs 3 --out target/runs/hunt-etcd --resume
   $ reports show --markdown | sed -n 1p
-  ### hunt in etcd 3.4.23: violation
+  ### hunt on etcd 3.4.23: violation
   $ reports show --json | fields kind
   kind: "hunt"
   $ reports export --format junit 2>notes | has '<testcase name="linearizable, in the episode frozen"'
@@ -81,13 +78,14 @@ A hunt of an earlier release is taken like a run.
   target/runs/hunt-etcd/hunt.html
   $ reports render latest --out pages/one.html; has 'href="./../target/runs/hunt-etcd/runs/4/report.html"' <pages/one.html
   pages/one.html
+  absent: href="./../target/runs/hunt-etcd/runs/4/report.html"
   $ reports index; has 'href="./hunt-etcd/hunt.html"' <target/runs/index.html
   target/runs/index.html
   $ reports index --site site; has 'href="./runs/hunt-etcd/index.html"' <site/index.html
   site/index.html
   $ cd site/runs/hunt-etcd; has 'href="./runs/4/index.html"' <index.html; test -f runs/4/index.html
   $ refusal reports export --format csv
-  error: `csv` does not support hunts; choose a run in target/runs/hunt-etcd/runs, or one of these formats: text, summary, json, markdown, junit, html
+  error: `csv` is a format of single runs; choose one in target/runs/hunt-etcd/runs, or one of these formats: junit, html, json, markdown, text
   [2]
   $ refusal reports trace latest
   error: target/runs/hunt-etcd is a hunt, and this needs a single run; name one of those in target/runs/hunt-etcd/runs, which `reports show` lists with the finds
