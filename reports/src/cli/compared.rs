@@ -14,6 +14,7 @@ use crate::document::{self, Cell, Column, Depth, Document, Fact, Headline, Place
 use crate::html::compare::{Scale, curves};
 use crate::row;
 use crate::side_by_side::Figures;
+use crate::view::repeats;
 
 /// Two sets of runs, and what their comparison has found.
 pub struct Compared<'a> {
@@ -76,6 +77,13 @@ impl Compared<'_> {
             document.add(crate::results::side_by_side::costs(&Figures::of(&columns), place, Depth::Brief));
             document.add(Section::new("notes", "Notes").notes(comparison.notes));
         }
+        // The command that makes a run of each side again.
+        let sides = [("base", &sides.base), ("new", &sides.new)].into_iter();
+        document.next.extend(sides.filter_map(|(side, runs)| {
+            let command =
+                Some(&runs.first()?.run.manifest.as_ref()?.command).filter(|command| !command.is_empty())?;
+            Some(Fact::code(&format!("rerun {side}"), format::command(command)).at(Depth::Page))
+        }));
         document.sections.extend([check_table(&checks), self.conditions()]);
         document
     }
@@ -109,8 +117,8 @@ impl Compared<'_> {
     fn performance(&self) -> Headline {
         let Some(comparison) = self.comparison else {
             let blocking = self.differences.iter().filter(|(_, difference)| difference.blocks);
-            let conditions =
-                Vec::from_iter(blocking.map(|(_, difference)| difference.to_string())).join("; ");
+            let conditions = repeats::grouped(blocking, |(_, difference)| &difference.what);
+            let conditions = Vec::from_iter(conditions.iter().map(|same| same[0].1.what.as_str())).join(", ");
             return Headline::new(
                 Tone::Warning,
                 "Not comparable",

@@ -50,7 +50,8 @@ pub(super) fn write(
     for run in &index.runs {
         let folder = RunFolder::open(runs.join(&run.folder))?;
         let record = Run::read(&folder)?;
-        let (judged, detail) = (JudgedRun::read(&folder, &record), Detail::read(&folder, &record));
+        let (judged, detail) =
+            (JudgedRun::read(&folder, &record).in_folder(folder.name()), Detail::read(&folder, &record));
         write_page(site, &run.folder, judged.page_document(&detail, RecordFiles::Unpublished))?;
     }
     for IndexedHunt { folder, hunt, .. } in &hunts {

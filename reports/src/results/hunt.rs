@@ -21,6 +21,8 @@ const NEVER_HIT_MAX: usize = 3;
 /// The files of a hunt, as seen from the place of its document.
 #[derive(Clone, Copy)]
 struct Files<'a> {
+    /// The words of the hunt's command before `hunt`: the program, and its environment.
+    program: &'a [String],
     directory: &'a Path,
     place: Place<'a>,
 }
@@ -36,13 +38,14 @@ impl Files<'_> {
     }
 
     fn command(self, verb: &str, run: &str) -> Fact {
-        Fact::code(verb, format::command(&["chaos".to_owned(), verb.to_owned(), self.name(run)]))
+        Fact::code(verb, format::command(&[self.program, &[verb.to_owned(), self.name(run)]].concat()))
     }
 }
 
 /// The verdict of the hunt in a directory, its finds, and what it has not reached.
 pub fn hunt_document(hunt: &Hunt, directory: &Path, place: Place<'_>) -> Document {
-    let files = Files { directory, place };
+    let program = hunt.command.split(|word| word == "hunt").next().unwrap_or_default();
+    let files = Files { program, directory, place };
     let mut document = Document::of_ending("hunt", &view::ending(hunt));
     document.headline = view::headline(hunt);
     document.store = Some(hunt.store.clone());

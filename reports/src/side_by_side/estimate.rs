@@ -53,6 +53,9 @@ impl<'a> Estimate<'a> {
 
     /// `≥ 1.42 s`.
     pub(crate) fn value(&self) -> String {
+        if self.is_lower_bound && self.median == 0.0 {
+            return "–".to_owned();
+        }
         let bound = if self.is_lower_bound { "≥ " } else { "" };
         format!("{bound}{}", shown(self.median, self.unit))
     }

@@ -87,6 +87,10 @@ fn losses(figures: &Figures<'_>) -> Vec<String> {
             let (lost, faults) = (format::grouped(lost), format::count(counts.len(), "fault"));
             lines.push(format!("{}: {lost} in all, by {losing} of {faults}", column.name));
             continue;
+        } else if counts.iter().all(Option::is_none)
+            && column.verdicts().iter().any(|same| same.headline.tone != crate::document::Tone::Good)
+        {
+            "not counted by fault; see the verdicts"
         } else if counts.iter().all(Option::is_none) {
             "not measured"
         } else if !has_every_row || counts.contains(&None) {

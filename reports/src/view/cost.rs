@@ -78,7 +78,9 @@ pub(crate) fn cells(cost: &FaultCost) -> [String; MEASURES.len()] {
     std::array::from_fn(|number| {
         let measure = &MEASURES[number];
         let bound = if number == WITHOUT_WRITE && cost.is_lower_bound { "≥ " } else { "" };
+        // "At least no time" is no measurement.
         (measure.of)(cost)
+            .filter(|value| bound.is_empty() || *value > 0.0)
             .map_or_else(|| "–".to_owned(), |value| format!("{bound}{}", shown(value, measure.unit)))
     })
 }

@@ -25,6 +25,8 @@ pub struct JudgedRun<'a> {
     pub(crate) run: &'a Run,
     /// The run folder, as commands name it.
     pub(crate) folder: PathBuf,
+    /// The packed run that holds this folder, if that is how the reader has it.
+    pub(crate) archive: Option<PathBuf>,
     /// Whether times are nanoseconds from the start of the run.
     pub(crate) has_clock: bool,
     pub(crate) anomalies: Vec<Anomaly>,
@@ -83,6 +85,7 @@ impl<'a> JudgedRun<'a> {
         JudgedRun {
             run,
             folder: PathBuf::from(&run.folder),
+            archive: None,
             has_clock: true,
             anomalies,
             episodes,
@@ -100,7 +103,16 @@ impl<'a> JudgedRun<'a> {
 
     /// Says how commands name the run folder.
     pub fn in_folder(self, folder: impl Into<PathBuf>) -> JudgedRun<'a> {
-        JudgedRun { folder: folder.into(), ..self }
+        JudgedRun { folder: folder.into(), archive: None, ..self }
+    }
+
+    /// Says where the run was read, which may be a packed run.
+    pub fn read_in(self, folder: &RunFolder) -> JudgedRun<'a> {
+        if folder.is_temporary() {
+            JudgedRun { archive: Some(folder.origin().to_owned()), ..self.in_folder(folder.name()) }
+        } else {
+            self.in_folder(folder.path())
+        }
     }
 
     /// Adds the episodes that ran.
@@ -122,7 +134,7 @@ impl<'a> JudgedRun<'a> {
     pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
         let log = staged(run).and_then(|_| IntervalLog::open(&folder.file(record::LATENCY_FILE)).ok());
         let judged = JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
-            .in_folder(folder.origin())
+            .read_in(folder)
             .with_stages(log.as_ref())
             .with_episodes(folder.read_episodes().unwrap_or_default())
             .with_costs(folder.read_costs().unwrap_or_default());

@@ -41,6 +41,9 @@ impl JudgedRun<'_> {
             from: halt.seen,
             until: halt.seen,
         }));
+        let noticed =
+            finding.found.and_then(|found| found.time).filter(|_| proved_at.is_none() && periods.is_empty());
+        periods.extend(noticed.map(|time| Period { kind: PeriodKind::Noticed, from: time, until: time }));
         Mark {
             status: finding.status,
             tone: super::tone(finding.status),

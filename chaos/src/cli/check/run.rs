@@ -38,7 +38,7 @@ pub(super) fn check(
             |error| Run { folder: folder.name(), notes: vec![with_causes(&error)], ..Run::default() },
         );
     run.verdict = Some(judgement.verdict.clone());
-    let judged = JudgedRun::new(&run, judgement.anomalies.clone()).in_folder(folder.origin());
+    let judged = JudgedRun::new(&run, judgement.anomalies.clone()).read_in(folder);
     let judged = reports::with_costs(
         judged.with_episodes(saved.record.episodes.clone()),
         saved.fault_costs(&judgement),

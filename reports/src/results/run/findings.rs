@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use record::transaction::Proof;
-use record::{CheckName, Run, RunFolder, Witness, format};
+use record::{CheckName, Outcome, Run, RunFolder, Witness, format};
 
 use crate::document::{self, Cell, Column, Depth, Document, Fact, Headline, Place, Row, Table};
 use crate::row;
@@ -17,6 +17,7 @@ pub(super) fn add(judged: &JudgedRun<'_>, document: &mut Document) {
     let (leading, others) = judged.leading_finding();
     document.next.extend(judged.explain_command(leading.as_ref()).map(|command| Fact::code("help", command)));
     if let Some(leading) = &leading {
+        document.next.extend(replay(judged, leading));
         // The proof has the sentence of its witness.
         let sentence = leading.witness.map(|witness| witness.sentence.as_str());
         document.statements.retain(|statement| sentence.is_none_or(|sentence| !statement.contains(sentence)));
@@ -26,14 +27,21 @@ pub(super) fn add(judged: &JudgedRun<'_>, document: &mut Document) {
         document.evidence = facts(judged, leading, is_told);
         document.evidence.extend(Course::of(judged, leading).as_ref().map(events));
     }
-    document.findings.extend(others.iter().map(|other| document::Finding {
-        headline: Headline::new(
-            view::tone(other.status),
-            format::check_status(other.status),
-            &other.sentence,
-        ),
-        facts: facts(judged, other, |text| other.sentence.contains(text)),
-        is_folded: true,
+    document.findings.extend(others.iter().map(|other| {
+        document::Finding {
+            headline: Headline::new(
+                view::tone(other.status),
+                format::check_status(other.status),
+                &other.sentence,
+            ),
+            facts: facts(judged, other, |text| other.sentence.contains(text))
+                .into_iter()
+                .chain(
+                    other.found.and_then(|found| found.replay.as_ref()).and_then(|_| replay(judged, other)),
+                )
+                .collect(),
+            is_folded: true,
+        }
     }));
 }
 
@@ -45,8 +53,8 @@ pub(crate) fn evidence_in(path: &Path, place: Place<'_>, told: &str) -> Vec<Fact
         let judged =
             JudgedRun::new(&run, folder.read_anomalies().unwrap_or_default()).in_folder(place.name(path));
         let (leading, others) = judged.leading_finding();
-        let mut facts =
-            leading.map(|one| facts(&judged, &one, |text| told.contains(text))).unwrap_or_default();
+        let mut facts = Vec::from_iter(leading.iter().filter_map(|one| replay(&judged, one)));
+        facts.extend(leading.iter().flat_map(|one| self::facts(&judged, one, |text| told.contains(text))));
         facts.extend(Fact::lines("also", others.into_iter().map(|other| other.sentence)));
         Some(facts)
     };
@@ -92,11 +100,23 @@ fn facts(judged: &JudgedRun<'_>, finding: &Finding<'_>, is_told: impl Fn(&str) -
             [Cell::from(&guarantee.words), Cell::from(&guarantee.source).link(link)],
         ));
     }
-    facts.extend(found.and_then(|found| found.replay.as_ref()).map(|within| {
-        let state = judged.folder.join(within).display().to_string();
-        Fact::code("replay", format::command(&["chaos".to_owned(), "replay".to_owned(), state]))
-    }));
     facts
+}
+
+/// The command that repeats a finding from its own directory, or a failed run from the pack that lacks the files of its `rerun`.
+fn replay(judged: &JudgedRun<'_>, finding: &Finding<'_>) -> Option<Fact> {
+    let is_packed_failure = judged.archive.is_some()
+        && view::outcome_of(finding.status) >= Outcome::Liveness
+        && judged.run.manifest.as_ref().is_some_and(|manifest| !manifest.is_external());
+    let path = match finding.found.and_then(|found| found.replay.as_ref()) {
+        Some(within) => judged.folder.join(within),
+        None => is_packed_failure.then(|| judged.folder.clone())?,
+    };
+    let command = |words: [&str; 2], path: &Path| {
+        format::command(&[words[0], words[1], &path.to_string_lossy()].map(str::to_owned))
+    };
+    let unpack = judged.archive.as_ref().map(|archive| command(["tar", "-xzf"], archive) + " && ");
+    Some(Fact::code("replay", unpack.unwrap_or_default() + &command(["chaos", "replay"], &path)))
 }
 
 fn of_operations(witness: &Witness, finding: &Finding<'_>, has_clock: bool) -> Fact {
