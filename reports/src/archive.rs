@@ -106,6 +106,9 @@ fn name_in_run(entry: &Path) -> Option<PathBuf> {
     (is_plain && name.file_name().is_some()).then_some(name)
 }
 
+/// The one directory of a packed run.
+pub(crate) const PACKED_FOLDER: &str = "run";
+
 /// Packs these files of a folder. The headers have no owner and no time.
 pub fn write_archive(folder: &RunFolder, names: &[String], out: impl Write) -> io::Result<()> {
     let mut archive = Builder::new(GzEncoder::new(out, Compression::default()));
@@ -121,7 +124,7 @@ pub fn write_archive(folder: &RunFolder, names: &[String], out: impl Write) -> i
             ));
         }
         let mut header = Header::new_ustar();
-        header.set_path(Path::new("run").join(name))?;
+        header.set_path(Path::new(PACKED_FOLDER).join(name))?;
         header.set_size(bytes);
         header.set_mode(0o644);
         header.set_uid(0);

@@ -109,7 +109,10 @@ impl<'a> JudgedRun<'a> {
     /// Says where the run was read, which may be a packed run.
     pub fn read_in(self, folder: &RunFolder) -> JudgedRun<'a> {
         if folder.is_temporary() {
-            JudgedRun { archive: Some(folder.origin().to_owned()), ..self.in_folder(folder.name()) }
+            JudgedRun {
+                archive: Some(folder.origin().to_owned()),
+                ..self.in_folder(crate::archive::PACKED_FOLDER)
+            }
         } else {
             self.in_folder(folder.path())
         }
