@@ -96,7 +96,7 @@ fn says(format: &str, text: &str, ending: &Ending, in_junit: &str) -> bool {
     };
     let has_comment = || text.contains(&format!("\n# {}: {REASON}", word.to_lowercase())) != ending.is_good();
     match format {
-        "hgrm" => has_comment() && text.contains("\n#[Buckets = "),
+        "hgrm" => has_comment() && text.contains("\n#[Buckets = ") && text.contains("\n# started_at: "),
         "hlog" => has_comment() && IntervalLog::read(text.as_bytes()).is_ok(),
         "csv" | "csv-intervals" => {
             let (header, rows) = text.split_once('\n').unwrap();

@@ -196,7 +196,7 @@ fn latencies(load: &Load) -> Option<&Percentiles> {
     total.response.as_ref().or(total.service.as_ref())
 }
 
-/// The target in the configuration, or else the store of a user's file, the only endpoint, or the number of nodes.
+/// The target in the configuration, or else the store, the only endpoint, or the number of nodes.
 fn target(manifest: &Manifest) -> Option<String> {
     if let Some(target) = manifest.configuration.get("target").and_then(|target| target.as_str()) {
         return Some(target.to_owned());
@@ -204,7 +204,9 @@ fn target(manifest: &Manifest) -> Option<String> {
     let is_named = |label: &record::Label| {
         crate::view::has_store_file(&manifest.configuration) || !label.settings.is_empty()
     };
-    if let Some(label) = record::Label::of(manifest).filter(is_named) {
+    if let Some(label) =
+        record::Label::of(manifest).filter(|label| is_named(label) || manifest.nodes.len() > 1)
+    {
         return Some(label.to_string());
     }
     match manifest.nodes.as_slice() {

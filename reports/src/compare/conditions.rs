@@ -47,6 +47,12 @@ const RECORDED_LATER: [(&str, &str); 5] = [
     (UNREACHABLE_NODES, "0"),
 ];
 
+/// Most characters of a value in the text of a [`Difference`].
+const VALUE_CHARS_MAX: usize = 60;
+
+/// Name of the stages of a load.
+const STAGES: &str = "arrivals.stages.stages";
+
 /// Number of nodes that did not answer before the start.
 const UNREACHABLE_NODES: &str = "unreachable_nodes";
 
@@ -71,8 +77,25 @@ pub struct Difference {
 
 impl std::fmt::Display for Difference {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: {} and {}", self.what, self.base, self.new)
+        let (what, base, new) = (&self.what, &self.base, &self.new);
+        if what == STAGES {
+            return write!(f, "{what}: {base} and {new}");
+        }
+        let common = base.chars().zip(new.chars()).take_while(|(base, new)| base == new).count();
+        write!(f, "{what}: {} and {}", excerpt(base, common), excerpt(new, common))
     }
+}
+
+/// A value of at most [`VALUE_CHARS_MAX`] characters, or else so many of them that include the one at `place`.
+fn excerpt(value: &str, place: usize) -> String {
+    let length = value.chars().count();
+    if length <= VALUE_CHARS_MAX {
+        return value.to_owned();
+    }
+    let start = if place < VALUE_CHARS_MAX { 0 } else { place - VALUE_CHARS_MAX / 2 };
+    let kept: String = value.chars().skip(start).take(VALUE_CHARS_MAX).collect();
+    let mark = |is_cut: bool| if is_cut { "…" } else { "" };
+    format!("{}{kept}{}", mark(start > 0), mark(start + VALUE_CHARS_MAX < length))
 }
 
 /// All differences in the conditions of two runs, blocking ones first.
@@ -231,8 +254,29 @@ fn configurations(differences: &mut Differences, base: &Value, new: &Value) {
 fn shown(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
-        value => value.to_string(),
+        value => stages(value).unwrap_or_else(|| value.to_string()),
     }
+}
+
+/// Recorded stages as `--stages` takes them; `None` for any other value.
+fn stages(value: &Value) -> Option<String> {
+    let stage = |stage: &Value| {
+        // Rates are recorded per 1000 seconds.
+        let (from, to) = (stage["from"].as_f64()? / 1e3, stage["to"].as_f64()? / 1e3);
+        let length = stage["length"].as_str()?.replace(' ', "");
+        Some(if from == to { format!("{length}@{from}") } else { format!("{length}@{from}..{to}") })
+    };
+    let all = value.as_array().filter(|all| !all.is_empty())?;
+    Some(all.iter().map(stage).collect::<Option<Vec<String>>>()?.join(","))
+}
+
+/// The stages or the rate of a load, and its mix: `2s@50,3s@50..300, get=50, put=50`.
+pub(crate) fn demand(configuration: &Value, load: Option<&Load>) -> String {
+    let options = options(configuration);
+    let rate = || Some(format!("{}/s", load?.rate?));
+    let mix =
+        options.iter().filter_map(|(name, share)| Some(format!("{}={share}", name.strip_prefix("mix.")?)));
+    Vec::from_iter(options.get(STAGES).map(shown).or_else(rate).into_iter().chain(mix)).join(", ")
 }
 
 /// The options that affect a measurement, by name: without irrelevant ones, the target, and the agents' machines. Usual
@@ -321,4 +365,32 @@ fn text(value: &Option<String>) -> &str {
 
 fn number(value: Option<u32>) -> String {
     value.map_or_else(|| "unknown".into(), |value| value.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn stages_read_as_they_were_typed() {
+        let stages = json!([
+            {"from": 500, "length": "1m 30s", "to": 500},
+            {"from": 150_000, "length": "3s", "to": 300_000},
+        ]);
+        assert_eq!(shown(&stages), "1m30s@0.5,3s@150..300");
+        assert_eq!([json!([]), json!([1])].each_ref().map(shown), ["[]", "[1]"]);
+        let load = json!({"arrivals": {"stages": {"stages": stages}}, "workload": {"mix": {"get": 9}}});
+        assert_eq!(demand(&json!({"load": load}), None), "1m30s@0.5,3s@150..300, get=9");
+    }
+
+    #[test]
+    fn long_values_are_cut_to_where_they_differ() {
+        let same = "é".repeat(100);
+        let (base, new) = (format!("{same}1"), format!("{same}2"));
+        let text = Difference { what: "faults".into(), base, new, blocks: true }.to_string();
+        assert_eq!(text, format!("faults: …{0}1 and …{0}2", "é".repeat(30)));
+        assert_eq!(excerpt(&same, 0), "é".repeat(60) + "…");
+    }
 }

@@ -21,6 +21,7 @@ mod tests;
 
 pub(crate) use checks::deciding_checks;
 pub use checks::{CheckComparison, Tally, checks, found_in_new};
+pub(crate) use conditions::demand;
 pub use conditions::{
     Difference, UNREACHABLE_OPTIONS, all_differences, differences, differing_options, options,
 };

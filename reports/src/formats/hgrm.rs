@@ -40,8 +40,7 @@ impl Format for Hgrm {
             .total(run.tag.as_deref())
             .ok_or_else(|| run.missing("the main latency series has no interval in this run or range"))?;
         let text = render(&histogram, TICKS_PER_HALF_DISTANCE, NANOSECONDS_AS_MILLISECONDS);
-        let comment = run.ending_comment().map(|comment| format!("#{comment}\n"));
-        Ok(out.write_all((text + &comment.unwrap_or_default()).as_bytes())?)
+        Ok(out.write_all((text + &run.comments()).as_bytes())?)
     }
 }
 

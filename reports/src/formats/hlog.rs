@@ -22,7 +22,6 @@ impl Format for Hlog {
 
     fn write(&self, run: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
         run.histograms()?.write(&mut *out)?;
-        let comment = run.ending_comment();
-        Ok(comment.map_or(Ok(()), |comment| writeln!(out, "#{comment}"))?)
+        Ok(out.write_all(run.comments().as_bytes())?)
     }
 }

@@ -141,12 +141,18 @@ impl FinishedRun {
         self.histograms.as_ref().ok_or_else(missing)
     }
 
-    /// The ending as a comment, for formats that have no other place for it; `None` if nothing speaks against the run.
-    fn ending_comment(&self) -> Option<String> {
-        let ending = self.run.ending();
+    /// The last lines of a format of HdrHistogram, which its readers skip: the header, and the ending unless it is good.
+    fn comments(&self) -> String {
+        let (header, ending) = (header::Header::of(&self.run), self.run.ending());
         let code = ending.exit_code.map(|code| format!(" (exit code {code})"));
-        (!ending.is_good())
-            .then(|| record::format::printable(&format!(" {ending}{}", code.unwrap_or_default())))
+        let comments = [
+            header.store.map(|store| format!("store: {store}")),
+            header.started_at.map(|start| format!("started_at: {start}")),
+            header.length_s.map(|length| format!("length_s: {length:.3}")),
+            header.ok_per_s.map(|rate| format!("ok_per_s: {rate:.3}")),
+            (!ending.is_good()).then(|| format!("{ending}{}", code.unwrap_or_default())),
+        ];
+        comments.iter().flatten().map(|text| record::format::printable(&format!("# {text}")) + "\n").collect()
     }
 
     fn missing(&self, why: &str) -> FormatError {

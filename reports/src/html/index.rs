@@ -1,7 +1,7 @@
 //! The index page: all runs, trends by scenario and store, and benchmarks.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use maud::{Html, html};
 use record::{Label, RunKind, format};
@@ -73,22 +73,25 @@ fn hunts(hunts: &[IndexedHunt]) -> Section {
 }
 
 fn pages(index: &Index) -> Section {
-    let stores = |page: &PathBuf| {
+    let rows = index.pages.iter().map(|(page, kind)| {
         // A comparison is not about the runs beside it.
         let folder = page.parent().filter(|_| !page.ends_with(COMPARISON_PAGE));
         let runs =
             index.runs.iter().filter(|run| folder.is_some_and(|folder| run.folder.starts_with(folder)));
-        let stores = BTreeSet::from_iter(runs.filter_map(|run| Some(run.label.as_ref()?.store.as_str())));
-        Vec::from_iter(stores).join("; ")
-    };
-    let rows = index.pages.iter().map(|(page, kind)| {
+        let runs = Vec::from_iter(runs);
+        let stores =
+            BTreeSet::from_iter(runs.iter().filter_map(|run| Some(run.label.as_ref()?.store.as_str())));
+        let tones = BTreeMap::from_iter(runs.iter().map(|run| (run.word.as_str(), run.tone)));
+        let counted = |word: &str| result_counts(runs.iter().copied().filter(|run| run.word == word));
+        let badges = html! { @for (word, tone) in tones { (badge(tone, &counted(word))) " " } };
         row![
             Cell::from(page.display().to_string()).link(Some(format::relative_url(page))),
             *kind,
-            stores(page)
+            Vec::from_iter(stores).join("; "),
+            Cell::default().drawn(badges),
         ]
     });
-    let columns = ["page", "kind", "stores"].map(Column::text);
+    let columns = ["page", "kind", "stores", "results of the runs"].map(Column::text);
     Section::new("pages", "Pages about several runs").table(Table::new(columns, rows))
 }
 
@@ -155,11 +158,12 @@ fn run_row(run: &IndexedRun) -> Html {
     }
 }
 
-/// Trends of each scenario on each store, from the oldest run to the newest.
+/// Trends of each scenario or load on each store, from the oldest run to the newest.
 fn trends(runs: &[IndexedRun]) -> Section {
-    let mut by_name: BTreeMap<(&str, Option<&Label>), Vec<&IndexedRun>> = BTreeMap::new();
+    let mut by_name: BTreeMap<(&str, Option<&Label>, &str), Vec<&IndexedRun>> = BTreeMap::new();
     for run in runs {
-        let of_name = by_name.entry((run.manifest.name.as_str(), run.label.as_ref())).or_default();
+        let of_name =
+            by_name.entry((run.manifest.name.as_str(), run.label.as_ref(), run.demand.as_str())).or_default();
         if of_name.len() < TREND_MAX {
             of_name.push(run);
         }
@@ -169,9 +173,9 @@ fn trends(runs: &[IndexedRun]) -> Section {
     }
     by_name.retain(|_, of_name| of_name.len() > 1);
     let drawn = |drawing| Cell::default().drawn(drawing);
-    let rows = by_name.iter().map(|((name, label), of_name)| {
+    let rows = by_name.iter().map(|((name, label, demand), of_name)| {
         row![
-            *name,
+            Cell::from(*name).aside(*demand),
             drawn(store(*label)),
             of_name.len().to_string(),
             drawn(results(of_name)),

@@ -15,10 +15,10 @@ pub use self::criterion::{Benchmark, benchmarks};
 
 use record::{
     GALLERY_FILE, GALLERY_PAGE, HUNT_FILE, HUNT_PAGE, Hunt, Label, MANIFEST_FILE, Manifest, MutantScore,
-    Nanos, REPORT_FILE, Run, RunFolder, SUITE_FILE, with_causes,
+    Nanos, REPORT_FILE, Run, RunFolder, RunKind, SUITE_FILE, with_causes,
 };
 
-use crate::compare::{differing_options, options};
+use crate::compare::{demand, differing_options, options};
 use crate::document::Tone;
 use crate::side_by_side::{BENCH_FILE, RESULTS_PAGE};
 use crate::view::{self, JudgedRun, Traffic, cost};
@@ -86,6 +86,8 @@ pub struct IndexedRun {
     pub manifest: Manifest,
     /// The store and its settings, if the manifest names one.
     pub(crate) label: Option<Label>,
+    /// The stages or the rate, and the mix; empty for a scenario, whose name stands for them.
+    pub(crate) demand: String,
     /// The verdict in a word.
     pub word: String,
     pub(crate) tone: Tone,
@@ -179,7 +181,11 @@ impl IndexedRun {
             .map(|(_, costliest)| cost::cells(costliest))
             .map(|cells| [cost::WITHOUT_WRITE, cost::LOST_WRITES].map(|measure| cells[measure].clone()));
         let folder = folder.strip_prefix(root).unwrap_or(folder);
+        let of_load = run.manifest.as_ref().filter(|manifest| matches!(manifest.kind, RunKind::Load));
         Ok(IndexedRun {
+            demand: of_load
+                .map(|manifest| demand(&manifest.configuration, run.load.as_ref()))
+                .unwrap_or_default(),
             folder: folder.to_owned(),
             page: record.file(REPORT_FILE).is_file().then(|| folder.join(REPORT_FILE)),
             word: headline.word.to_owned(),
