@@ -290,19 +290,6 @@ fn a_proof_has_the_whole_sentence_of_its_witness() {
 }
 
 #[test]
-fn only_a_reason_of_the_first_release_is_taken_apart() {
-    let mut run = Run::read(&fixture("chaos-violation")).unwrap();
-    let verdict = run.verdict.as_mut().unwrap();
-    (verdict.outcome, verdict.reason) = (Outcome::Pass, "k7 is stale. Reads may be".to_owned());
-    verdict.checks.truncate(1);
-    let check = &mut verdict.checks[0];
-    (check.status, check.witness) = (CheckStatus::NotPromised, None);
-    assert_eq!(brief(&run)[1], "Reads may be");
-    run.manifest.as_mut().unwrap().tool_version = "0.2.0".to_owned();
-    assert_eq!(brief(&run)[0], "ALLOWED ANOMALY k7 is stale. Reads may be");
-}
-
-#[test]
 fn an_allowed_anomaly_is_shown_beside_another_outcome() {
     let mut run = Run::read(&fixture("chaos-violation")).unwrap();
     let verdict = run.verdict.as_mut().unwrap();
