@@ -10,8 +10,11 @@ Runs are found by name in the default root, where the link `latest` is no furthe
   time                  run      name         kind  target      rate  ok/s      p50  p99  verdict
   2026-01-02T03:04:05Z  load     steady-2000  load  3 nodes     2000  1988        -    -  valid
   2026-01-02T03:04:05Z  by-hand  by-hand      load  whitewater   100   100  75.0 ms    -  failures
-  $ for run in '' latest load by-hand; do reports show $run | grep -o '[a-z0-9-]*: load run' || exit; done
-  [1]
+  $ for run in '' latest load by-hand; do reports show $run | grep -o '[a-z0-9-]*, load run' || exit; done
+  steady-2000, load run
+  steady-2000, load run
+  steady-2000, load run
+  by-hand, load run
 
 The newest run comes first, without its control characters. Those that cannot be read are named.
 
@@ -76,9 +79,9 @@ A hunt of an earlier release is taken like a run.
   2025-01-01T03:04:05Z  older      steady-2000  load  3 nodes      2000  1988    -    -  valid
   $ reports render latest
   target/runs/hunt-etcd/hunt.html
+  $ reports render target/runs/hunt-etcd/runs/4 >printed
   $ reports render latest --out pages/one.html; has 'href="./../target/runs/hunt-etcd/runs/4/report.html"' <pages/one.html
   pages/one.html
-  absent: href="./../target/runs/hunt-etcd/runs/4/report.html"
   $ reports index; has 'href="./hunt-etcd/hunt.html"' <target/runs/index.html
   target/runs/index.html
   $ reports index --site site; has 'href="./runs/hunt-etcd/index.html"' <site/index.html

@@ -264,10 +264,10 @@ fn check_operations(
     let mut judgement = recorded.unwrap_or_default().conclude(checks, Vec::new(), None, &demands);
     judgement.name_evidence(level);
     judgement.lead_with_loss();
-    let is_exported = arguments.export.as_ref().is_none_or(|file| write_export(&history, file));
     let name = folder.map_or(arguments.history.as_path(), RunFolder::origin);
     let took = times(history.operations().len(), "operation", read, started);
     let is_reported = show_history(arguments, name, &judgement, &took, report);
+    let is_exported = arguments.export.as_ref().is_none_or(|file| write_export(&history, file));
     Ok(exit_code(&judgement.verdict, is_exported && is_reported))
 }
 
