@@ -73,8 +73,7 @@ impl Writer {
     /// Adds a line that is already printable.
     fn line(&mut self, indent: usize, line: &str) {
         // GitHub Actions takes a line that begins with two colons for a command.
-        let line = if line.trim_start().starts_with("::") { &line.replacen("::", ": :", 1) } else { line };
-        self.text += format!("{:indent$}{line}", "").trim_end();
+        self.text += format!("{:indent$}{line}", "").replace("  ::", "  : :").trim_end();
         self.text.push('\n');
     }
 

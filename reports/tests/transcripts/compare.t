@@ -64,7 +64,7 @@ Violations come before performance, even if the base has some too, or if the con
   BROKEN  the new runs have violations: linearizable in 1 of 1 run (1 of 1 in the base)
     base:   a1
     new:    wide
-    not comparable: the runs have different conditions: cores: 2 and 64
+    not comparable: the runs have different conditions: cores
 
 An allowed anomaly is a regression only if the base lacks it.
 

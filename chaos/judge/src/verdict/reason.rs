@@ -85,10 +85,11 @@ impl Judgement {
             Outcome::Liveness => format!("{} failed", first(CheckStatus::Liveness)),
             Outcome::Inconclusive => {
                 let name = first(CheckStatus::Inconclusive);
+                // In a drill, its sentence names the try.
                 let found = verdict
                     .checks
                     .iter()
-                    .find(|check| check.name == name)
+                    .find(|check| check.name == name && check.name == CheckName::FaultsEffective)
                     .and_then(|check| check.found.as_ref());
                 let short =
                     found.map(|found| &found.sentence).filter(|sentence| sentence.len() <= BESIDE_LOSS_MAX);
