@@ -12,7 +12,7 @@ import time
 
 BUILD, PORT, DATA = sys.argv[1:]
 
-log = open(f"{DATA}/log", "a+")
+log = open(f"{DATA}/log", "a+")  # noqa: SIM115 (open until the node is killed)
 os.fsync(os.open(DATA, os.O_RDONLY))
 log.seek(0)
 values = dict(json.loads(line) for line in log if line.startswith('["') and line.endswith('"]\n') and "\0" not in line)
