@@ -15,11 +15,11 @@ BUILD, PORT, DATA = sys.argv[1:]
 log = open(f"{DATA}/log", "a+")  # noqa: SIM115 (open until the node is killed)
 os.fsync(os.open(DATA, os.O_RDONLY))
 log.seek(0)
-values = dict(json.loads(line) for line in log if line.startswith('["') and line.endswith('"]\n') and "\0" not in line)
+values: dict[str, str] = dict(json.loads(line) for line in log if line.startswith('["') and line.endswith('"]\n') and "\0" not in line)
 lock = threading.Lock()
 
 
-def waste():
+def waste() -> None:
     began = time.process_time()
     while True:
         time.sleep(0.05)
@@ -30,10 +30,10 @@ def waste():
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version, wbufsize, disable_nagle_algorithm = "HTTP/1.1", -1, True
 
-    def log_message(self, *_):
+    def log_message(self, format: str, *args: object) -> None:
         pass
 
-    def do_PUT(self):
+    def do_PUT(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"])).decode()
         with lock:
             print(json.dumps([self.path, body]), file=log, flush=True)
@@ -42,15 +42,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
             values[self.path] = body
         self.answer("")
 
-    def do_GET(self):
+    def do_GET(self) -> None:
         self.answer(values.get(self.path))
 
-    def answer(self, text):
+    def answer(self, text: str | None) -> None:
         if BUILD == "waiting":
             time.sleep(0.002)
         body = (text or "").encode()
         self.send_response(404 if text is None else 200)
-        self.send_header("Content-Length", len(body))
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
 
