@@ -15,6 +15,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
+use edges::secrets::mask_options;
 use hosts::process::{Exit, find_program};
 use record::format::count;
 use record::{
@@ -71,6 +72,9 @@ pub struct ScenarioRun {
     pub ending: Ending,
     #[serde(skip)]
     outcome: Outcome,
+    /// The checks that have not passed.
+    #[serde(skip)]
+    checks: Vec<String>,
 }
 
 /// All that a gate has found out.
@@ -149,12 +153,24 @@ fn why_unused(directory: &Path, store: &Store, settings: &Settings) -> Option<St
             "the reference store is a part of `chaos`; name the file of your store with --target".to_owned(),
         );
     };
-    let lines = file.text.lines().filter(|line| !line.starts_with("name:") && !line.trim().starts_with('#'));
-    let texts = lines.chain(settings.values().map(String::as_str));
+    // Only what starts a node counts: not a key of the file, nor what `install` or `version` says.
+    let mut document: serde_yaml::Value = serde_yaml::from_str(&file.text).unwrap_or_default();
+    let _ = document.apply_merge();
+    let starts = ["command", "commands", "first", "join", "files"].map(|field| &document["node"][field]);
+    let mut values = Vec::from_iter(
+        starts.into_iter().chain(["settings", "choices", "kinds"].map(|field| &document[field])),
+    );
+    let mut texts = Vec::from_iter(settings.values().map(String::as_str));
+    while let Some(value) = values.pop() {
+        texts.extend(value.as_str());
+        values.extend(value.as_sequence().into_iter().flatten());
+        values.extend(value.as_mapping().into_iter().flat_map(|map| map.values()));
+    }
     // A built-in file also searches directories of its own, and a user's path is meant as it is.
     let in_word = if store.has_user_file() { "-_.+/" } else { "-_.+" };
-    let mut words =
-        texts.flat_map(|text| text.split(move |c: char| !c.is_alphanumeric() && !in_word.contains(c)));
+    let mut words = texts
+        .into_iter()
+        .flat_map(|text| text.split(move |c: char| !c.is_alphanumeric() && !in_word.contains(c)));
     let is_there = |word: &str| {
         !word.contains('/') && find_program(OsStr::new(word), Some(directory.as_os_str())).is_some()
     };
@@ -163,6 +179,21 @@ fn why_unused(directory: &Path, store: &Store, settings: &Settings) -> Option<St
          program without a path"
             .to_owned()
     })
+}
+
+/// Options of `loadgen run` without secrets. That of a node or a setting is an option within an option.
+fn masked(options: &[String]) -> Vec<String> {
+    let (mut of_nodes, mut others, mut words) = (Vec::new(), Vec::new(), options.iter().cloned());
+    while let Some(word) = words.next() {
+        match word.split_once('=') {
+            Some(("--node-arg", value)) => of_nodes.push(value.to_owned()),
+            Some((flag @ "--with", value)) => others.extend([flag, value].map(str::to_owned)),
+            _ if word == "--node-arg" => of_nodes.extend(words.next()),
+            _ => others.push(word),
+        }
+    }
+    let of_nodes = mask_options(&of_nodes).into_iter().map(|word| format!("--node-arg={word}"));
+    mask_options(&others).into_iter().chain(of_nodes).collect()
 }
 
 /// A scenario for any store: it needs only reads and writes, and one node.
@@ -182,6 +213,15 @@ impl<'a> Gate<'a> {
         Ok(Gate { options, builds: [Build::new(base)?, Build::new(new)?] })
     }
 
+    /// The options of each trial.
+    fn load(&self) -> Vec<String> {
+        if self.options.load.is_empty() {
+            LOAD.map(str::to_owned).to_vec()
+        } else {
+            self.options.load.clone()
+        }
+    }
+
     /// The inner error is a message for what the user has to correct.
     pub fn run(
         &self,
@@ -199,11 +239,7 @@ impl<'a> Gate<'a> {
             seed: options.seed.unwrap_or_else(drawn_seed),
             builds: self.builds.each_ref().map(Build::name),
             scenarios: Vec::new(),
-            load: if options.load.is_empty() {
-                LOAD.map(str::to_owned).to_vec()
-            } else {
-                options.load.clone()
-            },
+            load: masked(&self.load()),
             speed: Speed::of(&[]),
             stopped: None,
         };
@@ -233,7 +269,11 @@ impl Session<'_> {
             let of_base = self.suite(BASE)?;
             for run in runs.iter_mut().filter(|run| is_anomaly(run)) {
                 // One run of the base does not show that it cannot have the anomaly.
-                if !of_base.iter().any(|base| base.scenario == run.scenario && is_anomaly(base)) {
+                let has_all = |base: &ScenarioRun| run.checks.iter().all(|check| base.checks.contains(check));
+                if !of_base
+                    .iter()
+                    .any(|base| base.scenario == run.scenario && is_anomaly(base) && has_all(base))
+                {
                     let reason =
                         format!("an allowed anomaly that the base has not shown: {}", run.ending.reason);
                     run.outcome = Outcome::Inconclusive;
@@ -267,7 +307,8 @@ impl Session<'_> {
         let step =
             Measurement { is_load: false, words: &words, search_path, seed: self.results.seed, out: &out };
         let exit = self.take(&step)?;
-        let run = |scenario, folder, outcome, is_anomaly, reason: &str| ScenarioRun {
+        let run = |scenario, folder, outcome, is_anomaly, reason: &str, checks| ScenarioRun {
+            checks,
             scenario,
             folder,
             ending: Ending::of_outcome(outcome, is_anomaly, reason),
@@ -283,6 +324,7 @@ impl Session<'_> {
                     one.outcome,
                     one.is_allowed_anomaly(),
                     &one.reason,
+                    one.findings.iter().map(|finding| finding.check.clone()).collect(),
                 ));
             }
         } else if let Some(verdict) = RunFolder::open(&out).ok().and_then(|run| run.read_verdict().ok()?) {
@@ -292,6 +334,12 @@ impl Session<'_> {
                 verdict.outcome,
                 verdict.is_allowed_anomaly(),
                 &verdict.reason,
+                verdict
+                    .checks
+                    .iter()
+                    .filter(|check| check.status == record::CheckStatus::NotPromised)
+                    .map(|check| check.name.clone())
+                    .collect(),
             ));
         }
         let worst = runs.iter().map(|run| run.outcome).max();
@@ -337,7 +385,7 @@ impl Session<'_> {
         let mut words = ["run", "--quiet", "--no-report", "--no-history"].map(str::to_owned).to_vec();
         words.extend(build.target.load_words(&build.settings));
         words.extend(gate.options.nodes.map(|nodes| format!("--nodes={nodes}")));
-        words.extend_from_slice(&self.results.load);
+        words.extend(gate.load());
         let out = self.results.directory.join(SIDES[side]).join(format!("trial-{number:02}"));
         let (search_path, seed) =
             (build.search_path.as_deref(), self.results.seed.wrapping_add(number as u64));

@@ -92,6 +92,7 @@ fn results(outcome: Outcome, speed: Speed) -> Results {
             folder: PathBuf::new(),
             ending,
             outcome,
+            checks: Vec::new(),
         }],
         load: LOAD.map(str::to_owned).to_vec(),
         speed,
@@ -130,7 +131,7 @@ fn a_directory_without_the_program_of_the_store_is_refused() {
     {
         let file = directory.join(format!("{number}.yaml"));
         let text = format!(
-            "name: tiny\nports: [api]\nnode: {{ command: [{command}, '{{api.port}}'] }}\nclient: {{ builtin: redis }}\n"
+            "name: tiny\ninstall: make tiny\nports: [api]\nnode: {{ command: [{command}, '{{api.port}}'] }}\nclient: {{ builtin: redis }}\n"
         );
         fs::write(&file, text).unwrap();
         let why = why_unused(directory, &Store::read(&file).unwrap(), &Settings::new());
@@ -144,4 +145,18 @@ fn the_default_scenario_cuts_the_power() {
         let text = default_scenario(has_leader);
         assert!(Scenario::unchecked(&text).is_ok() && text.contains("power-loss: { target: all"));
     }
+}
+
+#[test]
+fn the_options_of_the_load_are_recorded_without_secrets() {
+    let options = [
+        "--rate=200",
+        "--node-arg=--password=hunter2",
+        "--with=token=hunter2",
+        "--node-arg",
+        "--token",
+        "--node-arg=hunter2",
+    ];
+    let shown = masked(&options.map(str::to_owned)).join(" ");
+    assert!(shown.starts_with("--rate=200 ") && !shown.contains("hunter2"), "{shown}");
 }

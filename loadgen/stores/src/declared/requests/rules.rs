@@ -46,7 +46,11 @@ pub(super) fn overlooks_error(rule: &Rule, response: &Response) -> bool {
             compared.is_some_and(|pointer| pointer.split('/').nth(1) == Some(field))
                 || rule.body.as_ref().is_some_and(|pattern| pattern.text.contains(field))
         };
-        return answer_type.has_error(&response.body, *rule.is == Meaning::Ok, &is_tested);
+        return answer_type.has_error(
+            &response.body,
+            matches!(*rule.is, Meaning::Ok | Meaning::Absent),
+            &is_tested,
+        );
     }
     if (response.status >= 500 || response.is_grpc()) && rule.status.is_none() {
         return true;

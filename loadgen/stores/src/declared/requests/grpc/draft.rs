@@ -255,8 +255,14 @@ fn fields(paths: &[(&[FieldDescriptor], &str)]) -> String {
 fn read_rules(output: &MessageDescriptor) -> Option<Vec<String>> {
     let path = find_named(output, VALUE, is_text)?;
     let flag = |names, value| single(output, names, is_bool).map(|at| when(&at, value, "absent"));
-    let code =
-        enum_value(output, &|name| ["notfound", "nokey", "notexist"].iter().any(|end| name.ends_with(end)));
+    // Something else may be what was not found, such as the leader.
+    let is_of_key = |start: &str| {
+        ["key", "err", "error", "status", "code", "result"].iter().any(|word| start.ends_with(word))
+    };
+    let code = enum_value(output, &|name| {
+        let start = ["notfound", "nokey", "notexist"].iter().find_map(|end| name.strip_suffix(end));
+        start.is_some_and(|start| start.is_empty() || is_of_key(start))
+    });
     let stated = flag(&["found", "exists", "exist", "present", "hasvalue"], "false")
         .or_else(|| flag(&["notfound"], "true"));
     let stated = stated.or(code.map(|(at, value)| when(&at, &value, "absent")));
@@ -269,7 +275,12 @@ fn read_rules(output: &MessageDescriptor) -> Option<Vec<String>> {
         None if path[0].supports_presence() => {
             let found =
                 found.replacen("status: OK", &format!("status: OK, body: '\"{}\":'", path[0].name()), 1);
-            vec![found, "{ status: [OK, NOT_FOUND], is: absent }".to_owned()]
+            // Another member of a `oneof` may be anything, such as a redirect.
+            let has_others = path[0].containing_oneof().is_some_and(|oneof| oneof.fields().len() > 1);
+            vec![
+                found,
+                if has_others { not_found } else { "{ status: [OK, NOT_FOUND], is: absent }".to_owned() },
+            ]
         }
         None => vec![when(&pointer(&path), "", "absent"), found, not_found],
     })

@@ -46,7 +46,8 @@ impl AnswerType {
         AnswerType { descriptor, errors, successes }
     }
 
-    /// Whether a message is malformed, or reports an error in a field that is not `tested`. For a success, `ok: false` is one too.
+    /// Whether a message is malformed, or reports an error in a field that is not `tested`. For a success or an absent
+    /// key, `ok: false` is one too.
     pub(in super::super) fn has_error(
         &self,
         bytes: &[u8],
@@ -59,7 +60,10 @@ impl AnswerType {
             if is_tested { None } else { message.at(&format!("/{}", field.name())).ok()? }
         };
         std::iter::from_fn(|| fields.next().transpose()).any(|field| field.is_err())
-            || self.errors.iter().filter_map(untested).any(|text| !means_no_error(&text))
+            || self
+                .errors
+                .iter()
+                .any(|field| untested(field).is_some_and(|text| !means_no_error(&field.kind(), &text)))
             || (is_success && self.successes.iter().filter_map(untested).any(|text| text == "false"))
     }
 }
@@ -182,12 +186,19 @@ const CODE_FIELDS: [&str; 3] = ["status", "code", "result"];
 const SUCCESS_FIELDS: [&str; 3] = ["ok", "success", "succeeded"];
 
 /// Whether the value of a field for errors says that there is none.
-fn means_no_error(text: &str) -> bool {
+fn means_no_error(kind: &Kind, text: &str) -> bool {
     let text = text.to_ascii_lowercase();
-    let last_word = text.rsplit('_').next().unwrap_or_default();
-    ["", "0", "false", "[]", "{}", "ok", "none", "success", "unspecified", "noerror"].contains(&last_word)
+    // A message without fields has nothing to say but that it is there.
+    if kind.as_message().is_some_and(|message| message.fields().len() == 0) && text == "{}" {
+        return false;
+    }
+    // Only the values of an enum have a prefix. The end of a sentence may be anything, such as the name of a node.
+    let is_enum = kind.as_enum().is_some();
+    let word = text.rsplit('_').next().filter(|_| is_enum).unwrap_or(&text);
+    ["", "0", "false", "[]", "{}", "ok", "none", "success", "unspecified", "noerror", "no_error"]
+        .contains(&word)
         && !text.contains("not_")
-        || text.ends_with("no_error")
+        || is_enum && text.ends_with("no_error")
 }
 
 fn first_step(pointer: &str) -> (&str, &str) {
@@ -332,4 +343,18 @@ pub(super) fn put_scalar(field: u32, kind: &Kind, text: &str, out: &mut Vec<u8>)
     varint(u64::from(field) << 3 | wire_type, out);
     out.extend_from_slice(&number.to_le_bytes()[..length]);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_says_that_there_is_no_error_only_as_a_whole() {
+        for (text, is_none) in
+            [("", true), ("OK", true), ("not leader, try node_0", false), ("lease_ok", false)]
+        {
+            assert_eq!(means_no_error(&Kind::String, text), is_none, "{text}");
+        }
+    }
 }
