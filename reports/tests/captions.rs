@@ -59,6 +59,17 @@ fn the_median_of_an_even_number_of_faults_lies_between_the_middle_two() {
 }
 
 #[test]
+fn a_fault_within_the_outage_of_another_has_no_recovery_of_its_own() {
+    let run = with_write_gaps(&[1, 2, 3, 9]);
+    let costs = [false, false, false, true]
+        .map(|is_within_outage| record::cost::FaultCost { is_within_outage, ..Default::default() });
+    let judged = reports::with_costs(reports::JudgedRun::new(&run, Vec::new()), costs.into());
+    let text = judged.document().text(reports::document::Depth::Page, reports::ColorMode::Never);
+    let (_, table) = text.split_once("Recovery by kind of fault").unwrap();
+    assert!(table.contains("3 of 3"), "{table}");
+}
+
+#[test]
 fn the_lowest_throughput_is_one_under_load() {
     for is_under_load in [true, false] {
         let mut run = Run::read(&fixture("load")).unwrap();

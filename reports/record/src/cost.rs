@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{FaultWindow, Nanos};
 
-/// The cost of a fault, from its injection until that of the next one. What is absent was not measured.
+/// The cost of a fault, from its injection until that of the next one, or the end of an outage that it has caused. What is absent was not
+/// measured.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FaultCost {
@@ -17,6 +18,9 @@ pub struct FaultCost {
     pub time_without_write_at_return: Option<Nanos>,
     /// Whether `time_without_write` may be higher: the outage had not ended, or it is unknown which writes were lost.
     pub is_lower_bound: bool,
+    /// Whether the fault fell into an outage that it has not caused. That outage is no part of its cost, and it had no recovery of its own.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_within_outage: bool,
     /// The acknowledged writes that the final reads lack.
     pub lost_writes: Option<u64>,
     /// The writes that ended with an error or a timeout. Absent with groups of clients, whose writes followers refuse all the time.

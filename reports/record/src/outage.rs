@@ -11,7 +11,7 @@ use crate::Nanos;
 /// A shorter wait is no outage.
 pub const OUTAGE_MIN: Nanos = 100_000_000;
 /// No latency explains a wait of this length.
-const SLOW_ANSWER_MAX: Nanos = 1_000_000_000;
+pub const SLOW_ANSWER_MAX: Nanos = 1_000_000_000;
 /// The latency on each side of a wait is the median of so many acknowledgements.
 const NEIGHBOURS: usize = 5;
 

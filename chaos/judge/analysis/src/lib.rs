@@ -5,6 +5,7 @@
 //! * [`writes`]: when writes were pending and acknowledged.
 //! * [`events`]: what a running cluster has done that a fault can wait for.
 //! * [`attempts`]: when clients tried to use a service in vain, [`kinds`]: with each kind of request; [`lag`]: when a node stayed behind.
+//! * [`outages`]: which fault an outage belongs to.
 //! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
 //! * `replication`: who led when, and how far the followers had copied that leader.
 //! * [`situations`]: which of the situations in which stores go wrong a run has reached.
@@ -20,6 +21,7 @@ mod idle_gaps;
 mod invocations;
 pub mod kinds;
 pub mod lag;
+pub mod outages;
 pub mod recovery;
 pub(crate) mod replication;
 pub mod situations;

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use analysis::Period;
 use analysis::cost::{Loss, Observed};
+use analysis::outages::{Outage, is_severe};
 use analysis::recovery::{self, Leaders};
 use analysis::timeline::{
     Assumptions, Availability, CheckContext, Events, Layout, NODES_MIN, Promise, Skew, Span, Timeline,
@@ -10,6 +12,7 @@ use analysis::timeline::{
 };
 use analysis::writes::{AckedWrite, Writes};
 use record::cost::FaultCost;
+use record::effects::FaultEffect;
 use record::{
     CheckName, Event, EventKind, FaultWindow, Function, LoopKind, Measure, Nanos, NodeSample, Value,
 };
@@ -129,6 +132,32 @@ pub fn phases(brief: &Brief, record: &mut RunRecord) -> Vec<Phase> {
     validity::phases(record)
 }
 
+fn resolved_effects(brief: &Brief, record: &RunRecord) -> Vec<FaultEffect> {
+    let mut effects = record.effects(brief);
+    commands::resolve(record, &mut effects, &Assumptions::all());
+    effects
+}
+
+/// The outage that a `wait` is, and the name of its cause. Another name is that of the last severe fault in it before the `deadline`:
+/// the store may have recovered without that one.
+pub(super) fn outage(
+    brief: &Brief,
+    record: &RunRecord,
+    writes: &Writes,
+    wait: Period,
+    deadline: Nanos,
+) -> (Period, Option<String>, Option<String>) {
+    let effects = resolved_effects(brief, record);
+    let Outage { period, cause } = Outage::of(wait, &record.windows, &effects, writes);
+    let later = record.windows.iter().zip(&effects).enumerate().filter(|(number, (window, effect))| {
+        Some(*number) != cause
+            && is_severe(effect)
+            && window.injected.is_some_and(|at| (period.from..=deadline).contains(&at))
+    });
+    let last = later.map(|(_, (window, _))| window).max_by_key(|window| window.injecting);
+    (period, cause.map(|number| named(&record.windows[number])), last.map(named))
+}
+
 /// A fault that is planned for the end of another one may begin this long before it.
 const OVERLAP_MIN: Nanos = 100_000_000;
 
@@ -164,6 +193,7 @@ pub fn fault_costs(brief: &Brief, record: &mut RunRecord, judgement: &Judgement)
     let latencies = record.latencies.as_ref().filter(|_| !has_groups);
     let observed = Observed {
         faults: &record.windows,
+        effects: &resolved_effects(brief, record),
         events: &record.events,
         losses: losses.as_deref(),
         final_reads_from: record.final_reads_from,

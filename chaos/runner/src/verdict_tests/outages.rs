@@ -60,6 +60,7 @@ fn a_load_and_a_fault_have_the_same_outages() {
     };
     let observed = Observed {
         faults: &[fault],
+        effects: &[],
         events: &events,
         losses: None,
         final_reads_from: None,

@@ -106,7 +106,7 @@ pub(super) fn numbers(judged: &JudgedRun<'_>) -> Vec<Fact> {
 
 pub(super) fn sections(judged: &JudgedRun<'_>) -> [Section; 5] {
     let faults = faults(judged.run);
-    [costs(judged), recoveries(faults), evidence(faults), distributions(faults), episodes(judged)]
+    [costs(judged), recoveries(faults), evidence(faults), distributions(judged), episodes(judged)]
 }
 
 fn costs(judged: &JudgedRun<'_>) -> Section {
@@ -174,9 +174,11 @@ fn evidence(faults: &[FaultWindow]) -> Section {
 }
 
 /// The recovery times of the kinds of faults that were repeated.
-fn distributions(faults: &[FaultWindow]) -> Section {
+fn distributions(judged: &JudgedRun<'_>) -> Section {
+    let has_own_recovery = |number: usize| judged.costs.get(number).is_none_or(|cost| !cost.is_within_outage);
+    let own = faults(judged.run).iter().enumerate().filter(|(number, _)| has_own_recovery(*number));
     let mut rows = Vec::new();
-    for same in repeats::grouped(faults, |fault| fault.kind.clone()) {
+    for same in repeats::grouped(own.map(|(_, fault)| fault), |fault| fault.kind.clone()) {
         for (name, _, time) in RECOVERY_TIMES {
             let mut values = Vec::from_iter(same.iter().filter_map(|fault| time(&fault.recovery)));
             values.sort_unstable();

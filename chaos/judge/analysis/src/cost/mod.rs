@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use record::cost::FaultCost;
+use record::effects::FaultEffect;
 use record::hlog::IntervalLog;
 use record::outage::{self, End, OUTAGE_MIN, Waits};
 use record::statistics::{percentile_rank, supported_rank};
@@ -11,7 +12,8 @@ use record::{Event, EventKind, FIRST_AUXILIARY_PROCESS, FaultWindow, Function, M
 use super::Period;
 use super::idle_gaps::IdleGaps;
 use super::invocations::is_unserved;
-use super::writes::AckedWrite;
+use super::outages::Outage;
+use super::writes::{AckedWrite, Writes};
 
 /// Lost writes that were acknowledged at most this far apart belong to one period.
 pub const LOSS_GAP_MAX: Nanos = 500_000_000;
@@ -26,8 +28,11 @@ pub struct Loss {
 }
 
 /// What the costs are computed from.
+#[derive(Default)]
 pub struct Observed<'a> {
     pub faults: &'a [FaultWindow],
+    /// The effect of each fault.
+    pub effects: &'a [FaultEffect],
     pub events: &'a [Event],
     /// `None` if the run cannot tell which writes were lost.
     pub losses: Option<&'a [Loss]>,
@@ -40,12 +45,43 @@ pub struct Observed<'a> {
 }
 
 impl Observed<'_> {
+    /// The outages of the load's writes, each in its whole length.
+    pub fn waits(&self) -> Vec<Period> {
+        let (writes, all) = self.requests();
+        writes.whole_outages(all.as_ref())
+    }
+
+    /// The writes, and all requests if they wait for each other. The pools of groups do not.
+    fn requests(&self) -> (Requests<'_>, Option<Requests<'_>>) {
+        (
+            Requests::of(self, |f| f != Function::Read),
+            (!self.has_groups).then(|| Requests::of(self, |_| true)),
+        )
+    }
+
+    /// The time that counts for a fault: until the next one, with the whole of its own outages and nothing of one that it fell into.
+    fn reach(&self, number: usize, outages: &[Outage]) -> Period {
+        let begins = self.faults[number].injecting;
+        let next = self.faults.iter().map(|other| other.injecting).filter(|at| *at > begins);
+        let mut reach = Period { from: begins, until: next.fold(Nanos::MAX, Nanos::min) };
+        for &Outage { period, cause } in outages {
+            // The requests that an outage without an end holds up fail after the load.
+            let until = if period.until < self.end { period.until } else { Nanos::MAX };
+            if cause == Some(number) {
+                reach.until = reach.until.max(until);
+            } else if cause.is_none_or(|other| self.faults[other].injecting <= begins) {
+                reach.from = reach.from.max(until);
+            }
+        }
+        reach
+    }
+
     /// The cost of each fault, without its description.
     pub fn costs(&self) -> Vec<FaultCost> {
-        let (writes, reads) =
-            (Requests::of(self, |f| f != Function::Read), Requests::of(self, |f| f == Function::Read));
-        // The pools of groups do not wait for each other.
-        let all = (!self.has_groups).then(|| Requests::of(self, |_| true));
+        let ((writes, all), reads) = (self.requests(), Requests::of(self, |f| f == Function::Read));
+        let (whole, served) = (writes.whole_outages(all.as_ref()), Writes::from_events(self.events));
+        let outages =
+            Vec::from_iter(whole.iter().map(|wait| Outage::of(*wait, self.faults, self.effects, &served)));
         // Followers refuse the writes of groups all the time.
         let failed = (!self.has_groups).then(|| FailedWrites::of(self));
         let losses = self.losses.unwrap_or_default();
@@ -55,12 +91,16 @@ impl Observed<'_> {
         let blamed = Vec::from_iter(losses.iter().map(|loss| self.blame(loss, &survivors)));
         let undone = undone_writes(&acked, losses, &blamed);
         let cost = |(number, fault): (usize, &FaultWindow)| {
-            let next = self.faults.iter().map(|other| other.injecting).filter(|at| *at > fault.injecting);
-            let reach = Period { from: fault.injecting, until: next.fold(Nanos::MAX, Nanos::min) };
+            let reach = self.reach(number, &outages);
+            let is_within_outage = reach.from > fault.injecting;
             let own = Period { until: reach.until.min(self.end), ..reach };
             let lost = losses.iter().zip(&blamed).filter(|(_, blamed)| **blamed == number);
             // A fault may lose writes that were acknowledged before it.
-            let from = lost.clone().map(|(loss, _)| loss.write.started).fold(own.from, Nanos::min);
+            let from = lost
+                .clone()
+                .filter(|_| !is_within_outage)
+                .map(|(loss, _)| loss.write.started)
+                .fold(own.from, Nanos::min);
             let lasting = blamed
                 .contains(&number)
                 .then(|| writes.outages_if(|write| undone.get(write) != Some(&number)));
@@ -68,14 +108,16 @@ impl Observed<'_> {
             // While all clients wait for answers to one kind of request, none of the other kind is even sent.
             let silences = all.as_ref().and_then(|all| all.within(&all.outages, own));
             let waits = writes.with(waits, silences.as_deref());
-            let is_unended = waits.iter().flatten().any(|outage| outage.until == own.until);
+            let has_ended = own.until < self.end && whole.iter().any(|wait| wait.until == own.until);
+            let is_unended = !has_ended && waits.iter().flatten().any(|outage| outage.until == own.until);
             let shares = failed.as_ref().map(|failed| failed.shares(own));
             let with_shares = writes.with(waits.clone(), shares.as_deref());
             // Every fault may cost the few writes that are in flight.
             let adds_outage =
                 total(with_shares.iter().flatten()) >= total(waits.iter().flatten()) + OUTAGE_MIN;
-            // An outage had no time to show. The next fault has its cost.
-            let is_cut_short = fault.injected.is_some_and(|at| own.until < at + OUTAGE_MIN);
+            // An outage of its own had no time to show.
+            let is_cut_short =
+                is_within_outage || fault.injected.is_some_and(|at| own.until < at + OUTAGE_MIN);
             let is_measured = |outages: &Vec<Period>| !(is_cut_short && outages.is_empty());
             let failed_writes = waits.as_ref().and(failed.as_ref()).map(|failed| failed.count(reach));
             let without_write = if adds_outage { with_shares } else { waits };
@@ -93,6 +135,7 @@ impl Observed<'_> {
                     .as_ref()
                     .map(|all| total(all.iter().filter(is_at_return))),
                 is_lower_bound: is_unended || self.losses.is_none(),
+                is_within_outage,
                 lost_writes: self.losses.map(|_| lost.count() as u64),
                 failed_writes,
                 time_without_read: without_read.as_ref().map(total),
@@ -263,12 +306,13 @@ impl FailedWrites {
 
     fn count(&self, period: Period) -> u64 {
         let before = |time| self.ends.partition_point(|end| *end < time) as u64;
-        before(period.until) - before(period.from)
+        before(period.until).saturating_sub(before(period.from))
     }
 
     fn shares(&self, period: Period) -> Vec<Period> {
         let later = self.shares[self.shares.partition_point(|share| share.until <= period.from)..].iter();
-        later.take_while(|share| share.from < period.until).map(|share| share.within(period)).collect()
+        let parts = later.take_while(|share| share.from < period.until).map(|share| share.within(period));
+        parts.filter(|part| part.length() > 0).collect()
     }
 }
 
@@ -356,6 +400,12 @@ impl<'a> Requests<'a> {
             overlaps
         });
         Some(periods)
+    }
+
+    /// The outages of these requests, with the times in which none of `all` was served.
+    fn whole_outages(&self, all: Option<&Requests<'_>>) -> Vec<Period> {
+        let silences = all.and_then(|all| all.within(&all.outages, Period::ALWAYS));
+        self.with(self.within(&self.outages, Period::ALWAYS), silences.as_deref()).unwrap_or_default()
     }
 
     /// The outages of the whole load, if an acknowledgement is a failure unless it `counts`.

@@ -53,6 +53,7 @@ fn observe(faults: &[Range<u64>], events: &[Event], losses: &[Loss], has_groups:
     };
     let observed = Observed {
         faults: &Vec::from_iter(faults.iter().map(window)),
+        effects: &[],
         events,
         losses: Some(losses),
         final_reads_from: Some(END * MS),
@@ -186,9 +187,28 @@ fn a_refusal_is_no_failed_write_if_its_retry_succeeds() {
 
 #[test]
 fn a_fault_that_the_next_one_cuts_short_is_not_measured() {
-    let fate = |at| if (3000..4000).contains(&at) { Fate::Refused } else { Fate::ReadBack };
-    let costs = costs(&[3000..5000, 3001..5000], 10, fate);
-    assert_eq!(two_numbers(&costs), [(None, Some(0)), (Some(1000), Some(0))]);
+    let fate = |at| if (3050..4000).contains(&at) { Fate::Refused } else { Fate::ReadBack };
+    let costs = costs(&[3000..5000, 3050..5000], 10, fate);
+    assert_eq!(two_numbers(&costs), [(None, Some(0)), (Some(951), Some(0))]);
+}
+
+#[test]
+fn an_outage_is_charged_once_and_whole_to_the_fault_with_which_it_began() {
+    for (second, own) in [(8000, None), (2001, None), (8000, Some(501))] {
+        let is_down = |at| (2000..9400).contains(&at) || (own.is_some() && (12_000..12_500).contains(&at));
+        let fate = |at| if is_down(at) { Fate::Refused } else { Fate::ReadBack };
+        let costs = costs(&[2000..4000, second..12_000], 10, fate);
+        assert_eq!(two_numbers(&costs), [(Some(7401), Some(0)), (own, Some(0))]);
+        assert_eq!((costs[0].is_lower_bound, costs[0].failed_writes), (false, Some(740)));
+        assert_eq!((costs[0].is_within_outage, costs[1].is_within_outage), (false, true));
+    }
+}
+
+#[test]
+fn an_outage_without_an_end_leaves_later_faults_unmeasured() {
+    let costs = costs(&FAULTS, 10, |at| if at >= 3000 { Fate::Refused } else { Fate::ReadBack });
+    assert_eq!(two_numbers(&costs), [(Some(17_000), Some(0)), (None, Some(0))]);
+    assert_eq!((costs[0].is_lower_bound, costs[1].is_lower_bound), (true, false));
 }
 
 #[test]

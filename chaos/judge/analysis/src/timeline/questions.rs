@@ -24,12 +24,6 @@ impl Timeline<'_> {
         faults.filter_map(|fault| Some((fault.injected?, named(fault))))
     }
 
-    /// The same for the faults that do more than slow nodes down a little.
-    pub fn disruptions(&self) -> impl Iterator<Item = (Nanos, String)> {
-        let causes = self.events.causes().filter(|one| one.separates());
-        causes.filter_map(|one| Some((one.window.injected?, one.named())))
-    }
-
     /// The name of the last fault that was in force within `period`.
     pub fn last_fault(&self, period: Period) -> Option<String> {
         let within = self.events.causes().filter(|one| one.period().overlaps(period));

@@ -188,16 +188,9 @@ impl<'a> Facts<'a> {
         due.filter(|due| due.length() > 0).collect()
     }
 
-    /// The result for something that went on for `period`, longer than `limit`, although its needs were met.
-    fn overdue(
-        &self,
-        name: CheckName,
-        what: &str,
-        period: Period,
-        needs: Needs<'_>,
-        limit: Nanos,
-    ) -> TimedCheck {
-        let met = match needs {
+    /// Says that these needs were met.
+    fn met(&self, needs: Needs<'_>) -> String {
+        match needs {
             Needs::Majority if !self.brief.tolerance.kinds.is_empty() => {
                 "enough nodes of each kind were available".to_owned()
             }
@@ -208,7 +201,19 @@ impl<'a> Facts<'a> {
             Needs::Majority => "the same majority was available".to_owned(),
             Needs::Node(node) | Needs::Place(node) => format!("{node} and the same majority were available"),
             Needs::AllBut(_) | Needs::AllNodes => "all nodes were available".to_owned(),
-        };
+        }
+    }
+
+    /// The result for something that went on for `period`, longer than `limit`, although its needs were met.
+    fn overdue(
+        &self,
+        name: CheckName,
+        what: &str,
+        period: Period,
+        needs: Needs<'_>,
+        limit: Nanos,
+    ) -> TimedCheck {
+        let met = self.met(needs);
         let (from, until) = (0, period.from + self.limit);
         let last = self.timeline.last_fault(Period { from, until });
         let last = last.map_or_else(String::new, |fault| format!("; the last fault was {fault}"));

@@ -11,7 +11,7 @@ use super::*;
 use crate::brief::WrittenDeadlines;
 use crate::fault::{Conduct, Cut, Data, Impact, NodeEffects, Process, RecordedFault};
 use crate::verdict::tests::{fault, window};
-use crate::verdict::with_timeline;
+use crate::verdict::{Judgement, fault_costs, with_timeline};
 
 pub(super) const SECOND: Nanos = 1_000_000_000;
 
@@ -217,6 +217,31 @@ fn an_outage_is_not_blamed_on_a_delay_that_came_with_its_cause() {
             writes::check(&Facts::new(run).expect("it has a deadline")).check.detail
         });
         assert!(detail.contains(blamed), "{detail}");
+    }
+}
+
+#[test]
+fn the_finding_and_the_cost_have_one_figure_and_one_fault() {
+    let (mut window, mut fault) = kill(&["n2"], 2 * SECOND, 4 * SECOND);
+    window.label = "latency n2".to_owned();
+    fault.kind = Conduct { delay: Some(Duration::from_millis(1)), ..Conduct::default() };
+    let power_cut = kill(&["n1", "n2", "n3"], 2 * SECOND + 35_000_000, 4 * SECOND);
+    let kills = [kill(&["n1"], 2 * SECOND, 4 * SECOND), kill(&["n2", "n3"], 8 * SECOND, 9 * SECOND)];
+    for (faults, told, millis) in [
+        (kills, "for 8.00 s after kill n1 at 2.00 s (limit", [Some(8000), None]),
+        ([(window, fault), power_cut], "for 7.97 s after kill n1 n2 n3 at 2.0", [None, Some(7965)]),
+    ] {
+        let mut record = busy(&faults, |_, _, second| fails_if((2..10).contains(&second)));
+        let check = with_timeline(&brief(), &mut record, |run| {
+            writes::check(&Facts::new(run).expect("it has a deadline")).check
+        });
+        assert!(check.detail.contains(told), "{check:?}");
+        let judgement = Judgement::new(vec![check], Vec::new(), None);
+        let costs = fault_costs(&brief(), &mut record, &judgement);
+        assert_eq!(
+            Vec::from_iter(costs.iter().map(|cost| Some(cost.time_without_write? / 1_000_000))),
+            millis
+        );
     }
 }
 

@@ -1,12 +1,15 @@
 //! The check `recovers_within`: writes must make progress while the same majority is available and a client waits for one.
 
+use analysis::cost::Observed;
 use analysis::recovery::Leaders;
 use analysis::timeline::Needs;
 use analysis::{Period, seconds};
 use record::format::count;
+use record::outage::OUTAGE_MIN;
 use record::{CheckName, CheckStatus, Found, Nanos};
 
 use super::{Facts, TimedCheck};
+use crate::verdict::faults;
 use crate::verdict::validity::PHASE_WRITES_MIN;
 
 /// After each fault, as soon as the same majority stays available, a new write is acknowledged within the deadline. While it is
@@ -28,13 +31,23 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
         }
     }
     if let Some((took, fault)) = slowest.as_ref().filter(|(took, _)| took.length() > limit) {
-        let (length, cause) = cause(facts, &stretches, *took).unzip();
-        let more = format!(" after {}", cause.as_ref().unwrap_or(fault));
-        let what = format!("no new write was acknowledged for {}", seconds(length.unwrap_or(took.length())));
-        return facts.missed(name, *took, limit, Found { cause, ..Found::new(what) }, &more);
+        let (outage, cause, later) = whole(facts, *took);
+        let then = later.map_or_else(String::new, |later| format!(", followed by {later}"));
+        let cause = cause.map(|cause| format!("{cause}{then}"));
+        let more = match &cause {
+            Some(cause) => format!(" after {cause}"),
+            None => format!(" from {} on, before {fault}", seconds(outage.from)),
+        };
+        let what = format!("no new write was acknowledged for {}", seconds(outage.length()));
+        return missed(facts, outage, *took, Found { cause, ..Found::new(what) }, &more);
     }
-    if let Some(outage) = first_outage(facts, &stretches) {
-        return facts.overdue(name, "no write was acknowledged", outage, Needs::Majority, limit);
+    if let Some(due) = first_outage(facts, &stretches) {
+        let (outage, last, _) = whole(facts, due);
+        let last = last.map_or_else(String::new, |fault| format!("; the last fault was {fault}"));
+        let more =
+            format!(" from {} on, although {}{last}", seconds(outage.from), facts.met(Needs::Majority));
+        let what = format!("no write was acknowledged for {}", seconds(outage.length()));
+        return missed(facts, outage, due, Found::new(what), &more);
     }
     if let Some((period, what)) = trickle(facts) {
         return facts.overdue(name, &what, period, Needs::AllNodes, limit);
@@ -55,20 +68,26 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
     name.check(CheckStatus::Pass, detail).into()
 }
 
-/// The first fault of an `outage` that does more than slow the nodes down, and for how long the outage lasted after it. If more of them
-/// came before the deadline, the record does not tell which is to blame, so the last one is named too.
-fn cause(facts: &Facts<'_>, stretches: &[Period], outage: Period) -> Option<(Nanos, String)> {
-    let in_time = facts.timeline.disruptions().filter(|(injected, _)| *injected <= outage.from + facts.limit);
-    let causes = in_time.filter_map(|(injected, fault)| match recovery(facts, stretches, injected) {
-        Recovered::After(took) if took.length() > facts.limit && took.overlaps(outage) => {
-            Some((took.length(), fault))
-        }
-        _ => None,
-    });
-    let (lengths, names): (Vec<Nanos>, Vec<String>) = causes.unzip();
-    let (first, later) = names.split_first()?;
-    let then = later.last().map_or_else(String::new, |last| format!(", followed by {last}"));
-    Some((lengths.into_iter().max()?, format!("{first}{then}")))
+/// The outage in which a write was `due` for too long, as the cost of a fault has it, with the names that [`faults::outage`] gives.
+fn whole(facts: &Facts<'_>, due: Period) -> (Period, Option<String>, Option<String>) {
+    let load = Observed {
+        events: &facts.record.events,
+        final_reads_from: facts.record.final_reads_from,
+        has_groups: !facts.brief.load.groups.is_empty(),
+        end: facts.end,
+        ..Observed::default()
+    };
+    let wait = load.waits().into_iter().find(|wait| wait.within(due).length() > facts.limit);
+    faults::outage(facts.brief, facts.record, facts.writes, wait.unwrap_or(due), due.from + facts.limit)
+}
+
+/// The result for an `outage`. Only the part of it in which a write was `due` decides.
+fn missed(facts: &Facts<'_>, outage: Period, due: Period, found: Found, more: &str) -> TimedCheck {
+    let mut check = facts.missed(CheckName::RecoversWithin, due, facts.limit, found, more).check;
+    if outage.length() >= due.length() + OUTAGE_MIN {
+        check.detail += &format!("; a write was due from {} to {}", seconds(due.from), seconds(due.until));
+    }
+    TimedCheck { check, period: Some(outage) }
 }
 
 /// The time from a fault to the next acknowledged write.
