@@ -272,6 +272,18 @@ fn without_costs_the_brief_summary_has_a_long_write_gap() {
 }
 
 #[test]
+fn beside_lost_writes_no_gap_between_acknowledgements_is_shown() {
+    let run = Run::read(&fixture("chaos-violation")).unwrap();
+    let loss = record::Anomaly::new(record::AnomalyKind::LostWrites, (458, 1702), None);
+    for (anomalies, is_shown) in [(Vec::new(), true), (vec![loss], false)] {
+        let text = JudgedRun::new(&run, anomalies).document().text(Depth::Full, ColorMode::Never);
+        for figure in ["longest write gap", "to the first write; the slowest"] {
+            assert_eq!(text.contains(figure), is_shown, "{text}");
+        }
+    }
+}
+
+#[test]
 fn a_failed_run_shows_what_failed_and_its_proof_once() {
     let run = Run::read(&fixture("chaos-violation")).unwrap();
     let text = text_of(&run, Depth::Brief);

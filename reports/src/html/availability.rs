@@ -52,7 +52,11 @@ pub(super) fn figure(
     Some(Figure {
         id: "availability",
         heading: "Availability",
-        summary: summary(load),
+        summary: if lost.is_empty() {
+            summary(load)
+        } else {
+            "Writes that were lost later were no service, although they were acknowledged.".to_owned()
+        },
         legend: html! {
             div.legend {
                 (chart::key("served", "writes acknowledged")) (chart::key("gap", "outage"))

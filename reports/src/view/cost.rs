@@ -1,7 +1,7 @@
 //! The cost of a fault, in the same measures and words in every output.
 
 use record::cost::FaultCost;
-use record::{FaultWindow, ThresholdUnit, format};
+use record::{AnomalyKind, FaultWindow, ThresholdUnit, format};
 
 use super::JudgedRun;
 
@@ -91,6 +91,12 @@ pub fn with_costs(judged: JudgedRun<'_>, costs: Vec<FaultCost>) -> JudgedRun<'_>
 }
 
 impl JudgedRun<'_> {
+    /// Whether the gaps between acknowledgements have to stand in for the cost of faults, which an older record lacks. Beside lost writes
+    /// they would understate it.
+    pub(crate) fn shows_write_gaps(&self) -> bool {
+        self.costs.is_empty() && !self.anomalies.iter().any(|one| one.kind == AnomalyKind::LostWrites)
+    }
+
     /// The fault that has lost the most writes, or else has had the longest time without one.
     pub(crate) fn costliest_fault(&self) -> Option<(&FaultWindow, &FaultCost)> {
         let faults = self.run.timeline.as_ref()?.faults.iter().zip(&self.costs);

@@ -91,7 +91,7 @@ pub(super) fn numbers(judged: &JudgedRun<'_>) -> Vec<Fact> {
     // An older record has only the times of recovery.
     let slowest = faults
         .iter()
-        .filter(|_| judged.costs.is_empty())
+        .filter(|_| judged.shows_write_gaps())
         .filter_map(|fault| Some((fault.recovery.first_write?, fault)));
     let slowest = slowest.max_by_key(|(time, _)| *time).map(|(time, fault)| {
         Fact::new(

@@ -49,7 +49,7 @@ pub(super) fn numbers(judged: &JudgedRun<'_>, traffic: &Traffic<'_>) -> Vec<Fact
         corrupt.map(|reads| Fact::new("corrupt", Cell::from(format::plural(reads, "read")).aside(aside))),
     );
     // Where faults have a cost, that is the one figure of an outage.
-    numbers.extend(write_gap(run, traffic).filter(|_| judged.costs.is_empty()));
+    numbers.extend(write_gap(run, traffic).filter(|_| judged.shows_write_gaps()));
     numbers
 }
 
