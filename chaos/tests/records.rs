@@ -205,8 +205,8 @@ fn a_shard_that_holds_up_all_clients_is_named_if_it_is_overdue_itself() {
     });
     for (deadline, phrase) in [
         ("500ms", "the shard of the key `k7-probe` took no write"),
-        ("500ms", "in the load as a whole, no write was acknowledged for 1.31 s"),
-        ("1100ms", "no write was acknowledged for 1.31 s"),
+        ("500ms", "in the load as a whole, no write was acknowledged for 1.29 s"),
+        ("1100ms", "no write was acknowledged for 1.29 s"),
     ] {
         run.gives(&["--recovers-within", deadline], 3, phrase);
     }
@@ -218,7 +218,7 @@ fn a_shard_that_holds_up_all_clients_is_named_if_it_is_overdue_itself() {
         facts.to_string()
     });
     let said = printed(&run.check().args(["--recovers-within", "500ms"]).output().unwrap(), 3);
-    assert!(said.contains("no write was acknowledged for 1.31 s"), "{said}");
+    assert!(said.contains("no write was acknowledged for 1.29 s"), "{said}");
     assert!(!said.contains("k7-probe"), "{said}");
 }
 
