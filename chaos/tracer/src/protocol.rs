@@ -350,6 +350,14 @@ pub struct Undone {
     pub shown: String,
     /// The same for all such changes of a kind of file, as in `write to wal/*.log`.
     pub kind: String,
+    /// As in `write to wal/1.log`.
+    pub what: String,
+    /// Whether it is the change of a name, which needs a sync of its directory.
+    pub is_of_name: bool,
+    /// How long before the cut it was made; of several writes, the last. Unknown for a store into a mapping, and after a failed sync.
+    pub age: Option<Duration>,
+    /// How long before the cut the node's last successful sync of the file, or of that directory, began. `None` if it has made none.
+    pub sync_age: Option<Duration>,
 }
 
 /// The crash states of a node.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use analysis::seconds;
-use record::format::{count, plural};
+use record::format::{count, duration, plural};
 use record::{Check, CheckName, CheckStatus, Found, Nanos};
 use serde::{Deserialize, Serialize};
 use storefile::guarantees::{Allowance, Allows, Ending};
@@ -115,6 +115,43 @@ pub struct FailedState {
     pub cut_at: Option<Nanos>,
     /// The file of the last sync that the tracer has seen before that moment, and its time.
     pub last_sync: Option<(String, Nanos)>,
+    /// Those of each of the [causes](Origin::causes), if the state is of this run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cause_times: Vec<CauseTimes>,
+}
+
+/// When an undone change was made, and the last sync that it has missed. Both count back from the cut, since a first start precedes the
+/// clock of the run.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CauseTimes {
+    /// As in `write to wal/1.log`.
+    pub what: String,
+    /// Whether it needs a sync of a directory, and not of a file.
+    pub is_of_name: bool,
+    /// Of several writes, that of the last. `None` if it is not known.
+    pub age: Option<Nanos>,
+    /// `None` if the node has made no such sync with success.
+    pub sync_age: Option<Nanos>,
+}
+
+impl CauseTimes {
+    fn shown(&self, cut_at: Nanos) -> String {
+        let when = |age: Nanos| match cut_at.checked_sub(age) {
+            Some(at) => format!("at {}", seconds(at)),
+            None => format!("{} before the cut", duration(age)),
+        };
+        let made = self.age.map_or_else(|| "at an unknown time".to_owned(), when);
+        let synced = match self.sync_age {
+            None => "never synced before the cut".to_owned(),
+            // A later sync of the whole file would have saved the change.
+            Some(age) if self.age.is_some_and(|made| age < made) => {
+                format!("last synced {}, but only in part", when(age))
+            }
+            Some(age) => format!("last synced {}", when(age)),
+        };
+        let unsynced = if self.is_of_name { "its directory" } else { "the file" };
+        format!("the undone {} was made {made}; {unsynced} was {synced}", self.what)
+    }
 }
 
 /// Where a state comes from.
@@ -264,6 +301,7 @@ impl FailedState {
                 format!("{} has {found} instead of {acknowledged}{when}", one.key)
             }),
         });
+        lines.extend(self.cause_times.iter().filter_map(|times| Some(times.shown(self.cut_at?))));
         lines.extend(self.cut_at.map(|_| match &self.last_sync {
             Some((file, at)) => {
                 format!("the last sync seen before the cut was of {file}, at {}", seconds(*at))
@@ -485,6 +523,35 @@ mod tests {
             states.statements(true),
             ["it exited with exit code 1", "no sync was seen before the cut"]
         );
+    }
+
+    #[test]
+    fn either_symptom_has_the_times_of_the_change_that_matters_and_of_its_last_sync() {
+        let key = LostKey { key: "k1".to_owned(), acknowledged: None, acknowledged_at: None, found: None };
+        for symptom in [without_key().symptom, StateSymptom::Lost { read: 1, keys: vec![key] }] {
+            let line = |what: &str, is_of_name, ages_ms: [Option<Nanos>; 2]| {
+                let [age, sync_age] = ages_ms.map(|age| age.map(|ms| ms * 1_000_000));
+                let cause_times = vec![CauseTimes { what: what.to_owned(), is_of_name, age, sync_age }];
+                let (symptom, cut_at) = (symptom.clone(), Some(1_500_000_000));
+                FailedState { symptom, cut_at, cause_times, ..without_key() }.evidence().remove(1)
+            };
+            assert_eq!(
+                line("write to a", false, [Some(300), None]),
+                "the undone write to a was made at 1.20 s; the file was never synced before the cut"
+            );
+            assert_eq!(
+                line("creation of a", true, [Some(300), Some(1650)]),
+                "the undone creation of a was made at 1.20 s; its directory was last synced 1.65 s before the cut"
+            );
+            assert_eq!(
+                line("write to a", false, [Some(300), Some(100)]),
+                "the undone write to a was made at 1.20 s; the file was last synced at 1.40 s, but only in part"
+            );
+            assert_eq!(
+                line("write to a", false, [None, Some(500)]),
+                "the undone write to a was made at an unknown time; the file was last synced at 1.00 s"
+            );
+        }
     }
 
     #[test]

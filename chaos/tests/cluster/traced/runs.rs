@@ -179,6 +179,9 @@ fn slow_a_file_that_is_never_synced_is_one_finding_with_its_name() {
     let scratch = Scratch::new();
     let said = printed(&try_states(&scratch, "unsynced-key", "{ for: 8s }"), 3);
     assert!(said.contains("n1 does not start if a power cut undoes the write to key"), "{said}");
+    assert!(said.contains("the undone write to key was made") && !said.contains("unknown time"), "{said}");
+    assert!(said.contains("the file was never synced before the cut"), "{said}");
+    assert_judged_alike(&scratch.out());
     let (kept, again) = (scratch.out().join("crash-states"), scratch.path("again"));
     assert_eq!(std::fs::read_dir(&kept).unwrap().count(), 1, "{said}");
     let state = std::fs::read_to_string(kept.join("1/crash-state.json")).unwrap();

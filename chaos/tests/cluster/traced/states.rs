@@ -61,6 +61,23 @@ fn an_undone_change_can_be_taken_back_as_far_as_the_model_allows() {
 }
 
 #[test]
+fn an_undone_change_has_its_age_and_that_of_the_last_sync_by_the_node() {
+    let probe = Probe::start(Watch { crash_states: Some(Model::Ext4), ..DISKS });
+    probe.run("write('a', 'old'), sync('a'), write('b', 'old')");
+    probe.ask(Request::SyncAll);
+    probe.run("write('a', 'new'), write('b', 'new'), os.mkdir('c')");
+    let states = probe.ask(Request::ListStates(testkit::seed())).crash_states.states;
+    let is_all_lost = |state: &CrashState| state.point == "at the end of the run" && state.undone.len() == 3;
+    let undone = probe.ask(Request::state(states.iter().position(is_all_lost).unwrap())).undone;
+    assert_eq!(
+        Vec::from_iter(undone.iter().map(|one| (one.what.as_str(), one.is_of_name, one.sync_age.is_some()))),
+        [("creation of c", true, false), ("write to b", false, false), ("write to a", false, true)]
+    );
+    let ages = [undone[0].age, undone[1].age, undone[2].age, undone[2].sync_age].map(Option::unwrap);
+    assert!(ages.is_sorted(), "{ages:?}");
+}
+
+#[test]
 fn a_tracer_leaves_nothing_beside_the_data() {
     let mut probe = Probe::start(Watch { crash_states: Some(Model::Ext4), ..DISKS });
     probe.run("write('a', 'old'), os.unlink('a')");

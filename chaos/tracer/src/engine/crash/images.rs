@@ -6,11 +6,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use super::copy::{Copier, Stamp, remove};
-use super::{Choice, Choices, Inode, State, Strategy, Tree, Unsynced, handle};
+use super::{Choice, Choices, Inode, Sequence, State, Strategy, Tree, Unsynced, handle};
 use crate::engine::disk::kind_of;
 use crate::engine::journal::Journal;
 use crate::{ChangeId, CrashState, CrashStates, Loss, Model, Operation, Undone};
@@ -50,6 +50,8 @@ pub(in crate::engine) struct Images {
 struct Image {
     point: Point,
     ended: Instant,
+    /// The point of the power cut.
+    cut: Sequence,
     /// Where the copy of each inode is.
     copies: HashMap<Inode, PathBuf>,
     unsynced: Unsynced,
@@ -170,7 +172,14 @@ impl Images {
         copier.stamps.retain(|stamp, _| !volatile.contains(&stamp.0));
         (self.stamps, self.last_bytes) = (copier.stamps, copier.bytes + unsynced.bytes());
         self.used = (self.used.0 + 1, self.used.1 + self.last_bytes);
-        self.images.push(Image { point, ended: Instant::now(), copies: copier.copied, unsynced });
+        let ended = Instant::now();
+        self.images.push(Image {
+            point,
+            ended,
+            cut: journal.point_at(ended),
+            copies: copier.copied,
+            unsynced,
+        });
         Ok(())
     }
 
@@ -195,6 +204,7 @@ impl Images {
             journal,
         )?;
         let last = self.images.len() - 1;
+        self.images[last].cut = journal.point_at(now);
         let mut ranked =
             vec![((0, false, 0, Reverse(last)), String::new(), (last, Model::Ext4, Strategy::ALL_KEPT))];
         for (index, image) in self.images.iter().enumerate() {
@@ -288,10 +298,15 @@ impl Images {
         }
         let applied = Tree(tree).apply(&state);
         remove(&removed).and(applied)?;
+        let age = |at: Sequence| Duration::from_nanos(image.cut.saturating_sub(at));
         let undone = Vec::from_iter(state.undone.iter().map(|lost| Undone {
             id: image.id(lost.choice),
             shown: lost.shown(),
             kind: kind_of(&lost.what),
+            what: lost.what.clone(),
+            is_of_name: lost.is_of_name(),
+            age: lost.made().map(age),
+            sync_age: lost.synced.map(age),
         }));
         Ok((state.loss, undone))
     }

@@ -11,7 +11,7 @@ mod images;
 mod real_ext4_tests;
 mod tree;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
@@ -30,7 +30,8 @@ const NAMED_MAX: usize = 10;
 
 /// A device and the number of an inode.
 pub(super) type Inode = (u64, u64);
-/// The position of an event in the order of all events of a node.
+/// The position of an event in the order of all events of a node, and its time in nanoseconds. It is odd for a store into a mapping,
+/// which is only noticed later.
 pub(super) type Sequence = u64;
 /// A name in a directory. It stays the same when the directory is renamed.
 pub(super) type Entry = (Inode, OsString);
@@ -76,6 +77,8 @@ pub(super) struct Unsynced {
     pub(super) namings: Vec<Rc<Naming>>,
     /// ext4 has committed the changes of names and lengths before this.
     pub(super) committed: Sequence,
+    /// The last sync of each of these files, and of each directory of these names, that has had one.
+    pub(super) synced: BTreeMap<Inode, Sequence>,
 }
 
 /// A change of metadata.
@@ -115,7 +118,10 @@ pub(super) struct State {
 
 /// A change that a state lacks.
 struct Lost {
+    /// 0 for the pages of a failed sync.
     at: Sequence,
+    /// The last sync of its file; for a name, of its directory.
+    synced: Option<Sequence>,
     /// What has decided that.
     choice: Choice,
     /// For people: `write to a`.
@@ -125,9 +131,17 @@ struct Lost {
 }
 
 impl Lost {
+    fn is_of_name(&self) -> bool {
+        matches!(self.choice, Choice::Change(_, None))
+    }
+
+    /// When the change was made, if that is known.
+    fn made(&self) -> Option<Sequence> {
+        (self.at > 0 && self.at.is_multiple_of(2)).then_some(self.at)
+    }
+
     fn shown(&self) -> String {
-        let unsynced =
-            if matches!(self.choice, Choice::Change(_, None)) { "its directory" } else { "the file" };
+        let unsynced = if self.is_of_name() { "its directory" } else { "the file" };
         format!("{} ({unsynced} was not synced)", self.what)
     }
 }
@@ -150,6 +164,7 @@ impl Unsynced {
     pub(super) fn state(&self, model: Model, choices: &mut dyn Choices) -> State {
         let (mut lost, mut committed, mut loss) = (Vec::<Change<'_>>::new(), self.committed, Loss::default());
         let (mut undone, mut lost_namings, mut lost_resizes) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let last_sync = |inode: Inode| self.synced.get(&inode).copied();
         for (index, change) in self.changes(model).into_iter().enumerate() {
             let choice = match change {
                 Change::Naming(_) => Choice::Change(index, None),
@@ -161,17 +176,17 @@ impl Unsynced {
                 continue;
             }
             lost.push(change);
-            let what = match change {
+            let (what, synced) = match change {
                 Change::Naming(naming) => {
                     lost_namings.push(Rc::clone(naming));
-                    naming.shown.clone()
+                    (naming.shown.clone(), naming.entries().filter_map(|entry| last_sync(entry.0)).max())
                 }
                 Change::Resize(file, length) => {
                     lost_resizes.insert(length.at);
-                    format!("resize of {}", file.name)
+                    (format!("resize of {}", file.name), last_sync(file.inode))
                 }
             };
-            undone.push(Lost { at: change.at(), choice, what, is_counted: true });
+            undone.push(Lost { at: change.at(), synced, choice, what, is_counted: true });
         }
         (loss.names, loss.resizes) = (lost_namings.len() as u64, lost_resizes.len() as u64);
         let mut patches = Vec::new();
@@ -183,6 +198,7 @@ impl Unsynced {
             }
             undone.extend(fate.last_lost_write.map(|at| Lost {
                 at,
+                synced: last_sync(file.inode),
                 choice: Choice::Data(file.inode),
                 what: format!("write to {}", file.name),
                 is_counted: file.has_name,
@@ -208,5 +224,51 @@ impl State {
         self.patches.hash(&mut hasher);
         self.lost_namings.iter().for_each(|naming| naming.at.hash(&mut hasher));
         hasher.finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_undone_change_has_its_time_and_the_last_sync_of_its_file_or_directory() {
+        let appended = |number: u64, at: Sequence| FileHistory {
+            inode: (0, number),
+            name: format!("log{number}"),
+            has_name: true,
+            len: 1,
+            lengths: vec![Length { at, old: 0, resize: None }],
+            pages: BTreeMap::new(),
+            allocations: Vec::new(),
+            written_out: 0,
+            flushed: 0,
+            dropped: BTreeMap::new(),
+        };
+        let rename = Naming {
+            at: 40,
+            from: Some(((0, 8), "a".into())),
+            to: ((0, 9), "b".into()),
+            exchanges: false,
+            subject: Some((0, 1)),
+            previous: None,
+            shown: "rename of a to b".to_owned(),
+        };
+        let unsynced = Unsynced {
+            files: vec![appended(1, 30), appended(2, 20), appended(3, 11)],
+            namings: vec![Rc::new(rename)],
+            committed: 0,
+            synced: [((0, 1), 8), ((0, 8), 6), ((0, 9), 4)].into(),
+        };
+        let state = unsynced.state(Model::Posix, &mut Strategy::ALL_LOST.choices(&unsynced, Model::Posix));
+        assert_eq!(
+            Vec::from_iter(state.undone.iter().map(|lost| (lost.what.as_str(), lost.made(), lost.synced))),
+            [
+                ("rename of a to b", Some(40), Some(6)),
+                ("write to log1", Some(30), Some(8)),
+                ("write to log2", Some(20), None),
+                ("write to log3", None, None),
+            ]
+        );
     }
 }

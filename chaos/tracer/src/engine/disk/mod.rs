@@ -145,7 +145,7 @@ impl Disk {
 
     pub(super) fn sync_all(&mut self) {
         let at = self.journal.before_sync(None);
-        self.journal.after_sync_all(at);
+        self.journal.make_durable(at);
         self.images.end_first_start();
     }
 

@@ -85,12 +85,12 @@ fn read_page(file: &File, page: u64) -> io::Result<Page> {
 }
 
 impl Content {
-    pub(super) fn open(target: &Target) -> io::Result<Content> {
+    pub(super) fn open(target: &Target, since: Instant) -> io::Result<Content> {
         Ok(Content {
             name: target.name.clone(),
             file: Rc::new(File::open(&target.path)?),
             access: Access::Calls,
-            since: Instant::now(),
+            since,
             is_inherited: false,
             is_rewritten: false,
             seems_unmapped: false,

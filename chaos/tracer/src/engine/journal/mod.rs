@@ -8,6 +8,7 @@
 
 mod content;
 mod names;
+mod syncs;
 mod unseen;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -28,6 +29,7 @@ pub(super) use content::data_ranges;
 use content::{Access, Content, Resizing};
 pub(super) use names::NameChange;
 use names::Names;
+use syncs::Syncs;
 use unseen::Unseen;
 
 /// Linux writes a file back when it has been dirty for this long (`vm.dirty_expire_centisecs`).
@@ -49,11 +51,14 @@ pub(super) struct Journal {
     links: PathBuf,
     /// The data directory that the entries refer to. While it is open, no other one gets its inode.
     directory: Option<File>,
+    /// The time of point 0.
+    began: Instant,
     now: Sequence,
     /// The point of each second that has passed lately.
     seconds: VecDeque<(Instant, Sequence)>,
     files: BTreeMap<Inode, Content>,
     names: Names,
+    syncs: Syncs,
     /// ext4 has committed the changes of names and lengths before this point.
     committed: Sequence,
     /// All before this point is older than the interval of commits.
@@ -77,10 +82,12 @@ impl Journal {
             root,
             links,
             directory: None,
+            began: Instant::now(),
             now: 0,
             seconds: VecDeque::new(),
             files: BTreeMap::new(),
             names: Names::default(),
+            syncs: Syncs::default(),
             committed: 0,
             aged: 0,
             flushed: 0,
@@ -91,8 +98,12 @@ impl Journal {
 
     /// The point of a new event. The one before it is free for what is noticed on that occasion.
     fn next(&mut self) -> Sequence {
-        self.now += 2;
+        self.now = (self.now + 2).max(self.point_at(Instant::now()) & !1);
         self.now
+    }
+
+    pub(super) fn point_at(&self, time: Instant) -> Sequence {
+        time.saturating_duration_since(self.began).as_nanos() as Sequence
     }
 
     /// The files are on the disk as they are, and no process of the node is left.
@@ -163,7 +174,7 @@ impl Journal {
         if self.files.len() >= FILES_MAX {
             self.flush_files(at, |_| true);
         }
-        let content = known.map_or_else(|| Content::open(target), Ok);
+        let content = known.map_or_else(|| Content::open(target, self.began + Duration::from_nanos(at)), Ok);
         match content.and_then(|mut content| Ok((change(&mut content, at)?, content))) {
             Ok((result, content)) => {
                 self.files.insert(key, content);
@@ -274,6 +285,9 @@ impl Journal {
                 let name = pending.to.clone();
                 let Some(recorded) = pending.finish() else { return };
                 let naming = &recorded.naming;
+                if let Some(subject) = naming.subject.filter(|_| recorded.is_new) {
+                    self.syncs.create(subject, naming.at);
+                }
                 if let Some(content) = naming.subject.and_then(|subject| self.files.get_mut(&subject)) {
                     content.name = name;
                     // ext4 begins to write a file that replaces another one (`auto_da_alloc`), but no commit waits for that.
@@ -319,7 +333,7 @@ impl Journal {
             .iter_mut()
             .filter(|(_, content)| !is_changing && matches!(content.access, Access::Mapped(_)))
         {
-            content.note_mapping(is_mapped(*key), at);
+            content.note_mapping(is_mapped(*key), at - 1);
         }
     }
 
@@ -343,6 +357,9 @@ impl Journal {
         let key = inode(&target.about);
         self.flushed = self.flushed.max(at);
         self.unseen.sync(Some(key), at);
+        if target.name.is_relative() {
+            self.syncs.sync(Some(key), at);
+        }
         if !target.is_data_file() {
             // ext4 commits for each sync of a directory. Of a file elsewhere, the journal does not know that it has not.
             self.committed = self.committed.max(at);
@@ -362,6 +379,12 @@ impl Journal {
 
     /// A sync of everything that began `at` some point has succeeded.
     pub(super) fn after_sync_all(&mut self, at: Sequence) {
+        self.syncs.sync(None, at);
+        self.make_durable(at);
+    }
+
+    /// Makes all changes before some point durable. That alone is no sync of the node.
+    pub(super) fn make_durable(&mut self, at: Sequence) {
         self.names.sync_all(at);
         self.unseen.sync(None, at);
         self.files.values_mut().for_each(|content| content.sync(&WHOLE_FILE, at));
@@ -428,7 +451,11 @@ impl Journal {
         let mut files = files.collect::<io::Result<Vec<_>>>()?;
         // The numbers of inodes differ from run to run.
         files.sort_by(|one, other| one.name.cmp(&other.name));
-        Ok(Unsynced { files, namings: self.names.namings(), committed: self.committed })
+        let namings = self.names.namings();
+        let directories = namings.iter().flat_map(|naming| naming.entries().map(|entry| entry.0));
+        let changed = files.iter().map(|file| file.inode).chain(directories);
+        let synced = changed.filter_map(|key| Some((key, self.syncs.last(key)?))).collect();
+        Ok(Unsynced { files, namings, committed: self.committed, synced })
     }
 
     /// Undoes what is not durable. No process of the node may be left. Returns the loss, and what was unseen.
@@ -449,5 +476,34 @@ impl Journal {
         let applied = Tree(self.names.handles().chain(files).collect()).apply(state);
         self.forget();
         applied
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_sync_of_the_node_is_the_last_one_of_a_changed_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log");
+        fs::write(&path, "old").unwrap();
+        let target = Target { about: fs::metadata(&path).unwrap(), path, name: "log".into() };
+        let mut journal = Journal::new(folder.path().to_owned(), folder.path().join("links"));
+        let synced_after_write = |journal: &mut Journal| {
+            journal.before_write(&target, &(0..3), false);
+            Vec::from_iter(journal.unsynced().unwrap().synced.into_values())
+        };
+        let at = journal.before_sync(None);
+        journal.make_durable(at);
+        assert!(synced_after_write(&mut journal).is_empty());
+
+        let at = journal.before_sync(None);
+        journal.after_sync(&Sync { target: target.clone(), bytes: WHOLE_FILE, is_data_only: true }, at);
+        assert_eq!(synced_after_write(&mut journal), [at]);
+
+        let at = journal.before_sync(None);
+        journal.after_sync_all(at);
+        assert_eq!(synced_after_write(&mut journal), [at]);
     }
 }

@@ -22,7 +22,7 @@ pub(in crate::engine) struct NameChange {
 /// A change, with what it takes to undo it.
 pub(super) struct Recorded {
     pub(super) naming: Rc<Naming>,
-    is_new: bool,
+    pub(super) is_new: bool,
     handles: Vec<(Inode, Rc<File>)>,
     _link: Option<Link>,
 }

@@ -325,6 +325,7 @@ impl Trials<'_> {
             directory: None,
             cut_at: None,
             last_sync: None,
+            cause_times: Vec::new(),
         })
     }
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use judge::crash_states::{Cause, FailedState, Origin, StateSymptom};
+use judge::crash_states::{Cause, CauseTimes, FailedState, Origin, StateSymptom};
+use record::nanos::to_nanos;
 use tracer::{ChangeId, Report, Request, Undone};
 
 use super::{Expected, Failure, KeptState, RunEvent, Trials};
@@ -120,6 +121,13 @@ impl Trials<'_> {
             return Ok(None);
         };
         let causes = search.undone.iter().filter_map(|id| undone.iter().find(|change| change.id == *id));
+        let times = causes.clone().map(|change| CauseTimes {
+            what: change.what.clone(),
+            is_of_name: change.is_of_name,
+            age: change.age.map(to_nanos),
+            sync_age: change.sync_age.map(to_nanos),
+        });
+        failure.cause_times = times.collect();
         let causes = causes.map(|change| Cause { shown: change.shown.clone(), kind: change.kind.clone() });
         failure.origin = Origin { undone: loss.undone, causes: causes.collect(), ..failure.origin.clone() };
         failure.symptom = symptom;
