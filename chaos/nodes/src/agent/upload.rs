@@ -125,6 +125,8 @@ fn mirrored(root: &Path, path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use stores::store::NodeOptions;
+
     use super::*;
 
     #[test]
@@ -152,5 +154,49 @@ mod tests {
         assert_eq!(Vec::from_iter(names.into_iter().filter(is_there)), names[..2]);
         assert_eq!(here.join("../bin/node").metadata().unwrap().permissions().mode() & 0o777, 0o550);
         assert_eq!(mirrored(Path::new("/root"), Path::new("/a/../../../b")), Path::new("/root/b"));
+    }
+
+    #[test]
+    fn the_files_of_a_client_are_uploaded_only_for_calls_that_the_agent_makes() {
+        let source = tempfile::tempdir().unwrap();
+        let of_client = ["ca.pem", "client.key", "client.pem", "kv.proto"];
+        for name in of_client {
+            fs::write(source.path().join(name), "syntax = \"proto3\";").unwrap();
+        }
+        let grpc = "client:
+  grpc:
+    proto: [kv.proto]
+    tls: { ca: ca.pem, cert: client.pem, key: '{here}/client.key' }
+    write: { request: kv.Store/Put, json: { key: '{key}', value: '{value}' }, answers: [{ status: OK, is: ok }] }
+    read:
+      request: kv.Store/Get
+      json: { key: '{key}' }
+      answers: [{ status: NOT_FOUND, is: absent }, { status: OK, value: { json: /value }, is: ok }]
+";
+        let http = "client:
+  http:
+    write: { request: 'PUT /{key}', body: '{value}', answers: [{ status: 200, is: ok }] }
+    read: { request: 'GET /{key}', answers: [{ status: 404, is: absent }, { status: 200, is: ok }] }
+";
+        for (client, ready, more, is_needed) in [
+            (grpc, "port: api", "", false),
+            (grpc, "http: { request: GET /health }", "setup: { http: [{ request: POST /init }] }", false),
+            (grpc, "port: api", "chores: { tidy: { grpc: { request: kv.Store/Tidy } } }", false),
+            (grpc, "grpc: { request: kv.Store/Status }", "", true),
+            (grpc, "port: api", "setup: { grpc: [{ request: kv.Store/Init }] }", true),
+            (http, "http: { request: GET /health }", "", false),
+        ] {
+            let node = format!("node: {{ command: [sh, '{{api}}'], ready: {{ {ready} }} }}");
+            let text = format!("name: a\nports: [api]\n{node}\n{client}{more}\n");
+            let file = StoreFile::parse(&source.path().join("a.yaml"), &text).unwrap();
+            let expected = of_client.iter().filter(|_| is_needed).map(|name| file.here().join(name));
+            assert_eq!(needed_files(file, &Settings::new()).unwrap(), Vec::from_iter(expected), "{text}");
+
+            // An agent starts its nodes without them.
+            let agent = tempfile::tempdir().unwrap();
+            let store = uploaded(&Store::File(file), agent.path()).unwrap();
+            let options = NodeOptions { is_without_client: true, ..NodeOptions::default() };
+            assert_eq!(store.kind(options).err().map(|error| error.to_string()), None, "{text}");
+        }
     }
 }

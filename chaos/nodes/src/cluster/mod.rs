@@ -176,6 +176,7 @@ impl Cluster {
             fault_injection: spec.obedient,
             settings: spec.settings.clone(),
             is_elsewhere: spec.hosts.is_some(),
+            is_without_client: false,
         })?;
         let (mut ports, mut deployment) = (Ports::default(), Deployment::of(spec)?);
         let taken = match &mut deployment {

@@ -51,7 +51,7 @@ pub struct ExternalStore {
 }
 
 impl NodeConfig {
-    /// The store with its options. `command` starts a node of the reference store.
+    /// The store as an agent has it. `command` starts a node of the reference store.
     pub fn kind(&self, command: Vec<String>) -> Result<Arc<dyn StoreKind>, StoreError> {
         self.store.kind(NodeOptions {
             command,
@@ -59,6 +59,7 @@ impl NodeConfig {
             fault_injection: self.fault_injection,
             // The program of an external node is never started with these options, so it need not be installed.
             is_elsewhere: self.external.is_some(),
+            is_without_client: true,
             settings: self.settings.clone(),
         })
     }

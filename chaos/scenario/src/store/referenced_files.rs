@@ -12,7 +12,7 @@ use super::Settings;
 const HERE: &str = "{here}";
 
 /// The files and directories that exist and that these top-level fields name, by their paths from `{here}`; all fields if `fields` is
-/// empty. The empty path stands for `{here}` itself.
+/// empty. The empty path stands for `{here}` itself. Those of the gRPC client count only if one of these fields makes a call.
 pub fn referenced_files(file: &StoreFile, settings: &Settings, fields: &[&str]) -> BTreeSet<PathBuf> {
     let mut document: Value = serde_yaml::from_str(&file.text).unwrap_or_default();
     // A top-level `<<` may bring whole fields. The file has been parsed, so its merges are valid.
@@ -23,8 +23,10 @@ pub fn referenced_files(file: &StoreFile, settings: &Settings, fields: &[&str]) 
     };
     let settings = file.settings_with(settings).unwrap_or_default();
     let setting = |name: &str| settings.get(name.strip_prefix("with.")?).cloned();
-    // `ready` and `setup` need these wherever the nodes are.
-    let mut found = BTreeSet::from_iter(stores::declared::requests::grpc::referenced_files(file));
+    let mut found = BTreeSet::new();
+    if fields.is_empty() || fields.iter().any(|field| calls_grpc(file, field)) {
+        found.extend(stores::declared::requests::grpc::referenced_files(file));
+    }
     while let Some(value) = values.pop() {
         match value {
             Value::Sequence(list) => {
@@ -44,6 +46,17 @@ pub fn referenced_files(file: &StoreFile, settings: &Settings, fields: &[&str]) 
         }
     }
     found
+}
+
+/// Whether a top-level field makes calls with the types and the certificates of the gRPC client.
+fn calls_grpc(file: &StoreFile, field: &str) -> bool {
+    match field {
+        "client" => file.client.grpc.is_some(),
+        "node" => file.all_ready().any(|ready| ready.grpc.is_some()),
+        "setup" => file.setup.iter().flat_map(|setup| setup.requests()).any(|exchange| exchange.is_grpc()),
+        "operators" | "chores" => file.operator_requests().any(|request| request.grpc.is_some()),
+        _ => false,
+    }
 }
 
 /// What `{here}` and the text after it name. A path may be followed by anything, as in a script or a class path, so the longest one that

@@ -87,12 +87,16 @@ pub(crate) fn store_kind(
 ) -> Result<Arc<dyn StoreKind>, StoreError> {
     let target = super::target(file, &options.settings).map_err(StoreError::Setting)?;
     let mut commands = if options.is_elsewhere { Vec::new() } else { programs::node_commands(file) };
-    commands.extend(programs::client_commands(file));
+    if !options.is_without_client {
+        commands.extend(programs::client_commands(file));
+    }
     let found =
         programs::find_all(&installed, &Placeholders::without_nodes(file, &options.settings), &commands);
     found
         .map_err(|programs::MissingProgram { name, advice, .. }| StoreError::NotInstalled { name, advice })?;
-    super::requests::grpc::check_files(file, &options.settings).map_err(StoreError::Setting)?;
+    if !options.is_without_client {
+        super::requests::grpc::check_files(file, &options.settings).map_err(StoreError::Setting)?;
+    }
     let launcher = Launcher {
         file,
         settings: parts::checked(file, &options.settings).map_err(StoreError::Setting)?,

@@ -286,6 +286,8 @@ pub struct NodeOptions {
     pub fault_injection: bool,
     /// The nodes run on other hosts, so that this machine needs none of their programs.
     pub is_elsewhere: bool,
+    /// The client runs on another host, so that this machine needs none of its programs and files.
+    pub is_without_client: bool,
     /// Settings of the store, by name.
     pub settings: BTreeMap<String, String>,
 }
