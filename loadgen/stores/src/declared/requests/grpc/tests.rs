@@ -17,6 +17,7 @@ use tonic::codegen::http::{self, HeaderMap};
 use tonic::codegen::{BoxFuture, Service};
 use tonic::transport::{Identity, ServerTlsConfig};
 
+use super::super::Answered;
 use super::*;
 use crate::call::Call;
 use crate::declared::answer::Executed;
@@ -361,6 +362,58 @@ async fn a_file_brings_its_certificates_and_its_calls_are_shown() {
     assert_eq!(sent.steps[0].request, r#"kv.Store/Get {"key":"k","level":"STRONG"}"#);
     assert_eq!(sent.steps[0].response, "UNAVAILABLE: busy\nleader: n2");
     assert_eq!(referenced_files(file), ["api/kv.proto", "api/types.proto", "ca.pem"].map(Path::new));
+}
+
+/// The draft for a store whose `Get` answers with these fields.
+fn drafted(project: &Project, fields: &str) -> &'static StoreFile {
+    let proto = format!(
+        "syntax = 'proto3'; package kv; message Entry {{ string key = 1; string value = 2; }} message Done {{}}
+         message Got {{ {fields} }} service Store {{ rpc Put(Entry) returns (Done); rpc Get(Entry) returns (Got); }}"
+    );
+    let path = project.0.path().join("drafted.proto");
+    std::fs::write(&path, proto).unwrap();
+    let client = draft_of_file(path.to_str().unwrap()).unwrap();
+    project.file(&format!("{}{client}", FILE.split("client:").next().unwrap()))
+}
+
+/// What the rules of a file make of this answer to a read, in the text format. `None` if the outcome is unknown.
+fn read_as(file: &'static StoreFile, answer: &str) -> Option<Executed> {
+    let exchange = &file.client.grpc.as_ref().unwrap().read.value;
+    let binding = Binding::new(file, exchange, &Types::of_store(file).unwrap(), &|_| None).unwrap();
+    let output = Arc::clone(&binding.of(exchange).output);
+    let body = DynamicMessage::parse_text_format(output.descriptor.clone(), answer).unwrap().encode_to_vec();
+    let mut conversation = Conversation::new(file, Purpose::Operation(Operation::Read), exchange);
+    match conversation.interpret(&Response::of_message(output, body), &|_| None).unwrap().result {
+        Ok(Answered::Executed(executed)) => Some(executed),
+        _ => None,
+    }
+}
+
+#[test]
+fn an_answer_without_success_is_no_absent_key() {
+    let project = Project::new();
+    let file = drafted(&project, "bool success = 1; bool found = 2; string value = 3;");
+    assert_eq!(read_as(file, "success: false"), None);
+    assert_eq!(read_as(file, "success: true"), Some(Executed::Absent));
+    assert_eq!(read_as(file, "success: true found: true value: 'a'"), Some(Executed::Value("a".to_owned())));
+}
+
+#[test]
+fn a_draft_takes_no_refusal_for_an_absent_key() {
+    let project = Project::new();
+    let code =
+        "enum Code { OK = 0; LEADER_NOT_FOUND = 1; KEY_NOT_FOUND = 2; } Code code = 1; string value = 2;";
+    let redirect = "oneof answer { string value = 1; string redirect = 2; }";
+    let optional = "optional string value = 1;";
+    for (fields, answer, expected) in [
+        (code, "code: LEADER_NOT_FOUND", None),
+        (code, "code: KEY_NOT_FOUND", Some(Executed::Absent)),
+        (redirect, "redirect: 'n2'", None),
+        (redirect, "value: 'a'", Some(Executed::Value("a".to_owned()))),
+        (optional, "", Some(Executed::Absent)),
+    ] {
+        assert_eq!(read_as(drafted(&project, fields), answer), expected, "{fields} {answer}");
+    }
 }
 
 #[tokio::test]
