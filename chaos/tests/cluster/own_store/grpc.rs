@@ -8,6 +8,10 @@ const RAFT: &str = include_str!("../../../examples/grpc/raft-grpc.yaml");
 const ETCD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/grpc/etcd-grpc.yaml");
 const PYSYNCOBJ: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/grpc/pysyncobj-grpc.yaml");
 
+/// A node that answers reads from its own copy falls behind.
+const ISOLATED_FOLLOWER: &str = "name: local\nduration: 6s\nworkload: { rate: 60/s, keys: 4 }\n\
+    faults: [partition: { shape: isolate, target: follower, at: 2s, for: 2s }]\n";
+
 /// Writes the file of the reference store, whose nodes `chaos` can run too. Returns its path.
 fn raft(scratch: &Scratch) -> String {
     let (path, program) = (scratch.path("raft-grpc.yaml"), env!("CARGO_BIN_EXE_chaos"));
@@ -34,6 +38,14 @@ fn etcd_passes_by_its_proto_file() {
 }
 
 #[test]
+#[ignore = "needs etcd (Debian: etcd-server)"]
+fn serializable_reads_of_etcd_are_stale_as_the_file_allows() {
+    let arguments = ["--target", ETCD, "--with=serializable=true"];
+    let allowed = Scratch::new().ends(&without_deadlines(ISOLATED_FOLLOWER), &arguments, 0);
+    assert!(allowed.contains("https://etcd.io/docs/"), "{allowed}");
+}
+
+#[test]
 #[ignore = "needs PySyncObj and gRPC (pip install pysyncobj grpcio grpcio-tools)"]
 fn pysyncobj_passes_by_its_proto_file() {
     passes_leader_kill(&Scratch::new(), PYSYNCOBJ);
@@ -42,9 +54,11 @@ fn pysyncobj_passes_by_its_proto_file() {
 #[test]
 #[ignore = "needs PySyncObj and gRPC (pip install pysyncobj grpcio grpcio-tools)"]
 fn local_reads_of_pysyncobj_are_stale() {
-    let scenario = "name: local\nduration: 6s\nworkload: { rate: 60/s, keys: 4 }\n\
-        faults: [partition: { shape: isolate, target: follower, at: 2s, for: 2s }]\n";
-    Scratch::new().ends(&without_deadlines(scenario), &["--target", PYSYNCOBJ, "--with=reads=LOCAL"], 1);
+    Scratch::new().ends(
+        &without_deadlines(ISOLATED_FOLLOWER),
+        &["--target", PYSYNCOBJ, "--with=reads=LOCAL"],
+        1,
+    );
 }
 
 #[test]
