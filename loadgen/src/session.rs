@@ -19,6 +19,7 @@ use stores::target::{
 use stores::wire::{CallError, ConnectRefusal, Options, Security, speaks_tls};
 use thiserror::Error;
 use tokio::net::lookup_host;
+use tonic::Code;
 
 use crate::affinity::Cores;
 
@@ -27,9 +28,6 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// File descriptors reserved for other purposes than connections: the record, the runtime, and the sampling of nodes.
 const RESERVED_FILES: u64 = 64;
-
-/// The gRPC status of a server that does not know the method.
-const UNIMPLEMENTED: u32 = 12;
 
 /// What to connect to, and how.
 #[derive(Debug, Clone)]
@@ -266,11 +264,11 @@ impl Session {
     async fn refusal(&self, endpoint: &str, failed: &ProbeError) -> Option<String> {
         let reason = &failed.error;
         match reason {
-            CallError::Status(status) => match status.code {
-                UNIMPLEMENTED => Some(format!(
-                    "endpoint {endpoint} is no {}:// node ({}); choose the store with --target",
+            CallError::Status(status) => match status.grpc_code() {
+                Code::Unimplemented => Some(format!(
+                    "endpoint {endpoint} is no {}:// node ({:?}); choose the store with --target",
                     self.endpoints.target().scheme(),
-                    status.name()
+                    status.grpc_code()
                 )),
                 _ => self
                     .credential_refusal(endpoint, reason)

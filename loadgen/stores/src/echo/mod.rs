@@ -13,6 +13,7 @@
 pub mod server;
 
 use record::{Operation, OutcomeKind};
+use tonic::Code;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
@@ -37,7 +38,6 @@ const WRITTEN_BYTES: usize = 16;
 const PROBE_PAYLOAD: &str = "who is there";
 
 const METHOD: Method = Method::new(PATH);
-const RESOURCE_EXHAUSTED: u32 = 8;
 
 impl Target for Echo {
     fn scheme(&self) -> &'static str {
@@ -87,9 +87,9 @@ impl Target for Echo {
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
-        match status.code {
+        match status.grpc_code() {
             // The server is overloaded. Operations have no effect, so a retry is safe.
-            RESOURCE_EXHAUSTED => Disposition::Again,
+            Code::ResourceExhausted => Disposition::Again,
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
         }
     }
@@ -215,7 +215,7 @@ mod tests {
         for code in 1..=17 {
             let status = RpcStatus { code, message: String::new(), metadata: Vec::new() };
             let certain = Echo.disposition(&status) == Disposition::Again;
-            assert_eq!(certain, code == RESOURCE_EXHAUSTED, "{code}");
+            assert_eq!(certain, code == Code::ResourceExhausted as u32, "{code}");
         }
     }
 

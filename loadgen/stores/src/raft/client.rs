@@ -5,6 +5,7 @@
 
 use proto::metadata;
 use record::{Operation, OutcomeKind};
+use tonic::Code;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition, Obstacle};
@@ -25,15 +26,6 @@ const STATUS: Method = Method::new("/raft.KeyValueService/GetClusterStatus");
 
 /// `Consistency.STALE`.
 const STALE: u64 = 2;
-
-/// The gRPC status codes that the store uses.
-mod code {
-    pub(super) const CANCELLED: u32 = 1;
-    pub(super) const DEADLINE_EXCEEDED: u32 = 4;
-    pub(super) const RESOURCE_EXHAUSTED: u32 = 8;
-    pub(super) const FAILED_PRECONDITION: u32 = 9;
-    pub(super) const UNAVAILABLE: u32 = 14;
-}
 
 impl Target for Raft {
     fn scheme(&self) -> &'static str {
@@ -104,20 +96,20 @@ impl Target for Raft {
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
-        match (status.field(metadata::OUTCOME), status.code) {
-            (Some(metadata::NOT_EXECUTED), code::FAILED_PRECONDITION | code::UNAVAILABLE) => {
+        match (status.field(metadata::OUTCOME), status.grpc_code()) {
+            (Some(metadata::NOT_EXECUTED), Code::FailedPrecondition | Code::Unavailable) => {
                 if status.field(metadata::LEADER_ID).is_some() {
                     Disposition::Redirect
                 } else {
                     Disposition::Elsewhere
                 }
             }
-            (Some(metadata::NOT_EXECUTED), code::RESOURCE_EXHAUSTED) => Disposition::Again,
+            (Some(metadata::NOT_EXECUTED), Code::ResourceExhausted) => Disposition::Again,
             (Some(metadata::NOT_EXECUTED), _) => Disposition::Rejected,
             (Some(metadata::UNKNOWN), _) => Disposition::Ambiguous(OutcomeKind::Unsure),
             // Any other error does not come from a node that processed the request.
-            (_, code::DEADLINE_EXCEEDED) => Disposition::Ambiguous(OutcomeKind::TimeoutServer),
-            (_, code::CANCELLED) => Disposition::Ambiguous(OutcomeKind::Cancelled),
+            (_, Code::DeadlineExceeded) => Disposition::Ambiguous(OutcomeKind::TimeoutServer),
+            (_, Code::Cancelled) => Disposition::Ambiguous(OutcomeKind::Cancelled),
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
         }
     }
@@ -312,9 +304,9 @@ mod tests {
         assert_eq!((node_status.node.as_str(), node_status.leader.as_str()), ("n1", "n2"));
     }
 
-    fn status(code: u32, metadata: &[(&'static str, &str)]) -> RpcStatus {
+    fn status(code: Code, metadata: &[(&'static str, &str)]) -> RpcStatus {
         RpcStatus {
-            code,
+            code: code as u32,
             message: "as the store put it".into(),
             metadata: metadata.iter().map(|(k, v)| ((*k).into(), (*v).into())).collect(),
         }
@@ -323,39 +315,37 @@ mod tests {
     #[test]
     fn errors_are_classified() {
         use Disposition::{Again, Ambiguous, Elsewhere, Redirect, Rejected};
-        use code::*;
-        let (invalid_argument, aborted, unimplemented, internal) = (3, 10, 12, 13);
         let not = (metadata::OUTCOME, metadata::NOT_EXECUTED);
         let unknown = (metadata::OUTCOME, metadata::UNKNOWN);
         let hint = (metadata::LEADER_ID, "node2");
         let unsure = Ambiguous(OutcomeKind::Unsure);
         let unlabelled = Ambiguous(OutcomeKind::Unlabelled);
-        type Row<'a> = (u32, &'a [(&'static str, &'a str)], Disposition);
+        type Row<'a> = (Code, &'a [(&'static str, &'a str)], Disposition);
         let table: &[Row<'_>] = &[
             // The store says that the operation was not executed.
-            (FAILED_PRECONDITION, &[not, hint], Redirect),
-            (FAILED_PRECONDITION, &[not], Elsewhere),
-            (FAILED_PRECONDITION, &[not, (metadata::LEADER_ID, "")], Elsewhere),
-            (UNAVAILABLE, &[not], Elsewhere),
-            (UNAVAILABLE, &[not, hint], Redirect),
-            (RESOURCE_EXHAUSTED, &[not], Again),
-            (RESOURCE_EXHAUSTED, &[not, hint], Again),
-            (invalid_argument, &[not], Rejected),
-            (unimplemented, &[not], Rejected),
+            (Code::FailedPrecondition, &[not, hint], Redirect),
+            (Code::FailedPrecondition, &[not], Elsewhere),
+            (Code::FailedPrecondition, &[not, (metadata::LEADER_ID, "")], Elsewhere),
+            (Code::Unavailable, &[not], Elsewhere),
+            (Code::Unavailable, &[not, hint], Redirect),
+            (Code::ResourceExhausted, &[not], Again),
+            (Code::ResourceExhausted, &[not, hint], Again),
+            (Code::InvalidArgument, &[not], Rejected),
+            (Code::Unimplemented, &[not], Rejected),
             // The store says that the outcome is unknown; a leader hint does not change that.
-            (UNAVAILABLE, &[unknown], unsure),
-            (FAILED_PRECONDITION, &[unknown, hint], unsure),
-            (DEADLINE_EXCEEDED, &[unknown], unsure),
+            (Code::Unavailable, &[unknown], unsure),
+            (Code::FailedPrecondition, &[unknown, hint], unsure),
+            (Code::DeadlineExceeded, &[unknown], unsure),
             // Without metadata no code is safe.
-            (FAILED_PRECONDITION, &[hint], unlabelled),
-            (UNAVAILABLE, &[], unlabelled),
-            (invalid_argument, &[], unlabelled),
-            (RESOURCE_EXHAUSTED, &[], unlabelled),
-            (unimplemented, &[], unlabelled),
-            (internal, &[], unlabelled),
-            (aborted, &[(metadata::OUTCOME, "maybe")], unlabelled),
-            (CANCELLED, &[], Ambiguous(OutcomeKind::Cancelled)),
-            (DEADLINE_EXCEEDED, &[], Ambiguous(OutcomeKind::TimeoutServer)),
+            (Code::FailedPrecondition, &[hint], unlabelled),
+            (Code::Unavailable, &[], unlabelled),
+            (Code::InvalidArgument, &[], unlabelled),
+            (Code::ResourceExhausted, &[], unlabelled),
+            (Code::Unimplemented, &[], unlabelled),
+            (Code::Internal, &[], unlabelled),
+            (Code::Aborted, &[(metadata::OUTCOME, "maybe")], unlabelled),
+            (Code::Cancelled, &[], Ambiguous(OutcomeKind::Cancelled)),
+            (Code::DeadlineExceeded, &[], Ambiguous(OutcomeKind::TimeoutServer)),
         ];
         for (code, metadata, expected) in table {
             let status = status(*code, metadata);

@@ -33,6 +33,8 @@ use std::fmt;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use tonic::Code;
+
 pub use self::core::{Cancelled, Core, Sink, StreamId};
 pub use carrier::{Carrier, Interpreter};
 pub(crate) use channel::channel;
@@ -162,7 +164,7 @@ impl fmt::Display for CallError {
                 f.write_str(reason)
             }
             CallError::Status(status) if status.code == RpcStatus::OF_STORE => f.write_str(&status.message),
-            CallError::Status(status) => write!(f, "{}: {}", status.name(), status.message),
+            CallError::Status(status) => write!(f, "{:?}: {}", status.grpc_code(), status.message),
         }
     }
 }
@@ -201,27 +203,8 @@ impl RpcStatus {
         found.map(|(_, value)| value.as_str()).filter(|value| !value.is_empty())
     }
 
-    /// Name of the status code.
-    pub fn name(&self) -> &'static str {
-        const NAMES: [&str; 17] = [
-            "Ok",
-            "Cancelled",
-            "Unknown",
-            "InvalidArgument",
-            "DeadlineExceeded",
-            "NotFound",
-            "AlreadyExists",
-            "PermissionDenied",
-            "ResourceExhausted",
-            "FailedPrecondition",
-            "Aborted",
-            "OutOfRange",
-            "Unimplemented",
-            "Internal",
-            "Unavailable",
-            "DataLoss",
-            "Unauthenticated",
-        ];
-        NAMES.get(self.code as usize).copied().unwrap_or("Unknown")
+    /// The status code. One that gRPC does not define is `Unknown`.
+    pub fn grpc_code(&self) -> Code {
+        Code::from_i32(self.code.cast_signed())
     }
 }

@@ -3,6 +3,8 @@
 //! Nearly all header blocks are equal, so a block is decoded only if it differs from the last successful one. Equal
 //! blocks have equal meaning, because the dynamic table has size zero.
 
+use tonic::Code;
+
 use super::{Answer, CallError, RpcStatus, hpack};
 
 /// Length of the prefix of a message: a compression flag, and the length of the message.
@@ -117,7 +119,7 @@ impl Fields {
 
     /// The gRPC status; an invalid number counts as UNKNOWN.
     fn grpc_status(&self) -> Option<u32> {
-        self.status.as_ref().map(|status| status.parse().unwrap_or(2))
+        self.status.as_ref().map(|status| status.parse().unwrap_or(Code::Unknown as u32))
     }
 
     fn into_status(self, code: u32) -> RpcStatus {
@@ -131,15 +133,15 @@ impl Fields {
             return CallError::Protocol { reason };
         }
         let code = match self.http.as_str() {
-            "400" => 13,
-            "401" => 16,
-            "403" => 7,
-            "404" => 12,
-            "429" | "502" | "503" | "504" => 14,
-            _ => 2,
+            "400" => Code::Internal,
+            "401" => Code::Unauthenticated,
+            "403" => Code::PermissionDenied,
+            "404" => Code::Unimplemented,
+            "429" | "502" | "503" | "504" => Code::Unavailable,
+            _ => Code::Unknown,
         };
         let message = format!("HTTP {}", self.http);
-        CallError::Status(Box::new(RpcStatus { code, message, metadata: self.others }))
+        CallError::Status(Box::new(RpcStatus { code: code as u32, message, metadata: self.others }))
     }
 }
 

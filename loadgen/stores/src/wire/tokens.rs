@@ -5,11 +5,10 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hosts::security::{Renewal, Secret, split_login};
+use tonic::Code;
 
 use super::{Answer, CallError, CodecError, Connection, Method, Options, Security};
 
-/// The gRPC status of a call without a valid token.
-const UNAUTHENTICATED: u32 = 16;
 /// Time limit for a login. Servers hash passwords slowly on purpose.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -117,7 +116,7 @@ impl Lease {
             return false;
         };
         let is_known = tokens.errors.iter().any(|error| status.message.contains(error));
-        if !is_known && status.code != UNAUTHENTICATED {
+        if !is_known && status.grpc_code() != Code::Unauthenticated {
             return false;
         }
         tokens.issued().take_if(|issued| *issued == self.token);

@@ -18,6 +18,7 @@ use std::time::Duration;
 use record::{Operation, OutcomeKind};
 use storefile::model::{self, Requests};
 use storefile::{NodeValues, Placeholders, StoreFile};
+use tonic::Code;
 
 use super::answer::{self, LEADER, NodeReport};
 use super::observe::named_node;
@@ -212,9 +213,9 @@ impl Target for Client {
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
-        match status.code {
-            grpc::DEADLINE_EXCEEDED => Disposition::Ambiguous(OutcomeKind::TimeoutServer),
-            grpc::CANCELLED => Disposition::Ambiguous(OutcomeKind::Cancelled),
+        match status.grpc_code() {
+            Code::DeadlineExceeded => Disposition::Ambiguous(OutcomeKind::TimeoutServer),
+            Code::Cancelled => Disposition::Ambiguous(OutcomeKind::Cancelled),
             _ => answer::disposition(status),
         }
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use httparse::Status;
 use storefile::model::GRPC_CODES;
+use tonic::Code;
 
 use super::grpc::{AnswerType, Message};
 use crate::wire::RpcStatus;
@@ -38,13 +39,17 @@ impl Response {
 
     /// An error of gRPC. A code that gRPC does not define is `UNKNOWN`.
     pub(super) fn of_error(error: RpcStatus) -> Response {
-        let status = u16::try_from(error.code).ok().filter(|code| usize::from(*code) < GRPC_CODES.len());
         Response {
-            status: status.unwrap_or(2),
+            status: error.grpc_code() as u16,
             headers: error.metadata,
             body: error.message.into_bytes(),
             ..Response::default()
         }
+    }
+
+    /// `Unknown` for a status of HTTP.
+    pub(super) fn grpc_code(&self) -> Code {
+        Code::from_i32(self.status.into())
     }
 
     pub(super) fn is_grpc(&self) -> bool {
@@ -291,6 +296,13 @@ pub(super) mod tests {
                 let response = read(method, &text, piece).unwrap().unwrap();
                 assert_eq!((&*response.text(), response.is_last), (body, is_last), "{text}");
             }
+        }
+    }
+
+    #[test]
+    fn store_files_name_the_codes_of_grpc_by_their_numbers() {
+        for (number, name) in (0..).zip(GRPC_CODES) {
+            assert_eq!(name.replace('_', ""), format!("{:?}", Code::from_i32(number)).to_uppercase());
         }
     }
 

@@ -26,7 +26,7 @@ pub(crate) enum PartError {
 pub(super) fn has_status(rule: &Rule, response: &Response) -> bool {
     match &rule.status {
         Some(codes) => codes.0.contains(&response.status),
-        None => !grpc::is_timeout(response.status.into()),
+        None => !grpc::is_timeout(response.grpc_code()),
     }
 }
 

@@ -19,6 +19,7 @@ mod transactions;
 
 use prost::Message;
 use record::{Operation, OutcomeKind};
+use tonic::Code;
 
 use super::messages::{STATUS, StatusResponse};
 use crate::call::Call;
@@ -298,39 +299,26 @@ impl<'a> KeyValue<'a> {
     }
 }
 
-/// The gRPC status codes that etcd uses.
-mod code {
-    pub(super) const CANCELLED: u32 = 1;
-    pub(super) const UNKNOWN: u32 = 2;
-    pub(super) const INVALID_ARGUMENT: u32 = 3;
-    pub(super) const DEADLINE_EXCEEDED: u32 = 4;
-    pub(super) const PERMISSION_DENIED: u32 = 7;
-    pub(super) const RESOURCE_EXHAUSTED: u32 = 8;
-    pub(super) const FAILED_PRECONDITION: u32 = 9;
-    pub(super) const UNAVAILABLE: u32 = 14;
-    pub(super) const UNAUTHENTICATED: u32 = 16;
-}
-
 /// Classifies an error of etcd. Only errors returned before a write is proposed to Raft, or instead of applying it,
 /// count as not executed.
 fn disposition(status: &RpcStatus) -> Disposition {
     let own = status.message.strip_prefix("etcdserver: ");
-    match (status.code, own) {
+    match (status.grpc_code(), own) {
         // Refused by an interceptor, before the operation is processed.
-        (code::UNAVAILABLE, Some("no leader")) => Disposition::Elsewhere,
+        (Code::Unavailable, Some("no leader")) => Disposition::Elsewhere,
         // Also refused by an interceptor; etcd 3.6 changed the code.
         (
-            code::UNAVAILABLE | code::FAILED_PRECONDITION,
+            Code::Unavailable | Code::FailedPrecondition,
             Some("not capable" | "rpc not supported for learner"),
         ) => Disposition::Elsewhere,
         // The node's Raft instance dropped the proposal: there is no leader, or a leadership transfer is in progress.
-        (code::UNKNOWN, None) if status.message == "raft proposal dropped" => Disposition::Elsewhere,
+        (Code::Unknown, None) if status.message == "raft proposal dropped" => Disposition::Elsewhere,
         // Too many committed entries are not applied yet. This is checked before the proposal. The servers send it as `Unknown`,
         // although their list of errors has the other code.
-        (code::UNKNOWN | code::RESOURCE_EXHAUSTED, Some("too many requests")) => Disposition::Again,
+        (Code::Unknown | Code::ResourceExhausted, Some("too many requests")) => Disposition::Again,
         // The request is validated before the proposal.
         (
-            code::INVALID_ARGUMENT,
+            Code::InvalidArgument,
             Some(
                 "key is not provided"
                 | "value is provided"
@@ -342,14 +330,14 @@ fn disposition(status: &RpcStatus) -> Disposition {
             ),
         ) => Disposition::Rejected,
         // Authentication is checked before the proposal, permissions instead of applying it.
-        (code::UNAUTHENTICATED, Some("invalid auth token")) => Disposition::Rejected,
-        (code::PERMISSION_DENIED, Some("permission denied")) => Disposition::Rejected,
+        (Code::Unauthenticated, Some("invalid auth token")) => Disposition::Rejected,
+        (Code::PermissionDenied, Some("permission denied")) => Disposition::Rejected,
         // The proposal was not applied in time, but may still be.
-        (code::UNAVAILABLE, Some(text)) if text.starts_with("request timed out") => {
+        (Code::Unavailable, Some(text)) if text.starts_with("request timed out") => {
             Disposition::Ambiguous(OutcomeKind::TimeoutServer)
         }
-        (code::DEADLINE_EXCEEDED, _) => Disposition::Ambiguous(OutcomeKind::TimeoutServer),
-        (code::CANCELLED, _) => Disposition::Ambiguous(OutcomeKind::Cancelled),
+        (Code::DeadlineExceeded, _) => Disposition::Ambiguous(OutcomeKind::TimeoutServer),
+        (Code::Cancelled, _) => Disposition::Ambiguous(OutcomeKind::Cancelled),
         // Any other error of etcd itself. One of them is "mvcc: database space exceeded": the first write beyond the
         // quota is executed although it gets this error (`quotaApplierV3`); only later ones are not.
         (_, Some(_)) => Disposition::Ambiguous(OutcomeKind::Unsure),

@@ -19,6 +19,7 @@ use std::time::{Duration, Instant};
 use rustls::pki_types::ServerName;
 use storefile::model::{Exchange, Operation, Purpose};
 use storefile::{Placeholders, StoreFile};
+use tonic::Code;
 
 use super::conversation::{Conversation, Interpretation};
 use super::response::Response;
@@ -31,15 +32,12 @@ pub use draft::{draft_of_file, draft_of_node};
 pub(super) use message::{AnswerType, Message};
 use types::{Types, TypesError};
 
-pub(super) const CANCELLED: u32 = 1;
-pub(super) const DEADLINE_EXCEEDED: u32 = 4;
-
 /// The time for a node to describe its services before a load.
 const REFLECTION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Whether a status says no more than that the time of a call is up.
-pub(super) fn is_timeout(code: u32) -> bool {
-    matches!(code, CANCELLED | DEADLINE_EXCEEDED)
+pub(super) fn is_timeout(code: Code) -> bool {
+    matches!(code, Code::Cancelled | Code::DeadlineExceeded)
 }
 
 /// What a client has learnt for its calls.
@@ -207,7 +205,7 @@ fn interpret(
 ) -> Option<Interpretation> {
     let mut interpretation = conversation.interpret(response, values)?;
     if let (None, Err(error)) = (interpretation.rule, &mut interpretation.result)
-        && is_timeout(response.status.into())
+        && is_timeout(response.grpc_code())
     {
         (error.code, error.message) = (response.status.into(), response.text().into_owned());
     }

@@ -14,6 +14,7 @@ use protox::prost_reflect::prost_types::{
 use protox::prost_reflect::{DescriptorPool, MethodDescriptor, ServiceDescriptor};
 use storefile::StoreFile;
 use storefile::model::Exchange;
+use tonic::Code;
 
 use super::binding::{metadata, no_such};
 use super::{Values, is_timeout};
@@ -32,9 +33,6 @@ const FILE_WITH_SYMBOL: u32 = 4;
 const LIST_SERVICES: u32 = 7;
 const FILES: u32 = 4;
 const SERVICES: u32 = 6;
-
-const UNIMPLEMENTED: u32 = 12;
-const UNAVAILABLE: u32 = 14;
 
 #[derive(Debug, Default)]
 pub(super) struct Types {
@@ -182,20 +180,23 @@ struct Reflection<'a> {
 impl Reflection<'_> {
     /// The list in the field `answer` of the response; empty if the node does not know what is asked for.
     async fn ask(&self, question: u32, name: &str, answer: u32) -> Result<Vec<Vec<u8>>, TypesError> {
-        const NOT_FOUND: u32 = 5;
         let call =
             self.wire.call(self.method, Some(self.limit), |out| put_bytes(question, name.as_bytes(), out));
         let address = self.wire.address();
         let response = match tokio::time::timeout(self.limit, call).await {
             Ok(Ok(response)) => response,
-            Ok(Err(CallError::Status(status))) if status.code == NOT_FOUND => return Ok(Vec::new()),
-            Ok(Err(CallError::Status(status))) if status.code == UNIMPLEMENTED => {
+            Ok(Err(CallError::Status(status))) if status.grpc_code() == Code::NotFound => {
+                return Ok(Vec::new());
+            }
+            Ok(Err(CallError::Status(status))) if status.grpc_code() == Code::Unimplemented => {
                 return Err(self.unusable("it has no reflection"));
             }
-            Ok(Err(CallError::Status(status))) if status.code != UNAVAILABLE && !is_timeout(status.code) => {
+            Ok(Err(CallError::Status(status)))
+                if status.grpc_code() != Code::Unavailable && !is_timeout(status.grpc_code()) =>
+            {
                 return Err(self.unusable(&format!(
-                    "its reflection answers {}: {}",
-                    status.name(),
+                    "its reflection answers {:?}: {}",
+                    status.grpc_code(),
                     status.message
                 )));
             }
