@@ -385,10 +385,12 @@ impl Groups {
         if started.has_large_value && is_repeatable {
             self.control.refused();
         }
+        // A pool that asks the nodes in turn meets followers all the time, and a store file's redirect ends the operation.
+        let is_passing = pool.group.at == At::Any && started.is_last_attempt && leader.is_some();
         if error == Disposition::Ambiguous(OutcomeKind::TimeoutClient) {
             // The client has waited long enough, and needs no pause.
             pool.timed_out(started, now);
-        } else if !is_of_key {
+        } else if !is_of_key && !is_passing {
             pool.back_off(started.operation, is_refusal, now);
         }
         if is_refusal && (pool.is_pinned() || started.retries == 0) { Next::Refused } else { Next::End }

@@ -221,3 +221,28 @@ fn groups_follow_nodes_that_join_and_leave() {
     let nodes: BTreeSet<usize> = started.map(|(one, _)| one.node).collect();
     assert_eq!(nodes, BTreeSet::from([1, 2]));
 }
+
+#[test]
+fn redirects_that_may_not_be_followed_do_not_slow_a_pool_at_any_node() {
+    let workload = Workload::new(WorkloadConfig::default(), 1).unwrap();
+    let starts = |serving: usize| {
+        let mut groups = Groups::new(&[group(At::Any, Operation::Get, Keys::Shared(2))], &workload, 3, 1, 0);
+        let mut count = 0;
+        for now in (0..3 * SECOND).step_by(MS as usize / 4) {
+            while let Some((mut started, call)) = groups.start(&workload, now) {
+                count += 1;
+                if started.node < serving {
+                    groups.answered(started, call, Answer::Read { value: None, index: 0 }, now);
+                } else {
+                    started.forbid_retries();
+                    assert_eq!(
+                        groups.failed(&mut started, Disposition::Redirect, Some(0), now),
+                        Next::Refused
+                    );
+                }
+            }
+        }
+        count
+    };
+    assert_eq!(starts(1), starts(3));
+}
