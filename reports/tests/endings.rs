@@ -15,7 +15,7 @@ use crate::several::{changed, copied};
 const REASON: &str = "the reason of this ending";
 
 /// Each ending with its exit codes, and its result in JUnit.
-const ENDINGS: [(Kind, Option<u8>, &str); 20] = [
+const ENDINGS: [(Kind, Option<u8>, &str); 22] = [
     (Kind::Pass, Some(0), "success"),
     (Kind::AllowedAnomaly, Some(0), "skipped"),
     (Kind::Violation, Some(1), "failure"),
@@ -35,6 +35,8 @@ const ENDINGS: [(Kind, Option<u8>, &str); 20] = [
     (Kind::ImpossibleValues, Some(1), "failure"),
     (Kind::Aborted, Some(97), "failure"),
     (Kind::ThresholdFailed, Some(99), "failure"),
+    (Kind::Worse, Some(1), "failure"),
+    (Kind::Undecided, Some(4), "skipped"),
     (Kind::NoVerdict, None, "error"),
 ];
 

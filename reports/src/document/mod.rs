@@ -67,8 +67,10 @@ impl From<&Ending> for Headline {
             | Kind::ImpossibleValues
             | Kind::Failures
             | Kind::Aborted
-            | Kind::ThresholdFailed => Tone::Bad,
+            | Kind::ThresholdFailed
+            | Kind::Worse => Tone::Bad,
             Kind::Inconclusive
+            | Kind::Undecided
             | Kind::Error
             | Kind::Overloaded
             | Kind::GeneratorBound

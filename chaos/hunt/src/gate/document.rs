@@ -9,9 +9,6 @@ use reports::row;
 
 use super::{Answer, BASE, Estimate, NEW, Results, SIDES, ScenarioRun};
 
-/// The exit code for a build that is worse, as for one that breaks a promise.
-const WORSE: u8 = 1;
-
 /// One thing that a gate decides.
 struct Part {
     class: &'static str,
@@ -23,14 +20,13 @@ struct Part {
 
 impl Part {
     fn of_speed(name: String, answer: Answer, reason: String) -> Part {
-        let of = |outcome| (outcome, Ending::of_outcome(outcome, false, &reason));
-        let (outcome, ending) = match answer {
-            Answer::Pass => of(Outcome::Pass),
-            Answer::Undecided => of(Outcome::Inconclusive),
-            Answer::Worse => {
-                (Outcome::Violation, Ending::new(EndingKind::ThresholdFailed, reason.as_str(), WORSE))
-            }
+        // A build that is worse has the rank and the exit code of one that breaks a promise.
+        let (outcome, kind) = match answer {
+            Answer::Pass => (Outcome::Pass, EndingKind::Pass),
+            Answer::Undecided => (Outcome::Inconclusive, EndingKind::Undecided),
+            Answer::Worse => (Outcome::Violation, EndingKind::Worse),
         };
+        let ending = Ending::new(kind, reason, outcome.exit_code());
         Part { class: "gate.speed", name, outcome, ending }
     }
 }
@@ -116,7 +112,7 @@ impl Results {
                     .push(Fact::new("report", Cell::code(place.name(&page)).link(place.link(&page))));
             }
         }
-        if ending.kind == EndingKind::Inconclusive && self.speed.answer() == Answer::Undecided {
+        if ending.kind == EndingKind::Undecided {
             let advice = "give the trials more time with `--budget`, or more operations after `--`";
             document.next.push(Fact::new("to decide", advice));
         }

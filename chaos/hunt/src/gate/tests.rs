@@ -104,15 +104,15 @@ fn results(outcome: Outcome, speed: Speed) -> Results {
 fn the_most_severe_part_is_the_ending() {
     let (same, slower) = (simulate(1, SAME, 0.0, 9), simulate(1, [1.5, 1.0, 1.0, 1.0, 1.0], 0.0, 9));
     for (outcome, speed, code, says) in [
-        (Outcome::Pass, same.clone(), 0, "has passed 1 scenario"),
-        (Outcome::Pass, simulate(1, SAME, 0.0, 2), 4, "undecided after 2 pairs"),
-        (Outcome::Inconclusive, same, 4, "its reason"),
-        (Outcome::Inconclusive, slower, 1, "the CPU time per operation is 1.5"),
-        (Outcome::Liveness, Speed::of(&[]), 3, "its reason"),
+        (Outcome::Pass, same.clone(), 0, "pass: the new build has passed 1 scenario"),
+        (Outcome::Pass, simulate(1, SAME, 0.0, 2), 4, "undecided: the CPU time per operation is 1.0"),
+        (Outcome::Inconclusive, same, 4, "inconclusive: kill-and-power-loss: its reason"),
+        (Outcome::Inconclusive, slower, 1, "worse: the CPU time per operation is 1.5"),
+        (Outcome::Liveness, Speed::of(&[]), 3, "liveness violation: kill-and-power-loss: its reason"),
     ] {
         let results = results(outcome, speed);
         let (ending, document) = (results.ending(), results.document(Place::Nowhere));
-        assert!(ending.exit_code == Some(code) && ending.reason.contains(says), "{ending:?}");
+        assert!(ending.exit_code == Some(code) && ending.to_string().starts_with(says), "{ending:?}");
         assert!(document.markdown().contains("CPU time per operation"));
         assert_eq!(document.junit().unwrap().contains("<failure"), [1, 3].contains(&code));
     }

@@ -22,6 +22,6 @@ fn slow_a_build_that_never_syncs_fails_the_gate_before_any_trial() {
 #[ignore = "needs time"]
 fn slow_a_build_that_waits_fails_the_gate() {
     let scratch = Scratch::new();
-    assert_has(&failed_gate(&scratch, "waiting"), &["worse", "latency of get"]);
+    assert_has(&failed_gate(&scratch, "waiting"), &["WORSE", "latency of get"]);
     assert_has(&scratch.read("results.html"), &["times that of the base", "new/scenarios/report.html"]);
 }

@@ -71,6 +71,8 @@ kinds! {
     ImpossibleValues "impossible-values" "Impossible values": "Reads returned values that were never written.",
     Aborted "aborted" "Aborted": "`--overflow abort` or a threshold ended the load, so the numbers may look better than the store is.",
     ThresholdFailed "threshold-failed" "Threshold failed": "A threshold does not hold.",
+    Worse "worse" "Worse": "The new build is slower than its base, needs more CPU time, or fails more often.",
+    Undecided "undecided" "Undecided": "The trials neither show nor rule out that the new build is worse. That is no pass.",
     #[serde(other)]
     NoVerdict "no-verdict" "No verdict": "The record has no result, or one of a later version.",
 }
