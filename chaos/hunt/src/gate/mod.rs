@@ -3,31 +3,32 @@
 //! First the new build has to pass a suite. Then the builds take turns in short trials of a fixed load, each on a new cluster, until the
 //! `decision` is clear or the time is over. Each step is a `Measurement`.
 
+mod builds;
 mod decision;
 mod document;
+mod scenarios;
 #[cfg(test)]
 mod tests;
 
 use std::error::Error;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use edges::secrets::mask_options;
-use hosts::process::{Exit, find_program};
+use hosts::process::Exit;
 use record::format::count;
 use record::{
-    DEFAULT_RUNS_ROOT, Ending, EndingKind, Label, Load, Nanos, Outcome, OutputFile, ProcessRole, ProcessUse,
-    Resources, RunFolder, Suite, default_run_path, drawn_seed, unix_time_ms,
+    DEFAULT_RUNS_ROOT, Label, Load, Nanos, Outcome, OutputFile, ProcessRole, ProcessUse, Resources,
+    RunFolder, default_run_path, drawn_seed, unix_time_ms,
 };
-use scenario::Store;
-use scenario::store::{Capability, Settings};
 use serde::{Serialize, Serializer};
 
+use self::builds::Build;
 pub use self::decision::{Answer, Estimate, Figure, Speed};
 use self::decision::{Figures, Pair};
+pub use self::scenarios::ScenarioRun;
 use crate::OnNote;
 use crate::measurement::{Measurement, Target};
 use crate::scheduler::Interruptible;
@@ -63,20 +64,6 @@ pub struct Options {
     pub out: Option<PathBuf>,
 }
 
-/// A run of a scenario on the new build.
-#[derive(Debug, Serialize)]
-pub struct ScenarioRun {
-    pub scenario: String,
-    #[serde(serialize_with = "lossy")]
-    pub folder: PathBuf,
-    pub ending: Ending,
-    #[serde(skip)]
-    outcome: Outcome,
-    /// The checks that have not passed.
-    #[serde(skip)]
-    checks: Vec<String>,
-}
-
 /// All that a gate has found out.
 #[derive(Debug, Serialize)]
 pub struct Results {
@@ -110,90 +97,16 @@ impl<E: Error> From<E> for Stop {
     }
 }
 
-struct Build<'a> {
-    target: &'a Target,
-    settings: Settings,
-    search_path: Option<OsString>,
-    has_leader: bool,
-}
-
 /// A gate whose options are possible. It has written nothing yet.
 pub struct Gate<'a> {
     options: &'a Options,
     builds: [Build<'a>; 2],
 }
 
-impl<'a> Build<'a> {
-    fn new(target: &'a Target) -> Result<Build<'a>, String> {
-        let store = target.store.resolved(Path::new("")).map_err(|error| format!("error: {error}"))?;
-        let settings = Settings::from_iter(target.with.iter().cloned());
-        if let Some(problem) = store.settings_error(&settings) {
-            return Err(format!("error: --target {}: {problem}", target.store));
-        }
-        let directory = target.programs.as_deref();
-        let refuse = |why: String| format!("error: {}: {why}", directory.unwrap_or(Path::new("")).display());
-        let search_path = target.search_path().map_err(refuse)?;
-        if let Some(why) = directory.and_then(|directory| why_unused(directory, &store, &settings)) {
-            return Err(refuse(why));
-        }
-        Ok(Build { target, settings, search_path, has_leader: store.offers(Capability::Leader) })
-    }
-
-    /// The directory of its programs, or else its store.
-    fn name(&self) -> String {
-        let directory = self.target.programs.as_ref().map(|directory| directory.display().to_string());
-        directory.unwrap_or_else(|| self.target.store.to_string())
-    }
-}
-
-/// Why no node would start a program from this directory. A gate would then compare some other build with itself, and pass.
-fn why_unused(directory: &Path, store: &Store, settings: &Settings) -> Option<String> {
-    let Some(file) = store.file() else {
-        return Some(
-            "the reference store is a part of `chaos`; name the file of your store with --target".to_owned(),
-        );
-    };
-    // Only what starts a node counts: not a key of the file, nor what `install` or `version` says.
-    let mut document: serde_yaml::Value = serde_yaml::from_str(&file.text).unwrap_or_default();
-    let _ = document.apply_merge();
-    let starts = ["command", "commands", "first", "join", "files"].map(|field| &document["node"][field]);
-    let mut values = Vec::from_iter(
-        starts.into_iter().chain(["settings", "choices", "kinds"].map(|field| &document[field])),
-    );
-    let mut texts = Vec::from_iter(settings.values().map(String::as_str));
-    while let Some(value) = values.pop() {
-        texts.extend(value.as_str());
-        values.extend(value.as_sequence().into_iter().flatten());
-        values.extend(value.as_mapping().into_iter().flat_map(|map| map.values()));
-    }
-    // A built-in file also searches directories of its own, and a user's path is meant as it is.
-    let in_word = if store.has_user_file() { "-_.+/" } else { "-_.+" };
-    let mut words = texts
-        .into_iter()
-        .flat_map(|text| text.split(move |c: char| !c.is_alphanumeric() && !in_word.contains(c)));
-    let is_there = |word: &str| {
-        !word.contains('/') && find_program(OsStr::new(word), Some(directory.as_os_str())).is_some()
-    };
-    (!words.any(is_there)).then(|| {
-        "it has no executable that the store file names. The directory comes first in the PATH, so `node.command` has to name the \
-         program without a path"
-            .to_owned()
-    })
-}
-
-/// Options of `loadgen run` without secrets. That of a node or a setting is an option within an option.
-fn masked(options: &[String]) -> Vec<String> {
-    let (mut of_nodes, mut others, mut words) = (Vec::new(), Vec::new(), options.iter().cloned());
-    while let Some(word) = words.next() {
-        match word.split_once('=') {
-            Some(("--node-arg", value)) => of_nodes.push(value.to_owned()),
-            Some((flag @ "--with", value)) => others.extend([flag, value].map(str::to_owned)),
-            _ if word == "--node-arg" => of_nodes.extend(words.next()),
-            _ => others.push(word),
-        }
-    }
-    let of_nodes = mask_options(&of_nodes).into_iter().map(|word| format!("--node-arg={word}"));
-    mask_options(&others).into_iter().chain(of_nodes).collect()
+/// Options of `loadgen run`, as its own record has them.
+fn masked(options: Vec<String>) -> Vec<String> {
+    let words = stores::arguments::masked(&Vec::from_iter(options.into_iter().map(OsString::from)));
+    words.iter().map(|word| word.to_string_lossy().into_owned()).collect()
 }
 
 /// A scenario for any store: it needs only reads and writes, and one node.
@@ -239,7 +152,7 @@ impl<'a> Gate<'a> {
             seed: options.seed.unwrap_or_else(drawn_seed),
             builds: self.builds.each_ref().map(Build::name),
             scenarios: Vec::new(),
-            load: masked(&self.load()),
+            load: masked(self.load()),
             speed: Speed::of(&[]),
             stopped: None,
         };
@@ -264,22 +177,10 @@ impl Session<'_> {
     /// Runs the scenarios on the new build.
     fn check(&mut self) -> Result<(), Stop> {
         let mut runs = self.suite(NEW)?;
-        let is_anomaly = |run: &ScenarioRun| run.ending.kind == EndingKind::AllowedAnomaly;
-        if runs.iter().any(is_anomaly) && runs.iter().all(|run| run.outcome < Outcome::Error) {
+        let has_anomaly = runs.iter().any(|run| !run.anomalies.is_empty());
+        if has_anomaly && runs.iter().all(|run| run.outcome < Outcome::Error) {
             let of_base = self.suite(BASE)?;
-            for run in runs.iter_mut().filter(|run| is_anomaly(run)) {
-                // One run of the base does not show that it cannot have the anomaly.
-                let has_all = |base: &ScenarioRun| run.checks.iter().all(|check| base.checks.contains(check));
-                if !of_base
-                    .iter()
-                    .any(|base| base.scenario == run.scenario && is_anomaly(base) && has_all(base))
-                {
-                    let reason =
-                        format!("an allowed anomaly that the base has not shown: {}", run.ending.reason);
-                    run.outcome = Outcome::Inconclusive;
-                    run.ending = Ending::of_outcome(run.outcome, false, &reason);
-                }
-            }
+            runs = runs.into_iter().map(|run| run.against(&of_base)).collect();
         }
         self.results.scenarios = runs;
         Ok(())
@@ -307,41 +208,7 @@ impl Session<'_> {
         let step =
             Measurement { is_load: false, words: &words, search_path, seed: self.results.seed, out: &out };
         let exit = self.take(&step)?;
-        let run = |scenario, folder, outcome, is_anomaly, reason: &str, checks| ScenarioRun {
-            checks,
-            scenario,
-            folder,
-            ending: Ending::of_outcome(outcome, is_anomaly, reason),
-            outcome,
-        };
-        let mut runs = Vec::new();
-        if let Some(suite) = Suite::read(&out)? {
-            for one in &suite.runs {
-                let folder = out.join(&one.folder);
-                runs.push(run(
-                    one.scenario.clone(),
-                    folder,
-                    one.outcome,
-                    one.is_allowed_anomaly(),
-                    &one.reason,
-                    one.findings.iter().map(|finding| finding.check.clone()).collect(),
-                ));
-            }
-        } else if let Some(verdict) = RunFolder::open(&out).ok().and_then(|run| run.read_verdict().ok()?) {
-            runs.push(run(
-                names,
-                out.clone(),
-                verdict.outcome,
-                verdict.is_allowed_anomaly(),
-                &verdict.reason,
-                verdict
-                    .checks
-                    .iter()
-                    .filter(|check| check.status == record::CheckStatus::NotPromised)
-                    .map(|check| check.name.clone())
-                    .collect(),
-            ));
-        }
+        let runs = ScenarioRun::read_all(&out, &names)?;
         let worst = runs.iter().map(|run| run.outcome).max();
         // A finding counts whatever has happened afterwards. Anything else needs a suite that has come to its end.
         if worst.is_some_and(|worst| worst >= Outcome::Error || exit.code() == Some(worst.exit_code().into()))

@@ -1,7 +1,5 @@
 //! The decision on simulated trials, and what a gate makes of it.
 
-use std::os::unix::fs::PermissionsExt;
-
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use record::Operation::{Get, Put};
@@ -82,18 +80,11 @@ fn what_was_not_measured_does_not_pass() {
 }
 
 fn results(outcome: Outcome, speed: Speed) -> Results {
-    let ending = Ending::of_outcome(outcome, false, "its reason");
     Results {
         directory: PathBuf::new(),
         seed: 1,
         builds: SIDES.map(str::to_owned),
-        scenarios: vec![ScenarioRun {
-            scenario: SCENARIO.to_owned(),
-            folder: PathBuf::new(),
-            ending,
-            outcome,
-            checks: Vec::new(),
-        }],
+        scenarios: vec![ScenarioRun::new(SCENARIO, PathBuf::new(), outcome, "its reason", Vec::new())],
         load: LOAD.map(str::to_owned).to_vec(),
         speed,
         stopped: None,
@@ -121,25 +112,6 @@ fn the_most_severe_part_is_the_ending() {
 }
 
 #[test]
-fn a_directory_without_the_program_of_the_store_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let (directory, program) = (folder.path(), folder.path().join("tiny"));
-    fs::write(&program, "").unwrap();
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-    for (number, (command, is_used)) in
-        [("tiny", true), ("'{here}/tiny'", false), ("other", false)].iter().enumerate()
-    {
-        let file = directory.join(format!("{number}.yaml"));
-        let text = format!(
-            "name: tiny\ninstall: make tiny\nports: [api]\nnode: {{ command: [{command}, '{{api.port}}'] }}\nclient: {{ builtin: redis }}\n"
-        );
-        fs::write(&file, text).unwrap();
-        let why = why_unused(directory, &Store::read(&file).unwrap(), &Settings::new());
-        assert_eq!(why.is_none(), *is_used, "{command}");
-    }
-}
-
-#[test]
 fn the_default_scenario_cuts_the_power() {
     for has_leader in [false, true] {
         let text = default_scenario(has_leader);
@@ -157,6 +129,6 @@ fn the_options_of_the_load_are_recorded_without_secrets() {
         "--token",
         "--node-arg=hunter2",
     ];
-    let shown = masked(&options.map(str::to_owned)).join(" ");
+    let shown = masked(options.map(str::to_owned).to_vec()).join(" ");
     assert!(shown.starts_with("--rate=200 ") && !shown.contains("hunter2"), "{shown}");
 }
