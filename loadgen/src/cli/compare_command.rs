@@ -44,7 +44,7 @@ const EXAMPLES: &str = "\
 Examples:
   # two stores, in alternating trials
   loadgen compare --target raft --target etcd --trials 6
-  # two directories of recorded runs, with Markdown for a pull request
+  # two directories of recorded runs, also as Markdown
   loadgen compare base new --summary result.md
   # recorded runs, by their names in target/runs
   loadgen compare --base a1,a2,a3 --new b1,b2,b3
@@ -57,7 +57,7 @@ lies beyond --noise; it is unchanged if the whole interval lies within. Anything
 --noise. Use at least six alternating runs per side: a single run cannot show run-to-run variation.
 
 Exit codes:
-  0    no regression, or undecided (98 with --fail-on undecided)
+  0    no regression; or undecided, which is no pass (see --fail-on)
   1    a metric regressed, such as the error rate; the new runs have corrupt
        or missing values, or a violation of `chaos`
   2    wrong usage, or runs under different conditions
@@ -104,7 +104,7 @@ pub(super) struct CompareArgs {
     /// Print the comparison as one JSON document.
     #[arg(long)]
     json: bool,
-    /// Append the result to this file as Markdown, for a pull request; `-` is standard output.
+    /// Append the result to this file as Markdown; `-` is standard output.
     ///
     /// The default is the file in $GITHUB_STEP_SUMMARY, if set.
     #[arg(long, value_name = "FILE", alias = "markdown", conflicts_with_all = ["record", "recorded"])]

@@ -53,11 +53,11 @@ An improvement does not hide a metric that varies too much to rule out a regress
   $ runs fast slower=80; loadgen compare base fast --fail-on undecided | sed -n 1p
   IMPROVED  better: response p50, response p99, response p99.9, service p50, service p99, service p99.9
   $ runs fast slower=80 cpu='(7 + n) * 100000000'; loadgen compare base fast --fail-on undecided | grep undecided
-  IMPROVED  better: response p50, response p99, response p99.9, service p50, service p99, service p99.9; undecided: client CPU per operation
+  UNDECIDED  better: response p50, response p99, response p99.9, service p50, service p99, service p99.9; undecided: client CPU per operation
     client CPU per operation  20.0 µs  19.0 µs  0.949  0.700 to 1.200  undecided
   [98]
   $ loadgen compare base fast | grep undecided
-  IMPROVED  better: response p50, response p99, response p99.9, service p50, service p99, service p99.9; undecided: client CPU per operation
+  UNDECIDED  better: response p50, response p99, response p99.9, service p50, service p99, service p99.9; undecided: client CPU per operation
     client CPU per operation  20.0 µs  19.0 µs  0.949  0.700 to 1.200  undecided
 
 One run a side is undecided.

@@ -13,7 +13,7 @@ More errors are a regression.
   REGRESSED  worse: error rate
   [1]
   $ loadgen compare many sound | sed -n 1p
-  IMPROVED  better: error rate; undecided: throughput, response p50, response p99, response p99.9, service p50, service p99, service p99.9, client CPU per operation
+  UNDECIDED  better: error rate; undecided: throughput, response p50, response p99, response p99.9, service p50, service p99, service p99.9, client CPU per operation
   $ loadgen compare sound/0 many/0 | sed -n 1p
   REGRESSED  worse: error rate
   [1]

@@ -137,6 +137,10 @@ impl Compared<'_> {
         });
         let changes = Vec::from_iter(changes).join("; ");
         match (comparison.verdict, self.doubts().into_iter().next()) {
+            // A metric that is undecided may have regressed.
+            (ComparisonVerdict::Improved, _) if comparison.has_undecided() => {
+                Headline::new(Tone::Warning, "Undecided", changes)
+            }
             (ComparisonVerdict::Improved, _) => Headline::new(Tone::Good, "Improved", changes),
             (ComparisonVerdict::Regressed, _) => Headline::new(Tone::Bad, "Regressed", changes),
             (ComparisonVerdict::Mixed, _) => Headline::new(Tone::Bad, "Mixed", changes),

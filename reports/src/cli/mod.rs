@@ -81,7 +81,7 @@ enum Command {
     /// Export a run, hunt, suite, sweep or benchmark in the format of another tool.
     Export(ExportArgs),
     /// Compare runs on an HTML page: verdicts, confidence intervals and latency distributions. The exit code says whether the page was
-    /// written; for a gate, use `chaos gate`.
+    /// written. To fail a job if a new build is worse, use `chaos gate`.
     Compare(compare::CompareArgs),
     /// Merge the shards of a hunt into one, with each find once. The exit code is its verdict.
     Merge(merge::MergeArgs),

@@ -87,11 +87,11 @@ Inconclusive checks make performance inconclusive.
     new:    a/1 and 5 more runs
     improved: better: time to new leader, time to first write, longest write gap
 
-An improvement names the undecided metrics.
+An improvement does not decide a comparison in which another metric may have regressed.
 
   $ cp -r $SIDES/* .; for n in 1 2 3 4 5 6; do sed -i -E "s/(\"client_cpu\":)[^,]*/\1${n}000000000/" a$n/load.json; done
   $ reports compare b a --out page.html >printed 2>said && sed '/^$/,$d' said
-  IMPROVED  better: time to new leader, time to first write, longest write gap; undecided: client CPU per operation
+  UNDECIDED  better: time to new leader, time to first write, longest write gap; undecided: client CPU per operation
     base:   b/1 and 5 more runs
     new:    a/1 and 5 more runs
 

@@ -90,7 +90,7 @@ pub(super) enum Command {
     Export(ExportArgs),
     /// Print the JSON Schema of a run's output.
     Schema(SchemaArgs),
-    /// Compare two sets of recorded runs, or two live targets.
+    /// Compare two sets of recorded runs, or two live targets. For two builds of one store, use `chaos gate`.
     Compare(Box<CompareArgs>),
     /// Find the highest rate that meets an objective.
     Search(Box<SearchArgs>),
