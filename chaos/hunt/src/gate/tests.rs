@@ -96,7 +96,12 @@ fn the_most_severe_part_is_the_ending() {
     let (same, slower) = (simulate(1, SAME, 0.0, 9), simulate(1, [1.5, 1.0, 1.0, 1.0, 1.0], 0.0, 9));
     for (outcome, speed, code, says) in [
         (Outcome::Pass, same.clone(), 0, "pass: the new build has passed 1 scenario"),
-        (Outcome::Pass, simulate(1, SAME, 0.0, 2), 4, "undecided: the CPU time per operation is 1.0"),
+        (
+            Outcome::Pass,
+            simulate(1, SAME, 0.0, 2),
+            4,
+            "undecided: the CPU time per operation is 1.00 times that of the base (undecided after 2 pairs)",
+        ),
         (Outcome::Inconclusive, same, 4, "inconclusive: kill-and-power-loss: its reason"),
         (Outcome::Inconclusive, slower, 1, "worse: the CPU time per operation is 1.5"),
         (Outcome::Liveness, Speed::of(&[]), 3, "liveness violation: kill-and-power-loss: its reason"),
