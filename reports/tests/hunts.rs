@@ -125,6 +125,7 @@ fn each_find_is_there_once_with_its_best_scenario_and_without_the_shards() {
     shard(&here.join("all/1"), 1, 3, |hunt| {
         with_find(hunt, "frozen", not_shrunk());
         with_find(hunt, HOSTILE, not_shrunk());
+        hunt["finds"][1]["reason"] = json!("a lost update");
     });
     let shrunk = json!({
         "result": "shrunk", "scenario": "shrunk/4-linearizable/scenario.yaml", "size": "1 step", "steps": ["pause"], "shown": 5, "runs": 5,

@@ -58,14 +58,14 @@ fn hunts(hunts: &[IndexedHunt]) -> Section {
         let headline = view::headline(hunt);
         let shards = view::counted_shards(hunt).map(|shards| format!("merged from {shards} shards"));
         row![
-            Cell::from(view::name(hunt))
+            Cell::from(view::name(hunt, &hunt.store))
                 .link(page.as_deref().map(format::relative_url))
                 .aside(shards.unwrap_or_default()),
             Cell::badge(headline.tone, headline.word),
             &hunt.started_at,
             format::duration(hunt.duration),
             format::grouped(hunt.counts.runs()),
-            hunt.finds.len().to_string(),
+            view::findings(hunt).len().to_string(),
             view::situations(hunt),
         ]
     });

@@ -245,13 +245,9 @@ fn finds(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>
             }
         }
     }
-    let rank = |find: &Find| {
-        let shrunk = find.shrunk().map(|shrunk| (shrunk.is_minimal, Reverse(shrunk.steps.len())));
-        (find.needs_fast_clock(), Reverse(shrunk), find.after)
-    };
     let merged = groups.iter().filter_map(|group| {
         let all = || group.iter().map(|(_, find)| *find);
-        let (part, best) = group.iter().min_by_key(|(_, find)| rank(find))?;
+        let (part, best) = group.iter().min_by_key(|(_, find)| crate::view::hunt::rank(find))?;
         let mut find = Find {
             runs: all().fold(0, |sum, find| find.runs.saturating_add(sum)),
             after: all().map(|find| find.after).min()?,

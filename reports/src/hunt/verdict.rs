@@ -6,7 +6,7 @@ use record::format::{count, plural};
 use record::{Find, Hunt, HuntEnd, MergedShard, Outcome, ShardState};
 
 use super::is_decided;
-use crate::view::hunt::shard_problem;
+use crate::view::hunt::{findings, shard_problem};
 
 /// Further shards with a problem are only counted; the page has all.
 const SHARDS_NAMED_MAX: usize = 10;
@@ -74,7 +74,11 @@ fn violations(hunt: &Hunt) -> Vec<Statement> {
         return Vec::new();
     };
     let failed = hunt.counts.runs_with(|outcome| outcome >= Outcome::Liveness);
-    let (finds, runs) = (count(violations.len(), "find"), plural(hunt.counts.runs(), "run"));
+    let (mut finds, runs) = (count(violations.len(), "find"), plural(hunt.counts.runs(), "run"));
+    let causes = findings(hunt).iter().filter(|alike| alike.find.outcome != Outcome::Pass).count();
+    if causes < violations.len() {
+        finds = format!("{} from {finds}", count(causes, "finding"));
+    }
     let extent = match (failed, runs_in_doubt(hunt)) {
         (0, in_doubt @ 1..) => format!("{in_doubt} of {runs} saw an anomaly that may be the store's"),
         _ => format!("{failed} of {runs} failed"),

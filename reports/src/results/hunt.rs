@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use record::{
-    CellRow, CheckName, Ending, Find, Hunt, HuntRun, MergedShard, Outcome, REPORT_FILE, Reproduction,
-    ShardState, format,
+    CellRow, CheckName, Ending, Hunt, HuntRun, MergedShard, Outcome, REPORT_FILE, Reproduction, ShardState,
+    format,
 };
 
 use super::run::evidence_in;
@@ -13,7 +13,7 @@ use crate::document::{
     Case, Cases, Cell, Column, Depth, Document, Fact, Finding, Headline, Place, Row, Section, Table, Tone,
 };
 use crate::row;
-use crate::view::hunt as view;
+use crate::view::hunt::{self as view, Alike};
 
 /// Of the faults that never hit a node in some role, a fact names so many; the page has all.
 const NEVER_HIT_MAX: usize = 3;
@@ -57,7 +57,8 @@ pub fn hunt_document(hunt: &Hunt, directory: &Path, place: Place<'_>) -> Documen
     document.kind.extend(
         (hunt.counts.resumed > 0).then(|| format!("resumed {}", format::plural(hunt.counts.resumed, "time"))),
     );
-    document.findings.extend(hunt.finds.iter().map(|one| find(one, files)));
+    let findings = view::findings(hunt);
+    document.findings.extend(findings.iter().map(|alike| finding(alike, files)));
     document.next.extend(view::explain(hunt).map(|command| Fact::code("help", command)));
     let resume = view::resume_command(hunt, Path::new(&place.name(directory)));
     document.next.extend(resume.map(|command| Fact::code("resume", command)));
@@ -78,16 +79,21 @@ pub fn hunt_document(hunt: &Hunt, directory: &Path, place: Place<'_>) -> Documen
     let command = [Fact::code("command", format::command(&hunt.command)), Fact::new("options", options)];
     let title = if hunt.is_merged() { "The first shard" } else { "Set-up" };
     document.add(Section::new("command", title).at(Depth::Page).facts(command));
-    document.tests.push(tests(hunt, &document));
+    document.tests.push(tests(hunt, &findings, &document));
     document
 }
 
-fn find(find: &Find, files: Files<'_>) -> Finding {
+fn finding(Alike { find, others }: &Alike<'_>, files: Files<'_>) -> Finding {
     let ending = Ending::of_outcome(find.standing(), true, &find.reason);
     let mut facts = Fact::lines("", find.reason.lines().skip(1));
     facts.extend(evidence_in(&files.directory.join(&find.folder), files.place, &find.reason));
     facts.push(Fact::new("seen", format!("{}; {}", view::title(find), view::frequency(find))));
     facts.push(Fact::new("run", files.page_of(&find.folder)));
+    let others = others.iter().map(|other| {
+        let episode = other.pattern.as_ref().map(|pattern| format!("(in the episode {pattern})"));
+        files.page_of(&other.folder).aside(episode.unwrap_or_default())
+    });
+    facts.extend(Fact::lines("also in", others));
     let on_other_clock = find.on_real_clock().or(find.beside_others()).map(|run| files.page_of(run));
     facts.extend(Fact::lines("clock", view::clock(find).map(Cell::from).into_iter().chain(on_other_clock)));
     facts.extend(view::reproduction(find).map(|text| Fact::new("scenario", text)));
@@ -296,8 +302,8 @@ fn runs(hunt: &Hunt, files: Files<'_>) -> Section {
         .remarks(unlisted.map(|count| format!("The list leaves out {}.", format::plural(count, "later run"))))
 }
 
-/// Each find, each possible situation and each merged shard is a test. So is the verdict, unless a find already fails with its reason.
-fn tests(hunt: &Hunt, document: &Document) -> Cases {
+/// Each finding, each possible situation and each merged shard is a test. So is the verdict, unless a find already fails with its reason.
+fn tests(hunt: &Hunt, findings: &[Alike<'_>], document: &Document) -> Cases {
     let has_violation = hunt.finds.iter().any(|find| find.standing() >= Outcome::Liveness);
     let error = hunt.error.as_ref().map(|error| Ending::of_outcome(Outcome::Error, false, error));
     let verdict = (!has_violation || error.is_some()).then(|| Case {
@@ -306,7 +312,7 @@ fn tests(hunt: &Hunt, document: &Document) -> Cases {
         time: Some(hunt.duration),
         ..Case::new("hunt", "verdict", error.unwrap_or_else(|| view::ending(hunt)))
     });
-    let finds = hunt.finds.iter().zip(&document.findings).map(|(find, finding)| {
+    let finds = findings.iter().zip(&document.findings).map(|(Alike { find, .. }, finding)| {
         let ending = Ending::of_outcome(find.standing(), true, &finding.headline.reason);
         Case { facts: finding.facts.clone(), ..Case::new("hunt.finds", view::title(find), ending) }
     });
@@ -318,9 +324,9 @@ fn tests(hunt: &Hunt, document: &Document) -> Cases {
             Ending::of_outcome(outcome, false, &format!("never reached: {}", one.about)),
         )
     });
-    let shard = hunt.shard.map(|shard| format!(", shard {shard}")).unwrap_or_default();
     Cases {
-        name: format!("hunt in {}{shard}", hunt.store_name()),
+        // Without the version, so that collectors can follow it.
+        name: view::name(hunt, hunt.store_name()),
         time: hunt.duration,
         properties: vec![
             ("store", hunt.store.clone()),
@@ -354,7 +360,7 @@ fn shard_test(one: &MergedShard) -> Case {
 mod tests {
     use std::fs;
 
-    use record::{HuntEnd, NotShrunk};
+    use record::{Find, HuntEnd, NotShrunk};
 
     use super::*;
     use crate::ColorMode;
@@ -400,6 +406,48 @@ mod tests {
         assert!(text(&hunt).contains("chaos shrink out/runs/2\n"));
         hunt.finds[0].avoidable_wait = Some(60_000_000_000);
         assert!(text(&hunt).contains("waited 60.0 s for a recovery; `recovers_within`"));
+    }
+
+    #[test]
+    fn finds_of_one_cause_are_one_finding_with_the_shortest_scenario() {
+        let mut hunt = view::example();
+        let shrunk = Find { reason: "1 of 9 reads returned a stale value".into(), ..hunt.finds[0].clone() };
+        let other = |number: u64, check: &str, cause: &str, reason: &str| Find {
+            check: check.into(),
+            pattern: Some(format!("e{number}")),
+            cause: Some(cause.into()),
+            reason: reason.into(),
+            after: number * 1_000_000_000,
+            folder: format!("runs/{number}"),
+            reproduction: Reproduction::NotReproduced { runs: 1 },
+            ..shrunk.clone()
+        };
+        hunt.finds = vec![
+            other(3, "linearizable", "read although write", "12 of 1,400 reads returned a stale value"),
+            other(4, "linearizable", "read although delete", "1 of 1 read returned a stale value"),
+            other(
+                5,
+                "linearizable",
+                "read although write",
+                "1 lost update in 9 acknowledged compare-and-swaps",
+            ),
+            other(6, "crash_states", "an undone write to wal", "n1 does not start"),
+            other(7, "crash_states", "an undone write to vote", "n1 does not start"),
+            shrunk.clone(),
+        ];
+        crate::judge_hunt(&mut hunt);
+        let document = hunt_document(&hunt, Path::new("out"), Place::Nowhere);
+        assert_eq!(document.findings.len(), 4);
+        assert_eq!(document.junit().unwrap().matches("<failure").count(), 4);
+        let text = Vec::from_iter(text(&hunt).split_whitespace()).join(" ");
+        for part in [
+            "4 findings from 6 finds: ",
+            "violation: 1 of 9 reads returned a stale value repeat: chaos run 'a hunt/finds/1/scenario.yaml'",
+            "in 6 runs, first after 3.00 s run: out/runs/2/report.html",
+            "also in: out/runs/3/report.html (in the episode e3) out/runs/4/report.html (in the episode e4)",
+        ] {
+            assert!(text.contains(part), "{part}\n{text}");
+        }
     }
 
     #[test]

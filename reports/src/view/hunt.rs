@@ -1,12 +1,15 @@
 //! What the page, the summaries and the test results show of a hunt.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use record::{
-    CellRow, Ending, Find, Hunt, HuntEnd, MergedShard, NotShrunk, Outcome, Reproduction, ShardState, format,
+    CellRow, CheckName, Ending, Find, Hunt, HuntEnd, MergedShard, NotShrunk, Outcome, Reproduction,
+    ShardState, format,
 };
 
-use super::ExplainCommand;
+use super::{ExplainCommand, repeats};
 use crate::document::Headline;
 
 pub(crate) fn is_unfinished(hunt: &Hunt) -> bool {
@@ -27,10 +30,58 @@ pub(crate) fn headline(hunt: &Hunt) -> Headline {
     }
 }
 
-/// `hunt in etcd 3.4.23`, or `hunt in etcd 3.4.23, shard 2/4`.
-pub(crate) fn name(hunt: &Hunt) -> String {
+/// `hunt in etcd 3.4.23`, or `hunt in etcd, shard 2/4`.
+pub(crate) fn name(hunt: &Hunt, store: &str) -> String {
     let shard = hunt.shard.map(|shard| format!(", shard {shard}"));
-    format!("hunt in {}{}", hunt.store, shard.unwrap_or_default())
+    format!("hunt in {store}{}", shard.unwrap_or_default())
+}
+
+/// The finds of one check that have the same kind of cause.
+pub(crate) struct Alike<'a> {
+    /// The best example, with the runs, the time and the shards of all.
+    pub(crate) find: Find,
+    pub(crate) others: Vec<&'a Find>,
+}
+
+/// One finding for each cause, in the order of the finds.
+pub(crate) fn findings(hunt: &Hunt) -> Vec<Alike<'_>> {
+    let key = |find: &&Find| (find.outcome, find.standing(), find.check.clone(), kind_of_cause(find));
+    let groups = repeats::grouped(&hunt.finds, key).into_iter().map(|mut same| {
+        same.sort_by_key(|find| rank(find));
+        let find = Find {
+            runs: same.iter().fold(0, |sum, find| find.runs.saturating_add(sum)),
+            after: same.iter().map(|find| find.after).min().unwrap_or_default(),
+            shards: Vec::from_iter(BTreeSet::from_iter(
+                same.iter().flat_map(|find| find.shards.iter().copied()),
+            )),
+            ..same[0].clone()
+        };
+        Alike { find, others: same.split_off(1) }
+    });
+    groups.collect()
+}
+
+/// The lowest is the best example of a cause: on the real clock, shrunk to the fewest steps, and early.
+pub(crate) fn rank(find: &Find) -> impl Ord + use<> {
+    let shrunk = find.shrunk().map(|shrunk| (shrunk.is_minimal, Reverse(shrunk.steps.len())));
+    (find.needs_fast_clock(), Reverse(shrunk), find.after)
+}
+
+/// An episode is no cause. Nor is the proof on a key, whose words vary with the operations around it: there, the reason names the anomaly.
+fn kind_of_cause(find: &Find) -> String {
+    let cause = match CheckName::parse(&find.check) {
+        Some(CheckName::Linearizable | CheckName::LostWrites) => None,
+        // Earlier releases have the files in the place of the episode.
+        Some(CheckName::CrashStates) => find.cause.as_ref().or(find.pattern.as_ref()),
+        _ => find.cause.as_ref(),
+    };
+    cause.cloned().unwrap_or_else(|| {
+        let words = find.reason.split(|letter: char| !letter.is_alphanumeric());
+        // Without counts, nodes and keys, and so without plurals and units of time.
+        let words =
+            words.filter(|word| word.chars().all(char::is_alphabetic)).map(|word| word.trim_end_matches('s'));
+        Vec::from_iter(words.filter(|word| word.len() > 1 && *word != "min")).join(" ")
+    })
 }
 
 /// `3 of 4`: the shards whose runs count, out of all.
@@ -112,12 +163,12 @@ pub(crate) fn explain(hunt: &Hunt) -> Option<ExplainCommand> {
 /// `linearizable, in the episode frozen`.
 pub(crate) fn title(find: &Find) -> String {
     match &find.pattern {
-        None if find.check == record::CheckName::CrashStates
+        None if find.check == CheckName::CrashStates
             && let Some(cause) = &find.cause =>
         {
             format!("{}, after {cause}", find.check)
         }
-        Some(files) if find.check == record::CheckName::CrashStates => format!("{}, at {files}", find.check),
+        Some(files) if find.check == CheckName::CrashStates => format!("{}, at {files}", find.check),
         Some(pattern) => format!("{}, in the episode {pattern}", find.check),
         None => find.check.clone(),
     }
@@ -153,7 +204,7 @@ pub(crate) fn clock(find: &Find) -> Option<String> {
 pub(crate) fn reproduction(find: &Find) -> Option<String> {
     let result = match &find.reproduction {
         _ if find.outcome == Outcome::Pass => return None,
-        Reproduction::NotTried { .. } if find.check == record::CheckName::CrashStates => return None,
+        Reproduction::NotTried { .. } if find.check == CheckName::CrashStates => return None,
         Reproduction::NotTried { why } => format!("not shrunk: {}", why_not_shrunk(*why)?),
         Reproduction::NotReproduced { runs } => {
             format!("not reproduced in {}; `chaos shrink` tries longer", format::count(runs, "run"))

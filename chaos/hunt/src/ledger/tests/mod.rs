@@ -168,7 +168,11 @@ fn finds_are_grouped_by_check_and_pattern_and_keep_their_first_run() {
     let finds: Vec<_> =
         finds.map(|find| (find.pattern.as_deref(), find.runs, find.folder.as_str())).collect();
     assert_eq!(finds, [(Some("one"), 2, "runs/4"), (Some("two"), 1, "runs/6"), (None, 2, "runs/2")]);
-    assert!(hunt.reason.starts_with("violation\n2 finds: 3 of 6 runs failed"), "{}", hunt.reason);
+    assert!(
+        hunt.reason.starts_with("violation\n1 finding from 2 finds: 3 of 6 runs failed"),
+        "{}",
+        hunt.reason
+    );
     let undecided = [(); 5].map(|()| add(&mut ledger, INCONCLUSIVE, 0, true).is_kept);
     assert_eq!(undecided, [true, true, true, false, false]);
 }
