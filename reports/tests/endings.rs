@@ -151,6 +151,37 @@ fn every_format_says_every_ending_or_refuses_the_run() {
 }
 
 #[test]
+fn every_format_says_the_store_the_start_the_length_and_the_throughput() {
+    const START: &str = "2026-01-02T03:04:05Z";
+    let here = tempfile::tempdir().unwrap();
+    let folder = run_with(here.path(), &Ending::new(Kind::Valid, REASON, 0));
+    changed(here.path(), "manifest.json", |manifest| {
+        manifest["configuration"] = json!({ "target": "etcd", "store": { "settings": ["fsync=no"] } });
+    });
+    for format in FORMATS {
+        let text = exported(&folder, *format).unwrap();
+        let packed = String::from_iter(text.split_whitespace());
+        let parts = match format.name() {
+            "hgrm" | "hlog" => [START, "#length_s:20.000", "#ok_per_s:1987.700"],
+            "csv" | "csv-intervals" => [START, "Z,20.000,", ",1987.700"],
+            "prometheus" => ["}1767323045", "}20#", "}1987.7"],
+            "bmf" => [
+                r#""start-time-seconds":{"value":1767323045.0}"#,
+                r#""length-seconds":{"value":20.0}"#,
+                r#""throughput":{"value":1987.7"#,
+            ],
+            "json" | "summary" | "trace" => [START, r#""length_s":20.0"#, r#""ok_per_s":1987.7"#],
+            "junit" => [START, r#""length_s"value="20.000""#, r#""ok_per_s"value="1987.700""#],
+            "text" | "markdown" | "html" => [START, "20.0s", "1,988/s"],
+            other => panic!("what does {other} say?"),
+        };
+        for part in parts.into_iter().chain(["etcdwithfsync=no"]) {
+            assert!(packed.contains(part), "{format:?} lacks {part}: {text}");
+        }
+    }
+}
+
+#[test]
 fn the_ending_of_an_older_record_follows_from_the_rest() {
     let threshold = |expression: &str, verdict: &str| json!({ "thresholds": [{ "expression": expression, "verdict": verdict, "limit": 1, "unit": "count", "reason": "" }] });
     let partial = json!({ "partial": true });

@@ -24,7 +24,9 @@ impl Document {
         let title = format!("{}{store}: {}", self.title, self.headline.word.to_lowercase());
         let mut text = format!("### {}\n\n{}\n\n", escaped(&title), escaped(&self.headline.reason));
         text += &(list(self.statements.iter().map(|one| escaped(one))) + &facts(&self.evidence));
-        let next = facts(&self.next);
+        let mut next = facts(&self.next);
+        // The kind alone would add nothing to the heading.
+        next.extend(self.kind.get(1).map(|_| escaped(&self.kind.join(", ")) + "\n\n"));
         let add_while_they_fit = |text: &mut String, parts: Vec<String>, noun, reserved: usize| {
             for (number, part) in parts.iter().enumerate() {
                 if text.len() + part.len() + reserved + OMISSION_BYTES > bytes_max {

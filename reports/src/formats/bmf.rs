@@ -1,7 +1,7 @@
 //! The Bencher metric format: `{"benchmark": {"measure": {"value", "lower_value", "upper_value"}}}`
 //! (<https://bencher.dev/docs/reference/bencher-metric-format>), for `bencher run --adapter json`.
 //!
-//! Only Bencher's two built-in measures are used, with its units: `latency` in nanoseconds and `throughput` in operations
+//! Results use Bencher's two built-in measures, with its units: `latency` in nanoseconds and `throughput` in operations
 //! per second. Percentiles that the sample is too small for are omitted. Bounds are the recorded 95 % confidence
 //! interval, if there is one. The format has only numbers, so a run that has failed is refused.
 
@@ -13,9 +13,11 @@ use record::{Load, Percentiles, Run, ThresholdUnit};
 use serde::Serialize;
 
 use super::{FinishedRun, Format, FormatError};
+use crate::view::Header;
 
 /// Maximum length of the run's name within a benchmark's name, which Bencher limits to 1024 characters.
 const NAME_CHARS_MAX: usize = 900;
+const STORE_CHARS_MAX: usize = 110;
 
 /// Bencher metric format.
 pub(super) struct Bmf;
@@ -37,6 +39,7 @@ impl Format for Bmf {
             return Err(FormatError::Failed { format, ending });
         }
         benchmarks.extend(run_statistics(name, &finished.run));
+        benchmarks.extend([measured(name, &Header::of(&finished.run))]);
         Ok(out.write_all(text(&benchmarks).as_bytes())?)
     }
 }
@@ -49,6 +52,9 @@ type Benchmarks = BTreeMap<String, Benchmark>;
 enum Benchmark {
     Latency(Metric),
     Throughput(Metric),
+    /// Several measures, by their names.
+    #[serde(untagged)]
+    Several(BTreeMap<&'static str, Metric>),
 }
 
 #[derive(Debug, Serialize)]
@@ -83,6 +89,18 @@ fn text(benchmarks: &Benchmarks) -> String {
 /// Prefix of a run's benchmark names.
 fn prefix(name: &str) -> String {
     if name.trim().is_empty() { "run".into() } else { name.chars().take(NAME_CHARS_MAX).collect() }
+}
+
+/// The format has no text but names. The store gets a benchmark of its own, so that the others keep their history across its versions.
+fn measured(name: &str, header: &Header) -> (String, Benchmark) {
+    let store = String::from_iter(header.store.as_deref().unwrap_or("unknown").chars().take(STORE_CHARS_MAX));
+    let measures = [
+        ("start-time-seconds", header.start_s()),
+        ("length-seconds", header.length_s),
+        ("throughput", header.ok_per_s),
+    ];
+    let known = measures.into_iter().filter_map(|(measure, value)| Some((measure, Metric::from(value?))));
+    (format!("{}/store/{store}", prefix(name)), Benchmark::Several(known.collect()))
 }
 
 /// Whole-run statistics, as the measure that fits their unit.

@@ -11,8 +11,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use record::statistic::{self, Output, Point};
 use record::{Interval, Load, LoopKind, Measure, Nanos, OperationLoad, Percentiles};
 
-use super::header::Header;
 use super::{FinishedRun, Format, FormatError, Selection};
+use crate::view::Header;
 
 /// Totals as CSV.
 pub(super) struct Csv;

@@ -4,9 +4,9 @@ use std::io::Write;
 
 use serde_json::json;
 
-use super::header::Header;
 use super::{FinishedRun, Format, FormatError};
 use crate::JudgedRun;
+use crate::view::Header;
 
 /// The whole record except the history.
 pub(super) struct Json;

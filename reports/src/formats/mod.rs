@@ -5,7 +5,7 @@
 //! in their help. `examples/own_format.rs` is a complete example.
 //!
 //! Every format says how the run ended, from [`Run::ending`]. One that has no place for that refuses a run that has failed.
-//! `tests/endings.rs` tries each format with each ending.
+//! Every format also names the store, the start, the length and the throughput. `tests/endings.rs` tries both with each format.
 //!
 //! The output depends only on the record, not on a clock or the network. Text from a record goes through
 //! [`printable`](record::format::printable), except in JSON, and is then escaped as the format requires. Missing values stay empty or are omitted.
@@ -13,7 +13,6 @@
 pub mod bmf;
 pub mod csv;
 mod documents;
-mod header;
 pub mod hgrm;
 mod hlog;
 mod json;
@@ -31,7 +30,7 @@ use clap::builder::PossibleValue;
 use record::hlog::IntervalLog;
 use record::{Ending, LOAD_FILE, Load, RecordError, Run, RunFolder, Suite};
 
-use crate::view::JudgedRun;
+use crate::view::{Header, JudgedRun};
 
 pub(crate) use documents::Writer;
 pub(crate) use selection::with_histograms;
@@ -143,16 +142,12 @@ impl FinishedRun {
 
     /// The last lines of a format of HdrHistogram, which its readers skip: the header, and the ending unless it is good.
     fn comments(&self) -> String {
-        let (header, ending) = (header::Header::of(&self.run), self.run.ending());
+        let ending = self.run.ending();
         let code = ending.exit_code.map(|code| format!(" (exit code {code})"));
-        let comments = [
-            header.store.map(|store| format!("store: {store}")),
-            header.started_at.map(|start| format!("started_at: {start}")),
-            header.length_s.map(|length| format!("length_s: {length:.3}")),
-            header.ok_per_s.map(|rate| format!("ok_per_s: {rate:.3}")),
-            (!ending.is_good()).then(|| format!("{ending}{}", code.unwrap_or_default())),
-        ];
-        comments.iter().flatten().map(|text| record::format::printable(&format!("# {text}")) + "\n").collect()
+        let fields = Header::of(&self.run).fields().into_iter().map(|(name, text)| format!("{name}: {text}"));
+        let comments =
+            fields.chain((!ending.is_good()).then(|| format!("{ending}{}", code.unwrap_or_default())));
+        comments.map(|text| record::format::printable(&format!("# {text}")) + "\n").collect()
     }
 
     fn missing(&self, why: &str) -> FormatError {

@@ -7,7 +7,7 @@ use record::{Percentiles, ProcessRole, Run, Suite};
 use serde_json::{Value, json};
 
 use super::{FinishedRun, Format, FormatError};
-use crate::view::{self, JudgedRun, Traffic};
+use crate::view::{self, Header, JudgedRun, Traffic};
 
 /// Summary as JSON.
 pub(super) struct Summary;
@@ -85,6 +85,7 @@ pub fn summary_json(run: &Run) -> Value {
         },
         "bottleneck": resources.and_then(|of| of.bottleneck.as_ref()),
     });
+    document["measured"] = json!(Header::of(run));
     if let Some(manifest) = manifest.filter(|manifest| manifest.store().is_some()) {
         document["store"] = manifest.configuration["cluster"]["store"].clone();
     }

@@ -13,10 +13,9 @@ use record::statistic::{self, Output};
 use record::{Event, EventKind, HistoryReader, Nanos, RecordError, Run, Timeline};
 use serde_json::{Value, json};
 
-use super::header::Header;
 use super::{FinishedRun, Format, FormatError};
 use crate::lanes::{Reported, all_fault_rows, role_segments};
-use crate::view::Traffic;
+use crate::view::{Header, Traffic};
 
 /// Trace events for Perfetto.
 pub(super) struct Trace;

@@ -330,6 +330,7 @@ fn tests(hunt: &Hunt, findings: &[Alike<'_>], document: &Document) -> Cases {
         time: hunt.duration,
         properties: vec![
             ("store", hunt.store.clone()),
+            ("started_at", hunt.started_at.clone()),
             ("runs", hunt.counts.runs().to_string()),
             ("command", format::command(&hunt.command)),
         ],

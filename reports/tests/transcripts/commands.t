@@ -190,6 +190,8 @@ The commands for one run.
   - **help:** `chaos explain linearizable`
   - **rerun:** `chaos run scenarios/stale-leader.yaml --seed 7`
 
+  chaos run, 15.0 s, 3 nodes, seed 7, 2026-01-02T03:04:05Z
+
   - **load:** 289/s ok of 300/s offered; 4,342 ok, 97 failed, 61 unknown
   - **longest write gap:** 654 ms from 6.001 s
   - **faults:** 1 of 2 took effect

@@ -9,7 +9,6 @@
 mod labels;
 
 use std::io::Write;
-use std::time::UNIX_EPOCH;
 
 use hdrhistogram::Histogram;
 use record::hlog::IntervalLog;
@@ -19,8 +18,8 @@ use record::{AnomalyKind, CheckName, CheckStatus, Counts, Ending, Load, Nanos, T
 
 pub use labels::{LabelError, Labels, RESERVED};
 
-use super::header::Header;
 use super::{FinishedRun, Format, FormatError};
+use crate::view::Header;
 
 /// Prometheus text format.
 pub(super) struct Prometheus;
@@ -178,14 +177,8 @@ impl<'a> Page<'a> {
     }
 
     fn header(&mut self, header: &Header) {
-        let start = header.started_at.as_deref().and_then(|text| humantime::parse_rfc3339(text).ok());
-        let start = start.and_then(|start| start.duration_since(UNIX_EPOCH).ok());
         for (name, help, value) in [
-            (
-                "whitewater_start_time_seconds",
-                "Start of the run, since 1970.",
-                start.map(|start| start.as_secs_f64()),
-            ),
+            ("whitewater_start_time_seconds", "Start of the run, since 1970.", header.start_s()),
             ("whitewater_length_seconds", "Length of the load, without warm-up and drain.", header.length_s),
             (
                 "whitewater_throughput_operations_per_second",

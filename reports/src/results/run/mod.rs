@@ -15,7 +15,7 @@ pub(crate) use self::faults::untried_among;
 pub(crate) use self::findings::evidence_in;
 use crate::document::{Case, Cases, Cell, Column, Depth, Document, Fact, Section, Table, Tone};
 use crate::row;
-use crate::view::{self, ExplainCommand, JudgedRun, Traffic, tries};
+use crate::view::{self, ExplainCommand, Header, JudgedRun, Traffic, tries};
 
 impl JudgedRun<'_> {
     /// All that is told of the run, but for the drawings of its page.
@@ -129,11 +129,10 @@ impl JudgedRun<'_> {
             };
             Case::new(name, &threshold.expression, Ending::new(kind, &threshold.reason, exit_code))
         });
-        let manifest = run.manifest.as_ref();
         Cases {
             name: name.to_owned(),
-            time: manifest.map_or(0, |manifest| manifest.duration),
-            properties: Vec::from_iter(manifest.and_then(|manifest| Some(("store", manifest.store()?)))),
+            time: run.manifest.as_ref().map_or(0, |manifest| manifest.duration),
+            properties: Header::of(run).fields(),
             cases: std::iter::once(whole).chain(checks).chain(thresholds).collect(),
         }
     }
